@@ -50,7 +50,7 @@ linters:
       exclude-functions:
         # The reader of a response is gone when these fail, and the server logs what matters.
         - (net/http.ResponseWriter).Write
-        # Output to a terminal or a test's buffer: there is nobody left to tell.
+        # Output to a terminal or a test's buffer: there is no other place to report the error.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
@@ -121,7 +121,7 @@ linters:
     rules:
       # A table test is one long function, and reads well so. A helper may take what its only caller so far always gives, a
       # test may ask for the very same error and slice what it knows to be there. What is left open, unchecked or readable
-      # harms nobody in a test: its assertions see what went wrong, and the test binary has a deadline.
+      # does no harm in a test: its assertions see what went wrong, and the test binary has a deadline.
       - path: _test\.go
         linters:
           - bodyclose

@@ -1,4 +1,4 @@
-# Daemons that the tests start live in sbin, which is not on everybody's path.
+# Daemons that the tests start live in sbin, which is not in every user's PATH.
 export PATH := $(PATH):/usr/local/sbin:/usr/sbin:/sbin
 
 # Extra flags of go test, as in: make test TESTFLAGS='-v -run Reconcile'

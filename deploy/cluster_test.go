@@ -14,7 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
-// testbed is a cluster without a node, and somebody who may do anything there.
+// testbed is a cluster without a node, and its administrator.
 type testbed struct {
 	*testing.T
 	*cluster.Cluster

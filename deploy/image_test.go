@@ -58,7 +58,7 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-// The image has the program and the certificates that it trusts, and nothing else; it runs as nobody in particular, and starts.
+// The image has the program and the certificates that it trusts, and nothing else; it runs as an unprivileged user, and starts.
 func TestImage(t *testing.T) {
 	t.Parallel()
 	b := newBuildah(t)
@@ -95,7 +95,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// contents are the files below a folder, and how many bytes they have. Everybody must be able to read them.
+// contents are the files below a folder, and how many bytes they have. Every user must be able to read them.
 func contents(t *testing.T, dir string) (files []string, size int64) {
 	t.Helper()
 	root := os.DirFS(dir)

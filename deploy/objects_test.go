@@ -62,7 +62,7 @@ func charted(t *testing.T, flags ...string) string {
 	return tool(t, "helm", append([]string{"template", "proxyfleet", "deploy/helm/proxyfleet", "--namespace", "proxyfleet"}, flags...)...)
 }
 
-// overlay writes an installation of somebody's own into a folder of the test, and returns it as the module sees it. Paths in it
+// overlay writes a user's own installation into a folder of the test, and returns it as the module sees it. Paths in it
 // begin at the module.
 func overlay(t *testing.T, kustomization string) string {
 	t.Helper()

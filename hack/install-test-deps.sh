@@ -6,7 +6,7 @@
 # network. For Debian and its descendants; elsewhere it names what is missing.
 set -euo pipefail
 
-# Daemons live in sbin, which is not on everybody's path.
+# Daemons live in sbin, which is not in every user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
 # need COMMAND_OR_FILE PACKAGE… notes the packages when there is no such command or file.

@@ -5,7 +5,7 @@ package secret
 // redacted stands for every secret that is printed.
 const redacted = "REDACTED"
 
-// Text is a secret. However it is printed, marshalled or logged, it reads REDACTED; [Text.Reveal] is the only way out.
+// Text is a secret. However it is printed, marshalled or logged, it reads REDACTED; [Text.Reveal] alone returns the text.
 // The zero value is the empty secret.
 //
 // It holds a pointer because package fmt calls no methods on unexported fields: a plain string inside a printed struct
@@ -23,10 +23,10 @@ func (t Text) Reveal() string {
 	return *t.text
 }
 
-// IsZero says whether the secret is empty.
+// IsZero reports whether the secret is empty.
 func (t Text) IsZero() bool { return t.Reveal() == "" }
 
-// Equal says whether two secrets are the same text. It takes no constant time: compare what a stranger sent by other
+// Equal reports whether two secrets are the same text. It does not run in constant time: compare untrusted input by other
 // means.
 func (t Text) Equal(u Text) bool { return t.Reveal() == u.Reveal() }
 
@@ -36,5 +36,5 @@ func (t Text) String() string { return redacted }
 // GoString returns REDACTED.
 func (t Text) GoString() string { return redacted }
 
-// MarshalText returns REDACTED. Package log/slog goes by it, and so do encoding/json and YAML encoders.
+// MarshalText returns REDACTED. Package log/slog uses it, and so do encoding/json and YAML encoders.
 func (t Text) MarshalText() ([]byte, error) { return []byte(redacted), nil }

@@ -146,7 +146,7 @@ tests:
       - {series: 'proxyfleet_lease_requests_total{job="proxyfleet", instance="a", outcome="no_proxy"}', values: '0+1x40'}
     alert_rule_test:
       - {eval_time: 30m, alertname: LeasesRefused, exp_alerts: []}
-  - name: 'LeasesRefused: nobody asks'
+  - name: 'LeasesRefused: no requests'
     interval: 1m
     input_series:
       - {series: 'proxyfleet_lease_requests_total{job="proxyfleet", instance="a", outcome="granted"}', values: '9x40'}

@@ -11,7 +11,7 @@ fleet=${FLEET:-http://127.0.0.1:8090}
 page=$(mktemp)
 trap 'rm -f "$page"' EXIT
 
-# call METHOD PATH [BODY] calls the API. The token goes to curl on a pipe, because everybody sees the arguments of a process.
+# call METHOD PATH [BODY] calls the API. The token goes to curl on a pipe, because every user sees the arguments of a process.
 call() {
 	curl -sf --max-time 40 -X "$1" "$fleet$2" ${3:+--data "$3"} -H @<(echo "Authorization: Bearer ${PROXYFLEET_TOKEN:-}")
 }

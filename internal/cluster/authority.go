@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// authority is the one that all certificates of a cluster are signed by.
+// authority signs all certificates of a cluster.
 type authority struct {
 	key         *ecdsa.PrivateKey
 	certificate *x509.Certificate
@@ -98,7 +98,7 @@ func (a *authority) server(path, name string, groups []string, hosts ...string) 
 // write writes the authority's own certificate.
 func (a *authority) write(path string) error { return os.WriteFile(path, a.pem, 0o600) }
 
-// tls is how to talk to a server of the cluster without being anybody.
+// tls returns the configuration of an anonymous client of the cluster.
 func (a *authority) tls() *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.certificate)

@@ -23,7 +23,7 @@ type Config struct {
 	// makes each namespace's ServiceAccount "default". A node needs them. Without them objects lie as they were written, and a pod
 	// needs no ServiceAccount. Defaults to none.
 	Controllers bool
-	// Flags are further ones of the API server.
+	// Flags are additional flags of the API server.
 	Flags []string
 }
 
@@ -36,7 +36,7 @@ func (c Config) programs() []string {
 	return names
 }
 
-// Cluster is one that runs. Its methods may be called at once, but those that stop and start parts of it.
+// Cluster is a running cluster. Its methods are safe for concurrent use, except those that stop and start parts of it.
 type Cluster struct {
 	config    Config
 	programs  map[string]string // their paths, by name
@@ -155,7 +155,7 @@ func (c *Cluster) StopAPI() {
 	c.api = nil
 }
 
-// ready asks the API server whether it is.
+// ready asks the API server whether it is ready.
 func (c *Cluster) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -213,8 +213,8 @@ func (c *Cluster) stop() {
 	}
 }
 
-// Address is that of the API server, with the port.
+// Address returns host and port of the API server.
 func (c *Cluster) Address() string { return c.address }
 
-// path is that of one of the cluster's files.
+// path returns the path of one of the cluster's files.
 func (c *Cluster) path(name string) string { return filepath.Join(c.slot.dir, name) }

@@ -74,7 +74,7 @@ func rights(t *testing.T, c *Cluster) {
 	kubectl(t, c, "--kubeconfig="+config, "get", "configmap", "kube-root-ca.crt", "--ignore-not-found")
 	_, err = c.Kubectl(t.Context(), "--kubeconfig="+config, "delete", "configmap", "first")
 	if err == nil || !strings.Contains(err.Error(), "forbidden") {
-		t.Errorf("a right that nobody granted: %v", err)
+		t.Errorf("a right that was not granted: %v", err)
 	}
 	events, err := c.Audit()
 	if err != nil {
@@ -117,7 +117,7 @@ func throughRelays(t *testing.T, c *Cluster) {
 	kubectl(t, c, "--kubeconfig="+configs[0], "get", "configmap", "first")
 }
 
-// stopAndStart has the same objects at the same address before and after, and one log of both; nobody can watch from before.
+// stopAndStart has the same objects at the same address before and after, and one log of both; a watch cannot resume.
 func stopAndStart(t *testing.T, c *Cluster) {
 	revision := kubectl(t, c, "get", "configmap", "first", "--output=jsonpath={.metadata.resourceVersion}")
 	kubectl(t, c, "annotate", "configmap", "first", "a=b")

@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// Kubeconfig is the path of one that may do anything.
+// Kubeconfig returns the path of the administrator's kubeconfig.
 func (c *Cluster) Kubeconfig() string { return c.path("admin.kubeconfig") }
 
-// KubeconfigFor writes one with a token of a ServiceAccount, which must be there, and returns its path. The token lasts a day.
+// KubeconfigFor writes a kubeconfig with a token of a ServiceAccount, which must be there, and returns its path. The token lasts a day.
 func (c *Cluster) KubeconfigFor(ctx context.Context, namespace, serviceAccount string) (string, error) {
 	token, err := c.Kubectl(ctx, "create", "token", serviceAccount, "--namespace="+namespace, "--duration=24h")
 	if err != nil {
@@ -25,7 +25,7 @@ func (c *Cluster) KubeconfigFor(ctx context.Context, namespace, serviceAccount s
 // KubectlPath is where kubectl is.
 func (c *Cluster) KubectlPath() string { return c.programs["kubectl"] }
 
-// Kubectl runs kubectl as one who may do anything, and returns what it printed.
+// Kubectl runs kubectl as the administrator, and returns what it printed.
 func (c *Cluster) Kubectl(ctx context.Context, args ...string) (string, error) {
 	return c.KubectlInput(ctx, "", args...)
 }

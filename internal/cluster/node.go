@@ -12,10 +12,10 @@ import (
 	"strings"
 )
 
-// ErrNodeUnavailable reports that this machine cannot run a node: it lacks programs, or the process is not root.
+// ErrNodeUnavailable reports that this machine cannot run a node: programs are missing, or the process is not root.
 var ErrNodeUnavailable = errors.New("no node can run here")
 
-// node is the one of a cluster.
+// node is the only node of a cluster.
 type node struct {
 	process *process
 	relay   *Relay // how it reaches the API server

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 func startAndWait() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	slot := newSlot(slots + 1) // which nobody else takes
+	slot := newSlot(slots + 1) // which no other test takes
 	if free, err := slot.take(); !free {
 		return fmt.Errorf("slot %d is taken (%v)", slot.number, err)
 	}
@@ -52,7 +52,7 @@ func startAndWait() error {
 	}
 	fmt.Println("it runs")
 	<-ctx.Done()
-	return errors.New("nobody has killed it")
+	return errors.New("the process was not killed")
 }
 
 // runPod runs a pod and waits until it is ready.

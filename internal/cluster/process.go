@@ -53,7 +53,7 @@ func (c *Cluster) startScript(name, script string, args ...string) (*process, er
 	return p, nil
 }
 
-// until waits until ask has no complaint, for two minutes at most.
+// until waits until ask returns nil, for two minutes at most.
 func (p *process) until(ctx context.Context, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -67,15 +67,15 @@ func (p *process) until(ctx context.Context, ask func(context.Context) error) er
 		select {
 		case <-ticks.C:
 		case <-p.ended:
-			return fmt.Errorf("%s has ended:\n%s", p.name, p.lastWords())
+			return fmt.Errorf("%s has ended:\n%s", p.name, p.logTail())
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %w: %w\n%s", p.name, ctx.Err(), err, p.lastWords())
+			return fmt.Errorf("%s: %w: %w\n%s", p.name, ctx.Err(), err, p.logTail())
 		}
 	}
 }
 
-// lastWords is the end of the log.
-func (p *process) lastWords() []byte {
+// logTail is the end of the log.
+func (p *process) logTail() []byte {
 	log, _ := os.ReadFile(p.log)
 	return log[max(0, len(log)-4096):]
 }
@@ -97,7 +97,7 @@ func run(ctx context.Context, script string, args ...string) (string, error) {
 	return output(exec.CommandContext(ctx, path, args...))
 }
 
-// output runs a command and returns what it printed. What it complained of is part of the error.
+// output runs a command and returns what it printed. Its standard error is part of the error.
 func output(command *exec.Cmd) (string, error) {
 	var complaints bytes.Buffer
 	command.Stderr = &complaints

@@ -11,7 +11,7 @@ import (
 	"sync"
 )
 
-// Relay is a way to the API server of its own, which can fail while others do not: one for each of two replicas, say.
+// Relay forwards connections to the API server. A test makes it fail to disconnect one client, such as one of two replicas.
 type Relay struct {
 	cluster  *Cluster
 	listener net.Listener
@@ -32,7 +32,7 @@ const (
 	cut
 )
 
-// Relay opens a way to the API server at a free port of 127.0.0.1. It ends with Close, which comes before that of the cluster.
+// Relay starts a relay to the API server at a free port of 127.0.0.1. It ends with Close, which comes before that of the cluster.
 func (c *Cluster) Relay() (*Relay, error) { return c.relayAt("127.0.0.1:0") }
 
 func (c *Cluster) relayAt(address string) (*Relay, error) {
@@ -48,7 +48,7 @@ func (c *Cluster) relayAt(address string) (*Relay, error) {
 // Address is where the relay listens.
 func (r *Relay) Address() string { return r.listener.Addr().String() }
 
-// Kubeconfig writes one like that at path, which is of this cluster, that takes this way, and returns its path.
+// Kubeconfig copies the kubeconfig at path with the relay as its server, and returns the path of the copy.
 func (r *Relay) Kubeconfig(path string) (string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *Relay) Cut() { r.set(cut) }
 // and get no answer.
 func (r *Relay) Freeze() { r.set(frozen) }
 
-// Mend has the way pass everything again. What was cut stays so.
+// Mend undoes Cut and Freeze. Closed connections stay closed.
 func (r *Relay) Mend() { r.set(passing) }
 
 // Open returns how many connections there are.
@@ -80,14 +80,14 @@ func (r *Relay) Open() int {
 	return len(r.conns)
 }
 
-// Tries returns how many connections anybody has ever asked for, those that were cut at once included.
+// Tries returns how many connections clients have opened, those that were cut at once included.
 func (r *Relay) Tries() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tries
 }
 
-// Close ends the way and its connections.
+// Close closes the relay and its connections.
 func (r *Relay) Close() {
 	_ = r.listener.Close()
 	r.set(cut)
@@ -135,7 +135,7 @@ func (r *Relay) accept() {
 	}
 }
 
-// relay serves one client until either end has no more to say.
+// relay serves one client until either end closes.
 func (r *Relay) relay(client net.Conn) {
 	server, err := new(net.Dialer).DialContext(context.Background(), "tcp", r.cluster.address)
 	if err != nil {

@@ -50,7 +50,7 @@ func newSlot(number int) *slot {
 	return &slot{number: number, dir: filepath.Join(os.TempDir(), "proxyfleet-cluster-"+strconv.Itoa(number))}
 }
 
-// take says whether nobody else has it. What was left in it is removed.
+// take locks the slot, removes leftover files, and reports whether the slot was free.
 func (s *slot) take() (free bool, err error) {
 	if s.lock, err = os.OpenFile(s.dir+".lock", os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return false, err

@@ -1,4 +1,4 @@
-// Package house holds no code. Its tests keep the rules that make the module one house: who may import whom, that every
+// Package house holds no code. Its tests check the rules of the module: what each package may import, that every
 // exported name is documented, that packages keep no state and start nothing by themselves, where secrets are revealed, and
 // that links in the documentation lead somewhere.
 //

@@ -20,7 +20,7 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// docProblems says where a package does not document itself. Each package has one package comment: with two, only the
+// docProblems reports where a package does not document itself. Each package has one package comment: with two, only the
 // order of file names decides what a reader sees first. Each exported name has a comment that begins with it, so that a
 // line of documentation found by searching says what it speaks of. In a group of constants or variables one comment may
 // speak for all, a struct's for its fields, and that of an interface for its only method; where an interface has more, each
@@ -49,7 +49,7 @@ func packageDocProblems(folder string, files []*file) []string {
 			continue
 		}
 		with = append(with, path.Base(file.path))
-		// Commands are described as whoever calls them knows them.
+		// Commands are described by the name that users type.
 		if name := file.Name.Name; name != "main" && !beginsWith(file.Doc, "Package "+name) {
 			problems = append(problems, fmt.Sprintf("%s: the package comment does not begin with %q", file.path, "Package "+name))
 		}
@@ -139,7 +139,7 @@ func nameProblem(name *ast.Ident, doc *ast.CommentGroup) []undocumented {
 	return nil
 }
 
-// beginsWith says whether a comment's first words are these, an article before them aside.
+// beginsWith reports whether a comment's first words are these, an article before them aside.
 func beginsWith(doc *ast.CommentGroup, words string) bool {
 	text := doc.Text()
 	for _, article := range []string{"A ", "An ", "The "} {

@@ -19,7 +19,7 @@ import (
 // package is ".". Every other package has its import path.
 type graph map[string][]string
 
-// rules say who may import whom. In them, "..." at the end of a name stands for the package and all below it.
+// rules say what each package may import. In them, "..." at the end of a name stands for the package and all below it.
 type rules struct {
 	rows []row
 	bans []ban
@@ -85,7 +85,7 @@ func (r rules) banProblems(g graph, pkg string) []string {
 	return problems
 }
 
-// nameProblems finds rules about packages that do not exist, so that a slip of the pen in a rule cannot pass for a rule
+// nameProblems finds rules about packages that do not exist, so that a typo in a rule cannot pass for a rule
 // that holds.
 func (r rules) nameProblems(g graph) []string {
 	var names []string
@@ -129,7 +129,7 @@ func (g graph) chain(from, name string) []string {
 	return nil
 }
 
-// matches says whether one of the names stands for the package.
+// matches reports whether one of the names stands for the package.
 func matches(names, pkg string) bool {
 	return slices.ContainsFunc(strings.Fields(names), func(name string) bool {
 		above, deep := strings.CutSuffix(name, "...")

@@ -5,7 +5,7 @@ import "testing"
 const (
 	// leaves are the packages that people take one by one.
 	leaves = "./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
-	// implementations stand behind a contract, and whoever wants one names it.
+	// implementations stand behind a contract, and a program names those that it needs.
 	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
 	// suites are conformance tests that happen to be importable.
@@ -16,20 +16,20 @@ const (
 	tracing = " go.opentelemetry.io/otel/trace go.opentelemetry.io/otel/trace/noop go.opentelemetry.io/otel/attribute go.opentelemetry.io/otel/codes"
 )
 
-// house is who may import whom. A package may import the standard library and what its row names; a package without a
+// house has the import rules. A package may import the standard library and what its row names; a package without a
 // row fails, so that each new one is thought about once. What a row lets in brings its own dependencies along: those are
 // for the bans. The table says what the design is. It is not edited to make a build pass.
 var house = rules{
 	rows: []row{
 		{".", leaves + " k8s.io/client-go/util/workqueue" + tracing,
-			"the root joins the leaves by a queue; whoever embeds it brings the implementations they want, and pays for no other"},
+			"the root joins the leaves by a queue; a program that embeds it links only the implementations that it names"},
 
 		{"./secret", "",
 			"secret sits below every other package, because the model, the providers and the leases all carry credentials"},
 		{"./proxy", "./secret",
-			"the model and its contracts are everybody's vocabulary, so they cost nobody anything"},
+			"the model and its contracts are imported by most packages, so they have no dependencies"},
 		{"./provider", "./secret" + tracing,
-			"the provider contract is what a stranger implements: it stands without the model, and its configuration is JSON, not YAML"},
+			"the provider contract is implemented in other modules: it stands without the model, and its configuration is JSON, not YAML"},
 		{"./health", "./secret golang.org/x/net/proxy" + tracing,
 			"the probing engine is fed and lists nothing; only SOCKS needs a module"},
 		{"./lease", "./secret",
@@ -59,9 +59,9 @@ var house = rules{
 		{"./store/bolt", "./secret ./proxy ./internal/boltfile go.etcd.io/bbolt/...",
 			"a store serves the contract of proxy, and works without the reconciler"},
 		{"./internal/boltfile", "go.etcd.io/bbolt/...",
-			"two files are bbolt's, and neither shall be believed for want of the other's checks; what they hold is not its business"},
+			"two files are bbolt's, and both need the same checks, whatever they hold"},
 		{"./manifest", "./secret ./proxy sigs.k8s.io/yaml sigs.k8s.io/json go.yaml.in/yaml/v2 github.com/fsnotify/fsnotify",
-			"documents become declarations and secrets of the model; who reconciles them is not its business"},
+			"documents become declarations and secrets of the model; it works without the reconciler"},
 
 		{"./provider/local", "./secret ./provider",
 			"a provider knows its contract and its backend"},
@@ -97,7 +97,7 @@ var house = rules{
 		{"./internal/testenv", "./internal/programs ./internal/cluster",
 			"it gives tests what they need from outside this module"},
 		{"./hack/testenv/k8s/cluster", "./internal/cluster",
-			"it runs the cluster of the tests for somebody who tries things"},
+			"it runs the cluster of the tests for experiments"},
 		{"./internal/house ./internal/released ./internal/walk ./deploy", "",
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
@@ -116,7 +116,7 @@ var house = rules{
 		{who: "./...", except: ". " + programs, never: ".",
 			why: "a part that needs the root cannot be taken alone"},
 		{who: "./...", except: programs, never: implementations,
-			why: "an implementation is chosen by who puts a program together, and by nobody on their behalf"},
+			why: "an implementation is chosen by the program, never by a library package"},
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},

@@ -55,7 +55,7 @@ var (
 	linked    = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 )
 
-// linkProblems says which links of a page lead nowhere: to no file or folder of the module, or to no heading. Links to
+// linkProblems reports which links of a page lead nowhere: to no file or folder of the module, or to no heading. Links to
 // other sites are not followed.
 func linkProblems(module fs.FS, page string) []string {
 	text, err := fs.ReadFile(module, page)

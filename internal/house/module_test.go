@@ -17,7 +17,7 @@ func TestModule(t *testing.T) {
 	}
 }
 
-// moduleProblems says what in a go.mod would trouble those who require the module.
+// moduleProblems reports what in a go.mod would trouble those who require the module.
 func moduleProblems(t *testing.T, file string) []string {
 	t.Helper()
 	if _, err := os.Stat(file); err != nil {
@@ -40,10 +40,10 @@ func moduleProblems(t *testing.T, file string) []string {
 	}
 	var problems []string
 	for _, replace := range mod.Replace {
-		problems = append(problems, "replace "+replace.Old.Path+": nobody but us would build with it")
+		problems = append(problems, "replace "+replace.Old.Path+": it has no effect in modules that require this one")
 	}
 	for _, exclude := range mod.Exclude {
-		problems = append(problems, "exclude "+exclude.Path+": nobody but us would build with it")
+		problems = append(problems, "exclude "+exclude.Path+": it has no effect in modules that require this one")
 	}
 	for _, tool := range mod.Tool {
 		problems = append(problems, "tool "+tool.Path+": its requirements would become those of all who require this module; it belongs into tools/go.mod")
@@ -74,8 +74,8 @@ exclude example.com/b v1.0.0
 		t.Fatal(err)
 	}
 	want := []string{
-		"replace example.com/a: nobody but us would build with it",
-		"exclude example.com/b: nobody but us would build with it",
+		"replace example.com/a: it has no effect in modules that require this one",
+		"exclude example.com/b: it has no effect in modules that require this one",
 		"tool example.com/linter: its requirements would become those of all who require this module; it belongs into tools/go.mod",
 		"toolchain go1.26.8: the go line says enough",
 	}

@@ -27,7 +27,7 @@ var reveals = []reveal{
 	{"wake.go", "wake.digest", "digests them with a seed of the process, so that a rotated secret wakes its proxies"},
 	{"health/http_prober.go", "attempt.login", "shows the proxy that is probed its own credentials"},
 	{"discovery/gate.go", "newGate", "digests the API's token once, so that comparing takes constant time"},
-	{"discovery/leases.go", "showLease", "whoever was granted the lease needs the credentials; no other answer has them"},
+	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},
 	{"cmd/proxyfleet/internal/app/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},

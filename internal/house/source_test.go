@@ -77,7 +77,7 @@ func loadSource(t *testing.T) *source {
 	return s
 }
 
-// holdsPackages says whether a folder belongs to the module, by the rules of the go command.
+// holdsPackages reports whether a folder belongs to the module, by the rules of the go command.
 func holdsPackages(module fs.FS, path string) bool {
 	name := filepath.Base(path)
 	if name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor" {

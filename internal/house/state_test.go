@@ -21,14 +21,14 @@ func TestState(t *testing.T) {
 	}
 }
 
-// stateProblems says where a package acts before anybody calls it, or shares state between all who use it. Two fleets in
+// stateProblems reports where a package acts before it is called, or shares state between its callers. Two fleets in
 // one process, or two tests at once, must not meet in a variable, and importing a package must change nothing. So there
 // are no init functions, and a package-level variable is one of:
 //
 //   - the blank one, which asserts at compile time that a type fulfils an interface;
 //   - an embedded file;
-//   - a sentinel error that is a literal of an error type, which is nobody's to change;
-//   - what whoever gets it cannot change: the result of one of the calls in immutable, or an array, which is copied.
+//   - a sentinel error that is a literal of an error type, which callers do not change;
+//   - a value that callers cannot change: the result of one of the calls in immutable, or an array, which is copied.
 //
 // A table that would be a map or a slice is a switch or a function that returns it.
 func (s *source) stateProblems(f *folder) []string {
@@ -38,11 +38,11 @@ func (s *source) stateProblems(f *folder) []string {
 			switch d := decl.(type) {
 			case *ast.FuncDecl:
 				if d.Recv == nil && d.Name.Name == "init" {
-					problems = append(problems, s.at(d)+": an init function acts before anybody asked: do it in a constructor")
+					problems = append(problems, s.at(d)+": an init function runs on import: do it in a constructor")
 				}
 			case *ast.GenDecl:
 				for _, name := range variables(d) {
-					problems = append(problems, s.at(name)+": "+name.Name+" is state that everybody shares: put it into a value that somebody makes")
+					problems = append(problems, s.at(name)+": "+name.Name+" is global state: put it into a value that a constructor returns")
 				}
 			}
 		}
@@ -155,18 +155,18 @@ var defaults = &Config{}
 var errTable = map[string]int{}
 `
 	want := []string{
-		"a.go:23: an init function acts before anybody asked: do it in a constructor",
-		"a.go:24: count is state that everybody shares: put it into a value that somebody makes",
-		"a.go:25: table is state that everybody shares: put it into a value that somebody makes",
-		"a.go:26: list is state that everybody shares: put it into a value that somebody makes",
-		"a.go:27: a is state that everybody shares: put it into a value that somebody makes",
-		"a.go:27: c is state that everybody shares: put it into a value that somebody makes",
-		"a.go:28: once is state that everybody shares: put it into a value that somebody makes",
-		"a.go:29: made is state that everybody shares: put it into a value that somebody makes",
-		"a.go:30: x is state that everybody shares: put it into a value that somebody makes",
-		"a.go:30: y is state that everybody shares: put it into a value that somebody makes",
-		"a.go:31: defaults is state that everybody shares: put it into a value that somebody makes",
-		"a.go:32: errTable is state that everybody shares: put it into a value that somebody makes",
+		"a.go:23: an init function runs on import: do it in a constructor",
+		"a.go:24: count is global state: put it into a value that a constructor returns",
+		"a.go:25: table is global state: put it into a value that a constructor returns",
+		"a.go:26: list is global state: put it into a value that a constructor returns",
+		"a.go:27: a is global state: put it into a value that a constructor returns",
+		"a.go:27: c is global state: put it into a value that a constructor returns",
+		"a.go:28: once is global state: put it into a value that a constructor returns",
+		"a.go:29: made is global state: put it into a value that a constructor returns",
+		"a.go:30: x is global state: put it into a value that a constructor returns",
+		"a.go:30: y is global state: put it into a value that a constructor returns",
+		"a.go:31: defaults is global state: put it into a value that a constructor returns",
+		"a.go:32: errTable is global state: put it into a value that a constructor returns",
 	}
 	s, folder := snippet(t, map[string]string{"a.go": text, "a_test.go": "package p\n\nvar count int\n"})
 	if diff := cmp.Diff(want, s.stateProblems(folder)); diff != "" {

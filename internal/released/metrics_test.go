@@ -43,7 +43,7 @@ func (f *fleet) scrape(t *testing.T) string {
 	return string(text)
 }
 
-// missingIn returns what a scrape lacks of a row: name, type, and labels with the values that are always there.
+// missingIn returns the parts of a row that are missing in a scrape: name, type, and labels with the values that are always there.
 func missingIn(scrape, row string) string {
 	name, rest := column(row)
 	kind, labels := column(rest)

@@ -1,4 +1,4 @@
-// Package testenv has what the tests of several packages need: programs, clusters, and the rule for a test that lacks them.
+// Package testenv has what the tests of several packages need: programs, clusters, and the rule for when they are missing.
 package testenv
 
 import (

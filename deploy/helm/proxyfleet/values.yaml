@@ -15,7 +15,7 @@ namespaced: false
 fleet:
   providers: []
 
-# The Secret whose key "token" callers of the API must know. It is made by hand: there is no default that somebody could know.
+# The Secret whose key "token" callers of the API must know. It is made by hand: a default would be public.
 token:
   secretName: proxyfleet-token
 

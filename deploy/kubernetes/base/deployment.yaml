@@ -59,7 +59,7 @@ spec:
           containerPort: 8090
         - name: metrics
           containerPort: 8091
-        # Until nobody sends requests here any more: the process takes none once it is told to end.
+        # Waits until the Service has dropped the pod: the process accepts no request after SIGTERM.
         lifecycle:
           preStop:
             sleep:
@@ -103,7 +103,7 @@ spec:
           name: proxyfleet-config
       - name: token
         secret:
-          secretName: proxyfleet-token # made by hand: there is no default that somebody could know
+          secretName: proxyfleet-token # made by hand: a default would be public
       # Images with cloud-init's documents are made there, for kvm and kvm2. They hold secrets, which no disk shall see.
       - name: tmp
         emptyDir:

@@ -1,6 +1,6 @@
 # Who may speak to a replica: pods of this cluster, for leases and for metrics; kubelets always may. Where a replica may go:
 # names, and by TCP wherever an API server, a proxy or a provider's cloud may be, which is everywhere but for link-local
-# addresses. Whoever may create a Proxy tells it where to connect to, and shall not point it at the metadata of its machine.
+# addresses. A user who creates a Proxy chooses where it connects, and must not point it at the metadata of its machine.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# A fleet for one namespace: it keeps the Proxies of that namespace, and has no rights beyond it. Somebody with rights on the
+# A fleet for one namespace: it keeps the Proxies of that namespace, and has no rights beyond it. A user with rights on the
 # cluster installs ../../../api/v1alpha1/crds and makes the namespace first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -51,7 +51,7 @@ func serveDuring(o options, command []string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	config, err := newTLSConfig(o.caFile) // not before the addresses are ours, for it replaces the file of whoever has them
+	config, err := newTLSConfig(o.caFile) // not before the addresses are ours, for it replaces the file of the process that has them
 	if err != nil {
 		return 0, err
 	}

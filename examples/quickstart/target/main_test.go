@@ -41,7 +41,7 @@ func command(t *testing.T, args ...string) (cmd *exec.Cmd, plain, secure, caFile
 	return cmd, plain, secure, caFile
 }
 
-// free is an address that nobody listens on. Its port is below those that Linux gives to whoever takes any, so that nobody comes
+// free is an address without a listener. Its port is below the ephemeral range of Linux, so that no other process comes
 // in between.
 func free() string {
 	for {

@@ -33,7 +33,7 @@ cat >"$dir/cni/node.conflist" <<C
   {"type": "bridge", "bridge": "pods", "isGateway": true, "hairpinMode": true, "ipam": {"type": "host-local",
     "ranges": [[{"subnet": "10.199.$n.0/24"}]], "routes": [{"dst": "10.198.$n.0/24"}, {"dst": "10.96.0.1/32"}]}}]}
 C
-# Nobody here may ask for a better place when memory is short, or use AppArmor.
+# No process here may lower its OOM score, or use AppArmor.
 cat >"$dir/containerd.toml" <<C
 version = 2
 root = "$dir/containerd"

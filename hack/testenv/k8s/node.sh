@@ -4,7 +4,7 @@
 #
 # It is a machine within the machine: its own network, mounts and processes, and kernel settings that only seem to change. The wire
 # to it has 10.198.N.1 at this side and 10.198.N.2 at its own; pods are in 10.199.N.0/24, reach 10.198.N.1 and nothing else. It
-# ends, with all of it, on SIGTERM and when its standard input ends: then it does not outlive whoever started it. DIR has
+# ends, with all of it, on SIGTERM and when its standard input ends: then it does not outlive its parent. DIR has
 #
 #   node.kubeconfig        of system:node:node1, for an API server that is reached at 10.198.N.1
 #   kubelet.crt, .key      the kubelet's own, for 10.198.N.2

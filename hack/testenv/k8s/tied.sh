@@ -1,5 +1,5 @@
 #!/bin/bash
-# tied.sh COMMAND…: runs a command that is killed when standard input ends, so that it does not outlive whoever started it.
+# tied.sh COMMAND…: runs a command that is killed when standard input ends, so that it does not outlive its parent.
 exec {input}<&0
 "$@" </dev/null {input}<&- &
 command=$!

@@ -2,12 +2,12 @@
 # host.sh DIR: one real hypervisor in namespaces of its own, in the foreground: libvirtd with QEMU, reached through sshd.
 #
 # It is a machine within the machine: its own network (10.98.N.0/24, guests in 10.99.N.0/24), mounts, users and processes. It ends,
-# with all of it, on SIGTERM and, where its standard input is a pipe, when that ends: then it does not outlive whoever started it.
+# with all of it, on SIGTERM and, where its standard input is a pipe, when that ends: then it does not outlive its parent.
 # DIR is a folder of its own and gets
 #
 #   env                    ADDRESS of sshd, its HOST's address, GATEWAY (this side of the wire), POOL, GUESTS, and LEADER, the
 #                          process whose namespaces they are; written last
-#   id, other, encrypted   keys: of user fleet, of nobody, and id behind a passphrase
+#   id, other, encrypted   keys: of user fleet, of no user, and id behind a passphrase
 #   known_hosts, host_key  what the host is known by, and its key
 #   libvirtd.pid, sshd.pid process ids, as those inside see them
 #   libvirtd.log, sshd.log, host.log

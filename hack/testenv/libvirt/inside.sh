@@ -46,7 +46,7 @@ mount --bind "$dir/home" /home
 chmod 000 /run/nokvm
 [[ -e /dev/kvm ]] && mount --bind /run/nokvm /dev/kvm
 
-# As Debian has it: everybody reaches libvirtd's socket, and polkit lets in the group libvirt. There is no systemd here to start polkit.
+# As Debian has it: every user reaches libvirtd's socket, and polkit lets in the group libvirt. There is no systemd here to start polkit.
 mkdir -p /run/dbus
 dbus-daemon --system --fork --nopidfile
 /usr/lib/polkit-1/polkitd --no-debug </dev/null &
