@@ -6,7 +6,7 @@ package main
 import (
 	"os"
 
-	"github.com/proxyfleet/fleet/cmd/proxyfleet/internal/app"
+	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/kvm"
 	"github.com/proxyfleet/fleet/provider/kvm2"
@@ -15,12 +15,12 @@ import (
 )
 
 func main() {
-	os.Exit(app.Main(os.Args[1:], types(), os.Stdout, os.Stderr))
+	os.Exit(command.Main(os.Args[1:], types(), os.Stdout, os.Stderr))
 }
 
 // types are the providers that a configuration may name.
-func types() map[string]app.ProviderType {
-	return map[string]app.ProviderType{
+func types() map[string]command.ProviderType {
+	return map[string]command.ProviderType{
 		"gcp":   {New: gcp.New, Outlives: true},
 		"kvm":   {New: kvm.New, Outlives: true},
 		"kvm2":  {New: kvm2.New, Outlives: true},

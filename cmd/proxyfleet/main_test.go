@@ -19,7 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/proxyfleet/fleet/cmd/proxyfleet/internal/app"
+	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/discovery/client"
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
 	"github.com/proxyfleet/fleet/secret"
@@ -43,8 +43,8 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	known := types()
-	known["example"] = app.ProviderType{New: examplecloud.New, Outlives: true}
-	os.Exit(app.Main(os.Args[1:], known, os.Stdout, os.Stderr))
+	known["example"] = command.ProviderType{New: examplecloud.New, Outlives: true}
+	os.Exit(command.Main(os.Args[1:], known, os.Stdout, os.Stderr))
 }
 
 // patience bounds whatever a test waits for. It is for machines that have other things to do.
@@ -75,8 +75,8 @@ func within(t *testing.T, patience, every time.Duration, missing func() string) 
 	}
 }
 
-// command returns the program, ready to be started.
-func command(ctx context.Context, args ...string) *exec.Cmd {
+// newProcess returns the program, ready to be started.
+func newProcess(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
 	cmd.Env = append(os.Environ(), asProgram+"=1", "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE")) // else each call takes a second
 	return cmd
@@ -94,7 +94,7 @@ func call(t *testing.T, args ...string) result {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	cmd := command(ctx, args...)
+	cmd := newProcess(ctx, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	if _, failed := errors.AsType[*exec.ExitError](err); err != nil && !failed {
@@ -117,7 +117,7 @@ type server struct {
 func launch(t *testing.T, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, log: new(journal)}
-	s.cmd = command(t.Context(), append([]string{"run", "--listen", "127.0.0.1:0", "--log-level", "debug"}, args...)...)
+	s.cmd = newProcess(t.Context(), append([]string{"run", "--listen", "127.0.0.1:0", "--log-level", "debug"}, args...)...)
 	s.cmd.Stderr = s.log
 	s.reap = sync.OnceFunc(func() { _ = s.cmd.Wait() })
 	if err := s.cmd.Start(); err != nil {

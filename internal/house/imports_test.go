@@ -11,7 +11,7 @@ const (
 	// suites are conformance tests that happen to be importable.
 	suites = "./proxy/storetest ./provider/providertest"
 	// programs put the parts together.
-	programs = "./cmd/... ./examples/..."
+	programs = "./command/... ./cmd/... ./examples/..."
 	// tracing is what a package needs that makes spans with a TracerProvider it is given.
 	tracing = " go.opentelemetry.io/otel/trace go.opentelemetry.io/otel/trace/noop go.opentelemetry.io/otel/attribute go.opentelemetry.io/otel/codes"
 )
@@ -102,6 +102,8 @@ var house = rules{
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},
+		{"./command/...", "...",
+			"the command line joins everything"},
 		{"./cmd/...", "...",
 			"the binary joins everything"},
 		{"./examples/...", "...",
@@ -120,14 +122,14 @@ var house = rules{
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},
-		{who: "./...", except: "./metrics ./cmd/...", never: "github.com/prometheus/...",
+		{who: "./...", except: "./metrics ./command/... ./cmd/...", never: "github.com/prometheus/...",
 			why: "packages tell their recorders, and the binary decides where the figures go"},
 		{who: "./secret ./proxy ./lease", never: "go.opentelemetry.io/...",
 			why: "they make no spans"},
-		{who: "./...", except: "./provider/gcp ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
+		{who: "./...", except: "./provider/gcp ./command/... ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
 			why: "the global package is state that a library must not touch, and it brings net/http and the propagators along; " +
 				"gcp wraps the transport of its SDK"},
-		{who: "./...", except: "./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
+		{who: "./...", except: "./command/... ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
 		{who: "./...", except: suites + " ./internal/testenv ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},

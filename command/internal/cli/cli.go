@@ -1,0 +1,77 @@
+// Package cli has what the server's and the client's commands share: exit codes, the printing of errors, flag types and the token.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+)
+
+// The exit codes other than 0.
+const (
+	ExitFailure = 1
+	ExitUsage   = 2
+)
+
+// Execute runs the command that args name, prints its error, and returns the exit code.
+func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
+	parsed := false
+	root.PersistentPreRun = func(*cobra.Command, []string) { parsed = true }
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	command, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return 0
+	}
+	if _, ok := errors.AsType[*UsageError](err); ok || !parsed {
+		line := strings.Join(strings.Fields(err.Error()), " ") // cobra's suggestions span several lines
+		PrintError(stderr, fmt.Errorf("%s (see '%s --help')", line, command.CommandPath()))
+		return ExitUsage
+	}
+	PrintError(stderr, err)
+	return ExitFailure
+}
+
+// PrintError prints an error, one line for each of its problems.
+func PrintError(w io.Writer, err error) {
+	for line := range strings.Lines(err.Error()) {
+		fmt.Fprintf(w, "proxyfleet: %s\n", Printable(strings.TrimRight(line, "\n")))
+	}
+}
+
+// Printable returns text as one line without control characters. Messages quote the answers of proxies and backends, which
+// must not control the terminal.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}
+
+// UsageError reports wrong flags or arguments.
+type UsageError struct{ problem string }
+
+// Error returns the problem.
+func (e *UsageError) Error() string { return e.problem }
+
+// Usagef returns an error about wrong flags or arguments. [Execute] adds a pointer to --help and returns [ExitUsage].
+func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
+
+// RequireSubcommand is the RunE of a command that only groups others. It fails, so that a script with an empty variable does
+// not appear to succeed.
+func RequireSubcommand(cmd *cobra.Command, _ []string) error {
+	var names []string
+	for _, sub := range cmd.Commands() {
+		names = append(names, sub.Name())
+	}
+	return Usagef("%s what? It takes one of: %s", cmd.Name(), strings.Join(names, ", "))
+}
