@@ -19,7 +19,7 @@ import (
 // HTTPProber probes a proxy with one GET request for the target's URL. The zero value is ready for use.
 //
 // Through an http or https proxy, an http URL is requested from the proxy in absolute form, and an https URL through a
-// CONNECT tunnel. Through a socks5 proxy both go through a tunnel. Names of probed hosts are resolved by the proxy.
+// CONNECT tunnel. Through a SOCKS5 proxy both go through a tunnel. Names of probed hosts are resolved by the proxy.
 // Credentials go to an HTTP proxy as Basic, unasked, and to a SOCKS5 proxy by user name and password.
 //
 // The status of the answer decides; its body is not read. Where an HTTP proxy passes on the answer to an http URL, the
@@ -94,7 +94,7 @@ func (a *attempt) converse(ctx context.Context) *failure {
 	}
 	secure := a.url.Scheme == schemeHTTPS
 	switch {
-	case a.target.Scheme == schemeSOCKS5:
+	case a.target.Scheme == schemeSOCKS5, a.target.Scheme == schemeSOCKS5H:
 		if f := a.connectSOCKS(); f != nil {
 			return f
 		}

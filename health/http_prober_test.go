@@ -31,6 +31,7 @@ func TestProbeThroughEveryProxy(t *testing.T) {
 		{"http", "http", forwardProxy(t, false, testUser, testPassword), forwardProxy(t, false, "", "")},
 		{"https", "https", forwardProxy(t, true, testUser, testPassword), forwardProxy(t, true, "", "")},
 		{"socks5", "socks5", socks, socksProxy{}.start(t)},
+		{"socks5h", "socks5h", socks, socksProxy{}.start(t)},
 		{"socks5 that hangs up", "socks5", silent, socksProxy{}.start(t)},
 	} {
 		for _, o := range []*origin{plain, secure} {
@@ -48,7 +49,7 @@ func TestProbeThroughEveryProxy(t *testing.T) {
 				"unexpected status":    {through(t, p.scheme, p.open, o.URL+"/teapot"), health.PartyStatus, 418},
 			} {
 				t.Run(strings.Join([]string{p.name, o.URL[:strings.Index(o.URL, ":")], name}, "/"), func(t *testing.T) {
-					if c.status == 407 && p.scheme == "socks5" {
+					if c.status == 407 && strings.HasPrefix(p.scheme, "socks5") {
 						c.status = 0
 					}
 					r := health.HTTPProber{}.Probe(t.Context(), c.target)

@@ -35,7 +35,7 @@ type Target struct {
 	// starts without counters, verdict or latency. Empty is an incarnation like any other.
 	Incarnation string
 
-	// Scheme is the protocol that the proxy speaks: "http", "https" (HTTP inside TLS) or "socks5".
+	// Scheme is the protocol that the proxy speaks: "http", "https" (HTTP inside TLS), "socks5" or "socks5h".
 	Scheme string
 	// Host is the proxy's name or IP address, without brackets.
 	Host string
@@ -82,8 +82,8 @@ func (t Target) Validate() error {
 		}
 	}
 	check(t.Key != "", "Key: is missing")
-	check(slices.Contains([]string{schemeHTTP, schemeHTTPS, schemeSOCKS5}, t.Scheme),
-		"Scheme: %q is not one of http, https and socks5", t.Scheme)
+	check(slices.Contains([]string{schemeHTTP, schemeHTTPS, schemeSOCKS5, schemeSOCKS5H}, t.Scheme),
+		"Scheme: %q is not one of http, https, socks5 and socks5h", t.Scheme)
 	check(t.Host != "", "Host: is missing")
 	check(isPort(t.Port), "Port: %d is not within 1 to 65535", t.Port)
 	if _, _, err := parseURL(t.URL); err != nil {
@@ -101,9 +101,10 @@ func (t Target) Validate() error {
 
 // The schemes of proxies and of probed URLs.
 const (
-	schemeHTTP   = "http"
-	schemeHTTPS  = "https"
-	schemeSOCKS5 = "socks5"
+	schemeHTTP    = "http"
+	schemeHTTPS   = "https"
+	schemeSOCKS5  = "socks5"
+	schemeSOCKS5H = "socks5h"
 )
 
 // maxHostLen is the longest name that DNS allows. It also fits the single length byte of SOCKS5.

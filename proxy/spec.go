@@ -136,16 +136,19 @@ type CredentialsRef struct {
 	PasswordKey string `json:"passwordKey,omitempty"`
 }
 
-// +kubebuilder:validation:Enum=http;https;socks5
+// +kubebuilder:validation:Enum=http;https;socks5;socks5h
 
 // Scheme is how a client speaks to a proxy.
 type Scheme string
 
 // The schemes of a proxy.
 const (
-	HTTP   Scheme = "http"
-	HTTPS  Scheme = "https"
+	HTTP  Scheme = "http"
+	HTTPS Scheme = "https"
+	// SOCKS5 makes clients such as curl resolve host names themselves. Prefer SOCKS5H.
 	SOCKS5 Scheme = "socks5"
+	// SOCKS5H is the same protocol, with host names resolved by the proxy.
+	SOCKS5H Scheme = "socks5h"
 )
 
 // A rule that stands here and not at its field does not have the value quoted, which may hold a password by mistake.

@@ -160,8 +160,8 @@ func (p *problems) managedOnly(field string, set bool) {
 }
 
 func (p *problems) endpoint(e Endpoint) {
-	if !slices.Contains([]Scheme{HTTP, HTTPS, SOCKS5}, e.Scheme) {
-		p.add("spec.endpoint.scheme", "must be http, https or socks5, not %q", e.Scheme)
+	if !slices.Contains([]Scheme{HTTP, HTTPS, SOCKS5, SOCKS5H}, e.Scheme) {
+		p.add("spec.endpoint.scheme", "must be http, https, socks5 or socks5h, not %q", e.Scheme)
 	}
 	if !isHost(e.Host) {
 		p.add("spec.endpoint.host", "must be a host name or an IP address, without scheme, user, port or brackets")

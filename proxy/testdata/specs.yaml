@@ -49,6 +49,8 @@ valid:
           wuhFXluwJXNUetBbJe0yAjHBhAY=
           -----END CERTIFICATE-----
         serverName: proxy.example
+- name: external socks5h
+  spec: {mode: External, endpoint: {scheme: socks5h, host: proxy.example, port: 1080}}
 - name: external socks5 at an IPv6 address, with credentials
   spec:
     mode: External

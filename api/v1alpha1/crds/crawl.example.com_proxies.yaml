@@ -157,6 +157,7 @@ spec:
                     - http
                     - https
                     - socks5
+                    - socks5h
                     type: string
                   tls:
                     description: TLS is how the certificate of an https proxy is verified.
