@@ -28,6 +28,8 @@ need chromedriver chromium-driver
 need curl curl
 need jq jq
 need /usr/lib/python3/dist-packages/scrapy python3-scrapy
+need /usr/lib/python3/dist-packages/brotli.py python3-brotli
+need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need strace strace
 need libvirtd libvirt-daemon-system
 need virsh libvirt-clients

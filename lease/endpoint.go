@@ -12,7 +12,8 @@ import (
 type Endpoint struct {
 	Namespace string
 	Name      string
-	// Scheme is the protocol that the proxy speaks: http, https or socks5.
+	// Scheme is the protocol that the proxy speaks: http, https, socks5 or socks5h. With socks5h, clients such as curl let the
+	// proxy resolve names.
 	Scheme string
 	// Host is a name or an address, and an IPv6 address has no brackets.
 	Host string
@@ -32,11 +33,9 @@ func (e Endpoint) RevealURL() *url.URL {
 		host = "[" + host + "]"
 	}
 	u := &url.URL{Scheme: e.Scheme, Host: host + ":" + strconv.Itoa(e.Port)}
-	switch {
-	case !e.Password.IsZero():
+	if !e.User.IsZero() || !e.Password.IsZero() {
+		// An empty password keeps its colon: without it Python's requests and Scrapy do not log in.
 		u.User = url.UserPassword(e.User.Reveal(), e.Password.Reveal())
-	case !e.User.IsZero():
-		u.User = url.User(e.User.Reveal())
 	}
 	return u
 }

@@ -19,7 +19,7 @@ func TestRevealURL(t *testing.T) {
 		want           string
 	}{
 		{"no credentials", "proxy.test", "", "", "http://proxy.test:3128"},
-		{"user alone", "proxy.test", "me", "", "http://me@proxy.test:3128"},
+		{"user alone", "proxy.test", "me", "", "http://me:@proxy.test:3128"},
 		{"password alone", "proxy.test", "", "pw", "http://:pw@proxy.test:3128"},
 		{"every kind of character", "proxy.test", "a:b@c/d", "p%:@/?# ü", "http://a%3Ab%40c%2Fd:p%25%3A%40%2F%3F%23%20%C3%BC@proxy.test:3128"},
 		{"IPv4", "192.0.2.1", "", "", "http://192.0.2.1:3128"},

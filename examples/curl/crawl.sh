@@ -19,8 +19,9 @@ call() {
 for _ in 1 2 3; do
 	lease=$(call POST /v1/leases "$(jq -n --arg target "$target" '{$target, waitSeconds: 30}')")
 	id=$(jq -r .leaseID <<<"$lease")
-	# The URL of the proxy holds its password, so it is in a configuration on a pipe.
-	status=$(curl -s --max-time 60 -o "$page" -w '%{http_code}' -K <(jq -r '"proxy = " + (.proxy.url | @json)' <<<"$lease") "$url") || status=000
+	# The URL of the proxy holds its password, so it is in a configuration on a pipe. With socks5h the proxy resolves names.
+	# The empty --noproxy overrides no_proxy of the environment, which would let the request leave directly.
+	status=$(curl -s --noproxy '' --max-time 60 -o "$page" -w '%{http_code}' -K <(jq -r '"proxy = " + (.proxy.url | sub("^socks5:"; "socks5h:") | @json)' <<<"$lease") "$url") || status=000
 	case $status in
 		000 | 407) result=failed ;; # no answer, or the proxy's own
 		403) result=banned ;;

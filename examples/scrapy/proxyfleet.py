@@ -12,6 +12,7 @@ import math
 import os
 import re
 import uuid
+import zlib
 from io import BytesIO
 from time import monotonic
 from urllib.parse import quote
@@ -20,8 +21,7 @@ import tldextract
 from scrapy import signals
 from scrapy.core.downloader.handlers.http11 import TunnelError
 from scrapy.exceptions import IgnoreRequest, NotConfigured
-from scrapy.utils.defer import maybe_deferred_to_future
-from scrapy.utils.gz import gunzip
+from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
 from scrapy.utils.httpobj import urlparse_cached
 from twisted.internet import defer, error, task
 from twisted.web.client import Agent, FileBodyProducer, HTTPConnectionPool, ResponseFailed, readBody
@@ -30,10 +30,14 @@ from twisted.web.http_headers import Headers
 logger = logging.getLogger(__name__)
 
 IDEMPOTENT = {"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"}
+REDIRECTS = {301, 302, 303, 307, 308}
 
-# How long the API is let wait for a proxy at a time, and how long to wait where nobody says, in seconds.
-LONGEST_ASK = 30
-UNKNOWN_PAUSE = 1
+MAX_WAIT = 30  # seconds for which one call to the API waits for a proxy
+DEFAULT_PAUSE = 1  # seconds between two calls when the API names no time
+MAX_PAUSE = 5  # seconds between two attempts to deliver a report or a release
+CLOSE_TIMEOUT = 10  # seconds for which a closing spider waits for these
+MAX_DECODED = 1 << 20  # bytes of a body that are decompressed
+MAX_ENCODINGS = 4  # layers of compression that are removed
 
 
 class NoProxy(IgnoreRequest):
@@ -57,7 +61,7 @@ class LeaseMiddleware:
         self.ban_statuses = {int(s) for s in settings.getlist("PROXYFLEET_BAN_STATUSES", [403])}
         self.ban_texts = [t.encode() for t in settings.getlist("PROXYFLEET_BAN_TEXTS")]
         self.domain = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None, include_psl_private_domains=True)
-        self.held = {}  # the leases that are open, by ID
+        self.held = {}  # when each open lease expires, by ID
         crawler.signals.connect(self.spider_closed, signal=signals.spider_closed)
 
     @classmethod
@@ -71,41 +75,77 @@ class LeaseMiddleware:
         try:
             lease = await self._another(self._target(request), tried)
         except NoProxy as e:
+            await self._conclude(request, None)
             if tried:
                 raise NoProxy(f"{e}; {tried[-1]} got {request.meta['proxyfleet_reason']}") from e
             raise
         proxy = lease["proxy"]
-        name = f"{proxy['namespace']}/{proxy['name']}"
+        name = name_of(proxy)
         if not proxy["url"].startswith(("http://", "https://")):
             await self._end(lease["leaseID"])
-            raise NoProxy(f"{name} is no http proxy, and Scrapy knows no other: set PROXYFLEET_SELECTOR")
+            raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
         tried.append(name)
         request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
         request.meta["proxyfleet_proxy"] = name
         request.meta["proxyfleet_lease"] = lease["leaseID"]
 
     async def process_response(self, request, response, spider):
+        lease = request.meta.pop("proxyfleet_lease", None)
+        if lease is None:  # an earlier middleware has answered
+            return response
         outcome, again = self._classify(response)
-        await self._end(request.meta.pop("proxyfleet_lease", None), outcome)
+        request.meta["proxyfleet_outcome"] = outcome
+        await self._end(lease, self._judge(request, lease, outcome, response))
         if again and self._repeatable(request):
             return self._retry(request, response.status)
-        request.meta.pop("proxyfleet_tried", None)
+        await self._conclude(request, outcome)
+        hops = request.meta.pop("proxyfleet_hops", [])
+        if response.status in REDIRECTS:  # RedirectMiddleware copies meta to the next request
+            request.meta["proxyfleet_hops"] = [*hops, (lease, self._target(request))]
         return response
 
     async def process_exception(self, request, exception, spider):
-        if "proxyfleet_lease" not in request.meta:
+        lease = request.meta.pop("proxyfleet_lease", None)
+        if lease is None:
             return None
-        outcome, again, never_left = blame(exception)
-        await self._end(request.meta.pop("proxyfleet_lease"), outcome)
+        outcome, again, never_left = classify_failure(exception)
+        await self._end(lease, self._judge(request, lease, outcome))
         if again and (never_left or self._repeatable(request)) and self._attempts_left(request):
             return self._retry(request, exception)
-        request.meta.pop("proxyfleet_tried", None)
+        await self._conclude(request, outcome)
         return None
 
     async def spider_closed(self, spider):
         for lease in list(self.held):
             await self._end(lease)
-        await maybe_deferred_to_future(self.fleet.close())
+        await self.fleet.close()
+
+    def _judge(self, request, lease, outcome, response=None):
+        """Returns what to report of an attempt at once, and records what is true only if another proxy does better."""
+        report = {"result": outcome} if outcome else None
+        if outcome == "ok" and response.status in REDIRECTS:
+            return None  # it may lead to a block page, and must not end a series of bans
+        if outcome == "banned" and "proxyfleet_hops" in request.meta:
+            request.meta.setdefault("proxyfleet_suspicions", []).append((lease, report))
+            return None
+        return report
+
+    async def _conclude(self, request, outcome):
+        """Sends the reports that depend on the outcome of the last attempt. A page that refuses every proxy after a redirect
+        is a block page: the site that redirected has banned the proxy that it saw."""
+        request.meta.pop("proxyfleet_tried", None)
+        deadline = monotonic() + self.ttl
+        for lease, report in request.meta.pop("proxyfleet_suspicions", []):
+            if outcome == "ok":
+                await self.fleet.deliver([report_call(lease, report)], deadline)
+            elif report["result"] == "banned":
+                await self.fleet.deliver([report_call(self._redirector(request), report)], deadline)
+                return
+
+    def _redirector(self, request):
+        """Returns the last lease for another target in the redirects that led to a request, or else the last lease."""
+        hops, own = request.meta["proxyfleet_hops"], self._target(request)
+        return next((lease for lease, target in reversed(hops) if target != own), hops[-1][0])
 
     def _target(self, request):
         """The registrable domain of a request, or its host if it has none."""
@@ -113,23 +153,21 @@ class LeaseMiddleware:
         return self.domain(host).registered_domain or host
 
     def _classify(self, response):
-        """Says what to report of a response, if anything, and whether another proxy may do better."""
+        """Returns the outcome of a response, or None, and whether another proxy may do better."""
         if response.status == 407:  # https requests get a TunnelError instead
             return "failed", True
         if response.status == 429:
             return "rate_limited", True
         if response.status in self.ban_statuses or self._has_text(response):
             return "banned", True
-        if response.status in (502, 503, 504):  # the target's or the proxy's: nobody can tell
+        if response.status in (502, 503, 504):  # may come from the target or from the proxy
             return None, True
         return ("ok" if response.status < 500 else None), False
 
     def _has_text(self, response):
         if not self.ban_texts:
             return False
-        body = response.body
-        if response.headers.get("Content-Encoding") == b"gzip":
-            body = gunzip(body)
+        body = decode(response)
         return any(text in body for text in self.ban_texts)
 
     def _attempts_left(self, request):
@@ -150,7 +188,7 @@ class LeaseMiddleware:
         for count in range(1, len(tried) + 2):
             chosen = None
             for lease in await self._acquire(target, count, deadline):
-                if chosen is None and f"{lease['proxy']['namespace']}/{lease['proxy']['name']}" not in tried:
+                if chosen is None and name_of(lease["proxy"]) not in tried:
                     chosen = lease
                 else:
                     await self._end(lease["leaseID"])
@@ -159,42 +197,87 @@ class LeaseMiddleware:
         raise NoProxy(f"the fleet has no other proxy for {target}")
 
     async def _acquire(self, target, count, deadline):
-        """Acquires so many leases, and waits for them until the deadline. More than one is not waited for at first, because
-        the answer says whether there is anything to wait for."""
+        """Acquires count leases, and waits for them until the deadline. The first call for several does not wait, because its
+        answer shows whether waiting can help."""
         waits = count == 1
         body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": count}
         while True:
             began = monotonic()
-            wait = max(0, min(LONGEST_ASK, math.ceil(deadline - began))) if waits else 0
+            wait = max(0, min(MAX_WAIT, math.ceil(deadline - began))) if waits else 0
             waits = True
             status, answer = await self.fleet.call("POST", "/v1/leases", {**body, "waitSeconds": wait, "requestID": str(uuid.uuid4())}, wait)
             if status == 201:
                 leases = answer.get("leases") or [answer]
-                self.held.update((lease["leaseID"], True) for lease in leases)
+                self.held.update((lease["leaseID"], monotonic() + self.ttl) for lease in leases)
                 return leases
             if status not in (0, 409, 503):
                 raise NoProxy(f"the fleet answers {status}: {answer.get('message')}")
             if status == 409 and count > 1 and answer.get("atCapacity", 0) + answer.get("eligible", 0) < count:
                 raise NoProxy(f"there is no other proxy for {target}: {answer.get('message')}")
-            pause = answer.get("retryAfterSeconds") or UNKNOWN_PAUSE
+            pause = answer.get("retryAfterSeconds") or DEFAULT_PAUSE
             if status == 409 and monotonic() - began >= wait:
-                pause = 0  # it has waited itself
+                pause = 0  # the server has waited
             if monotonic() + pause >= deadline:
                 raise NoProxy(f"no proxy for {target}: {answer.get('message')}")
             await maybe_deferred_to_future(task.deferLater(self.reactor, pause))
 
-    async def _end(self, lease, outcome=None):
-        """Reports what came back, if there is something to say, and releases a lease."""
-        if self.held.pop(lease, None) is None:
-            return
-        path = f"/v1/leases/{quote(lease, safe='')}"
-        if outcome is not None:
-            await self.fleet.call("POST", path + "/report", {"result": outcome})
-        await self.fleet.call("DELETE", path)
+    async def _end(self, lease, report=None):
+        """Sends the report, if any, and releases the lease."""
+        expires = self.held.pop(lease, None)
+        if expires is not None:
+            calls = [report_call(lease, report)] if report else []
+            await self.fleet.deliver([*calls, ("DELETE", path_of(lease), None)], expires)
 
 
-def blame(exception):
-    """Says what to report of a failure, if anything, whether another proxy may do better, and whether nothing had left."""
+def name_of(proxy):
+    return f"{proxy['namespace']}/{proxy['name']}"
+
+
+def path_of(lease):
+    return f"/v1/leases/{quote(lease, safe='')}"
+
+
+def report_call(lease, report):
+    return "POST", path_of(lease) + "/report", report
+
+
+def decode(response):
+    """Removes the content encodings from the beginning of a body. Scrapy does so only after this middleware."""
+    body = response.body
+    encodings = b",".join(response.headers.getlist("Content-Encoding")).lower().split(b",")
+    for encoding in reversed(encodings[-MAX_ENCODINGS:]):
+        try:
+            body = decompress(encoding.strip(), body) or body
+        except Exception as e:  # each library has its own errors
+            logger.debug("Cannot decode %s as %r: %s", response, encoding, e)
+    return body
+
+
+def decompress(encoding, body):
+    """Removes one encoding. Scrapy asks for br and zstd only if their modules are installed."""
+    if encoding in (b"gzip", b"x-gzip", b"deflate"):
+        try:
+            return zlib.decompressobj(32 + zlib.MAX_WBITS).decompress(body, MAX_DECODED)  # with a gzip or zlib header
+        except zlib.error:
+            return zlib.decompressobj(-zlib.MAX_WBITS).decompress(body, MAX_DECODED)  # without one
+    if encoding == b"br":
+        import brotli
+
+        decoder, decoded, step = brotli.Decompressor(), bytearray(), 16  # it has no limit, so it gets small pieces
+        for at in range(0, len(body), step):
+            decoded += decoder.process(body[at : at + step])
+            if len(decoded) >= MAX_DECODED:
+                break
+        return bytes(decoded[:MAX_DECODED])
+    if encoding == b"zstd":
+        import zstandard
+
+        return zstandard.ZstdDecompressor().stream_reader(body, read_across_frames=True).read(MAX_DECODED)
+    return body
+
+
+def classify_failure(exception):
+    """Returns the outcome of a failure or None, whether another proxy may do better, and whether the request never left."""
     if isinstance(exception, TunnelError):
         status = re.search(r"'status': (\d+)", str(exception))
         target_is_down = status is not None and int(status.group(1)) >= 500
@@ -219,15 +302,45 @@ class Fleet:
         self.pool = HTTPConnectionPool(reactor)
         self.pool.maxPersistentPerHost = 16
         self.agent = Agent(reactor, connectTimeout=10, pool=self.pool)
+        self.pending = set()  # deliveries that are retried in the background
+        self.closes = math.inf  # when they stop
+
+    async def deliver(self, calls, deadline):
+        """Makes calls in order. While the server is unavailable, it retries them in the background until the deadline."""
+        if not await self._drain(calls):
+            retrying = deferred_from_coro(self._redeliver(calls, deadline))
+            self.pending.add(retrying)
+            retrying.addBoth(lambda _: self.pending.discard(retrying))
+
+    async def _redeliver(self, calls, deadline):
+        pause = 0.25
+        while monotonic() + pause < min(deadline, self.closes):
+            await maybe_deferred_to_future(task.deferLater(self.reactor, pause))
+            if await self._drain(calls):
+                return
+            pause = min(2 * pause, MAX_PAUSE)
+        logger.warning("A report or a release did not reach the fleet; the lease ends when it expires")
+
+    async def _drain(self, calls):
+        """Removes from the list the calls that the server answers, and reports whether it is empty."""
+        while calls:
+            try:
+                status, _ = await self._once(*calls[0], wait=0)
+            except Exception:  # a network error, or an answer that is not JSON
+                return False
+            if status >= 500:
+                return False
+            del calls[0]
+        return True
 
     async def call(self, method, path, body=None, wait=0):
-        """Returns the status and the decoded answer. Status 0 is an API that cannot be reached. What it says twice is said
-        once, so a call whose answer was lost is made again."""
+        """Returns the status and the decoded answer. Status 0 means that the API cannot be reached. Every call is idempotent,
+        so one whose answer was lost is repeated."""
         problem = None
         for _ in range(3):
             try:
                 return await self._once(method, path, body, wait)
-            except Exception as e:  # of the network, or an answer that is no JSON
+            except Exception as e:  # a network error, or an answer that is not JSON
                 problem = e
         logger.warning("The fleet cannot be reached: %s %s", method, type(problem).__name__)
         return 0, {"message": f"the fleet cannot be reached: {type(problem).__name__}"}
@@ -239,5 +352,7 @@ class Fleet:
         text = await maybe_deferred_to_future(readBody(response).addTimeout(30, self.reactor))
         return response.code, json.loads(text) if text else {}
 
-    def close(self):
-        return self.pool.closeCachedConnections()
+    async def close(self):
+        self.closes = monotonic() + CLOSE_TIMEOUT
+        await maybe_deferred_to_future(defer.DeferredList(list(self.pending)))
+        await maybe_deferred_to_future(self.pool.closeCachedConnections())

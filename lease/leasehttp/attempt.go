@@ -18,12 +18,13 @@ import (
 
 // attempt is one request through one proxy. It has a lease, and connections that are closed with it.
 type attempt struct {
+	*result
+	round   *round
 	t       *Transport
 	request *http.Request // the caller's
 	proxy   lease.Endpoint
 	target  string
 	number  int
-	held    *held
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -46,14 +47,15 @@ const (
 
 func newAttempt(n *round, l lease.Lease) *attempt {
 	a := &attempt{
-		t: n.t, request: n.request, proxy: l.Proxy, target: n.target, number: len(n.tried) + 1, held: n.t.hold(n.request, l),
+		t: n.t, request: n.request, proxy: l.Proxy, target: n.target, number: len(n.tried) + 1,
+		round: n, result: &result{held: n.t.hold(n.request, l)},
 	}
 	ctx, cancel := context.WithCancelCause(n.request.Context())
 	a.cancel = cancel
 	a.clock = time.AfterFunc(n.t.cfg.Timeout, func() { cancel(silence{n.t.cfg.Timeout}) })
 	a.ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		TLSHandshakeStart: func() {
-			if a.proxy.Scheme == "socks5" { // else the first one is with the proxy, and tunnelled says when it is over
+			if a.socks() { // else the first one is with the proxy, and tunnelled says when it is over
 				a.reach(securing)
 			}
 		},
@@ -71,29 +73,29 @@ func (a *attempt) reach(stage int32) {
 // sent says whether the target may have seen the request.
 func (a *attempt) sent() bool { return a.stage.Load() >= waiting }
 
-// make sends the request with a body. What came back is a response or an *Error. It has been reported, and the lease has ended
-// unless there is more of the body to read.
-func (a *attempt) make(body io.ReadCloser) (*http.Response, Verdict, error) {
+// run sends the request with a body, classifies the response or the *Error, and reports it. It ends the lease unless more of
+// the response's body is to be read.
+func (a *attempt) run(body io.ReadCloser) (*http.Response, error) {
 	done := a.held.use()
 	resp, head, err := a.exchange(body)
 	done()
-	more := err == nil && resp.Body != nil
-	v := a.t.cfg.Classify(resp, head, err)
+	a.verdict = a.t.cfg.Classify(resp, head, err)
+	report := a.round.judge(a, resp)
 	switch {
 	case err != nil:
 		a.t.cfg.Logger.Debug("An attempt failed", "proxy", nameOf(a.proxy), "target", a.target, "error", err)
-		a.end(v.Outcome)
-		return nil, v, err
-	case !more:
-		a.end(v.Outcome)
+		a.end(report)
+		return nil, err
+	case resp.Body == nil:
+		a.end(report)
 		resp.Body = whole(head)
-	case v.Outcome == lease.OK: // as long as it does not break off
-		resp.Body = a.rest(head, resp.Body, lease.OK)
+	case report.Outcome == lease.OK: // reported at the end of the body, which may still break off
+		resp.Body = a.rest(head, resp.Body, report)
 	default:
-		a.held.report(v.Outcome)
-		resp.Body = a.rest(head, resp.Body, "")
+		a.held.report(report)
+		resp.Body = a.rest(head, resp.Body, lease.Report{})
 	}
-	return resp, v, nil
+	return resp, nil
 }
 
 // exchange sends the request, and returns the response with the first bytes of its body. The response has no Body if those
@@ -115,7 +117,7 @@ func (a *attempt) exchange(body io.ReadCloser) (*http.Response, []byte, error) {
 	if err != nil {
 		return nil, nil, a.blame(err)
 	}
-	resp.Request = a.request.WithContext(context.WithValue(a.request.Context(), servedKey{}, nameOf(a.proxy)))
+	resp.Request = a.request.WithContext(context.WithValue(a.request.Context(), resultKey{}, a.result))
 	a.reach(receiving)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return resp, nil, nil
@@ -167,7 +169,10 @@ func (a *attempt) transport() *http.Transport {
 }
 
 // relayed says whether the proxy reads the request, and answers for a target that it cannot reach.
-func (a *attempt) relayed() bool { return a.request.URL.Scheme == "http" && a.proxy.Scheme != "socks5" }
+func (a *attempt) relayed() bool { return a.request.URL.Scheme == "http" && !a.socks() }
+
+// socks reports whether the proxy speaks SOCKS5. With both schemes net/http lets the proxy resolve names.
+func (a *attempt) socks() bool { return a.proxy.Scheme == "socks5" || a.proxy.Scheme == "socks5h" }
 
 // refused returns an error for a response that comes from the proxy and not from the target, as far as proxies say so.
 func (a *attempt) refused(resp *http.Response) error {
@@ -182,12 +187,12 @@ func (a *attempt) refused(resp *http.Response) error {
 }
 
 // end closes the connections and gives the lease back. Only the first call counts.
-func (a *attempt) end(o lease.Outcome) {
+func (a *attempt) end(r lease.Report) {
 	a.finish.Do(func() {
 		a.clock.Stop()
 		a.cancel(net.ErrClosed)
 		a.links.close()
-		a.held.end(o)
+		a.held.end(r)
 	})
 }
 

@@ -34,17 +34,17 @@ func whole(body []byte) io.ReadCloser {
 
 // rest is a body that is not all there yet. Its end, or closing it, is the end of the attempt.
 type rest struct {
-	a       *attempt
-	r       io.Reader
-	c       io.Closer
-	outcome lease.Outcome // what is to be reported if it does not break off
-	mu      sync.Mutex    // one read at a time
-	err     error
+	a      *attempt
+	r      io.Reader
+	c      io.Closer
+	report lease.Report // what is to be reported if it does not break off
+	mu     sync.Mutex   // one read at a time
+	err    error
 }
 
 // rest returns a body that begins with what was read of it.
-func (a *attempt) rest(head []byte, body io.ReadCloser, o lease.Outcome) io.ReadCloser {
-	b := &rest{a: a, r: io.MultiReader(bytes.NewReader(head), &paced{a, body}), c: body, outcome: o}
+func (a *attempt) rest(head []byte, body io.ReadCloser, report lease.Report) io.ReadCloser {
+	b := &rest{a: a, r: io.MultiReader(bytes.NewReader(head), &paced{a, body}), c: body, report: report}
 	if w, ok := body.(io.Writer); ok { // of a connection that has switched protocols
 		return struct {
 			*rest
@@ -67,11 +67,11 @@ func (b *rest) Read(p []byte) (int, error) {
 	case err == nil:
 		return n, nil
 	case errors.Is(err, io.EOF):
-		b.a.end(b.outcome)
+		b.a.end(b.report)
 		b.err = io.EOF
 	default:
 		b.err = b.a.blame(err)
-		b.a.end("")
+		b.a.end(lease.Report{})
 	}
 	return n, b.err
 }
@@ -79,7 +79,7 @@ func (b *rest) Read(p []byte) (int, error) {
 // Close ends the lease of a body that was not read to its end.
 func (b *rest) Close() error {
 	err := b.c.Close()
-	b.a.end(b.outcome)
+	b.a.end(b.report)
 	return err
 }
 

@@ -2,9 +2,7 @@ package leasehttp
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
-	"io"
 	"net/http"
 	"slices"
 
@@ -64,18 +62,11 @@ func (s Signs) Classify(resp *http.Response, body []byte, err error) Verdict {
 	return Verdict{Outcome: lease.OK}
 }
 
-// longestText bounds what is unpacked of a body to look for texts, in bytes.
-const longestText = 1 << 20
-
-// in says whether one of the texts is in the body. Whoever asks for gzip by themselves gets it packed.
+// in reports whether the decompressed body contains one of the texts.
 func (s Signs) in(resp *http.Response, body []byte) bool {
 	if len(s.Texts) == 0 {
 		return false
 	}
-	if resp.Header.Get("Content-Encoding") == "gzip" {
-		if unpacked, err := gzip.NewReader(bytes.NewReader(body)); err == nil {
-			body, _ = io.ReadAll(io.LimitReader(unpacked, longestText)) // as much as is there
-		}
-	}
+	body = decode(resp.Header, body)
 	return slices.ContainsFunc(s.Texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
 }

@@ -114,7 +114,7 @@ func (h *held) wanted() bool {
 }
 
 // end reports what came back, if there is something to say, and releases the lease.
-func (h *held) end(o lease.Outcome) {
+func (h *held) end(r lease.Report) {
 	h.mu.Lock()
 	h.ended = true
 	if h.timer != nil {
@@ -123,17 +123,17 @@ func (h *held) end(o lease.Outcome) {
 	h.mu.Unlock()
 	h.stop()
 	h.renewal.Wait()
-	h.report(o)
+	h.report(r)
 	h.call("release", func(ctx context.Context) error { return h.t.cfg.Store.Release(ctx, h.lease.ID) })
 }
 
 // report tells the store what came back, if there is something to say.
-func (h *held) report(o lease.Outcome) {
-	if o == "" {
+func (h *held) report(r lease.Report) {
+	if r.Outcome == "" {
 		return
 	}
 	h.call("report", func(ctx context.Context) error {
-		return h.t.cfg.Store.Report(ctx, h.lease.ID, lease.Report{Outcome: o})
+		return h.t.cfg.Store.Report(ctx, h.lease.ID, r)
 	})
 }
 

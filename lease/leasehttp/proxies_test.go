@@ -54,7 +54,7 @@ func newForward(t testing.TB, scheme, source string) *forward {
 	f.addr = l.Addr().(*net.TCPAddr).AddrPort()
 	l = counting{l, f}
 	switch scheme {
-	case "socks5":
+	case "socks5", "socks5h":
 		var all sync.WaitGroup
 		all.Go(func() { f.serveSOCKS(l, &all) })
 		f.close = sync.OnceFunc(func() { _ = l.Close(); f.cut(); all.Wait() })

@@ -20,6 +20,9 @@ type round struct {
 	session  string
 	patience time.Duration // how much longer it may wait for proxies
 	tried    []string      // the proxies that it was sent through
+
+	redirector *held // the lease whose response redirected the client here, or nil
+	suspicions []suspicion
 }
 
 // run sends the request until what came back is what the caller gets.
@@ -30,9 +33,12 @@ func (n *round) run() (*http.Response, error) {
 		return nil, n.unleased(err)
 	}
 	body := n.request.Body
+	var v Verdict
+	defer func() { n.conclude(v) }()
 	for {
 		a := newAttempt(n, leased)
-		resp, v, err := a.make(body)
+		resp, err := a.run(body)
+		v = a.verdict
 		n.tried = append(n.tried, nameOf(leased.Proxy))
 		if !v.Retry || len(n.tried) > n.t.cfg.Retries || !n.repeatable(a) {
 			return resp, err
@@ -121,7 +127,7 @@ func (n *round) another() (lease.Lease, error) {
 		chosen := slices.IndexFunc(leases, func(l lease.Lease) bool { return !slices.Contains(n.tried, nameOf(l.Proxy)) })
 		for i, l := range leases {
 			if i != chosen {
-				n.t.hold(n.request, l).end("") // it was not used
+				n.t.hold(n.request, l).end(lease.Report{}) // it was not used
 			}
 		}
 		if chosen >= 0 {

@@ -29,18 +29,6 @@ func Domain(r *http.Request) string {
 	return host
 }
 
-// Served returns the name of the proxy through which a response came, as namespace/name. It is empty for a response that did
-// not come from a [Transport], and for what was made of one without its Request.
-func Served(resp *http.Response) string {
-	if resp == nil || resp.Request == nil {
-		return ""
-	}
-	name, _ := resp.Request.Context().Value(servedKey{}).(string)
-	return name
-}
-
-type servedKey struct{}
-
 // nameOf returns the name of a proxy, without its credentials. One that was given none is known by its address.
 func nameOf(e lease.Endpoint) string {
 	switch {

@@ -41,6 +41,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
 	n := &round{t: t, request: r, target: t.cfg.Target(r), patience: t.cfg.Wait}
+	n.redirector = redirector(r, n.target)
 	if t.cfg.Session != nil {
 		n.session = t.cfg.Session(r)
 	}

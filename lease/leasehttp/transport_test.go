@@ -75,7 +75,7 @@ func site(w http.ResponseWriter, r *http.Request) {
 
 // TestEveryKindOfProxy sends requests through each kind of proxy to each kind of target.
 func TestEveryKindOfProxy(t *testing.T) {
-	for _, scheme := range []string{"http", "https", "socks5"} {
+	for _, scheme := range []string{"http", "https", "socks5", "socks5h"} {
 		for _, login := range []bool{false, true} {
 			for _, secure := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s, login %v, TLS %v", scheme, login, secure), func(t *testing.T) {
@@ -461,6 +461,7 @@ func TestWhoFailed(t *testing.T) {
 		}, by: leasehttp.Proxy, timeout: true},
 		{name: "target is down, TLS", secure: true, request: elsewhere("https://127.0.0.1:1/"), by: leasehttp.Target, status: 502},
 		{name: "target's certificate", secure: true, distrust: true, by: leasehttp.Target},
+		{name: "target's certificate, socks5h", scheme: "socks5h", secure: true, distrust: true, by: leasehttp.Target},
 		{name: "target's certificate, socks5", scheme: "socks5", secure: true, distrust: true, by: leasehttp.Target},
 		{name: "target says nothing", target: hang, by: leasehttp.Target, timeout: true},
 		{name: "target says nothing, TLS", secure: true, target: hang, by: leasehttp.Target, timeout: true},

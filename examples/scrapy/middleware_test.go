@@ -1,0 +1,151 @@
+package scrapy
+
+import (
+	"bytes"
+	"compress/flate"
+	"compress/gzip"
+	"compress/zlib"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/andybalholm/brotli"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+const blockPage = "Are you there, human? Are you there, human? Are you human?"
+
+// fixture is a lease store with its API. Its proxies answer in place of the sites.
+type fixture struct {
+	*testing.T
+	store *lease.Memory
+	api   http.Handler
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	needModules(t, "scrapy")
+	store, err := lease.NewMemory(lease.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: store})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &fixture{t, store, api}
+}
+
+// add adds a proxy whose login is a key without a password.
+func (f *fixture) add(name string, h http.HandlerFunc) lease.Candidate {
+	s := httptest.NewServer(h)
+	f.Cleanup(s.Close)
+	c := lease.Candidate{Key: name, Healthy: true, MaxLeases: 100, Endpoint: lease.Endpoint{
+		Name: name, Scheme: "http", Host: "127.0.0.1", Port: s.Listener.Addr().(*net.TCPAddr).Port, User: secret.New("KEY"),
+	}}
+	f.store.Set(c)
+	return c
+}
+
+// crawl runs the example spider, returns its output, and checks that it has released all leases.
+func (f *fixture) crawl(urls ...string) string {
+	f.Helper()
+	server := httptest.NewServer(f.api)
+	defer server.Close()
+	ctx, cancel := context.WithTimeout(f.Context(), 3*time.Minute)
+	defer cancel()
+	args := append([]string{"-B", "crawl.py", "--fleet", server.URL, "--wait", "0"}, urls...)
+	output, err := exec.CommandContext(ctx, python, args...).CombinedOutput()
+	f.Logf("%s", output)
+	if err != nil {
+		f.Fatal(err)
+	}
+	if open := f.store.Counts(); len(open) > 0 {
+		f.Errorf("leases are left open: %v", open)
+	}
+	return string(output)
+}
+
+func (f *fixture) wantCooldowns(name string, want ...string) {
+	f.Helper()
+	var got []string
+	for _, c := range f.store.View(name).Cooldowns {
+		got = append(got, c.Target)
+	}
+	if slices.Sort(want); !slices.Equal(got, want) {
+		f.Errorf("%s cools down for %v, want %v", name, got, want)
+	}
+}
+
+func TestBlockPages(t *testing.T) {
+	needModules(t, "brotli", "zstandard")
+	f := newFixture(t)
+	f.add("a", func(w http.ResponseWriter, r *http.Request) {
+		var b bytes.Buffer
+		var packer io.WriteCloser
+		encoding := strings.ToUpper(r.Host)
+		switch r.Host {
+		case "shop":
+			http.Redirect(w, r, "http://guard/", http.StatusFound)
+			return
+		case "guard":
+			fmt.Fprint(w, blockPage)
+			return
+		case "deflate":
+			packer = zlib.NewWriter(&b)
+		case "raw":
+			packer, _ = flate.NewWriter(&b, flate.BestCompression)
+			encoding = "deflate"
+		case "br":
+			packer = brotli.NewWriter(&b)
+		case "zstd":
+			packer, _ = zstd.NewWriter(&b)
+		default:
+			packer = gzip.NewWriter(&b)
+		}
+		fmt.Fprint(packer, strings.Repeat(blockPage, 50))
+		_ = packer.Close()
+		w.Header().Set("Content-Encoding", encoding)
+		_, _ = b.WriteTo(w)
+	})
+	sites := []string{"gzip", "x-gzip", "deflate", "raw", "br", "zstd", "shop"}
+	var urls []string
+	for _, site := range sites {
+		urls = append(urls, "http://"+site+"/")
+	}
+	f.crawl(urls...)
+	f.wantCooldowns("a", sites...)
+}
+
+func TestReportAndReleaseSurviveRestart(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	api := f.api
+	var seen sync.Map
+	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch _, again := seen.LoadOrStore(r.URL.Path, true); {
+		case again || r.URL.Path == "/v1/leases":
+			api.ServeHTTP(w, r)
+		case r.Method == http.MethodDelete:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			panic(http.ErrAbortHandler)
+		}
+	})
+	f.crawl("http://shop/")
+	f.wantCooldowns("a", "shop")
+}
