@@ -7,34 +7,27 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// access says who may use the API.
+// access defines which clients may use the API.
 type access struct {
-	token     secret.Text // zero: whoever reaches it
-	everybody bool        // whoever reaches it may also change things
+	token   secret.Text // zero if clients need none
+	anyHost bool        // clients on other machines may do everything without a token
 }
 
-// readAccess returns who may use the API, as flags and environment say it.
-func readAccess(o runOptions) (a access, err error) {
-	if a.token, err = cli.ReadToken(o.tokenFile); err != nil {
-		return a, err
-	}
-	a.everybody, err = checkAccess(o.listen, !a.token.IsZero(), o.insecureNoToken)
-	return a, err
-}
-
-// checkAccess refuses to let the network do what it likes with the fleet: without a token, the API is for this machine,
-// unless everybody is meant to be served.
-func checkAccess(address string, hasToken, insecure bool) (everybody bool, err error) {
-	resolved, err := net.ResolveTCPAddr("tcp", address)
+// readAccess reads the token. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
+func readAccess(o runOptions) (access, error) {
+	token, err := cli.ReadToken(o.tokenFile)
 	if err != nil {
-		return false, cli.Usagef("--listen %s: %v", address, err)
+		return access{}, err
 	}
-	if hasToken || resolved.IP.IsLoopback() {
-		return false, nil
+	address, err := net.ResolveTCPAddr("tcp", o.listen)
+	switch {
+	case err != nil:
+		return access{}, cli.Usagef("--listen %s: %v", o.listen, err)
+	case !token.IsZero() || address.IP.IsLoopback():
+		return access{token: token}, nil
+	case o.insecureNoToken:
+		return access{anyHost: true}, nil
 	}
-	if insecure {
-		return true, nil
-	}
-	return false, cli.Usagef("--listen %s lets other machines in, and there is no token: give one by --token-file or %s, or say --insecure-no-token if everybody may lease, read and change",
-		address, cli.TokenVariable)
+	return access{}, cli.Usagef("--listen %s lets other machines in, and there is no token: give one by --token-file or %s, "+
+		"or set --insecure-no-token if any client may lease, read and change", o.listen, cli.TokenVariable)
 }

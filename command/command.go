@@ -1,59 +1,89 @@
-// Package command is the proxyfleet program but for the providers that it knows: those its main function brings. A program with
-// other providers is another main function.
+// Package command is the command line of proxyfleet, over package [github.com/proxyfleet/fleet/service].
+//
+// A main function passes a [Program] to [Main], and gets all commands and flags of proxyfleet: documents, state file and lease
+// file, garbage collection, metrics, token and TLS, and the client commands. Providers, the Kubernetes client and the exporters
+// of spans are large, so a program links only those that it names.
 package command
 
 import (
 	"context"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// ProviderType is a kind of provider that a configuration may name.
+// Program names the optional parts of a program. The zero value keeps External proxies on one machine.
+type Program struct {
+	// Providers are the provider types that a FleetConfiguration may name. Defaults to none.
+	Providers map[string]ProviderType
+	// Cluster adds "run --kubernetes" and "crds"; see [github.com/proxyfleet/fleet/command/kubernetes.Mode]. Defaults to none.
+	Cluster ClusterMode
+	// Tracing exports spans; see [github.com/proxyfleet/fleet/command/tracing.Open]. Defaults to no spans.
+	Tracing Tracing
+}
+
+// ProviderType is a type of provider that a FleetConfiguration may name.
 type ProviderType struct {
-	// New opens a provider.
+	// New opens a provider. Required.
 	New provider.Constructor
-	// Outlives says that instances run on when this process has ended. The identity of the fleet, by which they are found
-	// again, must then be declared.
+	// Outlives reports whether instances keep running after the process has ended. The configuration must then declare a
+	// fleetID, by which the fleet finds them again.
 	Outlives bool
-	// InCluster says that instances are in the cluster whose objects the proxies are, where they are that: they then need no
-	// identity that outlives the cluster.
+	// InCluster reports whether instances run in the cluster that holds the records. With --kubernetes they need no fleetID.
 	InCluster bool
 }
 
-// Main runs the program and returns its exit code. Types are the providers by the names of their types. The first interrupt
-// or SIGTERM lets the program come to an end; the second ends it at once.
-func Main(args []string, types map[string]ProviderType, stdout, stderr io.Writer) int {
+// ClusterMode runs a fleet as replicas in a cluster. Only this module implements it, and its methods may change.
+type ClusterMode = clustermode.Mode
+
+// Tracing returns the TracerProvider of a server. The command run calls it once, and fails if it fails. Before the process ends,
+// run calls shutdown, which exports the remaining spans until its context ends.
+type Tracing func(ctx context.Context, version string, log *slog.Logger) (spans trace.TracerProvider, shutdown func(context.Context) error, err error)
+
+// Main runs the program with the arguments of the process, and exits. The first interrupt or SIGTERM begins a clean shutdown;
+// the second ends the process at once.
+func Main(p Program) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop) // the next signal does what signals do
-	return cli.Execute(ctx, newRoot(types), args, stdout, stderr)
+	context.AfterFunc(ctx, stop) // restores the default action for the second signal
+	os.Exit(p.Run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-func newRoot(types map[string]ProviderType) *cobra.Command {
+// Run runs the command that args name, until it is done or ctx ends. It returns the exit code: 0 for success, 1 for a failure,
+// and 2 for wrong flags or arguments.
+func (p Program) Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return cli.Execute(ctx, newRoot(p), args, stdout, stderr)
+}
+
+func newRoot(p Program) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "proxyfleet",
 		Short: "Keep a fleet of forward proxies, and lease them to crawlers",
 		Long: `proxyfleet keeps a fleet of forward proxies for web crawlers. It makes the proxies that YAML
 documents declare, probes each through itself, and leases the healthy ones.
 
-One command is the fleet, and stays in the foreground:
+Start the server, which stays in the foreground:
 
   proxyfleet run -f fleet.yaml
 
-All others but validate, crds and version speak to a fleet that runs:
+Most other commands are clients of a running server:
 
   proxyfleet get proxies
-  curl -x "$(proxyfleet lease acquire --target example.com)" https://example.com/`,
+  proxyfleet lease run --target example.com -- curl https://example.com/`,
 	}
-	root.AddCommand(newRun(types), newValidate(types), newCRDs(), newVersion())
+	if p.Cluster != nil {
+		root.AddCommand(p.Cluster.Commands()...)
+	}
+	root.AddCommand(newRun(p), newValidate(p.Providers), newVersion())
 	root.AddCommand(remote.Commands()...)
 	return root
 }

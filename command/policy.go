@@ -12,7 +12,7 @@ import (
 // policy is the value of the flag that names the order in which proxies are leased.
 type policy string
 
-// fewestActive is what a fleet has that says nothing.
+// fewestActive is the default.
 const fewestActive policy = "fewest-active"
 
 func policies() map[policy]lease.Policy {

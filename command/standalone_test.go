@@ -55,7 +55,7 @@ func newOptions(t *testing.T) runOptions {
 
 func readiness(s *standalone) (status int, answer string) {
 	w := httptest.NewRecorder()
-	s.handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	s.service.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 	return w.Code, w.Body.String()
 }
 
@@ -82,7 +82,7 @@ func awaitReadiness(t *testing.T, s *standalone) {
 func TestEndsWhenTheStateFileFails(t *testing.T) {
 	var log journal
 	o := newOptions(t)
-	s, err := openStandalone(t.Context(), o, nil, slog.New(slog.NewTextHandler(&log, nil)))
+	s, err := openStandalone(t.Context(), o, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,15 +92,15 @@ func TestEndsWhenTheStateFileFails(t *testing.T) {
 	if err := os.Truncate(o.statePath(), int64(2*os.Getpagesize())); err != nil {
 		t.Fatal(err)
 	}
-	_, failure := s.store.Put(t.Context(), proxy.Key{Namespace: "default", Name: "a"}, proxy.Declaration{Spec: proxy.Spec{Provider: "x"}}, "test")
+	_, failure := s.service.State().Put(t.Context(), proxy.Key{Namespace: "default", Name: "a"}, proxy.Declaration{Spec: proxy.Spec{Provider: "x"}}, "test")
 	if failure == nil {
 		t.Fatal("a file that was cut short takes a write")
 	}
 	if status, answer := readiness(s); status != http.StatusServiceUnavailable || !strings.Contains(answer, "takes no more writes") {
 		t.Errorf("readiness is %d: %s", status, answer)
 	}
-	if err := <-ended; err == nil || !errors.Is(err, s.store.Err()) || strings.Contains(err.Error(), "\n") {
-		t.Errorf("it ends with %v, want %v once", err, s.store.Err())
+	if err := <-ended; err == nil || !errors.Is(err, s.service.State().Err()) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("it ends with %v, want %v once", err, s.service.State().Err())
 	}
 	if n := strings.Count(log.String(), "level=ERROR"); n != 1 {
 		t.Errorf("%d errors are logged, want 1:\n%s", n, log.String())
@@ -111,7 +111,7 @@ func TestEndsWhenTheStateFileFails(t *testing.T) {
 func TestEndsWhenTheLeaseFileFails(t *testing.T) {
 	var log journal
 	o := newOptions(t)
-	s, err := openStandalone(t.Context(), o, nil, slog.New(slog.NewTextHandler(&log, nil)))
+	s, err := openStandalone(t.Context(), o, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,15 +121,15 @@ func TestEndsWhenTheLeaseFileFails(t *testing.T) {
 	if err := os.Truncate(o.leasesPath(), int64(2*os.Getpagesize())); err != nil {
 		t.Fatal(err)
 	}
-	s.fleet.Leases().Set(lease.Candidate{Key: "default/a", MaxLeases: 1, Healthy: true})
-	if _, err := s.fleet.Leases().Acquire(t.Context(), lease.Request{}); !errors.Is(err, lease.ErrNotReady) {
+	s.service.Fleet().Leases().Set(lease.Candidate{Key: "default/a", MaxLeases: 1, Healthy: true})
+	if _, err := s.service.Fleet().Leases().Acquire(t.Context(), lease.Request{}); !errors.Is(err, lease.ErrNotReady) {
 		t.Errorf("Acquire: %v, want %v", err, lease.ErrNotReady)
 	}
 	if status, answer := readiness(s); status != http.StatusServiceUnavailable || !strings.Contains(answer, "lease file") {
 		t.Errorf("readiness is %d: %s", status, answer)
 	}
-	if err := <-ended; err == nil || !errors.Is(err, s.leases.Err()) || strings.Contains(err.Error(), "\n") {
-		t.Errorf("it ends with %v, want %v once", err, s.leases.Err())
+	if err := <-ended; err == nil || !errors.Is(err, s.service.Ready(t.Context())) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("it ends with %v, want %v once", err, s.service.Ready(t.Context()))
 	}
 	if n := strings.Count(log.String(), "level=ERROR"); n != 1 {
 		t.Errorf("%d errors are logged, want 1:\n%s", n, log.String())
@@ -149,16 +149,16 @@ func TestInterruptedStart(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	cmd := newRun(nil)
+	cmd := newRun(Program{})
 	cmd.SetArgs([]string{"-f", o.files[0], "--listen", "127.0.0.1:0"})
 	cmd.SetErr(t.Output())
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		t.Errorf("the command fails: %v", err)
 	}
-	if _, err := openStandalone(ctx, o, nil, slog.New(slog.DiscardHandler)); !errors.Is(err, context.Canceled) {
+	if _, err := openStandalone(ctx, o, slog.New(slog.DiscardHandler)); !errors.Is(err, context.Canceled) {
 		t.Errorf("openStandalone returns %v, want %v", err, context.Canceled)
 	}
-	s, err := openStandalone(t.Context(), o, nil, slog.New(slog.DiscardHandler))
+	s, err := openStandalone(t.Context(), o, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,11 +170,11 @@ func TestInterruptedStart(t *testing.T) {
 // Whatever is said of checks when they are off, the fleet starts.
 func TestChecksThatAreOff(t *testing.T) {
 	o := newOptions(t)
-	o.checkInterval, o.checkTimeout = 0, time.Hour
+	o.service.Checks.Interval, o.service.Checks.Timeout = 0, time.Hour
 	if err := o.validate(); err != nil {
 		t.Fatal(err)
 	}
-	s, err := openStandalone(t.Context(), o, nil, slog.New(slog.DiscardHandler))
+	s, err := openStandalone(t.Context(), o, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

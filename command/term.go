@@ -2,81 +2,108 @@ package command
 
 import (
 	"context"
-	"net/http"
+	"errors"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/service"
 )
 
-// term is the time for which a replica leads. It has a crew of its own, of which nothing is left when it has ended.
-type term struct {
-	*cluster
-	crew *crew
-	api  http.Handler
-	over chan struct{} // closed when callers can no longer wait for what the crew does
-}
-
 const (
-	// pruneTimeout bounds how long a term tries to remove the checks that earlier ones have left.
+	// pruneTimeout bounds the removal of outdated check results.
 	pruneTimeout = 30 * time.Second
-	// readyPoll is how often a term looks whether its fleet knows the proxies.
+	// readyPoll is how often a new term asks whether its fleet has read the records.
 	readyPoll = 200 * time.Millisecond
 )
 
-// run keeps the fleet until ctx ends. A crew that does not end in time ends the process, so that there is never a part of one
-// beside the next.
-func (t *term) run(ctx context.Context) error {
-	if t.elector.Succeeds() {
-		t.log.Warn("leases and cooldowns of the earlier leader are lost: whoever has a lease of it is told so at the next call")
+// term is the time for which a replica leads. Its service ends with it.
+type term struct {
+	replica *replica
+	service *service.Service
+	ending  chan struct{} // closed to end the requests that wait for the service
+}
+
+// lead runs one term, until ctx ends. A service that does not stop in time ends the process, so that it never runs beside that
+// of the next term.
+func (r *replica) lead(ctx context.Context) (err error) {
+	t := &term{replica: r, ending: make(chan struct{})}
+	if t.service, err = service.New(t.serviceConfig()); err != nil {
+		return err
 	}
-	err := within(ctx, t.options.shutdownTimeout, t.keep)
-	open := 0
-	for _, n := range t.crew.fleet.Leases().Counts() {
-		open += n
+	if r.cluster.Elector.Succeeds() {
+		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
 	}
-	if open > 0 {
-		t.log.Warn("the term has ended: its leases and cooldowns are lost", "leases", open)
+	err = runWithShutdownTimeout(ctx, r.options.shutdownTimeout, t.run)
+	if open := t.openLeases(); open > 0 {
+		r.log.Warn("the term has ended: its leases and cooldowns are lost", "leases", open)
 	}
 	return err
 }
 
-// keep runs what a term consists of, and returns when all of it has ended.
-func (t *term) keep(ctx context.Context) error {
-	ctx, end := context.WithCancel(ctx)
-	var parts sync.WaitGroup
-	defer parts.Wait()
-	defer end()
-	parts.Go(func() { t.publish(ctx) })
-	parts.Go(func() { t.prune(ctx) })
-	return t.crew.run(ctx)
+func (t *term) serviceConfig() service.Config {
+	c, cluster := t.replica.serviceConfig(), t.replica.cluster
+	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
+	c.API = t.replica.apiConfig()
+	c.API.Ending = t.ending
+	c.GC.AllowRestricted = cluster.AllowRestrictedGC
+	if cluster.Store.Restricted() && !cluster.AllowRestrictedGC {
+		c.GC.OffReason = "--namespace shows the proxies of one namespace, and instances of the others would count as orphans; " +
+			"set --gc-allow-namespaced if no other process keeps proxies under this fleet ID"
+	}
+	return c
 }
 
-// publish has callers see what the crew knows, from when its fleet knows the proxies until the term ends. Who waits for
-// something then is told so, and earlier where the process is to end: its requests end before its term.
+// run runs the service, and closes it when all goroutines of the term have ended.
+func (t *term) run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	var parts sync.WaitGroup
+	parts.Go(func() { t.publish(ctx) })
+	parts.Go(func() { t.pruneChecks(ctx) })
+	err := t.service.Run(ctx)
+	stop()
+	parts.Wait()
+	return errors.Join(err, t.service.Close())
+}
+
+// publish routes requests to the service, from when it has read the records until the term ends. In a shutdown it ends the
+// waiting requests at once, and the service answers the others until they have drained.
 func (t *term) publish(ctx context.Context) {
-	defer close(t.over)
+	defer close(t.ending)
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
-	for t.crew.fleet.Ready(ctx) != nil {
+	for t.service.Fleet().Ready(ctx) != nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
 	}
-	t.show(t.api)
-	t.log.Info("leases are granted")
+	r := t.replica
+	r.setHandler(t.service.Handler())
+	r.log.Info("leases are granted")
 	select {
-	case <-t.ending:
+	case <-r.ending:
 	case <-ctx.Done():
-		t.show(t.following)
+		r.setHandler(r.follower)
 	}
 }
 
-// prune removes what earlier terms have left of providers that are checked no more.
-func (t *term) prune(ctx context.Context) {
+// pruneChecks removes the results of providers that are no longer checked.
+func (t *term) pruneChecks(ctx context.Context) {
+	checks := t.replica.cluster.Checks
+	if checks == nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
-	if err := t.checks.Prune(ctx); err != nil && ctx.Err() == nil {
-		t.log.Warn("results of checks that are made no more could not be removed", "err", err)
+	if err := checks.Prune(ctx); err != nil && ctx.Err() == nil {
+		t.replica.log.Warn("outdated results of provider checks could not be removed", "err", err)
 	}
+}
+
+func (t *term) openLeases() (open int) {
+	for _, n := range t.service.Fleet().Leases().Counts() {
+		open += n
+	}
+	return open
 }

@@ -1,12 +1,12 @@
 // Command proxyfleet keeps a fleet of forward proxies for web crawlers: it makes the proxies that YAML documents or the objects
 // of a Kubernetes cluster declare, probes each through itself, and leases the healthy ones over HTTP. It is also the client of
-// a running fleet. "proxyfleet help" says how.
+// a running server. See "proxyfleet help".
 package main
 
 import (
-	"os"
-
 	"github.com/proxyfleet/fleet/command"
+	"github.com/proxyfleet/fleet/command/kubernetes"
+	"github.com/proxyfleet/fleet/command/tracing"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/kvm"
 	"github.com/proxyfleet/fleet/provider/kvm2"
@@ -14,17 +14,18 @@ import (
 	"github.com/proxyfleet/fleet/provider/pod"
 )
 
-func main() {
-	os.Exit(command.Main(os.Args[1:], types(), os.Stdout, os.Stderr))
-}
+func main() { command.Main(program()) }
 
-// types are the providers that a configuration may name.
-func types() map[string]command.ProviderType {
-	return map[string]command.ProviderType{
-		"gcp":   {New: gcp.New, Outlives: true},
-		"kvm":   {New: kvm.New, Outlives: true},
-		"kvm2":  {New: kvm2.New, Outlives: true},
-		"local": {New: local.New, Outlives: false}, // its instances are listeners of this process
-		"pod":   {New: pod.New, Outlives: true, InCluster: true},
+func program() command.Program {
+	return command.Program{
+		Providers: map[string]command.ProviderType{
+			"gcp":   {New: gcp.New, Outlives: true},
+			"kvm":   {New: kvm.New, Outlives: true},
+			"kvm2":  {New: kvm2.New, Outlives: true},
+			"local": {New: local.New}, // its instances are listeners of this process
+			"pod":   {New: pod.New, Outlives: true, InCluster: true},
+		},
+		Cluster: kubernetes.Mode(),
+		Tracing: tracing.Open,
 	}
 }

@@ -42,9 +42,9 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(m.Run())
 	}
-	known := types()
-	known["example"] = command.ProviderType{New: examplecloud.New, Outlives: true}
-	os.Exit(command.Main(os.Args[1:], known, os.Stdout, os.Stderr))
+	p := program()
+	p.Providers["example"] = command.ProviderType{New: examplecloud.New, Outlives: true}
+	command.Main(p)
 }
 
 // patience bounds whatever a test waits for. It is for machines that have other things to do.

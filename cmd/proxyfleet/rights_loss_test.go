@@ -57,7 +57,7 @@ func running() []loss {
 // starting are losses of rights that show in a replica that starts.
 func starting() []loss {
 	leftover := (*installation).leftover
-	const lease, kept = "the Lease proxyfleet/", "results of checks that are made no more could not be removed"
+	const lease, kept = "the Lease proxyfleet/", "outdated results of provider checks could not be removed"
 	return []loss{
 		{"get namespaces", nil, nil, says("no --fleet-id is given, and namespace proxyfleet, from which one would be made, cannot be read")},
 		{"list proxies", nil, nil, says(`"requests to the API server fail`, `"Proxies"`)},

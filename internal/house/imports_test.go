@@ -11,7 +11,7 @@ const (
 	// suites are conformance tests that happen to be importable.
 	suites = "./proxy/storetest ./provider/providertest"
 	// programs put the parts together.
-	programs = "./command/... ./cmd/... ./examples/..."
+	programs = "./service ./command/... ./cmd/... ./examples/..."
 	// tracing is what a package needs that makes spans with a TracerProvider it is given.
 	tracing = " go.opentelemetry.io/otel/trace go.opentelemetry.io/otel/trace/noop go.opentelemetry.io/otel/attribute go.opentelemetry.io/otel/codes"
 )
@@ -102,8 +102,22 @@ var house = rules{
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},
-		{"./command/...", "...",
-			"the command line joins everything"},
+		{"./service", ". " + leaves + " ./store/bolt ./lease/boltlog ./metrics" + tracing,
+			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
+		{"./command", ". " + leaves + " ./service ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
+			"the command line adds flags, documents and listeners to the service; the large parts are its parameters"},
+		{"./command/internal/remote", "./secret ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile github.com/spf13/...",
+			"the client commands know a server by its HTTP API only"},
+		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
+			"the server's and the client's commands share it, so it knows neither"},
+		{"./command/internal/clustermode", ". ./proxy ./provider/monitor github.com/spf13/..." + tracing,
+			"the contract of the cluster mode has no Kubernetes type"},
+		{"./command/internal/serving ./command/internal/logging ./command/internal/smallfile", "./command/internal/smallfile golang.org/x/net/netutil" + tracing,
+			"listeners, log and files of a process do not depend on the fleet"},
+		{"./command/kubernetes", "./command ./command/internal/... ./controller ./api/v1alpha1 k8s.io/... github.com/google/uuid github.com/spf13/... go.opentelemetry.io/...",
+			"the cluster mode is the only part of the command line that calls Kubernetes"},
+		{"./command/tracing", "go.opentelemetry.io/... github.com/go-logr/logr",
+			"it sets up the OpenTelemetry SDK, and knows nothing of the fleet"},
 		{"./cmd/...", "...",
 			"the binary joins everything"},
 		{"./examples/...", "...",
@@ -122,14 +136,20 @@ var house = rules{
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},
-		{who: "./...", except: "./metrics ./command/... ./cmd/...", never: "github.com/prometheus/...",
+		{who: "./...", except: "./metrics ./service ./command ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet", never: "github.com/prometheus/...",
 			why: "packages tell their recorders, and the binary decides where the figures go"},
+		{who: "./service ./command ./command/internal/... ./examples/...",
+			never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/client-go/rest/... cloud.google.com/... google.golang.org/api/... " +
+				"google.golang.org/grpc/... github.com/digitalocean/go-libvirt/...",
+			why: "Kubernetes, cloud SDKs and gRPC take minutes to compile, so only a program that names them links them"},
+		{who: "./service ./command/...", never: "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2",
+			why: "provider types are parameters"},
 		{who: "./secret ./proxy ./lease", never: "go.opentelemetry.io/...",
 			why: "they make no spans"},
-		{who: "./...", except: "./provider/gcp ./command/... ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
+		{who: "./...", except: "./provider/gcp ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
 			why: "the global package is state that a library must not touch, and it brings net/http and the propagators along; " +
 				"gcp wraps the transport of its SDK"},
-		{who: "./...", except: "./command/... ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
+		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
 		{who: "./...", except: suites + " ./internal/testenv ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},

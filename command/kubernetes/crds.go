@@ -1,4 +1,4 @@
-package command
+package kubernetes
 
 import (
 	"github.com/spf13/cobra"
@@ -11,7 +11,7 @@ func newCRDs() *cobra.Command {
 		Use:   "crds",
 		Short: "Print the definitions that a Kubernetes cluster needs",
 		Long: `crds prints the CustomResourceDefinitions of the objects that this release keeps in a Kubernetes cluster, Proxy
-and ProviderHealth, as YAML. Apply them before a release that is new there is run.`,
+and ProviderHealth, as YAML. Apply them before you install or upgrade proxyfleet there.`,
 		Example: `  proxyfleet crds | kubectl apply --server-side -f -`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -9,6 +9,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,50 +19,53 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// ballot is an election whose outcome a test decides.
-type ballot struct {
+// fakeElector is an election whose outcome a test decides.
+type fakeElector struct {
 	elect, lose chan struct{}
 	leads       atomic.Bool
 	terms       atomic.Int32
 	other       string // who leads else
 }
 
-func newBallot() *ballot { return &ballot{elect: make(chan struct{}), lose: make(chan struct{})} }
+func newFakeElector() *fakeElector {
+	return &fakeElector{elect: make(chan struct{}), lose: make(chan struct{})}
+}
 
-func (b *ballot) Run(ctx context.Context, lead func(context.Context) error) error {
+func (f *fakeElector) Run(ctx context.Context, lead func(context.Context) error) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-b.elect:
+		case <-f.elect:
 		}
-		b.leads.Store(true)
-		b.terms.Add(1)
+		f.leads.Store(true)
+		f.terms.Add(1)
 		term, end := context.WithCancel(ctx)
 		go func() {
 			select {
-			case <-b.lose:
+			case <-f.lose:
 				end()
 			case <-term.Done():
 			}
 		}()
 		err := lead(term)
 		end()
-		b.leads.Store(false)
+		f.leads.Store(false)
 		if err != nil {
 			return err
 		}
 	}
 }
 
-func (b *ballot) Leader() (string, bool) { return b.other, b.leads.Load() }
-func (b *ballot) Succeeds() bool         { return b.terms.Load() > 1 }
+func (f *fakeElector) Leader() (string, bool) { return f.other, f.leads.Load() }
+func (f *fakeElector) Succeeds() bool         { return f.terms.Load() > 1 }
 
 // inMemory is a store of objects that are in no cluster.
 type inMemory struct {
@@ -89,50 +95,61 @@ func (m *inMemory) Synced(ctx context.Context) error {
 	return nil
 }
 
-// board has the results of checks.
-type board struct{ pruned atomic.Int32 }
+// fakeChecks has the results of checks.
+type fakeChecks struct{ pruned atomic.Int32 }
 
-func (b *board) Report(context.Context, monitor.Result) error { return nil }
-func (b *board) Prune(context.Context) error                  { b.pruned.Add(1); return nil }
+func (f *fakeChecks) Report(context.Context, monitor.Result) error { return nil }
+func (f *fakeChecks) Prune(context.Context) error                  { f.pruned.Add(1); return nil }
 
-// replica is one whose parts are a test's.
-type replica struct {
-	*cluster
+// fakeMode joins a given cluster.
+type fakeMode struct {
+	clustermode.Mode
+	cluster clustermode.Cluster
+}
+
+func (m fakeMode) Join(context.Context, clustermode.Replica) (clustermode.Cluster, error) {
+	return m.cluster, nil
+}
+
+// testReplica is a replica in a cluster that the test controls.
+type testReplica struct {
+	*replica
 	t       *testing.T
-	ballot  *ballot
+	elector *fakeElector
 	store   *inMemory
-	board   *board
+	checks  *fakeChecks
 	journal *journal
 	ended   chan error
 }
 
 // newReplica makes one in the folder of the test. The port of its API is taken, and nobody serves there.
-func newReplica(t *testing.T, configuration *manifest.Configuration, types map[string]ProviderType) *replica {
+func newReplica(t *testing.T, configuration *manifest.Configuration, types map[string]ProviderType) *testReplica {
 	t.Helper()
 	return newReplicaWith(t, newOptions(t), access{}, configuration, types)
 }
 
 // newReplicaWith makes one with options and an access of its own.
-func newReplicaWith(t *testing.T, o runOptions, a access, configuration *manifest.Configuration, types map[string]ProviderType) *replica {
+func newReplicaWith(t *testing.T, o runOptions, a access, configuration *manifest.Configuration, types map[string]ProviderType) *testReplica {
 	t.Helper()
-	r := &replica{t: t, ballot: newBallot(), board: &board{}, journal: &journal{}, ended: make(chan error, 1),
+	r := &testReplica{t: t, elector: newFakeElector(), checks: &fakeChecks{}, journal: &journal{}, ended: make(chan error, 1),
 		store: &inMemory{Memory: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"})}}
 	log := slog.New(slog.NewTextHandler(r.journal, nil))
-	f, err := openFront(t.Context(), o, a, configuration, log)
+	p, err := openProcess(t.Context(), o, a, configuration, log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = f.discard() })
-	r.cluster = &cluster{front: f, options: o, configuration: configuration, types: types, identity: "test",
-		objects: r.store, elector: r.ballot, checks: r.board}
-	if err := r.open(); err != nil {
+	t.Cleanup(func() { _ = p.discard() })
+	p.options.program = Program{Providers: types,
+		Cluster: fakeMode{cluster: clustermode.Cluster{Fleet: "test", Store: r.store, Elector: r.elector, Checks: r.checks}}}
+	r.replica = &replica{process: p}
+	if err := r.join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
 // ask sends a request to the replica as it is now.
-func (r *replica) ask(target, body string) *httptest.ResponseRecorder {
+func (r *testReplica) ask(target, body string) *httptest.ResponseRecorder {
 	r.t.Helper()
 	method, path, _ := strings.Cut(target, " ")
 	request := httptest.NewRequestWithContext(r.t.Context(), method, path, strings.NewReader(body))
@@ -143,7 +160,7 @@ func (r *replica) ask(target, body string) *httptest.ResponseRecorder {
 }
 
 // until asks until the answer is as wanted.
-func (r *replica) until(target, body string, code int) *httptest.ResponseRecorder {
+func (r *testReplica) until(target, body string, code int) *httptest.ResponseRecorder {
 	r.t.Helper()
 	for range 600 {
 		if w := r.ask(target, body); w.Code == code {
@@ -155,10 +172,10 @@ func (r *replica) until(target, body string, code int) *httptest.ResponseRecorde
 	return nil
 }
 
-func (r *replica) logs(line string) bool { return strings.Contains(r.journal.String(), line) }
+func (r *testReplica) logs(line string) bool { return strings.Contains(r.journal.String(), line) }
 
 // declare adds a proxy that answers all that it is asked for.
-func (r *replica) declare(forward *httptest.Server, maxLeases int32) {
+func (r *testReplica) declare(forward *httptest.Server, maxLeases int32) {
 	r.t.Helper()
 	u, err := url.Parse(forward.URL)
 	if err != nil {
@@ -190,7 +207,7 @@ func TestTerms(t *testing.T) {
 		r := newReplica(t, &manifest.Configuration{}, nil)
 		r.declare(forward, 1)
 		ctx, end := context.WithCancel(t.Context())
-		go func() { r.ended <- r.keep(ctx) }()
+		go func() { r.ended <- r.campaign(ctx) }()
 		synctest.Wait()
 		if w := r.ask("POST /v1/leases", "{}"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "not_ready") {
 			t.Errorf("before a term: %d %s", w.Code, w.Body)
@@ -203,7 +220,7 @@ func TestTerms(t *testing.T) {
 		}
 		var lease string
 		for term := 1; term <= 2; term++ {
-			r.ballot.elect <- struct{}{}
+			r.elector.elect <- struct{}{}
 			granted := r.until("POST /v1/leases", `{"target":"example.com"}`, http.StatusCreated).Body.String()
 			if succeeds := r.logs("leases and cooldowns of the earlier leader are lost"); succeeds != (term > 1) {
 				t.Errorf("in term %d it is said that leases are lost: %v", term, succeeds)
@@ -218,7 +235,7 @@ func TestTerms(t *testing.T) {
 				t.Errorf("in term %d:\n%s", term, text)
 			}
 			waited := r.wait()
-			r.ballot.lose <- struct{}{}
+			r.elector.lose <- struct{}{}
 			if w := <-waited; w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
 				t.Errorf("who waits when a term ends is told %d %s", w.Code, w.Body)
 			}
@@ -226,14 +243,14 @@ func TestTerms(t *testing.T) {
 			if w := r.ask("POST /v1/leases/"+lease+"/renew", "{}"); w.Code != http.StatusServiceUnavailable {
 				t.Errorf("after term %d: %d %s", term, w.Code, w.Body)
 			}
-			if text := scraped(r); strings.Contains(text, "proxyfleet_leases_active") || int(r.board.pruned.Load()) != term {
-				t.Errorf("after term %d, pruned %d times:\n%s", term, r.board.pruned.Load(), text)
+			if text := scraped(r); strings.Contains(text, "proxyfleet_leases_active") || int(r.checks.pruned.Load()) != term {
+				t.Errorf("after term %d, pruned %d times:\n%s", term, r.checks.pruned.Load(), text)
 			}
 			if n := strings.Count(r.journal.String(), `level=WARN msg="the term has ended: its leases and cooldowns are lost" leases=1`); n != term {
 				t.Errorf("%d terms have ended loudly, not %d:\n%s", n, term, r.journal)
 			}
 		}
-		r.ballot.elect <- struct{}{}
+		r.elector.elect <- struct{}{}
 		granted := r.until("POST /v1/leases", `{"target":"example.com"}`, http.StatusCreated).Body.String()
 		waited := r.wait()
 		close(r.ending) // requests end first
@@ -252,16 +269,16 @@ func TestTerms(t *testing.T) {
 }
 
 // wait has somebody wait for a lease, and returns where the answer will be.
-func (r *replica) wait() <-chan *httptest.ResponseRecorder {
+func (r *testReplica) wait() <-chan *httptest.ResponseRecorder {
 	answered := make(chan *httptest.ResponseRecorder)
 	go func() { answered <- r.ask("POST /v1/leases", `{"waitSeconds":60}`) }()
 	synctest.Wait()
 	return answered
 }
 
-func scraped(r *replica) string {
+func scraped(r *testReplica) string {
 	w := httptest.NewRecorder()
-	r.figures.Handler().ServeHTTP(w, httptest.NewRequestWithContext(r.t.Context(), http.MethodGet, "/metrics", nil))
+	r.metrics.Handler().ServeHTTP(w, httptest.NewRequestWithContext(r.t.Context(), http.MethodGet, "/metrics", nil))
 	return w.Body.String()
 }
 
@@ -272,15 +289,15 @@ func between(text, before, after string) string {
 }
 
 // A replica that does not know the proxies yet says so and does not stand for election.
-func TestUnknowingReplica(t *testing.T) {
+func TestUnsyncedReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, &manifest.Configuration{}, nil)
 		r.store.missing.Store(new(errors.New("Proxies have not been read")))
 		ctx, end := context.WithCancel(t.Context())
-		go func() { r.ended <- r.keep(ctx) }()
+		go func() { r.ended <- r.campaign(ctx) }()
 		time.Sleep(time.Minute)
 		select {
-		case r.ballot.elect <- struct{}{}:
+		case r.elector.elect <- struct{}{}:
 			t.Error("it stands for election")
 		default:
 		}
@@ -292,7 +309,7 @@ func TestUnknowingReplica(t *testing.T) {
 		if w := r.ask("GET /readyz", ""); w.Code != http.StatusOK {
 			t.Errorf("/readyz: %d %s", w.Code, w.Body)
 		}
-		r.ballot.elect <- struct{}{}
+		r.elector.elect <- struct{}{}
 		end()
 		if err := <-r.ended; err != nil {
 			t.Error(err)
@@ -301,25 +318,25 @@ func TestUnknowingReplica(t *testing.T) {
 }
 
 // What takes its time to be read may be given up by the process.
-func TestUnknowingReplicaEnds(t *testing.T) {
+func TestUnsyncedReplicaEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, &manifest.Configuration{}, nil)
 		r.store.missing.Store(new(errors.New("Proxies have not been read")))
 		ctx, end := context.WithTimeout(t.Context(), time.Minute)
 		defer end()
-		if err := r.keep(ctx); err != nil {
+		if err := r.campaign(ctx); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
-// stubborn is a provider that ends when it wants to.
-type stubborn struct {
+// hanging is a provider that ends when it wants to.
+type hanging struct {
 	provider.Provider
 	begun, end chan struct{}
 }
 
-func (s stubborn) Run(context.Context) error {
+func (s hanging) Run(context.Context) error {
 	close(s.begun)
 	<-s.end
 	return nil
@@ -328,13 +345,13 @@ func (s stubborn) Run(context.Context) error {
 // A term of which something does not end must have no next one beside it: the process ends instead.
 func TestTermThatDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := stubborn{begun: make(chan struct{}), end: make(chan struct{})}
-		types := map[string]ProviderType{"stubborn": {New: func(provider.Environment, json.RawMessage) (provider.Provider, error) { return s, nil }}}
-		r := newReplica(t, &manifest.Configuration{Providers: []manifest.Provider{{Name: "mule", Type: "stubborn"}}}, types)
-		go func() { r.ended <- r.keep(t.Context()) }()
-		r.ballot.elect <- struct{}{}
+		s := hanging{begun: make(chan struct{}), end: make(chan struct{})}
+		types := map[string]ProviderType{"hanging": {New: func(provider.Environment, json.RawMessage) (provider.Provider, error) { return s, nil }}}
+		r := newReplica(t, &manifest.Configuration{Providers: []manifest.Provider{{Name: "mule", Type: "hanging"}}}, types)
+		go func() { r.ended <- r.campaign(t.Context()) }()
+		r.elector.elect <- struct{}{}
 		<-s.begun
-		r.ballot.lose <- struct{}{}
+		r.elector.lose <- struct{}{}
 		lost := time.Now()
 		if err := <-r.ended; err == nil || !strings.Contains(err.Error(), "could not end within 30s") || time.Since(lost) != 30*time.Second {
 			t.Errorf("after %v: %v", time.Since(lost), err)
@@ -349,8 +366,8 @@ func TestTermThatCannotBegin(t *testing.T) {
 		failure := errors.New("no such key")
 		types := map[string]ProviderType{"x": {New: func(provider.Environment, json.RawMessage) (provider.Provider, error) { return nil, failure }}}
 		r := newReplica(t, &manifest.Configuration{Providers: []manifest.Provider{{Name: "x", Type: "x"}}}, types)
-		go func() { r.ended <- r.keep(t.Context()) }()
-		r.ballot.elect <- struct{}{}
+		go func() { r.ended <- r.campaign(t.Context()) }()
+		r.elector.elect <- struct{}{}
 		if err := <-r.ended; !errors.Is(err, failure) {
 			t.Error(err)
 		}
@@ -363,10 +380,10 @@ func TestNamespacedSweeper(t *testing.T) {
 		t.Run(fmt.Sprint(allowed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newReplica(t, &manifest.Configuration{}, nil)
-				r.store.restricted, r.options.cluster.gcNamespaced = true, allowed
+				r.store.restricted, r.cluster.AllowRestrictedGC = true, allowed
 				ctx, end := context.WithCancel(t.Context())
-				go func() { r.ended <- r.keep(ctx) }()
-				r.ballot.elect <- struct{}{}
+				go func() { r.ended <- r.campaign(ctx) }()
+				r.elector.elect <- struct{}{}
 				want := http.StatusNotImplemented
 				if allowed {
 					want = http.StatusOK
@@ -399,22 +416,11 @@ func TestLeaderOfOthers(t *testing.T) {
 		leads bool
 		want  string
 	}{{"", false, ""}, {"192.0.2.1:8090", false, "http://192.0.2.1:8090"}, {"192.0.2.2:8090", true, ""}} {
-		r.ballot.other = test.other
-		r.ballot.leads.Store(test.leads)
-		if got := r.leader(); got != test.want {
+		r.elector.other = test.other
+		r.elector.leads.Store(test.leads)
+		if got := r.leaderURL(); got != test.want {
 			t.Errorf("%+v: %q", test, got)
 		}
-	}
-}
-
-// A replica alone leads at once, and for as long as it runs.
-func TestAlone(t *testing.T) {
-	ctx, end := context.WithCancel(t.Context())
-	end()
-	led := 0
-	err := alone{}.Run(ctx, func(context.Context) error { led++; return nil })
-	if _, self := (alone{}).Leader(); err != nil || led != 1 || !self || (alone{}).Succeeds() {
-		t.Errorf("led %d times, %v", led, err)
 	}
 }
 
@@ -423,5 +429,45 @@ func TestBackupOfACluster(t *testing.T) {
 	r := newReplica(t, &manifest.Configuration{}, nil)
 	if w := r.ask("GET /v1/backup", ""); w.Code != http.StatusNotImplemented || !strings.Contains(w.Body.String(), "back up the Proxy objects") {
 		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
+// Objects of the cluster are not declared by documents, which would be read once and then forgotten.
+func TestDocumentsOfACluster(t *testing.T) {
+	const conf = "apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\nfleetID: home\n"
+	const one = "---\napiVersion: crawl.example.com/v1alpha1\nkind: Proxy\nmetadata: {name: one}\nspec: {provider: x}\n"
+	const secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: login}\nstringData: {username: a}\n"
+	for _, test := range []struct{ name, text, want string }{
+		{"a configuration", conf, ""},
+		{"a proxy beside it", conf + one, "there is Proxy default/one and 0 more: give it to kubectl apply -f"},
+		{"a Secret too", conf + secret + one, "there is Proxy default/one and 1 more"},
+		{"a Secret alone", strings.TrimPrefix(secret, "---\n"), "there is Secret default/login and 0 more"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "fleet.yaml")
+			if err := os.WriteFile(file, []byte(test.text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			o := runOptions{documents: documents{files: []string{file}}}
+			c, err := o.loadConfiguration()
+			switch {
+			case test.want == "" && (err != nil || c.FleetID != "home"):
+				t.Errorf("got %+v, %v", c, err)
+			case test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)):
+				t.Errorf("got %v, want %q", err, test.want)
+			}
+		})
+	}
+	if c, err := (&runOptions{}).loadConfiguration(); err != nil || c == nil {
+		t.Errorf("without documents: %v, %v", c, err)
+	}
+}
+
+// Only providers whose instances outlive the cluster need a declared identity.
+func TestOutsideProviders(t *testing.T) {
+	types := map[string]ProviderType{"cloud": {Outlives: true}, "pod": {Outlives: true, InCluster: true}, "local": {}}
+	c := &manifest.Configuration{Providers: []manifest.Provider{{Name: "a", Type: "pod"}, {Name: "b", Type: "cloud"}, {Name: "c", Type: "local"}}}
+	if got := newReplica(t, c, types).describe().OutsideProviders; !slices.Equal(got, []string{"b"}) {
+		t.Errorf("got %v, want b", got)
 	}
 }

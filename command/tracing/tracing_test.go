@@ -52,13 +52,13 @@ func collect(t *testing.T, variables map[string]string, log io.Writer) (got rece
 		"OTEL_SERVICE_NAME", "OTEL_RESOURCE_ATTRIBUTES"} {
 		t.Setenv(name, strings.ReplaceAll(variables[name], "SERVER", server.URL))
 	}
-	made, err := Open(t.Context(), "v1", slog.New(slog.NewTextHandler(log, nil)))
+	made, shutdown, err := Open(t.Context(), "v1", slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		return got, err
 	}
 	_, span := made.Tracer("test").Start(t.Context(), "one")
 	span.End()
-	if err := made.Close(t.Context()); err != nil {
+	if err := shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
 	return got, nil
@@ -225,7 +225,7 @@ func TestCloseIsBounded(t *testing.T) {
 	defer server.Close()
 	defer close(silent)
 	t.Setenv(endpoint, server.URL)
-	made, err := Open(t.Context(), "v1", slog.New(slog.DiscardHandler))
+	made, shutdown, err := Open(t.Context(), "v1", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestCloseIsBounded(t *testing.T) {
 	span.End()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := made.Close(ctx); err == nil {
+	if err := shutdown(ctx); err == nil {
 		t.Error("spans that nobody took count as exported")
 	}
 }

@@ -1,4 +1,4 @@
-package command
+package service
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// explain returns what a fleet knows of a proxy, as the API wants to know it.
+// explain adapts [fleet.Fleet.Explain] to the types of the API.
 func explain(f *fleet.Fleet) func(context.Context, proxy.Key) (discovery.Explanation, error) {
 	return func(ctx context.Context, k proxy.Key) (discovery.Explanation, error) {
 		e, err := f.Explain(ctx, k)
@@ -37,7 +37,7 @@ func explain(f *fleet.Fleet) func(context.Context, proxy.Key) (discovery.Explana
 	}
 }
 
-// observation is what a provider says of an instance. That there is none is an answer.
+// observation converts a provider's answer. The API shows a missing instance as a state, not as an error.
 func observation(o *fleet.Observed) *discovery.Observation {
 	switch {
 	case o == nil:

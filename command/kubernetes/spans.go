@@ -1,4 +1,4 @@
-package tracing
+package kubernetes
 
 import (
 	"net/http"
@@ -9,9 +9,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// UnderParent makes a span of each request that belongs to a trace, and of no other: of those that keep a cache up to date
-// there are many, and they are part of nothing that somebody waits for. Nothing of the trace goes to the server.
-func UnderParent(base http.RoundTripper, spans trace.TracerProvider) http.RoundTripper {
+// traceRequests makes a span of each request that belongs to a trace. The many requests that refresh the caches belong to none.
+// No trace headers go to the API server.
+func traceRequests(base http.RoundTripper, spans trace.TracerProvider) http.RoundTripper {
 	return otelhttp.NewTransport(base,
 		otelhttp.WithTracerProvider(spans),
 		otelhttp.WithMeterProvider(noop.NewMeterProvider()),

@@ -1,13 +1,12 @@
-package command
+package kubernetes
 
 import (
-	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 )
 
@@ -27,8 +26,8 @@ func TestClusterFlags(t *testing.T) {
 		{"--kubernetes --leader-election-id=", `--leader-election-id "": `},
 		{"--kubernetes --fleet-id a_b", `--fleet-id "a_b": must be 1 to 63 of a-z, 0-9 and -`},
 		{"--kubernetes --gc-allow-namespaced", "--gc-allow-namespaced has a meaning only with --namespace"},
-		{"--kubernetes --listen :8090", "--listen :8090 is no address that others can ask for: say --advertise-address HOST:PORT"},
-		{"--kubernetes --listen [::]:8090", "is no address that others can ask for"},
+		{"--kubernetes --listen :8090", "--listen :8090 is no address that other replicas can dial: set --advertise-address HOST:PORT"},
+		{"--kubernetes --listen [::]:8090", "is no address that other replicas can dial"},
 		{"--kubernetes --advertise-address x", "--advertise-address x must be HOST:PORT"},
 		{"--kubernetes --advertise-address :8090", "--advertise-address :8090 must be HOST:PORT"},
 		{"--kubernetes --advertise-address 0.0.0.0:8090", "must be HOST:PORT"},
@@ -42,52 +41,19 @@ func TestClusterFlags(t *testing.T) {
 		{"--kubernetes --namespace a --gc-allow-namespaced", "-"},
 	} {
 		t.Run(test.args, func(t *testing.T) {
-			missing := filepath.Join(t.TempDir(), "fleet.yaml") // what is valid fails for want of it
+			missing := filepath.Join(t.TempDir(), "fleet.yaml") // valid flags fail on this file
 			t.Setenv("PROXYFLEET_TOKEN", "sesame")
-			cmd := newRun(nil)
-			cmd.SetArgs(append(strings.Fields(test.args), "-f", missing))
-			cmd.SetErr(io.Discard)
-			cmd.SilenceErrors, cmd.SilenceUsage = true, true
-			err := cmd.Execute()
-			_, refused := errors.AsType[*cli.UsageError](err)
-			switch {
-			case test.want == "-" && (err == nil || refused || !strings.Contains(err.Error(), "no such file")):
-				t.Errorf("it ends with %v, and not for want of the documents", err)
-			case test.want != "-" && (!refused || !strings.Contains(err.Error(), test.want)):
-				t.Errorf("it ends with %v, want %q", err, test.want)
+			var stderr strings.Builder
+			args := append([]string{"run", "-f", missing}, strings.Fields(test.args)...)
+			code := command.Program{Cluster: Mode()}.Run(t.Context(), args, io.Discard, &stderr)
+			wantCode, want := cli.ExitUsage, test.want
+			if want == "-" {
+				wantCode, want = cli.ExitFailure, "no such file"
+			}
+			if code != wantCode || !strings.Contains(stderr.String(), want) {
+				t.Errorf("exit code %d and %q, want %d and %q", code, &stderr, wantCode, want)
 			}
 		})
-	}
-}
-
-// Objects of the cluster are not declared by documents, which would be read once and then forgotten.
-func TestDocumentsOfACluster(t *testing.T) {
-	const conf = "apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\nfleetID: home\n"
-	const one = "---\napiVersion: crawl.example.com/v1alpha1\nkind: Proxy\nmetadata: {name: one}\nspec: {provider: x}\n"
-	const secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: login}\nstringData: {username: a}\n"
-	for _, test := range []struct{ name, text, want string }{
-		{"a configuration", conf, ""},
-		{"a proxy beside it", conf + one, "there is Proxy default/one and 0 more: give it to kubectl apply -f"},
-		{"a Secret too", conf + secret + one, "there is Proxy default/one and 1 more"},
-		{"a Secret alone", strings.TrimPrefix(secret, "---\n"), "there is Secret default/login and 0 more"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "fleet.yaml")
-			if err := os.WriteFile(file, []byte(test.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			o := runOptions{documents: documents{files: []string{file}}}
-			c, err := o.loadConfiguration(nil)
-			switch {
-			case test.want == "" && (err != nil || c.FleetID != "home"):
-				t.Errorf("got %+v, %v", c, err)
-			case test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)):
-				t.Errorf("got %v, want %q", err, test.want)
-			}
-		})
-	}
-	if c, err := (&runOptions{}).loadConfiguration(nil); err != nil || c == nil {
-		t.Errorf("without documents: %v, %v", c, err)
 	}
 }
 
@@ -100,7 +66,7 @@ func TestAdvertisedAddress(t *testing.T) {
 		{"[2001:db8::1]:80", "[2001:db8::1]:80"},
 		{"fleet.example:443", "fleet.example:443"},
 	} {
-		o := clusterOptions{advertise: test.advertise}
+		o := mode{advertise: test.advertise}
 		if got := o.address("[::]:8090"); got != test.want {
 			t.Errorf("%q is advertised as %s, want %s", test.advertise, got, test.want)
 		}

@@ -18,20 +18,20 @@ import (
 func TestProbesAreAnswered(t *testing.T) {
 	o := newOptions(t)
 	o.metricsListen = "127.0.0.1:0"
-	f, err := openFront(t.Context(), o, access{}, &manifest.Configuration{}, slog.New(slog.DiscardHandler))
+	p, err := openProcess(t.Context(), o, access{}, &manifest.Configuration{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	healthy := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") })
-	go func() { ended <- f.serve(ctx, healthy) }()
+	go func() { ended <- p.serve(ctx, healthy) }()
 	t.Cleanup(func() {
 		end()
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
-		f.sendSpans()
+		p.flushSpans()
 	})
 	for _, test := range []struct{ name, asks string }{
 		{"after a request", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"},
@@ -39,7 +39,7 @@ func TestProbesAreAnswered(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for range maxScrapers {
-				conn, err := net.Dial("tcp", strings.TrimPrefix(f.scrapes.URL(), "http://"))
+				conn, err := net.Dial("tcp", strings.TrimPrefix(p.metricsServer.URL(), "http://"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -55,7 +55,7 @@ func TestProbesAreAnswered(t *testing.T) {
 				}
 			}
 			kubelet := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 8 * time.Second}
-			answer, err := kubelet.Get(f.scrapes.URL() + "/healthz")
+			answer, err := kubelet.Get(p.metricsServer.URL() + "/healthz")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package tracing_test
+package kubernetes
 
 import (
 	"net/http"
@@ -8,12 +8,10 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
-
-	"github.com/proxyfleet/fleet/command/internal/tracing"
 )
 
 // Requests that belong to nothing make no spans, and no server hears of a trace.
-func TestUnderParent(t *testing.T) {
+func TestTraceRequests(t *testing.T) {
 	var headers []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		headers = append(headers, r.Header.Get("Traceparent"))
@@ -22,7 +20,7 @@ func TestUnderParent(t *testing.T) {
 	defer server.Close()
 	ended := tracetest.NewSpanRecorder()
 	spans := sdk.NewTracerProvider(sdk.WithSpanProcessor(ended))
-	c := &http.Client{Transport: tracing.UnderParent(&http.Transport{DisableKeepAlives: true}, spans)}
+	c := &http.Client{Transport: traceRequests(&http.Transport{DisableKeepAlives: true}, spans)}
 	ask := func(r *http.Request) {
 		answer, err := c.Do(r)
 		if err != nil {
@@ -45,7 +43,7 @@ func TestUnderParent(t *testing.T) {
 	}
 	for _, h := range headers {
 		if h != "" {
-			t.Errorf("the server is told of %s", h)
+			t.Errorf("the server received %s", h)
 		}
 	}
 }

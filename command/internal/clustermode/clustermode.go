@@ -1,0 +1,87 @@
+// Package clustermode is the contract between the command line and a cluster. It lets package command run replicas without
+// linking a Kubernetes client.
+package clustermode
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/provider/monitor"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Mode connects a process to a cluster. One execution of a program calls each method at most once, in the order below.
+type Mode interface {
+	// Commands returns the commands that the mode adds to the program.
+	Commands() []*cobra.Command
+	// AddFlags defines the mode's flags of the command run. The mode keeps their values.
+	AddFlags(flags *pflag.FlagSet)
+	// Validate returns a usage error if the flags are wrong for an API at the address listen. It does no I/O.
+	Validate(listen string) error
+	// Join finds the cluster and makes its clients. It starts nothing and changes nothing. An error ends the process.
+	Join(ctx context.Context, r Replica) (Cluster, error)
+}
+
+// Replica describes the process that joins a cluster.
+type Replica struct {
+	// FleetID is the identity in the FleetConfiguration, or "".
+	FleetID string
+	// OutsideProviders names the providers whose instances outlive the cluster.
+	OutsideProviders []string
+	// CheckedProviders has the type of each provider that is checked, by name.
+	CheckedProviders map[string]string
+	// Address is the HOST:PORT at which the API listens.
+	Address string
+	// Version is the version of the program.
+	Version string
+	// Logger is the log of the process.
+	Logger *slog.Logger
+	// TracerProvider makes the spans of the process.
+	TracerProvider trace.TracerProvider
+}
+
+// Cluster is what a replica gets from its cluster.
+type Cluster struct {
+	// Fleet is the identity of the fleet.
+	Fleet string
+	// Store holds the records.
+	Store Store
+	// Elector chooses the leader.
+	Elector Elector
+	// Checks publishes the results of provider checks. It is nil if the cluster has no place for them.
+	Checks Checks
+	// AllowRestrictedGC permits garbage collection although Store is restricted.
+	AllowRestrictedGC bool
+}
+
+// Store is a store whose records are objects of a cluster. Its methods may be called concurrently.
+type Store interface {
+	proxy.Store
+	// Run follows the cluster until ctx ends. It is called once.
+	Run(ctx context.Context) error
+	// Ready returns why the store cannot answer yet, or nil.
+	Ready() error
+	// Synced waits until the store can answer. It returns an error if ctx ends first.
+	Synced(ctx context.Context) error
+	// Restricted reports whether the store shows only some of the fleet's records.
+	Restricted() bool
+}
+
+// Elector is a [fleet.Elector] that knows of earlier terms.
+type Elector interface {
+	fleet.Elector
+	// Succeeds reports, during a term, whether there was a leader before.
+	Succeeds() bool
+}
+
+// Checks publishes the results of the leader's provider checks. Its methods may be called concurrently.
+type Checks interface {
+	monitor.Sink
+	// Prune removes the results of providers that are no longer checked. Each term calls it once and logs its error.
+	Prune(ctx context.Context) error
+}

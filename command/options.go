@@ -1,0 +1,200 @@
+package command
+
+import (
+	"cmp"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/service"
+)
+
+// runOptions are the flags of run.
+type runOptions struct {
+	program Program
+
+	kubernetes   bool
+	clusterFlags []string // the names of the flags that need --kubernetes
+
+	documents
+	leases        string
+	documentsPoll time.Duration
+	allowDelete   int
+
+	listen            string
+	tokenFile         string
+	insecureNoToken   bool
+	certFile, keyFile string
+	shutdownTimeout   time.Duration
+
+	logFormat     logging.Format
+	logLevel      slog.Level
+	metricsListen string
+
+	service service.Config // the fields that flags set directly
+	policy  policy
+}
+
+func (o *runOptions) addFlags(flags *pflag.FlagSet) {
+	o.documents.addFlags(flags)
+	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns (default: the state file's name with the extension .leases.db)")
+	flags.IntVar(&o.allowDelete, "allow-delete", 0, "`N` proxies may vanish from the documents at the start (default: 3, or a fifth of them)")
+	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
+	if o.program.Cluster != nil {
+		o.addClusterFlags(flags)
+	}
+	o.addProcessFlags(flags)
+	o.addLeaseFlags(flags)
+	o.addIntervalFlags(flags)
+	o.addProviderFlags(flags)
+}
+
+func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
+	file := flags.Lookup("file")
+	file.Usage = strings.Replace(file.Usage, "(required)", "(required without --kubernetes)", 1)
+	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most")
+	var mode pflag.FlagSet
+	o.program.Cluster.AddFlags(&mode)
+	mode.VisitAll(func(f *pflag.Flag) {
+		flags.AddFlag(f)
+		o.clusterFlags = append(o.clusterFlags, f.Name)
+	})
+}
+
+func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one")
+	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the token that clients must send (default: the value of PROXYFLEET_TOKEN)")
+	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
+	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate of the API, read again when it changes (default: no TLS)")
+	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
+	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; requests have half of it")
+
+	o.logFormat = logging.Auto
+	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "`FORMAT` of the log: text or json; auto is text at a terminal, else json")
+	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "least `LEVEL` that is logged: debug, info, warn or error")
+	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
+	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
+	flags.IntVar(&o.service.Health.Workers, "health-workers", 8, "`N` probes may run at once")
+}
+
+func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
+	l := &o.service.Lease
+	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "TTL of a lease whose request names none")
+	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "longest TTL that may be asked for")
+	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban")
+	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
+	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
+	o.policy = fewestActive
+	flags.TextVar(&o.policy, "lease-policy", o.policy, "`POLICY` by which proxies are offered: fewest-active, spread, fastest or random")
+}
+
+// addProviderFlags adds the flags of provider checks and garbage collection.
+func (o *runOptions) addProviderFlags(flags *pflag.FlagSet) {
+	checks, gc := &o.service.Checks, &o.service.GC
+	cli.DurationOrOffVar(flags, &checks.Interval, "provider-check-interval", time.Minute, "time from one check of all providers to the next, at least 10s; 0 is off")
+	cli.DurationVar(flags, &checks.Timeout, "provider-check-timeout", 0, "how long a check may take (default: 15s, or the interval if that is shorter)")
+	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "time between two searches for orphans: instances that no proxy holds")
+	cli.DurationVar(flags, &gc.MinAge, "gc-min-age", 10*time.Minute, "how old an orphan must be to be deleted")
+}
+
+func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {
+	i, d := &o.service.Intervals, fleet.Intervals{}.WithDefaults()
+	cli.DurationVar(flags, &i.ProvisioningPoll, "provisioning-poll", d.ProvisioningPoll, "polling interval of an instance that is being created")
+	cli.DurationVar(flags, &i.DeletionPoll, "deletion-poll", d.DeletionPoll, "polling interval of an instance that is being deleted")
+	cli.DurationVar(flags, &i.DriftPoll, "drift-poll", d.DriftPoll, "polling interval of an instance that runs")
+	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay before the next automatic step")
+	cli.DurationVar(flags, &i.Call, "call-timeout", d.Call, "timeout of each call of a provider")
+	cli.DurationVar(flags, &i.FirstRetry, "first-retry", d.FirstRetry, "time until the second attempt; it doubles with each one")
+	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "longest time between two attempts")
+	cli.DurationVar(flags, &i.QuotaRetry, "quota-retry", d.QuotaRetry, "time until the next attempt after a quota error")
+	cli.DurationVar(flags, &i.PermanentRetry, "permanent-retry", d.PermanentRetry, "time until the next attempt after a permanent error")
+	cli.DurationVar(flags, &i.Stable, "stable-after", d.Stable, "time after which an instance that still runs counts as a success")
+	cli.DurationVar(flags, &i.Drain, "drain-timeout", d.Drain, "how long a proxy that is to be replaced waits for its open leases")
+}
+
+// minCheckInterval is the shortest interval that the monitor accepts.
+const minCheckInterval = 10 * time.Second
+
+// refuseOtherMode refuses flags that would have no effect: the cluster's without --kubernetes, and the files' with it.
+func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
+	names, why := o.clusterFlags, "only with --kubernetes"
+	if o.kubernetes {
+		names = []string{"state", "secrets-dir", "leases", "allow-delete", "documents-poll"}
+		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster, and leases are in memory"
+	}
+	var given []string
+	for _, name := range names {
+		if flags.Changed(name) {
+			given = append(given, "--"+name)
+		}
+	}
+	switch len(given) {
+	case 0:
+		return nil
+	case 1:
+		return cli.Usagef("%s has a meaning %s", given[0], why)
+	}
+	return cli.Usagef("%s have a meaning %s", strings.Join(given, ", "), why)
+}
+
+// validate refuses flags that do not go together.
+func (o *runOptions) validate() error {
+	if err := o.validateSource(); err != nil {
+		return err
+	}
+	checks, intervals := o.service.Checks, o.service.Intervals
+	switch {
+	case (o.certFile == "") != (o.keyFile == ""):
+		return cli.Usagef("--tls-cert-file and --tls-key-file go together")
+	case o.logLevel < slog.LevelDebug:
+		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
+	case o.allowDelete < 0:
+		return cli.Usagef("--allow-delete must not be negative")
+	case o.service.Health.Workers < 1:
+		return cli.Usagef("--health-workers must be at least 1")
+	case checks.Interval > 0 && checks.Interval < minCheckInterval:
+		return cli.Usagef("--provider-check-interval must be at least %s, or 0 for off", cli.FormatDuration(minCheckInterval))
+	case checks.Interval > 0 && checks.Timeout > checks.Interval:
+		return cli.Usagef("--provider-check-timeout %s is above --provider-check-interval %s", cli.FormatDuration(checks.Timeout), cli.FormatDuration(checks.Interval))
+	case intervals.FirstRetry > intervals.LastRetry:
+		return cli.Usagef("--first-retry %s is above --last-retry %s", cli.FormatDuration(intervals.FirstRetry), cli.FormatDuration(intervals.LastRetry))
+	}
+	return o.validateLeases()
+}
+
+// validateSource checks the flags that name the documents and files, or the cluster.
+func (o *runOptions) validateSource() error {
+	if o.kubernetes {
+		return o.program.Cluster.Validate(o.listen)
+	}
+	if err := o.documents.validate(); err != nil {
+		return err
+	}
+	if o.leasesPath() == o.statePath() {
+		return cli.Usagef("--leases and --state must be two files")
+	}
+	return nil
+}
+
+func (o *runOptions) validateLeases() error {
+	l := o.service.Lease
+	switch {
+	case l.MaxCooldown < l.CooldownWindow:
+		return cli.Usagef("--max-cooldown %s is below --cooldown-window %s", cli.FormatDuration(l.MaxCooldown), cli.FormatDuration(l.CooldownWindow))
+	case !(l.CooldownFactor >= 1 && l.CooldownFactor <= 1000): // NaN is neither
+		return cli.Usagef("--cooldown-factor must be 1 to 1000, not %v", l.CooldownFactor)
+	case l.DefaultTTL > l.MaxTTL:
+		return cli.Usagef("--lease-ttl %s is above --max-lease-ttl %s", cli.FormatDuration(l.DefaultTTL), cli.FormatDuration(l.MaxTTL))
+	}
+	return nil
+}
+
+// leasesPath returns the path of the lease file.
+func (o *runOptions) leasesPath() string {
+	return cmp.Or(o.leases, withoutExtension(o.statePath())+".leases.db")
+}

@@ -1,0 +1,188 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/proxyfleet/fleet/command/internal/serving"
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/service"
+)
+
+// maxScrapers limits the connections at the metrics address, so that file descriptors remain for the API. None is kept alive:
+// idle ones would block the kubelet's probes, and the kubelet would kill a working replica.
+const maxScrapers = 64
+
+// process has what a standalone server and a replica both keep from start to end: settings, listeners, log, metrics and spans.
+type process struct {
+	options       runOptions
+	configuration *manifest.Configuration
+	access        access
+
+	log           *slog.Logger
+	metrics       *metrics.Process
+	spans         trace.TracerProvider
+	shutdownSpans func(context.Context) error
+
+	apiServer     *serving.Server
+	metricsServer *serving.Server // nil without --metrics-listen
+	ending        chan struct{}   // closed when the shutdown begins
+}
+
+// openProcess sets up spans and metrics, and binds the addresses.
+func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Configuration, log *slog.Logger) (_ *process, err error) {
+	p := &process{options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}
+	names := make([]string, len(c.Providers))
+	for i, configured := range c.Providers {
+		names[i] = configured.Name
+	}
+	if p.metrics, err = metrics.NewProcess(metrics.Config{Version: version(), Providers: names, Logger: log}); err != nil {
+		return nil, err
+	}
+	tracing := o.program.Tracing
+	if tracing == nil {
+		tracing = noTracing
+	}
+	if p.spans, p.shutdownSpans, err = tracing(ctx, version(), log); err != nil {
+		return nil, err
+	}
+	if err := p.listen(); err != nil {
+		return nil, errors.Join(err, p.discard())
+	}
+	return p, nil
+}
+
+// noTracing is the [Tracing] of a program that names none. It warns if the environment asks for spans.
+func noTracing(_ context.Context, _ string, log *slog.Logger) (trace.TracerProvider, func(context.Context) error, error) {
+	for _, name := range []string{"OTEL_TRACES_EXPORTER", "OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"} {
+		if value := os.Getenv(name); value != "" && value != "none" {
+			log.Warn("the variable has no effect: this program was built without command.Program.Tracing", "variable", name)
+		}
+	}
+	return noop.NewTracerProvider(), func(context.Context) error { return nil }, nil
+}
+
+func (p *process) listen() (err error) {
+	o := p.options
+	p.apiServer, err = serving.Listen(serving.Config{Address: o.listen, CertFile: o.certFile, KeyFile: o.keyFile,
+		Drain: o.shutdownTimeout / 2, Logger: p.log})
+	if err != nil || o.metricsListen == "" {
+		return err
+	}
+	p.metricsServer, err = serving.Listen(serving.Config{Address: o.metricsListen, MaxConnections: maxScrapers, Brief: true, Logger: p.log})
+	return err
+}
+
+// serviceConfig returns the configuration of a service as flags and documents give it. The caller adds the storage.
+func (p *process) serviceConfig() service.Config {
+	c := p.options.service
+	c.Lease.Policy = policies()[p.options.policy]
+	c.Checks.Off = c.Checks.Interval == 0
+	c.Fleet, c.HealthCheck = p.configuration.FleetID, p.configuration.HealthCheck
+	c.Providers, c.ProviderTypes = providerConfigs(p.configuration), constructors(p.options.program.Providers)
+	c.API, c.Metrics, c.Logger, c.TracerProvider = p.apiConfig(), p.metrics, p.log, p.spans
+	return c
+}
+
+func providerConfigs(c *manifest.Configuration) []provider.Config {
+	configs := make([]provider.Config, len(c.Providers))
+	for i, p := range c.Providers {
+		configs[i] = provider.Config(p)
+	}
+	return configs
+}
+
+func constructors(types map[string]ProviderType) map[string]provider.Constructor {
+	byType := make(map[string]provider.Constructor, len(types))
+	for name, t := range types {
+		byType[name] = t.New
+	}
+	return byType
+}
+
+// apiConfig returns the settings that all API handlers of the process share.
+func (p *process) apiConfig() discovery.Config {
+	return discovery.Config{
+		Ending:         p.ending,
+		Token:          p.access.token,
+		AnyHost:        p.access.anyHost,
+		Logger:         p.log,
+		TracerProvider: p.spans,
+		Recorder:       p.metrics,
+	}
+}
+
+// announce logs the addresses, with further attributes.
+func (p *process) announce(args ...any) {
+	if p.access.token.IsZero() {
+		p.log.Warn("the API has no token: any client that reaches it may lease proxies and change the fleet", "url", p.apiServer.URL())
+	}
+	if p.metricsServer != nil {
+		p.log.Info("serving metrics", "url", p.metricsServer.URL()+"/metrics")
+	}
+	p.log.Info("serving", append([]any{"url", p.apiServer.URL()}, args...)...)
+}
+
+// serve serves the API and runs the parts until ctx ends or one of them returns. It drains the requests before it stops the
+// parts, because requests need them.
+func (p *process) serve(ctx context.Context, api http.Handler, parts ...func(context.Context) error) error {
+	ctx, shutdown := context.WithCancel(ctx)
+	defer shutdown()
+	context.AfterFunc(ctx, func() { close(p.ending) })
+	if p.metricsServer != nil {
+		parts = append(parts, func(ctx context.Context) error { return p.metricsServer.Run(ctx, p.metricsHandler(api)) })
+	}
+	partsCtx, stopParts := context.WithCancel(context.WithoutCancel(ctx))
+	failures := make([]error, len(parts))
+	var running sync.WaitGroup
+	for i, run := range parts {
+		running.Go(func() {
+			failures[i] = run(partsCtx)
+			shutdown()
+		})
+	}
+	err := p.apiServer.Run(ctx, api)
+	stopParts()
+	running.Wait()
+	return errors.Join(err, errors.Join(failures...))
+}
+
+// metricsHandler answers at the metrics address. It asks for no token, because its answers hold no secrets.
+func (p *process) metricsHandler(api http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", p.metrics.Handler())
+	mux.Handle("GET /healthz", api)
+	mux.Handle("GET /readyz", api)
+	return mux
+}
+
+// flushSpans exports the remaining spans, within a quarter of the shutdown timeout.
+func (p *process) flushSpans() {
+	ctx, cancel := context.WithTimeout(context.Background(), p.options.shutdownTimeout/4)
+	defer cancel()
+	if err := p.shutdownSpans(ctx); err != nil {
+		p.log.Warn("the last spans are lost", "err", err)
+	}
+}
+
+// discard closes a process that will not serve.
+func (p *process) discard() (err error) {
+	defer p.flushSpans()
+	if p.apiServer != nil {
+		err = p.apiServer.Close()
+	}
+	if p.metricsServer != nil {
+		err = errors.Join(err, p.metricsServer.Close())
+	}
+	return err
+}

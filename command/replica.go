@@ -1,0 +1,152 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// replica is one server of a fleet whose records are objects of a cluster. Every replica follows the records and answers requests
+// about them. The leader runs a new service for each term, and the others forward to it what only the service can answer.
+type replica struct {
+	*process
+	cluster  clustermode.Cluster
+	follower http.Handler                 // the API outside of a term
+	current  atomic.Pointer[http.Handler] // follower, or the API of the term's service
+}
+
+func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica, error) {
+	a, err := readAccess(o)
+	if err != nil {
+		return nil, err
+	}
+	c, err := o.loadConfiguration()
+	if err != nil {
+		return nil, err
+	}
+	r := &replica{}
+	if r.process, err = openProcess(ctx, o, a, c, log); err != nil {
+		return nil, err
+	}
+	if err := r.join(ctx); err != nil {
+		return nil, errors.Join(err, r.discard())
+	}
+	return r, nil
+}
+
+// loadConfiguration reads and validates the documents of a replica: a FleetConfiguration, or none.
+func (o *runOptions) loadConfiguration() (*manifest.Configuration, error) {
+	set, err := manifest.Load(o.sources())
+	if err != nil {
+		return nil, err
+	}
+	var others []string
+	for _, k := range slices.SortedFunc(maps.Keys(set.Proxies), proxy.Key.Compare) {
+		others = append(others, fmt.Sprintf("Proxy %v", k))
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(set.Secrets), proxy.Key.Compare) {
+		others = append(others, fmt.Sprintf("Secret %v", k))
+	}
+	if n := len(others); n > 0 {
+		return nil, fmt.Errorf("with --kubernetes, -f holds a FleetConfiguration and nothing else, but there is %s and %d more: give it to kubectl apply -f",
+			others[0], n-1)
+	}
+	c := configuration(set)
+	// These providers only validate their configuration. Each term opens its own, with the final identity.
+	_, err = openProviders(c, o.program.Providers, provider.Environment{Fleet: cmp.Or(c.FleetID, notKnown)})
+	return c, err
+}
+
+// join connects to the cluster and makes the API of a follower.
+func (r *replica) join(ctx context.Context) (err error) {
+	if r.cluster, err = r.options.program.Cluster.Join(ctx, r.describe()); err != nil {
+		return err
+	}
+	api := r.apiConfig()
+	api.Leader, api.Transport = r.leaderURL, r.apiServer.Peers()
+	r.follower, err = discovery.New(api)
+	r.setHandler(r.follower)
+	return err
+}
+
+// describe returns what the cluster mode needs to know of the replica.
+func (r *replica) describe() clustermode.Replica {
+	_, address, _ := strings.Cut(r.apiServer.URL(), "://")
+	d := clustermode.Replica{FleetID: r.configuration.FleetID, CheckedProviders: map[string]string{}, Address: address,
+		Version: version(), Logger: r.log, TracerProvider: r.spans}
+	for _, p := range r.configuration.Providers {
+		if t := r.options.program.Providers[p.Type]; t.Outlives && !t.InCluster {
+			d.OutsideProviders = append(d.OutsideProviders, p.Name)
+		}
+		if r.options.service.Checks.Interval > 0 {
+			d.CheckedProviders[p.Name] = p.Type
+		}
+	}
+	return d
+}
+
+const noBackup = "the state of this fleet is in its cluster: back up the Proxy objects and the Secrets that they refer to, for example with kubectl get -o yaml"
+
+// apiConfig returns the settings that the APIs of follower and leader share.
+func (r *replica) apiConfig() discovery.Config {
+	api := r.process.apiConfig()
+	api.Proxies, api.Name = r.cluster.Store, r.cluster.Fleet
+	api.Ready = func(context.Context) error { return r.cluster.Store.Ready() }
+	api.Backup = func(io.Writer) error { return discovery.NotOffered(noBackup) }
+	return api
+}
+
+// leaderURL returns the URL of the leader's API, or "" if no other replica is known to lead.
+func (r *replica) leaderURL() string {
+	address, self := r.cluster.Elector.Leader()
+	if self || address == "" {
+		return ""
+	}
+	scheme, _, _ := strings.Cut(r.apiServer.URL(), "://")
+	return scheme + "://" + address
+}
+
+func (r *replica) setHandler(api http.Handler) { r.current.Store(&api) }
+
+// ServeHTTP answers as the leader during a term, and otherwise as a follower.
+func (r *replica) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	(*r.current.Load()).ServeHTTP(w, req)
+}
+
+// run serves the API and takes part in elections until ctx ends or a part fails.
+func (r *replica) run(ctx context.Context) error {
+	defer r.flushSpans()
+	r.announce("fleet", r.cluster.Fleet)
+	return r.serve(ctx, r, r.campaign)
+}
+
+// campaign runs the store, and takes part in elections once the store has read the records. The store stops after the last term.
+func (r *replica) campaign(ctx context.Context) error {
+	storeCtx, stopStore := context.WithCancel(context.WithoutCancel(ctx))
+	stopped := make(chan error, 1)
+	go func() { stopped <- r.cluster.Store.Run(storeCtx) }()
+	err := r.cluster.Store.Synced(ctx)
+	switch {
+	case err == nil:
+		r.log.Info("the cluster's proxies are known")
+		err = r.cluster.Elector.Run(ctx, r.lead)
+	case ctx.Err() != nil:
+		err = nil
+	}
+	stopStore()
+	return errors.Join(err, <-stopped)
+}

@@ -1,0 +1,121 @@
+package service
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/monitor"
+)
+
+// assemble makes the parts of the service, each after those that it uses.
+func (s *Service) assemble() (err error) {
+	if s.metrics, err = newMetrics(s.cfg); err != nil {
+		return err
+	}
+	providers, err := openProviders(s.cfg, s.metrics)
+	if err != nil {
+		return err
+	}
+	var fleetErr, monitorErr, gcErr error
+	s.fleet, fleetErr = newFleet(s.cfg, providers, s.metrics)
+	s.monitor, monitorErr = newMonitor(s.cfg, providers)
+	s.collector, gcErr = newCollector(s.cfg, providers, s.metrics)
+	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
+		return err
+	}
+	if s.handler, err = s.newHandler(); err != nil {
+		return err
+	}
+	return s.metrics.Read(s.metricSources())
+}
+
+func newMetrics(c Config) (_ *metrics.Metrics, err error) {
+	if c.Metrics == nil {
+		var names []string
+		for _, p := range c.Providers {
+			names = append(names, p.Name)
+		}
+		if c.Metrics, err = metrics.NewProcess(metrics.Config{Providers: names, Logger: c.Logger}); err != nil {
+			return nil, err
+		}
+	}
+	m, err := c.Metrics.NewFleet()
+	if err != nil {
+		return nil, err // without m: forgetting it would remove the series of the service that has them
+	}
+	return m, nil
+}
+
+// openProviders returns the providers by name, with metrics and spans around their calls.
+func openProviders(c Config, m *metrics.Metrics) (map[string]provider.Provider, error) {
+	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Logger: c.Logger, TracerProvider: c.TracerProvider}
+	providers, err := provider.Open(c.Providers, c.ProviderTypes, env)
+	if err != nil {
+		return nil, err
+	}
+	for name, p := range providers {
+		providers[name] = provider.WithTracing(provider.WithRecorder(p, name, m), name, c.TracerProvider)
+	}
+	return providers, nil
+}
+
+func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metrics) (*fleet.Fleet, error) {
+	limits := map[string]int{}
+	for _, p := range c.Providers {
+		if p.MaxInstances > 0 {
+			limits[p.Name] = p.MaxInstances
+		}
+	}
+	c.Health.Recorder, c.Lease.Recorder = m, m
+	return fleet.New(fleet.Config{
+		Fleet:          c.Fleet,
+		Store:          c.Store,
+		Providers:      providers,
+		MaxInstances:   limits,
+		HealthCheck:    c.HealthCheck,
+		Health:         c.Health,
+		Lease:          c.Lease,
+		Intervals:      c.Intervals,
+		Recorder:       m,
+		Logger:         c.Logger,
+		TracerProvider: c.TracerProvider,
+	})
+}
+
+// newMonitor makes a monitor even if checks are off, because the API lists the providers through it.
+func newMonitor(c Config, providers map[string]provider.Provider) (*monitor.Monitor, error) {
+	checks := monitor.Config{Providers: providers, Sink: c.Checks.Sink, Logger: c.Logger, TracerProvider: c.TracerProvider}
+	if !c.Checks.Off {
+		checks.Interval, checks.Timeout = c.Checks.Interval, c.Checks.Timeout
+	}
+	return monitor.New(checks)
+}
+
+func (s *Service) newHandler() (http.Handler, error) {
+	api, leases := s.cfg.API, s.fleet.Leases()
+	api.Name, api.Proxies, api.Ready = s.cfg.Fleet, s.cfg.Store, s.Ready
+	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
+	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
+	api.Sweeper, api.Held = s.collector, s.collector.heldBack
+	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
+	if api.Ending == nil {
+		api.Ending = s.ending
+	}
+	return discovery.New(api)
+}
+
+// metricSources returns what the metrics read at each scrape.
+func (s *Service) metricSources() metrics.Sources {
+	leases := s.fleet.Leases()
+	return metrics.Sources{
+		Proxies:   s.cfg.Store.List,
+		Leases:    leases.Counts,
+		Cooldowns: leases.Cooldowns,
+		Queued:    s.fleet.Queued,
+		Checks:    s.monitor.Results,
+	}
+}

@@ -1,0 +1,132 @@
+package service
+
+import (
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/monitor"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Config configures a [Service]. It needs either StateFile, or Store and Fleet.
+type Config struct {
+	// Fleet is the identity that marks every instance: 1 to 63 characters of [a-z0-9-]. It must not change, and no other
+	// installation may use it. Set it if instances outlive the process, so that they are found even if the state file is lost.
+	// Defaults to the identity in StateFile, which is random in a new file.
+	Fleet string
+	// StateFile is the path of the file that holds the records. The service creates it if needed; its directory must exist.
+	StateFile string
+	// Secrets resolves the references of the records in StateFile. Defaults to none.
+	Secrets proxy.Secrets
+	// Store holds the records, instead of StateFile. A store that shows only some of the fleet's records must have a method
+	// "Restricted() bool" that returns true; see [GC].
+	Store proxy.Store
+	// LeaseFile is the path of the file that keeps leases and cooldowns across restarts, instead of Lease.Log. Defaults to none.
+	LeaseFile string
+
+	// Providers are the providers that Managed proxies may name. Defaults to none.
+	Providers []provider.Config
+	// ProviderTypes has a constructor for each type that Providers name. Defaults to none.
+	ProviderTypes map[string]provider.Constructor
+	// ProviderDir is where each provider gets a directory for its files. Defaults to none, which some providers refuse.
+	ProviderDir string
+
+	// HealthCheck fills in what a spec leaves out. Its fields default as [proxy.HealthCheck] says.
+	HealthCheck proxy.HealthCheck
+	// Health configures the probes, with the defaults of [fleet.Config]. The service sets its Recorder.
+	Health health.Config
+	// Lease configures the lease store. Each field has a default. The service sets its Recorder.
+	Lease lease.Config
+	// Intervals are the delays and timeouts of the reconciler. Each has a default.
+	Intervals fleet.Intervals
+	// Checks configures the checks of providers. Each field has a default.
+	Checks Checks
+	// GC configures garbage collection. Each field has a default.
+	GC GC
+
+	// API configures [Service.Handler]; most programs set only its Token. The service sets the fields that connect the API to
+	// the fleet, the log, the spans and the metrics. Ready is a further condition of [Service.Ready]. Backup defaults to a copy
+	// of StateFile, and Ending to the end of [Service.Run].
+	API discovery.Config
+	// Metrics has the series of the fleet from [New] until [Service.Close]. It takes one service at a time. Defaults to new
+	// metrics with a registry of their own.
+	Metrics *metrics.Process
+	// Logger gets one line for each event that an operator would act on. Defaults to none.
+	Logger *slog.Logger
+	// TracerProvider makes the spans. Defaults to none.
+	TracerProvider trace.TracerProvider
+}
+
+// Checks configures the periodic checks of the providers' backends; see package [monitor].
+type Checks struct {
+	// Off turns the checks off. Defaults to false.
+	Off bool
+	// Interval is the time between two checks of a provider, at least 10s. Defaults to 1m.
+	Interval time.Duration
+	// Timeout bounds a check. Defaults to 15s, or to Interval if that is shorter.
+	Timeout time.Duration
+	// Sink receives each result. Defaults to none.
+	Sink monitor.Sink
+}
+
+// GC configures garbage collection, which deletes the fleet's instances that no record in the store holds.
+//
+// With a restricted store, the instances of hidden records would count as orphans. [New] therefore returns
+// [github.com/proxyfleet/fleet/gc.ErrRestricted] for such a store, unless OffReason or AllowRestricted is set.
+type GC struct {
+	// OffReason turns garbage collection off unless it is empty. The log and the API show it. Defaults to empty.
+	OffReason string
+	// AllowRestricted asserts that no record hidden by a restricted store has an instance of this fleet. Defaults to false.
+	AllowRestricted bool
+	// Interval is the time between two sweeps. Defaults to 10m.
+	Interval time.Duration
+	// MinAge is how old an orphan must be to be deleted. Defaults to 10m.
+	MinAge time.Duration
+}
+
+// validate returns all conflicts between the fields that name the storage. The parts validate the other fields.
+func (c Config) validate() error {
+	var problems []error
+	refuse := func(wrong bool, field, problem string) {
+		if wrong {
+			problems = append(problems, &proxy.FieldError{Field: field, Problem: problem})
+		}
+	}
+	refuse((c.StateFile == "") == (c.Store == nil), "StateFile", "exactly one of StateFile and Store must be set")
+	refuse(c.Store != nil && c.Fleet == "", "Fleet", "is required with Store")
+	refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself")
+	refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log")
+	refuse(c.LeaseFile != "" && filepath.Clean(c.LeaseFile) == filepath.Clean(c.StateFile), "LeaseFile", "must differ from StateFile")
+	return errors.Join(problems...)
+}
+
+// withDefaults fills in the defaults, and what the open files provide.
+func (c Config) withDefaults(f files) Config {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.TracerProvider == nil {
+		c.TracerProvider = noop.NewTracerProvider()
+	}
+	if f.state != nil {
+		c.Store, c.Fleet = f.state, f.state.Fleet()
+		if c.API.Backup == nil {
+			c.API.Backup = f.state.Backup
+		}
+	}
+	if f.leases != nil {
+		c.Lease.Log = f.leases
+	}
+	return c
+}

@@ -1,0 +1,149 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// collector is the garbage collection of a service: a sweeper, or noSweeper if it is off.
+type collector interface {
+	discovery.Sweeper
+	// run sweeps at intervals until ctx ends. It is called once.
+	run(ctx context.Context)
+	// heldBack returns how many orphans the deletion limit kept in the last sweep, by provider.
+	heldBack() map[string]int
+}
+
+func newCollector(c Config, providers map[string]provider.Provider, recorder gc.Recorder) (collector, error) {
+	if c.GC.OffReason != "" {
+		message := "garbage collection is off: " + c.GC.OffReason
+		c.Logger.Warn(message)
+		return noSweeper{discovery.NotOffered(message)}, nil
+	}
+	held := &heldRecorder{Recorder: recorder, held: map[string]int{}}
+	s, err := gc.New(gc.Config{
+		Fleet:           c.Fleet,
+		Providers:       providers,
+		Live:            live(c.Store),
+		Restricted:      restricted(c.Store),
+		AllowRestricted: c.GC.AllowRestricted,
+		Interval:        c.GC.Interval,
+		MinAge:          c.GC.MinAge,
+		Recorder:        held,
+		Logger:          c.Logger,
+		TracerProvider:  c.TracerProvider,
+	})
+	return sweeper{s, held}, err
+}
+
+// restricted reports whether the store shows only some of the fleet's records.
+func restricted(store proxy.Store) bool {
+	s, ok := store.(interface{ Restricted() bool })
+	return ok && s.Restricted()
+}
+
+// live derives from the store which instances garbage collection must keep.
+func live(store proxy.Store) func(context.Context) (map[string]gc.Held, error) {
+	return func(ctx context.Context) (map[string]gc.Held, error) {
+		records, err := store.Live(ctx)
+		if err != nil {
+			return nil, err
+		}
+		held := make(map[string]gc.Held, len(records))
+		for uid, r := range records {
+			held[uid] = gc.Held{Key: r.Key.String(), External: r.Mode == proxy.External, Deleting: r.Deleting,
+				Provider: r.Instance.Provider, ID: r.Instance.ID, Incarnation: r.Instance.Incarnation}
+		}
+		return held, nil
+	}
+}
+
+// sweeper adapts a [gc.Sweeper] to the types of the API.
+type sweeper struct {
+	*gc.Sweeper
+	*heldRecorder
+}
+
+func (s sweeper) run(ctx context.Context) { _ = s.Run(ctx) } // fails only when called twice
+
+// Plan returns what a sweep would do.
+func (s sweeper) Plan(ctx context.Context) (discovery.SweepPlan, error) {
+	plan, err := s.Sweeper.Plan(ctx)
+	return sweepPlan(plan), err
+}
+
+// Sweep deletes the orphans now.
+func (s sweeper) Sweep(ctx context.Context) (discovery.SweepPlan, error) {
+	plan, err := s.Sweeper.Sweep(ctx)
+	return sweepPlan(plan), err
+}
+
+// Allow lifts the deletion limit of a provider once.
+func (s sweeper) Allow(name string, most int) error {
+	err := s.Sweeper.Allow(name, most)
+	if errors.Is(err, gc.ErrUnknownProvider) {
+		return unknownProvider{err}
+	}
+	return err
+}
+
+// unknownProvider makes the sweeper's error match [discovery.ErrUnknownProvider].
+type unknownProvider struct{ error }
+
+func (unknownProvider) Is(target error) bool { return target == discovery.ErrUnknownProvider }
+
+func sweepPlan(plan gc.Plan) discovery.SweepPlan {
+	shown := discovery.SweepPlan{At: plan.At, Providers: make([]discovery.ProviderSweep, len(plan.Providers))}
+	for i, p := range plan.Providers {
+		of := discovery.ProviderSweep{Provider: p.Provider, Err: p.Err, Listed: p.Listed, Braked: p.Braked, Allowed: p.Allowed,
+			Instances: make([]discovery.InstanceSweep, len(p.Instances))}
+		for j, v := range p.Instances {
+			of.Instances[j] = discovery.InstanceSweep{ID: v.ID, Incarnation: v.Incarnation, UID: v.UID, Proxy: v.Key, Created: v.Created,
+				Action: discovery.SweepAction(v.Action), Reason: string(v.Reason), Err: v.Err}
+		}
+		shown.Providers[i] = of
+	}
+	return shown
+}
+
+// heldRecorder is a recorder that also keeps the last count of each provider, for the status page.
+type heldRecorder struct {
+	gc.Recorder
+
+	mu   sync.Mutex
+	held map[string]int
+}
+
+// Held records how many orphans of a provider the deletion limit kept.
+func (r *heldRecorder) Held(provider string, instances int) {
+	r.Recorder.Held(provider, instances)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.held[provider] = instances
+}
+
+func (r *heldRecorder) heldBack() map[string]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.held)
+}
+
+// noSweeper answers every request with the reason why garbage collection is off.
+type noSweeper struct{ err error }
+
+func (n noSweeper) Plan(context.Context) (discovery.SweepPlan, error) {
+	return discovery.SweepPlan{}, n.err
+}
+
+func (n noSweeper) Sweep(ctx context.Context) (discovery.SweepPlan, error) { return n.Plan(ctx) }
+
+func (n noSweeper) Allow(string, int) error { return n.err }
+func (noSweeper) run(context.Context)       {}
+func (noSweeper) heldBack() map[string]int  { return nil }

@@ -1,0 +1,108 @@
+// Package service assembles one complete fleet: store, reconciler, probes, checks of providers, garbage collection, leases,
+// metrics and HTTP API.
+//
+// A program calls [New], declares proxies in the store, calls [Service.Run], and serves [Service.Handler] with an HTTP server of
+// its own. Package [github.com/proxyfleet/fleet/command] adds a command line, YAML documents and the server.
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/provider/monitor"
+	"github.com/proxyfleet/fleet/store/bolt"
+)
+
+// Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Close.
+type Service struct {
+	cfg       Config
+	files     files
+	metrics   *metrics.Metrics
+	fleet     *fleet.Fleet
+	monitor   *monitor.Monitor
+	collector collector
+	handler   http.Handler
+	ending    chan struct{} // closed when Run begins to stop
+	fileErr   error         // the failure of a file that Run returned
+	closeOnce sync.Once
+}
+
+// New opens the files and the providers, and connects all parts. It calls no backend and does not start the fleet. The caller
+// must call [Service.Close].
+func New(c Config) (*Service, error) {
+	if err := c.validate(); err != nil {
+		return nil, fmt.Errorf("service: configuration: %w", err)
+	}
+	files, err := openFiles(c)
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{cfg: c.withDefaults(files), files: files, ending: make(chan struct{})}
+	if err := s.assemble(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Run keeps the fleet until ctx ends, and returns nil when all parts have stopped. It stops with an error when the fleet fails
+// (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
+func (s *Service) Run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	var parts sync.WaitGroup
+	parts.Go(func() {
+		s.files.waitForFailure(ctx, s.cfg.Logger)
+		close(s.ending)
+		stop()
+	})
+	parts.Go(func() { s.collector.run(ctx) })
+	if !s.cfg.Checks.Off {
+		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
+	}
+	err := s.fleet.Run(ctx)
+	stop()
+	parts.Wait()
+	s.fileErr = s.files.err()
+	return errors.Join(err, s.fileErr)
+}
+
+// Close closes the files and removes the fleet's series from the metrics. Call it after Run has returned, or instead of Run.
+// Further calls do nothing.
+func (s *Service) Close() (err error) {
+	s.closeOnce.Do(func() {
+		if s.metrics != nil {
+			s.metrics.Forget()
+		}
+		err = s.files.close(s.fileErr)
+	})
+	return err
+}
+
+// Ready returns why the service cannot grant leases, or nil. It is the answer of /readyz.
+func (s *Service) Ready(ctx context.Context) error {
+	if err := s.files.err(); err != nil {
+		return err
+	}
+	if ready := s.cfg.API.Ready; ready != nil {
+		if err := ready(ctx); err != nil {
+			return err
+		}
+	}
+	return s.fleet.Ready(ctx)
+}
+
+// Handler returns the HTTP API and the status page. Without a token in [Config.API], serve it on loopback only.
+func (s *Service) Handler() http.Handler { return s.handler }
+
+// MetricsHandler returns a handler for the scrapes of Prometheus. It asks for no token.
+func (s *Service) MetricsHandler() http.Handler { return s.metrics.Handler() }
+
+// Fleet returns the fleet, for leases and explanations within the process. The service runs it; the caller must not.
+func (s *Service) Fleet() *fleet.Fleet { return s.fleet }
+
+// State returns the store in [Config.StateFile], where the caller declares proxies. It is nil if [Config.Store] is set.
+func (s *Service) State() *bolt.Store { return s.files.state }
