@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
@@ -25,6 +26,9 @@ type Config struct {
 	Token secret.Text
 	// HTTPClient sends the requests. Defaults to one of its own. Redirects are not followed, for the API has none, unless its
 	// CheckRedirect says otherwise. A Timeout that it has applies beside those of the client.
+	//
+	// Without a Transport, requests to an http:// server ignore the proxy variables of the environment: these often name a
+	// leased proxy, which could read the token. Set Transport to [http.DefaultTransport] to use them.
 	HTTPClient *http.Client
 	// UserAgent tells the server who calls. Defaults to proxyfleet-client.
 	UserAgent string
@@ -33,15 +37,25 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.BaseURL = strings.TrimRight(c.BaseURL, "/")
 	c.UserAgent = cmp.Or(c.UserAgent, "proxyfleet-client")
-	if c.HTTPClient == nil {
-		c.HTTPClient = &http.Client{}
-	}
-	if c.HTTPClient.CheckRedirect == nil {
-		own := *c.HTTPClient
+	own := *cmp.Or(c.HTTPClient, &http.Client{})
+	if own.CheckRedirect == nil {
 		own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-		c.HTTPClient = &own
 	}
+	if own.Transport == nil && strings.HasPrefix(strings.ToLower(c.BaseURL), "http:") {
+		own.Transport = directTransport()
+	}
+	c.HTTPClient = &own
 	return c
+}
+
+// directTransport returns the default transport without its proxy.
+func directTransport() *http.Transport {
+	t := &http.Transport{IdleConnTimeout: time.Minute}
+	if standard, ok := http.DefaultTransport.(*http.Transport); ok {
+		t = standard.Clone()
+	}
+	t.Proxy = nil
+	return t
 }
 
 // validate returns what is wrong.
@@ -66,7 +80,13 @@ func (c Config) validate() error {
 // what allows one. One that a server was not ready for is made again after the time that it named, within the deadline; a
 // request for a lease only within its Wait. An error is an [*APIError] if the server answered with one, and has the error of
 // package lease in its tree that it stands for.
-type Client struct{ cfg Config }
+//
+// If the server is unavailable, Release and Report return the error, and the client retries them in the background until
+// the leases that it has acquired or renewed would have ended. See [Client.Flush].
+type Client struct {
+	cfg     Config
+	backlog *backlog
+}
 
 var _ lease.Store = (*Client)(nil)
 
@@ -75,5 +95,7 @@ func New(c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	return &Client{c.withDefaults()}, nil
+	client := &Client{cfg: c.withDefaults()}
+	client.backlog = &backlog{send: client.once}
+	return client, nil
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -439,5 +440,29 @@ func TestBackupBreaksOff(t *testing.T) {
 	var got bytes.Buffer
 	if err := c.Backup(t.Context(), &got); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("error %v after %q", err, got.String())
+	}
+}
+
+func TestTokenPassesNoProxyInClear(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	// net/http reads the environment once and exempts loopback, so the test replaces the function that reads it.
+	errProxied := errors.New("sent through the proxy")
+	defer func(standard http.RoundTripper) { http.DefaultTransport = standard }(http.DefaultTransport)
+	http.DefaultTransport = &http.Transport{Proxy: func(*http.Request) (*url.URL, error) { return nil, errProxied }}
+	for _, test := range []struct {
+		scheme  string
+		given   *http.Client
+		proxied bool
+	}{
+		{"http", nil, false},
+		{"HTTP", &http.Client{Timeout: time.Minute}, false},
+		{"http", &http.Client{Transport: http.DefaultTransport}, true},
+		{"https", nil, true},
+	} {
+		c := newClient(t, client.Config{BaseURL: test.scheme + "://" + server.Listener.Addr().String(), HTTPClient: test.given})
+		if _, err := c.Sweep(t.Context()); errors.Is(err, errProxied) != test.proxied {
+			t.Errorf("%+v: %v", test, err)
+		}
 	}
 }

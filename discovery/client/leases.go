@@ -85,6 +85,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 		if err != nil {
 			return lease.Grant{}, err
 		}
+		c.backlog.observe(l.TTL)
 		grant.Leases = append(grant.Leases, l)
 	}
 	return grant, nil
@@ -105,6 +106,7 @@ func (c *Client) Renew(ctx context.Context, id string, ttl time.Duration) (lease
 	if err != nil {
 		return lease.Lease{}, err
 	}
+	c.backlog.observe(wire.Duration(renewed.TTLSeconds))
 	return read(renewed)
 }
 
@@ -113,7 +115,7 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	if id == "" {
 		return nil
 	}
-	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/leases/" + segment(id)})
+	return c.notify(ctx, notice{leaseID: id, release: true})
 }
 
 // Report tells what came back from a target.
@@ -121,11 +123,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
-	return c.do(ctx, call{
-		method: http.MethodPost,
-		path:   "/v1/leases/" + segment(id) + "/report",
-		body:   wire.ReportRequest{Result: string(r.Outcome), Target: r.Target},
-	})
+	return c.notify(ctx, notice{leaseID: id, report: wire.ReportRequest{Result: string(r.Outcome), Target: r.Target}})
 }
 
 // read turns a lease that was received into one that can be used.
