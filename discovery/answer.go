@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/safejson"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -64,7 +65,17 @@ func (a *api) problem(r *http.Request, err error) *problem {
 		}
 		a.Logger.ErrorContext(r.Context(), "request failed", "route", routeName(r.Pattern), "error", err)
 	}
-	return p
+	return &problem{p.status, p.code, shorten(p.message)}
+}
+
+// shorten bounds a message that may quote a request. It cuts the middle, because the cause can be at either end.
+func shorten(message string) string {
+	const keep = 256 // characters at each end
+	runes := []rune(message)
+	if len(runes) <= 2*keep {
+		return message
+	}
+	return string(runes[:keep]) + "…" + string(runes[len(runes)-keep:])
 }
 
 func noMatch(e *lease.NoMatch) wire.NoMatch {
@@ -137,6 +148,8 @@ func showEach[T, S any](all []T, show func(T) S) []S {
 	return shown
 }
 
+func firstN[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+
 // setRetryAfter says when to try again, in whole seconds and never too early. 0 is not known.
 func setRetryAfter(w http.ResponseWriter, d time.Duration) {
 	if d > 0 {
@@ -155,7 +168,7 @@ func encode(v any) []byte {
 	if err := enc.Encode(v); err != nil {
 		panic(fmt.Sprintf("answer cannot be encoded: %v", err))
 	}
-	return body.Bytes()
+	return safejson.Escape(body.Bytes())
 }
 
 // sendJSON answers with a document that is encoded.

@@ -57,6 +57,13 @@ type Config struct {
 	// Held returns how many instances the brake of the sweeper held back the last time, by provider, for the status page.
 	// Defaults to none.
 	Held func() map[string]int
+	// Warnings returns a sentence for each problem that needs an operator but does not stop leasing, such as a refused edit.
+	// The status page, the list of proxies and /readyz show them, so it must be quick and return no secrets. Defaults to none.
+	Warnings func() []string
+	// MaxRequests is how many requests may be in progress; seven eighths of them may wait for a lease. Further ones get 503,
+	// except releases, renewals, reports, /healthz and /readyz. Keep it below the server's connection limit. Defaults to no
+	// limit.
+	MaxRequests int
 	// Token is what callers must know. Defaults to none: everybody who reaches the handler may do everything, except that
 	// a request which changes something, a backup and a plan must be addressed to a loopback host, so that no web page
 	// which a browser on this machine shows can send it.
@@ -78,6 +85,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Ready == nil {
 		c.Ready = func(context.Context) error { return nil }
+	}
+	if c.Warnings == nil {
+		c.Warnings = func() []string { return nil }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -102,6 +112,9 @@ func (c Config) validate() error {
 	}
 	if c.Transport == nil && c.Leader != nil {
 		problems = append(problems, errors.New("discovery: Transport is required with Leader"))
+	}
+	if c.MaxRequests < 0 {
+		problems = append(problems, errors.New("discovery: MaxRequests must not be negative"))
 	}
 	return errors.Join(problems...)
 }

@@ -12,6 +12,9 @@ import (
 // explainTimeout bounds an explanation, in which a provider is asked.
 const explainTimeout = 15 * time.Second
 
+// maxExplained is how many leases, and how many cooldowns, an explanation lists.
+const maxExplained = 1000
+
 // Explanation is why a proxy is as it is. It holds no credential and no ID of a lease.
 type Explanation struct {
 	// At is when it was made. Defaults to now.
@@ -113,18 +116,20 @@ func (a *api) explain(w http.ResponseWriter, r *http.Request) error {
 		e.At = time.Now()
 	}
 	writeJSON(w, http.StatusOK, wire.Explanation{
-		At:        instant(e.At),
-		Proxy:     show(e.Proxy, a.active()),
-		Problem:   textOf(e.Problem),
-		Outdated:  e.Outdated,
-		Backoff:   instant(e.Backoff),
-		Instance:  showInstance(e.Proxy.Status.Instance),
-		Observed:  showObservation(e.Observed),
-		Verdict:   e.Verdict,
-		Probes:    showEach(e.Probes, showProbe),
-		Leases:    showEach(e.Leases, showOpenLease),
-		Cooldowns: showEach(e.Cooldowns, showCooldown),
-		LastPass:  showPass(e.LastPass),
+		At:            instant(e.At),
+		Proxy:         show(e.Proxy, a.active()),
+		Problem:       textOf(e.Problem),
+		Outdated:      e.Outdated,
+		Backoff:       instant(e.Backoff),
+		Instance:      showInstance(e.Proxy.Status.Instance),
+		Observed:      showObservation(e.Observed),
+		Verdict:       e.Verdict,
+		Probes:        showEach(e.Probes, showProbe),
+		Leases:        showEach(firstN(e.Leases, maxExplained), showOpenLease),
+		Cooldowns:     showEach(firstN(e.Cooldowns, maxExplained), showCooldown),
+		LeaseCount:    len(e.Leases),
+		CooldownCount: len(e.Cooldowns),
+		LastPass:      showPass(e.LastPass),
 	})
 	return nil
 }

@@ -96,21 +96,21 @@ func TestExplain(t *testing.T) {
 				`{"at":"2026-01-02T02:03:05.678Z","ok":true,"latencyMillis":87,"statusCode":204}]` +
 				`,"leases":[{"target":"example.com","grantedAt":"2026-01-02T02:04:05.678Z","expiresAt":"2026-01-02T02:05:05.678Z"},{"expiresAt":"2026-01-02T02:04:05.678Z"}]` +
 				`,"cooldowns":[{"target":"example.org","until":"2026-01-02T02:04:05.678Z","state":"cooling"},{"until":"2026-01-02T02:04:05.678Z","state":"half-open"}]` +
-				`,"lastPass":{"at":"2026-01-02T02:04:05.678Z","tookMillis":12,"error":"quota","next":"2026-01-02T02:05:05.678Z"}}`,
+				`,"leaseCount":2,"cooldownCount":2,"lastPass":{"at":"2026-01-02T02:04:05.678Z","tookMillis":12,"error":"quota","next":"2026-01-02T02:05:05.678Z"}}`,
 		},
 		{
 			name: "nothing", proxy: "other/new", status: 200,
-			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + untouched + `,"outdated":false,"probes":[],"leases":[],"cooldowns":[]}`,
+			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + untouched + `,"outdated":false,"probes":[],"leases":[],"cooldowns":[],"leaseCount":0,"cooldownCount":0}`,
 		},
 		{
 			name: "what could not be observed", proxy: "other/new", status: 200,
 			known: discovery.Explanation{Observed: &discovery.Observation{Err: errors.New("get: the project is gone")}, LastPass: &discovery.Pass{At: moment}},
 			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + untouched +
-				`,"outdated":false,"observed":{"error":"get: the project is gone"},"probes":[],"leases":[],"cooldowns":[],"lastPass":{"at":"2026-01-02T02:04:05.678Z","tookMillis":0}}`,
+				`,"outdated":false,"observed":{"error":"get: the project is gone"},"probes":[],"leases":[],"cooldowns":[],"leaseCount":0,"cooldownCount":0,"lastPass":{"at":"2026-01-02T02:04:05.678Z","tookMillis":0}}`,
 		},
 		{
 			name: "an endpoint that nobody has to make", proxy: "default/gateway", status: 200,
-			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + gateway + `,"outdated":false,"probes":[],"leases":[],"cooldowns":[]}`,
+			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + gateway + `,"outdated":false,"probes":[],"leases":[],"cooldowns":[],"leaseCount":0,"cooldownCount":0}`,
 		},
 		{name: "unknown", proxy: "default/paris", status: 404, want: failure("unknown_proxy", "default/paris: proxy not found")},
 	}

@@ -23,6 +23,7 @@ type fleetPage struct {
 	Headline string
 	// Lede is why the process does not serve, or not all, if so.
 	Lede      string
+	Warnings  []string
 	Tallies   []tally
 	Figures   []figure
 	Providers []providerRow
@@ -65,6 +66,7 @@ func (a *api) fleetNow(r *http.Request, q fleetQuery) ([]byte, error) {
 	shown := mostUrgent(all, a.active())
 	view := &fleetPage{
 		frame:     frame{Root: way(r), Refresh: 5},
+		Warnings:  a.warnings(),
 		Tallies:   q.tallies(shown),
 		Figures:   a.figures(shown),
 		Providers: a.providerTable(shown),

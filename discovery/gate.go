@@ -48,8 +48,10 @@ func (g *gate) refusal(r *http.Request) *problem {
 	switch {
 	case public(r.Pattern):
 		return nil
-	case !g.open && !g.knows(r):
+	case !g.open && credential(r) == "":
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "this needs the token of the fleet: Authorization: Bearer TOKEN"}
+	case !g.open && !g.knows(r):
+		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
 	case g.foreign(r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
 	case g.open && !g.anyHost && delicate(r) && !loopback(r.Host):

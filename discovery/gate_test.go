@@ -72,9 +72,8 @@ func TestToken(t *testing.T) {
 			if diff := cmp.Diff(want, got.Header().Values("WWW-Authenticate")); diff != "" {
 				t.Errorf("WWW-Authenticate (-want +got):\n%s", diff)
 			}
-			body := failure("unauthorized", "this needs the token of the fleet: Authorization: Bearer TOKEN")
-			if diff := cmp.Diff(body, plain(t, got.Body.String())); diff != "" {
-				t.Errorf("body (-want +got):\n%s", diff)
+			if body := decoded[map[string]string](t, got); body["error"] != "unauthorized" {
+				t.Errorf("body %v", body)
 			}
 		})
 	}

@@ -15,6 +15,9 @@ import (
 const (
 	healthzRoute = "GET /healthz"
 	readyzRoute  = "GET /readyz"
+	renewRoute   = "POST /v1/leases/{id}/renew"
+	reportRoute  = "POST /v1/leases/{id}/report"
+	releaseRoute = "DELETE /v1/leases/{id}"
 	backupRoute  = "GET /v1/backup"
 	planRoute    = "GET /v1/gc/plan"
 )
@@ -30,6 +33,7 @@ type api struct {
 	Config
 	mux          *http.ServeMux
 	pages        *pages
+	admission    *admission
 	lists, plans turns
 }
 
@@ -43,6 +47,7 @@ func New(c Config) (http.Handler, error) {
 		Config: c.withDefaults(), mux: http.NewServeMux(), pages: newPages(c.Name),
 		lists: make(turns, listTurns), plans: make(turns, planTurns),
 	}
+	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
 	a.mux.HandleFunc(healthzRoute, healthz)
 	a.mux.HandleFunc(readyzRoute, a.answering(a.readyz))
 	a.mux.HandleFunc("GET /{$}", a.showing(a.ledPage(a.fleetPage)))
@@ -54,9 +59,9 @@ func New(c Config) (http.Handler, error) {
 		"POST /v1/proxies/{namespace}/{name}/retry":        withoutQuery(a.retry),
 		"GET /v1/proxies/{namespace}/{name}/explain":       a.led(explainTimeout, withoutQuery(a.explain)),
 		"POST /v1/leases":                                  a.led(0, withoutQuery(a.acquire)),
-		"POST /v1/leases/{id}/renew":                       a.led(0, withoutQuery(a.renew)),
-		"POST /v1/leases/{id}/report":                      a.led(0, withoutQuery(a.report)),
-		"DELETE /v1/leases/{id}":                           a.led(0, withoutQuery(a.release)),
+		renewRoute:                                         a.led(0, withoutQuery(a.renew)),
+		reportRoute:                                        a.led(0, withoutQuery(a.report)),
+		releaseRoute:                                       a.led(0, withoutQuery(a.release)),
 		"GET /v1/providers":                                a.led(0, withoutQuery(a.listProviders)),
 		planRoute:                                          a.led(sweepTimeout, withoutQuery(a.planSweep)),
 		"POST /v1/gc/sweep":                                a.led(sweepTimeout, withoutQuery(a.sweep)),
@@ -66,7 +71,7 @@ func New(c Config) (http.Handler, error) {
 		a.mux.HandleFunc(pattern, a.answering(serve))
 	}
 	// The outermost layer stands first.
-	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.routed))))), nil
+	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.routed)))))), nil
 }
 
 // endpoint serves one route. It answers, or returns an error and has written nothing.
@@ -123,7 +128,15 @@ func (a *api) readyz(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	writeOK(w)
+	for _, warning := range a.warnings() {
+		_, _ = w.Write(harmless([]byte("warning: " + warning + "\n")))
+	}
 	return nil
+}
+
+// warnings returns the current warnings, each as one bounded line.
+func (a *api) warnings() []string {
+	return showEach(a.Warnings(), func(text string) string { return strings.Join(strings.Fields(clip(text, maxMessage)), " ") })
 }
 
 // ready returns the answer of a process that cannot serve yet, and nil if it can.

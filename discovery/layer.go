@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"runtime/debug"
@@ -10,8 +11,11 @@ import (
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
-// maxBody is how long the body of a request may be, in bytes.
-const maxBody = 64 << 10
+// The size limits of a request, in bytes.
+const (
+	maxBody   = 64 << 10
+	maxHeader = 68 << 10 // with the URL
+)
 
 // layer serves a request that the tracing layer has seen, so that r.Pattern is the route, or empty for none. A layer is
 // made by a function that takes the next one.
@@ -88,7 +92,23 @@ func bounded(next layer) layer {
 	return func(w *response, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		if headerSize(r) > maxHeader {
+			writeJSON(w, http.StatusRequestHeaderFieldsTooLarge, wire.Error{
+				Code: wire.HeaderTooLarge, Message: fmt.Sprintf("URL and headers must not be longer than %d bytes together", maxHeader),
+			})
+			return
+		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 		next(w, r)
 	}
+}
+
+func headerSize(r *http.Request) int {
+	size := len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value) + len(": \r\n")
+		}
+	}
+	return size
 }

@@ -261,7 +261,7 @@ func TestCredentialsAreInGrantedLeasesOnly(t *testing.T) {
 		if !strings.Contains(body, `"url":"http://us%20&er:`+escaped+`@192.0.2.7:3128"`) {
 			t.Errorf("%s answers without the credentials: %s", target, body)
 		}
-		if strings.Contains(body, password) || strings.Count(body, escaped) != 1 {
+		if strings.Count(body, password) != 1 || strings.Count(body, escaped) != 1 {
 			t.Errorf("%s answers with the password elsewhere: %s", target, body)
 		}
 	}

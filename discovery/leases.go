@@ -32,16 +32,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Session:  body.Session,
 		Count:    body.Count,
 	}
-	ask := a.Leases.Acquire
-	if request.Wait > 0 {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(request.Wait + answerTimeout))
-		ask = a.await
-	}
-	grant, err := ask(r.Context(), request)
-	if errors.Is(err, errEnding) {
-		setRetryAfter(w, notReadyRetry)
-		return errEnding
-	}
+	grant, err := a.grant(w, r, request)
 	if errors.Is(err, lease.ErrNotSupported) {
 		return notSupported(body, err)
 	}
@@ -56,11 +47,28 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// await acquires for a request that may wait, which is told at once when the process ends.
-func (a *api) await(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	running, stop := a.whileRunning(ctx)
+// grant asks the lease store. If too many requests are waiting, a further one only gets a proxy that is free now.
+func (a *api) grant(w http.ResponseWriter, r *http.Request, request lease.Request) (lease.Grant, error) {
+	if request.Wait == 0 {
+		return a.Leases.Acquire(r.Context(), request)
+	}
+	if a.admission.mayWait() {
+		return a.await(w, r, request)
+	}
+	request.Wait = 0
+	grant, err := a.Leases.Acquire(r.Context(), request)
+	if _, ok := errors.AsType[*lease.NoMatch](err); ok {
+		err = a.admission.refuse(w)
+	}
+	return grant, err
+}
+
+// await waits for a grant. A shutdown ends the wait at once.
+func (a *api) await(w http.ResponseWriter, r *http.Request, request lease.Request) (lease.Grant, error) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(request.Wait + answerTimeout))
+	running, stop := a.whileRunning(r.Context())
 	defer stop()
-	grant, err := a.Leases.Acquire(running, r)
+	grant, err := a.Leases.Acquire(running, request)
 	if err != nil && errors.Is(context.Cause(running), errEnding) {
 		return lease.Grant{}, errEnding
 	}
@@ -201,6 +209,8 @@ func showLease(l lease.Lease) wire.Lease {
 		LeaseID: l.ID,
 		Proxy: wire.Endpoint{
 			URL:        p.RevealURL().String(),
+			Username:   p.User.Reveal(),
+			Password:   p.Password.Reveal(),
 			Host:       p.Host,
 			Port:       p.Port,
 			Name:       p.Name,

@@ -67,7 +67,7 @@ func (a *api) providerTable(shown []wire.Proxy) []providerRow {
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b providerRow) int { return cmp.Compare(len(b.Troubles), len(a.Troubles)) })
-	return rows[:min(len(rows), providerRows)]
+	return firstN(rows, providerRows)
 }
 
 // judge says what the last check found.

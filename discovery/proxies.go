@@ -35,7 +35,7 @@ func (a *api) list(ctx context.Context, f filter) ([]byte, error) {
 	}
 	matching := slices.DeleteFunc(all, func(p *proxy.Proxy) bool { return !f.matches(p) })
 	page, next := f.page(matching)
-	list := wire.ProxyList{Proxies: make([]wire.Proxy, 0, len(page)), Count: len(matching), Continue: next}
+	list := wire.ProxyList{Proxies: make([]wire.Proxy, 0, len(page)), Count: len(matching), Continue: next, Warnings: a.warnings()}
 	active := a.active()
 	for _, p := range page {
 		list.Proxies = append(list.Proxies, show(p, active))

@@ -83,13 +83,13 @@ func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
 	}
 	view.observe(e.Observed)
 	view.tellPass(e.LastPass)
-	for _, p := range e.Probes[:min(len(e.Probes), detailRows)] {
+	for _, p := range firstN(e.Probes, detailRows) {
 		view.Probes = append(view.Probes, probeRowOf(p))
 	}
-	for _, l := range e.Leases[:min(len(e.Leases), detailRows)] {
+	for _, l := range firstN(e.Leases, detailRows) {
 		view.Leases = append(view.Leases, leaseRow{targetOf(l.Target), at(l.Granted), at(l.Expires)})
 	}
-	for _, c := range e.Cooldowns[:min(len(e.Cooldowns), detailRows)] {
+	for _, c := range firstN(e.Cooldowns, detailRows) {
 		view.Cooldowns = append(view.Cooldowns, cooldownRowOf(c))
 	}
 	view.MoreLeases, view.MoreCooldowns = len(e.Leases)-len(view.Leases), len(e.Cooldowns)-len(view.Cooldowns)

@@ -11,7 +11,10 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
@@ -22,6 +25,9 @@ func readBody(r *http.Request, into any) error {
 	body, err := bodyOf(r)
 	if err != nil {
 		return err
+	}
+	if !utf8.Valid(body) || hasLoneSurrogate(body) { // encoding/json would replace such text with U+FFFD
+		return invalid("the body must be UTF-8, without unpaired surrogates in escapes")
 	}
 	body = bytes.TrimSpace(body)
 	if !bytes.HasPrefix(body, []byte("{")) {
@@ -36,6 +42,34 @@ func readBody(r *http.Request, into any) error {
 		return invalid("the body must be one JSON object, with nothing behind it")
 	}
 	return checkNames(body, reflect.TypeOf(into).Elem())
+}
+
+// hasLoneSurrogate reports whether a JSON text has an escape for only one half of a UTF-16 surrogate pair.
+func hasLoneSurrogate(text []byte) bool {
+	for i := 0; i < len(text); i++ {
+		if text[i] != '\\' {
+			continue
+		}
+		if first := escapedRune(text[i:]); utf16.IsSurrogate(first) {
+			i += escapeLen
+			if utf16.DecodeRune(first, escapedRune(text[i:])) == utf8.RuneError {
+				return true
+			}
+		}
+		i++ // the escaped character may be a backslash
+	}
+	return false
+}
+
+const escapeLen = len(`\u0000`)
+
+// escapedRune returns the value of the \u escape at the start of text, or 0 if there is none.
+func escapedRune(text []byte) rune {
+	if len(text) < escapeLen || !bytes.HasPrefix(text, []byte(`\u`)) {
+		return 0
+	}
+	value, _ := strconv.ParseInt(string(text[2:escapeLen]), 16, 32) // the decoder reports malformed escapes
+	return rune(value)
 }
 
 // bodyOf reads the body of a request to its end, or says why it cannot be taken.

@@ -35,7 +35,8 @@ const (
 		`"mode":"Managed","phase":"Pending","deleting":false,"conditions":[],"provider":"local","attributes":{},"maxLeases":10,"activeLeases":0}`
 	leaving = `{"namespace":"other","name":"old","uid":"UID","generation":1,"observedGeneration":0,` +
 		`"mode":"Managed","phase":"Ready","deleting":true,"conditions":[],"provider":"local","attributes":{"region":"eu"},"maxLeases":10,"activeLeases":0}`
-	leased = `"leaseID":"lease-1","proxy":{"url":"http://us%20&er:pass%3Aw0rd%2F%40%25@192.0.2.7:3128","host":"192.0.2.7","port":3128,` +
+	leased = `"leaseID":"lease-1","proxy":{"url":"http://us%20&er:pass%3Aw0rd%2F%40%25@192.0.2.7:3128",` +
+		`"username":"us &er","password":"pass:w0rd/@%","host":"192.0.2.7","port":3128,` +
 		`"name":"berlin","namespace":"default","attributes":{"region":"eu"}},"target":"example.com","expiresAt":"2026-01-02T03:04:05.678Z","ttlSeconds":300`
 )
 
@@ -122,7 +123,7 @@ func TestRoutes(t *testing.T) {
 				}}}}
 			},
 			status: 201,
-			want: `{"leaseID":"l","proxy":{"url":"socks5://[2001:db8::1]:1080","host":"2001:db8::1","port":1080,"name":"p","namespace":"n","attributes":{}},` +
+			want: `{"leaseID":"l","proxy":{"url":"socks5://[2001:db8::1]:1080","username":"","password":"","host":"2001:db8::1","port":1080,"name":"p","namespace":"n","attributes":{}},` +
 				`"expiresAt":"0001-01-01T00:00:00Z","ttlSeconds":0,"moved":false}`,
 		},
 		{

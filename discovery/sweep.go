@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -14,6 +15,8 @@ const (
 	sweepTimeout = 5 * time.Minute
 	// answerTimeout is how long the answer may then take.
 	answerTimeout = 30 * time.Second
+	// maxSwept is how many instances of one provider a plan lists.
+	maxSwept = 10_000
 )
 
 // ErrUnknownProvider says that no provider of a name is configured.
@@ -176,14 +179,31 @@ func (a *api) allowSweep(w http.ResponseWriter, r *http.Request) error {
 }
 
 func showProviderSweep(p ProviderSweep) wire.ProviderSweep {
+	instances, omitted := limitInstances(showEach(p.Instances, showInstanceSweep))
 	return wire.ProviderSweep{
 		Provider:  p.Provider,
 		Error:     textOf(p.Err),
 		Listed:    p.Listed,
 		Braked:    p.Braked,
 		Allowed:   p.Allowed,
-		Instances: showEach(p.Instances, showInstanceSweep),
+		Instances: instances,
+		Omitted:   omitted,
 	}
+}
+
+// limitInstances returns at most maxSwept instances and counts the others. It omits kept instances first.
+func limitInstances(all []wire.InstanceSweep) (listed []wire.InstanceSweep, omitted wire.SweepCounts) {
+	if len(all) <= maxSwept {
+		return all, omitted
+	}
+	order := []string{wire.Delete, wire.Hold, wire.Keep}
+	slices.SortStableFunc(all, func(a, b wire.InstanceSweep) int {
+		return slices.Index(order, a.Action) - slices.Index(order, b.Action)
+	})
+	for _, i := range all[maxSwept:] {
+		omitted.Add(i)
+	}
+	return all[:maxSwept], omitted
 }
 
 func showInstanceSweep(i InstanceSweep) wire.InstanceSweep {

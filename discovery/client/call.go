@@ -76,6 +76,9 @@ func (k call) read(answer []byte) error {
 	if k.into == nil {
 		return nil
 	}
+	if len(answer) >= maxAnswer {
+		return fmt.Errorf("the answer exceeds the limit of %d MiB", maxAnswer>>20)
+	}
 	if err := json.Unmarshal(answer, k.into); err != nil {
 		// What was wrong is not quoted: it may hold a password.
 		return errors.New("the answer is not what the API promises")
@@ -90,7 +93,6 @@ func (c *Client) once(ctx context.Context, k call) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	// What is longer is cut off, and then no JSON any more.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return nil, apiError(resp, body)

@@ -22,6 +22,9 @@ const backupTimeout = time.Hour
 // Proxy is a proxy as the API shows it: state and attributes, and no credentials.
 type Proxy = wire.Proxy
 
+// ProxyList holds proxies and the warnings of their fleet.
+type ProxyList = wire.ProxyList
+
 // Condition is one aspect of a [Proxy].
 type Condition = wire.Condition
 
@@ -51,18 +54,24 @@ func (f Filter) query() url.Values {
 
 // ListProxies returns the proxies that match, ordered by namespace and name, asking for as many pages as there are.
 func (c *Client) ListProxies(ctx context.Context, f Filter) ([]Proxy, error) {
+	list, err := c.ListProxiesWithWarnings(ctx, f)
+	return list.Proxies, err
+}
+
+// ListProxiesWithWarnings is like [Client.ListProxies], and also returns the warnings of the fleet.
+func (c *Client) ListProxiesWithWarnings(ctx context.Context, f Filter) (ProxyList, error) {
 	var all []Proxy
 	for query := f.query(); ; {
 		var page wire.ProxyList
 		if err := c.do(ctx, call{method: http.MethodGet, path: "/v1/proxies", query: query, into: &page}); err != nil {
-			return nil, err
+			return ProxyList{}, err
 		}
 		all = append(all, page.Proxies...)
 		switch {
 		case page.Continue == "":
-			return all, nil
+			return ProxyList{Proxies: all, Count: len(all), Warnings: page.Warnings}, nil
 		case page.Continue == query.Get("continue") || len(page.Proxies) == 0:
-			return nil, errors.New("the list of proxies does not come to an end")
+			return ProxyList{}, errors.New("the list of proxies does not come to an end")
 		}
 		query.Set("continue", page.Continue)
 	}

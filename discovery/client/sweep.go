@@ -19,6 +19,8 @@ type (
 	ProviderSweep = wire.ProviderSweep
 	// InstanceSweep is the verdict on one instance.
 	InstanceSweep = wire.InstanceSweep
+	// SweepCounts counts instances by action.
+	SweepCounts = wire.SweepCounts
 )
 
 // The actions of a sweep.

@@ -38,7 +38,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -48,6 +48,8 @@ var house = rules{
 		{"./provider/providertest", "./secret ./provider github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
 			"a suite knows the contract that it judges and no implementation"},
 
+		{"./internal/safejson", "",
+			"the API, the command line and the log escape their JSON alike"},
 		{"./discovery/internal/wire", "./secret",
 			"server and client share the JSON of the API, and neither shall bring the other's imports along"},
 		{"./discovery/client", "./secret ./lease ./discovery/internal/wire",

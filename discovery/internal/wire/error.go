@@ -25,6 +25,7 @@ const (
 	BodyTooLarge     = "body_too_large"
 	Busy             = "busy"
 	CrossOrigin      = "cross_origin"
+	HeaderTooLarge   = "header_too_large"
 	HostNotAllowed   = "host_not_allowed"
 	Internal         = "internal"
 	InvalidRequest   = "invalid_request"

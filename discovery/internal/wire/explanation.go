@@ -23,6 +23,9 @@ type Explanation struct {
 	Probes    []Probe     `json:"probes"`
 	Leases    []OpenLease `json:"leases"`
 	Cooldowns []Cooldown  `json:"cooldowns"`
+	// LeaseCount and CooldownCount are the totals. Leases and Cooldowns hold the first 1,000.
+	LeaseCount    int `json:"leaseCount"`
+	CooldownCount int `json:"cooldownCount"`
 	// LastPass is the last one of the reconciler. Left out before the first.
 	LastPass *Pass `json:"lastPass,omitempty"`
 }

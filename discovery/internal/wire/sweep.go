@@ -21,6 +21,30 @@ type ProviderSweep struct {
 	// Allowed is how many may be in spite of that.
 	Allowed   int             `json:"allowed"`
 	Instances []InstanceSweep `json:"instances"`
+	// Omitted counts the instances that did not fit into Instances.
+	Omitted SweepCounts `json:"omitted,omitzero"`
+}
+
+// SweepCounts counts instances by action. A failed deletion counts only as Failed.
+type SweepCounts struct {
+	Keep   int `json:"keep"`
+	Delete int `json:"delete"`
+	Hold   int `json:"hold"`
+	Failed int `json:"failed"`
+}
+
+// Add counts an instance.
+func (c *SweepCounts) Add(i InstanceSweep) {
+	switch {
+	case i.Action == Hold:
+		c.Hold++
+	case i.Action != Delete:
+		c.Keep++
+	case i.Error != "":
+		c.Failed++
+	default:
+		c.Delete++
+	}
 }
 
 // InstanceSweep is the verdict on one instance.

@@ -61,6 +61,8 @@ type ProxyList struct {
 	Count int `json:"count"`
 	// Continue asks for the next page. Empty on the last.
 	Continue string `json:"continue,omitempty"`
+	// Warnings describe problems of the fleet that need an operator.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // LeaseRequest asks for a lease.
@@ -112,8 +114,11 @@ type Lease struct {
 
 // Endpoint is the proxy of a lease.
 type Endpoint struct {
-	// URL holds the credentials, percent-encoded. It is the only place of the API that does.
-	URL        string            `json:"url"`
+	// URL holds the credentials, percent-encoded.
+	URL string `json:"url"`
+	// Username and Password are the same credentials, decoded. They are empty if the proxy needs none.
+	Username   string            `json:"username"`
+	Password   string            `json:"password"`
 	Host       string            `json:"host"`
 	Port       int               `json:"port"`
 	Name       string            `json:"name"`
