@@ -2,10 +2,7 @@ package fleet
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -147,49 +144,4 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 		Healthy:     leasable && p.Status.Phase == proxy.Ready,
 		Latency:     time.Duration(p.Status.LatencyMillis) * time.Millisecond,
 	}
-}
-
-// target is what the engine is to probe. The verdict in the status is for an engine that does not know the proxy yet.
-func target(p *proxy.Proxy, in proxy.Inputs, check proxy.HealthCheck) (health.Target, error) {
-	e := endpoint(p, in)
-	t := health.Target{
-		Key: p.Key.String(), Incarnation: p.Status.Instance.Incarnation,
-		Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: in.Username, Password: in.Password,
-		URL: check.URL, Interval: time.Duration(check.Interval), Timeout: time.Duration(check.Timeout),
-		SuccessThreshold: int(check.SuccessThreshold), FailureThreshold: int(check.FailureThreshold),
-		Seed: seed(p), SeedLatency: time.Duration(p.Status.LatencyMillis) * time.Millisecond,
-	}
-	for _, code := range check.ExpectedStatus {
-		t.ExpectedStatus = append(t.ExpectedStatus, int(code))
-	}
-	var err, proxyErr error
-	if t.TLS, err = tlsConfig("spec.healthCheck.tls", check.TLS); p.Spec.Mode == proxy.External {
-		t.ProxyTLS, proxyErr = tlsConfig("spec.endpoint.tls", p.Spec.Endpoint.TLS)
-	}
-	return t, errors.Join(err, proxyErr)
-}
-
-func seed(p *proxy.Proxy) health.Verdict {
-	switch c, _ := p.Status.Condition(proxy.Healthy); c.Status {
-	case proxy.True:
-		return health.Healthy
-	case proxy.False:
-		return health.Unhealthy
-	}
-	return health.Unknown
-}
-
-// tlsConfig is how a certificate is verified; nil is the system's way.
-func tlsConfig(field string, t *proxy.TLS) (*tls.Config, error) {
-	if t == nil {
-		return nil, nil
-	}
-	c := &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify} //nolint:gosec // the operator's word
-	if t.CA != "" {
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-			return nil, fmt.Errorf("%s.ca: holds no certificate that can be read", field)
-		}
-	}
-	return c, nil
 }

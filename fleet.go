@@ -97,21 +97,20 @@ type Fleet struct {
 	cfg        Config
 	reconciler *Reconciler
 	feed       *feed
+	readiness  *readiness
 	engine     *health.Engine
 	leases     *lease.Memory
 	looks      map[string]chan struct{} // by provider: those under way
 
-	mu       sync.Mutex
-	queue    *queue // since it runs
-	watching bool
-	read     map[proxy.Key]bool // until all were
+	mu    sync.Mutex
+	queue *queue // since it runs
 }
 
 // New makes a fleet. It starts nothing and calls nobody; its error holds all problems of the configuration.
 func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
-	f := &Fleet{cfg: c, read: map[proxy.Key]bool{}, looks: map[string]chan struct{}{}}
+	f := &Fleet{cfg: c, readiness: &readiness{store: c.Store}, looks: map[string]chan struct{}{}}
 	for name := range c.Providers {
 		f.looks[name] = make(chan struct{}, looks)
 	}
@@ -166,28 +165,9 @@ func (f *Fleet) hurry(also func(string)) func(string) {
 // Leases returns the lease store. It is there before Run, and grants what Run has learned of.
 func (f *Fleet) Leases() *lease.Memory { return f.leases }
 
-// Ready returns nil once every record of the store is known to probes and leases. Providers never affect it.
-func (f *Fleet) Ready(ctx context.Context) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.read == nil {
-		return nil
-	}
-	if !f.watching {
-		return errors.New("fleet: it does not run yet")
-	}
-	list, err := f.cfg.Store.List(ctx)
-	if err != nil {
-		return fmt.Errorf("fleet: the store cannot be read: %w", err)
-	}
-	for _, p := range list {
-		if !f.read[p.Key] {
-			return errors.New("fleet: the records have not all been read yet")
-		}
-	}
-	f.read = nil // ready once is ready for good
-	return nil
-}
+// Ready returns nil once the health engine and the lease store know every record that existed at the start, and from then on.
+// Providers never affect it. It is cheap enough to call for each request.
+func (f *Fleet) Ready(ctx context.Context) error { return f.readiness.check(ctx) }
 
 // Run keeps the fleet until ctx ends, and then returns nil, when all that it started has ended: first the passes, which
 // give up the provider calls that are under way, then the providers. It returns an error when the watch of the store is
@@ -275,33 +255,19 @@ func (f *Fleet) lastPass(k proxy.Key) *Pass {
 // watch tells probes, leases and the reconciler of each change of a record, in this order, so that what nobody is to lease
 // any more is mostly closed when its pass comes. A pass that is to delete it makes sure.
 func (f *Fleet) watch(ctx context.Context, q *queue) error {
-	f.begin()
+	f.readiness.watching.Store(true)
 	wake := newWake(f.cfg.Store)
 	err := f.cfg.Store.Watch(ctx, func(k proxy.Key) {
 		f.feed.update(ctx, k)
 		if wake.up(ctx, k) {
 			q.add(k)
 		}
-		f.noteRead(k)
+		f.readiness.markDelivered(k)
 	})
 	if err == nil && ctx.Err() == nil {
 		return errors.New("it ended")
 	}
 	return err
-}
-
-func (f *Fleet) begin() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.watching = true
-}
-
-func (f *Fleet) noteRead(k proxy.Key) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.read != nil {
-		f.read[k] = true
-	}
 }
 
 // followVerdicts has a proxy looked at whenever what the probes say of it is news: by the feed at once, so that one that is
