@@ -126,7 +126,7 @@ func (m *Memory) Inputs(ctx context.Context, p *Proxy) (Inputs, error) {
 // Put declares a proxy or changes its declaration.
 func (m *Memory) Put(_ context.Context, k Key, d Declaration, source string) (*Proxy, error) {
 	if err := errors.Join(ValidateKey(k), Validate(d.Spec)); err != nil {
-		return nil, fmt.Errorf("%v: %w", k, err)
+		return nil, fmt.Errorf("%.*s/%.*s: %w", maxQuoted, k.Namespace, maxQuoted, k.Name, err)
 	}
 	m.writing.Lock()
 	defer m.writing.Unlock()

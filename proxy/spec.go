@@ -89,7 +89,7 @@ type Placement struct {
 
 // CloudInit holds user data, or says where it is. Exactly one of its fields is set.
 type CloudInit struct {
-	// Inline is the user data itself. Everybody who may read the proxy may read it.
+	// Inline is the user data itself. It is visible to every reader of the proxy.
 	Inline string `json:"inline,omitempty"`
 	// SecretRef names a Secret in the proxy's namespace that is labelled crawl.example.com/cloud-init: "true".
 	SecretRef *SecretKeyRef `json:"secretRef,omitempty"`
@@ -184,13 +184,20 @@ type TLS struct {
 	InsecureSkipVerify bool `json:"insecureSkipVerify,omitempty"`
 }
 
-// These speak of the URL, and stand here for the same reason.
+// The rules for URLs are on the struct for the same reason.
 //
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !self.url.matches(r'[\pZ\p{Cc}]')`,message="must hold no blanks and no control characters: write a blank as %20",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`self.?url.orValue('') == '' || isURL(self.url.split('#')[0]) && self.url.matches('^(?i:https?)://[^#]*(#([^%]|%[0-9A-Fa-f]{2})*)?$') && url(self.url.split('#')[0]).getHostname() != ''`,message="must be an absolute http or https URL, such as https://www.gstatic.com/generate_204",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !self.url.matches('^[^/?#]*//[^/?#]*@')`,message="must not hold a user or password",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !isURL(self.url.split('#')[0]) || [url(self.url.split('#')[0]).getHostname()].all(h, h == '' || size(h) <= 253 && (h.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$') || h.matches('^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$') && isIP(h.split('%')[0].lowerAscii().replace(':ffff:', ':fffe:'))))`,message="must have as its host an IP address or a name in ASCII of at most 253 bytes: write others in their xn-- form",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !isURL(self.url.split('#')[0]) || [url(self.url.split('#')[0]).getPort()].all(p, p == '' || p.matches('^0*[1-9][0-9]{0,4}$') && int(p) <= 65535)`,message="must have a port from 1 to 65535, or none for that of its scheme",fieldPath=".url"
+// +kubebuilder:validation:XValidation:rule="self.?url.orValue('') == '' || !has(self.urls) || size(self.urls) == 0",message="must not be set beside url: list all URLs here",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule="!has(self.urls) || self.urls.all(u, self.urls.exists_one(v, u == v))",message="must not list a URL twice",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !u.matches(r'[\pZ\p{Cc}]'))`,message="must hold no blanks and no control characters: write a blank as %20",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, isURL(u.split('#')[0]) && u.matches('^(?i:https?)://[^#]*(#([^%]|%[0-9A-Fa-f]{2})*)?$') && url(u.split('#')[0]).getHostname() != '')`,message="must be an absolute http or https URL, such as https://www.gstatic.com/generate_204",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !u.matches('^[^/?#]*//[^/?#]*@'))`,message="must not hold a user or password",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !isURL(u.split('#')[0]) || [url(u.split('#')[0]).getHostname()].all(h, h == '' || size(h) <= 253 && (h.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$') || h.matches('^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$') && isIP(h.split('%')[0].lowerAscii().replace(':ffff:', ':fffe:')))))`,message="must have as its host an IP address or a name in ASCII of at most 253 bytes: write others in their xn-- form",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !isURL(u.split('#')[0]) || [url(u.split('#')[0]).getPort()].all(p, p == '' || p.matches('^0*[1-9][0-9]{0,4}$') && int(p) <= 65535))`,message="must have a port from 1 to 65535, or none for that of its scheme",fieldPath=".urls"
 
 // HealthCheck says how a proxy is probed: a request for URL through the proxy.
 type HealthCheck struct {
@@ -198,11 +205,16 @@ type HealthCheck struct {
 	//
 	// +kubebuilder:validation:MaxLength=2048
 	URL string `json:"url,omitempty"`
+	// URLs replaces URL by up to 4 alternatives. A probe tries them in order until one succeeds. Defaults to none.
+	//
+	// +kubebuilder:validation:MaxItems=4
+	// +kubebuilder:validation:items:MaxLength=2048
+	URLs []string `json:"urls,omitempty"`
 	// Interval is the time from one probe to the next, at least 1s. Defaults to 30s.
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) == duration('0s') || duration(self) >= duration('1s')",message="must be a duration of at least 1s, such as 30s or 1m30s"
 	Interval Duration `json:"interval,omitempty"`
-	// Timeout bounds the whole probe. Defaults to 10s.
+	// Timeout bounds the whole request for one URL. Defaults to 10s.
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 10s"
 	Timeout Duration `json:"timeout,omitempty"`
@@ -244,13 +256,17 @@ func (s Spec) Canonical() Spec {
 	if len(c.Attributes) == 0 {
 		c.Attributes = nil
 	}
+	if len(c.HealthCheck.URLs) == 0 {
+		c.HealthCheck.URLs = nil
+	}
 	if len(c.HealthCheck.ExpectedStatus) == 0 {
 		c.HealthCheck.ExpectedStatus = nil
 	}
 	return c
 }
 
-// WithDefaults fills what h leaves out from the fleet's defaults, and what they leave out from the built-in ones.
+// WithDefaults fills what h leaves out from the fleet's defaults, and what they leave out from the built-in ones. URL and
+// URLs count as one field.
 func (h HealthCheck) WithDefaults(fleet HealthCheck) HealthCheck {
 	return h.or(fleet).or(HealthCheck{
 		URL:              "https://www.gstatic.com/generate_204",
@@ -263,7 +279,9 @@ func (h HealthCheck) WithDefaults(fleet HealthCheck) HealthCheck {
 }
 
 func (h HealthCheck) or(d HealthCheck) HealthCheck {
-	h.URL = cmp.Or(h.URL, d.URL)
+	if h.URL == "" && len(h.URLs) == 0 {
+		h.URL, h.URLs = d.URL, d.URLs
+	}
 	h.Interval = cmp.Or(h.Interval, d.Interval)
 	h.Timeout = cmp.Or(h.Timeout, d.Timeout)
 	h.SuccessThreshold = cmp.Or(h.SuccessThreshold, d.SuccessThreshold)
@@ -292,6 +310,7 @@ func (s Spec) Clone() Spec {
 }
 
 func (h HealthCheck) clone() HealthCheck {
+	h.URLs = slices.Clone(h.URLs)
 	h.ExpectedStatus = slices.Clone(h.ExpectedStatus)
 	h.TLS = clone(h.TLS)
 	return h

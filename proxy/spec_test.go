@@ -169,3 +169,12 @@ func shareNothing(t *testing.T, path string, a, b reflect.Value) {
 		}
 	}
 }
+
+func TestURLAndURLsDefaultTogether(t *testing.T) {
+	one, many := proxy.HealthCheck{URL: "http://a"}, proxy.HealthCheck{URLs: []string{"http://b", "http://c"}}
+	for _, c := range []struct{ own, fleet, want proxy.HealthCheck }{{one, many, one}, {many, one, many}, {proxy.HealthCheck{}, many, many}} {
+		if got := c.own.WithDefaults(c.fleet); got.URL != c.want.URL || !cmp.Equal(got.URLs, c.want.URLs) {
+			t.Errorf("%+v in a fleet with %+v probes %q and %q", c.own, c.fleet, got.URL, got.URLs)
+		}
+	}
+}

@@ -93,6 +93,10 @@ const (
 	Resolved ConditionType = "Resolved"
 )
 
+// ReasonProbeURLSuspect is the reason of a true condition Healthy while a probe URL refuses this proxy and at least half of
+// all that probe it. The refusals do not count as failures.
+const ReasonProbeURLSuspect = "ProbeURLSuspect"
+
 // ConditionStatus is True, False or Unknown.
 type ConditionStatus string
 

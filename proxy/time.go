@@ -65,7 +65,7 @@ func (t *Time) UnmarshalJSON(b []byte) error {
 	}
 	std, err := time.Parse(time.RFC3339, s)
 	if year := std.UTC().Year(); err != nil || year < 0 || year > 9999 {
-		return fmt.Errorf("a time must be written like \"2006-01-02T15:04:05Z\", not %q", s)
+		return fmt.Errorf("a time must be written like \"2006-01-02T15:04:05Z\", not %s", quote(s))
 	}
 	*t = At(std)
 	return nil
@@ -90,11 +90,11 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	}
 	var s string
 	if err := json.Unmarshal(b, &s); err != nil {
-		return fmt.Errorf("a duration must be a string with a unit, such as \"30s\", not %s", b)
+		return fmt.Errorf("a duration must be a string with a unit, such as \"30s\", not %.*s", maxQuoted, b)
 	}
 	std, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf("a duration must be a number with a unit, such as \"30s\", not %q", s)
+		return fmt.Errorf("a duration must be a number with a unit, such as \"30s\", not %s", quote(s))
 	}
 	*d = Duration(std)
 	return nil

@@ -39,6 +39,7 @@ const (
 	maxHost           = 253
 	maxReference      = 253
 	maxURL            = 2048
+	maxURLs           = 4
 	minInterval       = Duration(time.Second)
 )
 
@@ -68,7 +69,7 @@ func Validate(s Spec) error {
 	case External:
 		p.external(s)
 	default:
-		p.add("spec.mode", "must be Managed or External, not %q", s.Mode)
+		p.add("spec.mode", "must be Managed or External, not %s", quote(s.Mode))
 	}
 	p.credentials(s.Credentials)
 	p.attributes(s.Attributes)
@@ -105,9 +106,20 @@ func (p *problems) add(field, format string, args ...any) {
 
 func (p *problems) join() error { return errors.Join(*p...) }
 
+// maxQuoted is how many characters of a refused value an error repeats.
+const maxQuoted = 80
+
+// quote returns s in quotes, or its beginning and its size if it is long.
+func quote[S ~string](s S) string {
+	if utf8.RuneCountInString(string(s)) <= maxQuoted {
+		return strconv.Quote(string(s))
+	}
+	return fmt.Sprintf("%.*q… (%d bytes)", maxQuoted, s, len(s))
+}
+
 func (p *problems) name(field, s string) {
 	if !label.MatchString(s) {
-		p.add(field, "must be 1 to 63 lower-case letters, digits or '-', beginning and ending with a letter or digit, not %q", s)
+		p.add(field, "must be 1 to 63 lower-case letters, digits or '-', beginning and ending with a letter or digit, not %s", quote(s))
 	}
 }
 
@@ -161,7 +173,7 @@ func (p *problems) managedOnly(field string, set bool) {
 
 func (p *problems) endpoint(e Endpoint) {
 	if !slices.Contains([]Scheme{HTTP, HTTPS, SOCKS5, SOCKS5H}, e.Scheme) {
-		p.add("spec.endpoint.scheme", "must be http, https, socks5 or socks5h, not %q", e.Scheme)
+		p.add("spec.endpoint.scheme", "must be http, https, socks5 or socks5h, not %s", quote(e.Scheme))
 	}
 	if !isHost(e.Host) {
 		p.add("spec.endpoint.host", "must be a host name or an IP address, without scheme, user, port or brackets")
@@ -205,13 +217,13 @@ func (p *problems) credentials(c *Credentials) {
 // secretName allows DNS-1123 subdomains, as Kubernetes does for Secrets.
 func (p *problems) secretName(field, s string) {
 	if len(s) > maxReference || !subdomain.MatchString(s) {
-		p.add(field, "must be the name of a Secret: lower-case letters, digits, '-' and '.', not %q", s)
+		p.add(field, "must be the name of a Secret: lower-case letters, digits, '-' and '.', not %s", quote(s))
 	}
 }
 
 func (p *problems) secretKey(field, s string) {
 	if len(s) > maxReference || !secretKey.MatchString(s) {
-		p.add(field, "must be a key of the Secret: letters, digits, '-', '_' and '.', not beginning with '..', not %q", s)
+		p.add(field, "must be a key of the Secret: letters, digits, '-', '_' and '.', not beginning with '..', not %s", quote(s))
 	}
 }
 
@@ -220,21 +232,20 @@ func (p *problems) attributes(attributes map[string]string) {
 		p.add("spec.attributes", "must be at most %d, not %d", maxAttributes, len(attributes))
 	}
 	for _, k := range slices.Sorted(maps.Keys(attributes)) {
+		field := fmt.Sprintf("spec.attributes.%.*s", maxQuoted, k)
 		if k == "" || utf8.RuneCountInString(k) > maxAttributeKey {
-			p.add("spec.attributes", "must have keys of 1 to %d characters, not %q", maxAttributeKey, k)
+			p.add("spec.attributes", "must have keys of 1 to %d characters, not %s", maxAttributeKey, quote(k))
 		}
 		if utf8.RuneCountInString(attributes[k]) > maxAttributeValue {
-			p.add("spec.attributes."+k, "must be at most %d characters long", maxAttributeValue)
+			p.add(field, "must be at most %d characters long", maxAttributeValue)
 		}
 		p.text("spec.attributes", k)
-		p.text("spec.attributes."+k, attributes[k])
+		p.text(field, attributes[k])
 	}
 }
 
 func (p *problems) healthCheck(field string, h HealthCheck) {
-	if h.URL != "" {
-		p.url(field+".url", h.URL)
-	}
+	p.urls(field, h)
 	if h.Interval != 0 && h.Interval < minInterval {
 		p.add(field+".interval", "must be at least %v, not %v", minInterval, h.Interval)
 	}
@@ -253,6 +264,25 @@ func (p *problems) healthCheck(field string, h HealthCheck) {
 		}
 	}
 	p.tls(field+".tls", h.TLS)
+}
+
+func (p *problems) urls(field string, h HealthCheck) {
+	if h.URL != "" {
+		p.url(field+".url", h.URL)
+	}
+	if h.URL != "" && len(h.URLs) > 0 {
+		p.add(field+".urls", "must not be set beside url: list all URLs here")
+	}
+	if len(h.URLs) > maxURLs {
+		p.add(field+".urls", "must be at most %d, not %d", maxURLs, len(h.URLs))
+		return
+	}
+	for i, u := range h.URLs {
+		p.url(fmt.Sprintf("%s.urls[%d]", field, i), u)
+		if slices.Contains(h.URLs[:i], u) {
+			p.add(field+".urls", "must not list a URL twice")
+		}
+	}
 }
 
 // url refuses what no probe can request. Nothing of the URL is quoted: it may hold a password by mistake.

@@ -54,13 +54,14 @@ func readJudged(t *testing.T) (j judged) {
 	return j
 }
 
-// fields returns the fields that an error names, each once.
+// fields returns the fields that an error names, each once and without an index.
 func fields(err error) []string {
 	var all []string
 	var visit func(error)
 	visit = func(err error) {
 		if f, ok := err.(*proxy.FieldError); ok {
-			all = append(all, f.Field)
+			field, _, _ := strings.Cut(f.Field, "[")
+			all = append(all, field)
 		}
 		switch err := err.(type) {
 		case interface{ Unwrap() []error }:
@@ -83,7 +84,7 @@ func wantFields(t *testing.T, err error, want ...string) {
 		t.Errorf("fields of %v (-want +got):\n%s", err, diff)
 	}
 	for _, f := range want {
-		if !strings.Contains(err.Error(), f+": ") {
+		if !strings.Contains(err.Error(), f+": ") && !strings.Contains(err.Error(), f+"[") {
 			t.Errorf("the text does not name %s: %v", f, err)
 		}
 	}
@@ -263,4 +264,22 @@ func FuzzValidate(f *testing.F) {
 			t.Errorf("it may not become its canonical form: %v", err)
 		}
 	})
+}
+
+func TestErrorsDoNotRepeatLongValues(t *testing.T) {
+	long := strings.Repeat("Ü", 100_000)
+	_, declareErr := proxy.NewMemory(proxy.MemoryConfig{}).Put(t.Context(), proxy.Key{Name: long}, proxy.Declaration{}, "test")
+	for name, err := range map[string]error{
+		"declaration": declareErr,
+		"key":         proxy.ValidateKey(proxy.Key{Namespace: long, Name: long}),
+		"mode":        proxy.Validate(proxy.Spec{Mode: proxy.Mode(long)}),
+		"scheme":      proxy.Validate(proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.Scheme(long)}}),
+		"attribute":   proxy.Validate(proxy.Spec{Attributes: map[string]string{long: long}}),
+		"secret":      proxy.Validate(proxy.Spec{CloudInit: &proxy.CloudInit{SecretRef: &proxy.SecretKeyRef{Name: long, Key: long}}}),
+		"duration":    new(proxy.Duration).UnmarshalJSON([]byte(`"` + long + `"`)),
+	} {
+		if size := len(fmt.Sprint(err)); err == nil || size > 1000 {
+			t.Errorf("%s: the error has %d bytes: %.100v", name, size, err)
+		}
+	}
 }

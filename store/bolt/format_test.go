@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/bbolt"
 
+	"github.com/proxyfleet/fleet/internal/boltfile"
 	"github.com/proxyfleet/fleet/internal/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -33,5 +35,24 @@ func TestFormat(t *testing.T) {
 	if diff := cmp.Diff(string(want), got); diff != "" {
 		t.Errorf("records do not have the fields of format %d (-format +records). Raise the format, add its migration, and run this test with -write-format:\n%s",
 			format, diff)
+	}
+}
+
+func TestFormat1IsMigrated(t *testing.T) {
+	path, want := filled(t, 3)
+	edit(t, path, func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte(bucketMeta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet state 1"))
+	})
+	if diff := cmp.Diff(want, closed(t, openTest(t, Config{Path: path}))); diff != "" {
+		t.Errorf("records (-before +after):\n%s", diff)
+	}
+	for file, want := range map[string]string{path: "proxyfleet state 2", path + ".format1": "proxyfleet state 1"} {
+		edit(t, file, func(tx *bbolt.Tx) error {
+			if got := string(tx.Bucket([]byte(bucketMeta)).Get([]byte(boltfile.KeyFormat))); got != want {
+				t.Errorf("%s has the format %q, want %q", file, got, want)
+			}
+			_, err := readRecords(tx)
+			return err
+		})
 	}
 }

@@ -15,8 +15,11 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// format is the version of what the buckets hold.
-const format = 1
+// format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls and the scheme socks5h.
+const format = 2
+
+// migrate converts a file to the next format. Every record of format 1 is valid in format 2, so no record changes.
+func migrate(*bbolt.Tx, int) error { return nil }
 
 // bucketMeta holds the format and the keys below; bucketProxies each record, by namespace/name. All values but the format are
 // sealed.

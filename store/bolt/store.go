@@ -76,6 +76,7 @@ func open(cfg Config) (*Store, error) {
 		Path:    cfg.Path,
 		Kind:    "state",
 		Format:  format,
+		Migrate: migrate,
 		Fill:    func(tx *bbolt.Tx) error { return writeHeader(tx, cmp.Or(cfg.Fleet, strings.ToLower(rand.Text()))) },
 		Options: bbolt.Options{Timeout: cmp.Or(cfg.Timeout, time.Second)},
 	})
