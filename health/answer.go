@@ -15,11 +15,12 @@ const (
 	maxInterim = 8
 )
 
-// What a peer does wrong that no other package has an error for.
+// Errors in the answer of a peer.
 var (
 	errAnswerTooLong  = errors.New("the answer is too long")
 	errTooManyInterim = errors.New("too many 1xx answers came before the answer")
 	errNotHTTP        = errors.New("the answer is not HTTP")
+	errHTTP2          = errors.New("the probe URL speaks only HTTP/2: use one that accepts HTTP/1.1")
 )
 
 // answer is the head of an HTTP answer.
@@ -34,6 +35,9 @@ type answer struct {
 func readAnswer(r io.Reader, method string) (answer, error) {
 	source := &boundedReader{from: r, left: maxAnswerBytes}
 	buffered := bufio.NewReader(source)
+	if startsHTTP2(buffered) {
+		return answer{}, errHTTP2
+	}
 	request := &http.Request{Method: method}
 	for range maxInterim + 1 {
 		response, err := http.ReadResponse(buffered, request) //nolint:bodyclose // closing reads the body to its end, and it holds nothing
@@ -55,7 +59,17 @@ func readAnswer(r io.Reader, method string) (answer, error) {
 	return answer{}, errTooManyInterim
 }
 
-// boundedReader reads up to left bytes and then fails. It remembers the error that it returned.
+// startsHTTP2 reports whether the next bytes are a short SETTINGS or GOAWAY frame, with which a server of HTTP/2 begins.
+func startsHTTP2(r *bufio.Reader) bool {
+	const settings, goAway = 4, 7
+	if first, err := r.Peek(1); err != nil || first[0] != 0 {
+		return false
+	}
+	head, err := r.Peek(4) // three bytes of length, and the type
+	return err == nil && head[1] == 0 && (head[3] == settings || head[3] == goAway)
+}
+
+// boundedReader reads up to left bytes and then fails. It keeps its first error.
 type boundedReader struct {
 	from io.Reader
 	left int
@@ -63,6 +77,9 @@ type boundedReader struct {
 }
 
 func (b *boundedReader) Read(p []byte) (n int, err error) {
+	if b.err != nil {
+		return 0, b.err
+	}
 	if b.left == 0 {
 		b.err = errAnswerTooLong
 		return 0, b.err

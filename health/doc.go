@@ -1,10 +1,14 @@
 // Package health probes proxies through themselves and keeps a verdict on each.
 //
-// An [Engine] is fed: whoever knows the fleet tells it each proxy as a [Target] with [Engine.Set] and takes it back with
-// [Engine.Remove]. While [Engine.Run] runs, the engine probes each target once per interval, counts results against the
-// target's thresholds, and sends the target's key on [Engine.Events] when there is something new to tell. The receiver
-// reads what it is with [Engine.Snapshot]. The engine writes nothing anywhere, and it forgets everything when it goes.
+// The caller adds each proxy to an [Engine] with [Engine.Set] and removes it with [Engine.Remove]. [Engine.Run] probes each
+// [Target] once per interval, derives a [Verdict], and sends the target's key on [Engine.Events] when its state changes. The
+// receiver reads the state with [Engine.Snapshot]. The engine keeps everything in memory.
 //
-// A probe is whatever the configured [Prober] does. [HTTPProber] requests a URL through the proxy and says who failed, so
-// that a person who reads "proxy_auth" looks at the password and not at the network.
+// The configured [Prober] makes the probes. [HTTPProber] requests a URL through the proxy and names the [Party] that failed.
+//
+// # Suspect URLs
+//
+// A URL is suspect while three or more targets have it, and at least half of them got the same unexpected status from it in
+// their last probe, over verified TLS. These answers do not count as failures, and make a target without a verdict Healthy.
+// See [Snapshot.Suspect].
 package health

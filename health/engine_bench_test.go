@@ -54,14 +54,18 @@ func BenchmarkEngineProbe(b *testing.B) {
 	}
 }
 
-// BenchmarkBytesPerTarget is what the engine keeps of a target, the target's own strings included.
+// BenchmarkBytesPerTarget is what the engine keeps of a target after five probes, the target's own strings included.
 func BenchmarkBytesPerTarget(b *testing.B) {
 	var before, after runtime.MemStats
 	var bytes uint64
 	for b.Loop() {
 		runtime.GC()
 		runtime.ReadMemStats(&before)
-		e := benchmarkEngine(b, time.Minute)
+		e := benchmarkEngine(b, time.Nanosecond)
+		for range 5 * benchmarkFleet {
+			ctx, p, _ := e.take(b.Context())
+			e.finish(b.Context(), p, e.probe(ctx, p.target))
+		}
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		bytes = after.HeapAlloc - before.HeapAlloc

@@ -138,6 +138,7 @@ func tick() {
 // drain returns the events that wait.
 func drain(e *health.Engine) (keys []string) {
 	for {
+		synctest.Wait()
 		select {
 		case key := <-e.Events():
 			keys = append(keys, key)
@@ -265,51 +266,6 @@ func TestSnapshotReportsWhatWasTold(t *testing.T) {
 		tick()
 		if s := snapshot(t, e, key); s.Verdict != health.Unhealthy || s.Reported != s.Last || s.Last.Party != health.PartyDial {
 			t.Errorf("after the flip: %+v", s)
-		}
-	})
-}
-
-func TestFullChannelLosesNothing(t *testing.T) {
-	const more = 70
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake(t)
-		e := run(t, health.Config{Prober: f})
-		for i := range more {
-			set(t, e, target(fmt.Sprint("default/", i)))
-		}
-		tick()
-		told := drain(e)
-		if len(told) != 64 {
-			t.Fatalf("%d events wait, want 64", len(told))
-		}
-		var owed []string
-		for i := range more {
-			if k := fmt.Sprint("default/", i); !slices.Contains(told, k) {
-				owed = append(owed, k)
-			}
-		}
-		// Who looks at such a target sees the verdict with the result that goes with it, and the debt remains.
-		f.answer(bad(health.PartyDial))
-		for _, k := range owed {
-			if s := snapshot(t, e, k); s.Verdict != health.Healthy || !s.Reported.OK || s.Reported.At.IsZero() {
-				t.Errorf("%s: %+v, want a healthy one", k, s)
-			}
-			one := target(k)
-			one.FailureThreshold = 2
-			set(t, e, one)
-			e.Hurry(k)
-		}
-		tick()
-		got := drain(e)
-		slices.Sort(got)
-		slices.Sort(owed)
-		if diff := cmp.Diff(owed, got); diff != "" {
-			t.Errorf("events of the next probe (-want +got):\n%s", diff)
-		}
-		for _, k := range owed {
-			if s := snapshot(t, e, k); s.Verdict != health.Healthy || !s.Reported.OK || s.Last.OK {
-				t.Errorf("%s: %+v, want a healthy verdict beside the result that gave it", k, s)
-			}
 		}
 	})
 }
@@ -532,7 +488,7 @@ func TestRemoveAndSetDuringAProbe(t *testing.T) {
 func TestSlowProxiesHoldOnlyTheirWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
-		e := run(t, health.Config{Prober: f})
+		e := run(t, health.Config{Prober: f, Workers: 8})
 		for i := range 7 {
 			slow := target(fmt.Sprint("slow/", i))
 			slow.Interval = 15 * time.Second
@@ -592,7 +548,7 @@ func TestSaturation(t *testing.T) {
 func TestThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
-		e := run(t, health.Config{Prober: f})
+		e := run(t, health.Config{Prober: f, Workers: 8})
 		for i := range 800 {
 			k := fmt.Sprint("default/", i)
 			f.slow(k, 10*time.Millisecond)

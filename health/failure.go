@@ -17,8 +17,7 @@ type failure struct {
 	message string
 }
 
-// broken is the failure of something that the network or a peer broke off while the prober was doing it. What was out of
-// time is no party's in particular, and for what this process lacks nobody else is blamed.
+// broken classifies an error in one phase of a probe. A timeout or an exhausted local resource overrides party.
 func broken(party Party, doing string, err error) *failure {
 	if isLocal(err) {
 		return &failure{PartyLocal, "failed while " + doing + ": " + cause(err)}
@@ -29,21 +28,21 @@ func broken(party Party, doing string, err error) *failure {
 	return &failure{party, "failed while " + doing + ": " + cause(err)}
 }
 
-// isLocal says whether err tells of what this process or its host has run out of: file descriptors, memory for sockets, or
+// isLocal reports whether this process or its host has run out of file descriptors, memory for sockets, or
 // ports to connect from.
 func isLocal(err error) bool {
-	lacks := [...]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
+	exhausted := [...]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
 	dns, resolving := errors.AsType[*net.DNSError](err)
-	return lacksPort(err) || slices.ContainsFunc(lacks[:], func(lack syscall.Errno) bool {
-		// Of what a resolver's socket lacked, package net keeps the text alone.
-		return errors.Is(err, lack) || resolving && strings.HasSuffix(dns.Err, lack.Error())
+	return outOfPorts(err) || slices.ContainsFunc(exhausted[:], func(errno syscall.Errno) bool {
+		// Package net keeps only the text of a resolver's socket error.
+		return errors.Is(err, errno) || resolving && strings.HasSuffix(dns.Err, errno.Error())
 	})
 }
 
-// lacksPort says whether err is that of a TCP connection for which no local port is left. EADDRNOTAVAIL alone does not say so:
+// outOfPorts reports whether err is that of a TCP connection for which no local port is left. EADDRNOTAVAIL alone does not say so:
 // a host without IPv6 has no address to reach an IPv6 one from, which is the same error, and stays. UDP has ports of its own,
-// and connecting it sends nothing: it fails likewise if the address is what lacks.
-func lacksPort(err error) bool {
+// and connecting it sends nothing: it fails likewise if the address is missing.
+func outOfPorts(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return false
@@ -59,13 +58,20 @@ func lacksPort(err error) bool {
 	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// isAlert says whether the peer ended TLS with an alert, which package tls tells by the operation alone.
+// isAlert reports whether the peer ended TLS with an alert, which package tls tells by the operation alone.
 func isAlert(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "remote error"
 }
 
-// cause says in words of this package and of the standard library what broke. Errors that may quote what a peer sent, such
+// isProtocolAlert reports whether the peer supports none of the offered protocols. Package tls does not export the type of a
+// received alert, so the texts are compared.
+func isProtocolAlert(err error) bool {
+	const noApplicationProtocol tls.AlertError = 120
+	return isAlert(err) && strings.HasSuffix(err.Error(), noApplicationProtocol.Error())
+}
+
+// cause describes err in words of this package or the standard library. Errors that may quote what a peer sent, such
 // as the names in its certificate, are put in other words.
 func cause(err error) string {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
@@ -77,7 +83,7 @@ func cause(err error) string {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "the connection was closed"
 	}
-	for _, own := range []error{errAnswerTooLong, errTooManyInterim, errNotHTTP} {
+	for _, own := range []error{errAnswerTooLong, errTooManyInterim, errNotHTTP, errHTTP2} {
 		if errors.Is(err, own) {
 			return own.Error()
 		}

@@ -1,38 +1,55 @@
 package health
 
-// historySize is how many results are kept of a target.
-const historySize = 5
+import (
+	"time"
+	"unique"
+)
 
-// history is the newest results of one incarnation, those that do not count towards its verdict included.
-type history struct {
-	results []Result // a ring once it is full
-	next    int
+// sample is a [Result] in 24 bytes instead of 80. The engine keeps seven per target.
+type sample struct {
+	outcome unique.Handle[outcome]
+	latency time.Duration
+	at      int64 // Unix nanoseconds; 0 for the zero time
 }
 
-func (h *history) add(r Result) {
-	if h.results == nil {
-		h.results = make([]Result, 0, historySize)
-	}
-	if len(h.results) < historySize {
-		h.results = append(h.results, r)
-		return
-	}
-	h.results[h.next] = r
-	h.next = (h.next + 1) % historySize
+// outcome is the part of a [Result] that many probes have in common.
+type outcome struct {
+	ok      bool
+	party   Party
+	message string
+	status  int
 }
 
-// newest returns the results, the newest first.
-func (h *history) newest() []Result {
-	all := make([]Result, len(h.results))
-	for i, r := range h.results {
-		age := (h.next - 1 - i + 2*len(all)) % len(all)
-		all[age] = r
+func newSample(r Result) sample {
+	s := sample{outcome: unique.Make(outcome{r.OK, r.Party, r.Message, r.StatusCode}), latency: r.Latency}
+	if !r.At.IsZero() {
+		s.at = r.At.UnixNano()
 	}
-	return all
+	return s
 }
 
-// Recent returns the results of the last 5 probes of an incarnation, the newest first. Unlike what a [Recorder] hears, they
-// include those of [PartyLocal], which say nothing about the target. There are none where [Engine.Snapshot] knows nothing.
+func (s sample) result() Result {
+	if s == (sample{}) {
+		return Result{}
+	}
+	o := s.outcome.Value()
+	r := Result{OK: o.ok, Party: o.party, Message: o.message, StatusCode: o.status, Latency: s.latency}
+	if s.at != 0 {
+		r.At = time.Unix(0, s.at)
+	}
+	return r
+}
+
+// history holds the last results of one incarnation, the newest first.
+type history [5]sample
+
+func (h *history) add(s sample) {
+	copy(h[1:], h[:])
+	h[0] = s
+}
+
+// Recent returns the results of the last 5 probes of an incarnation, the newest first, including those of [PartyLocal]. It
+// returns nil if the engine does not know the incarnation.
 func (e *Engine) Recent(key, incarnation string) []Result {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -40,5 +57,11 @@ func (e *Engine) Recent(key, incarnation string) []Result {
 	if !ok || known.target.Incarnation != incarnation {
 		return nil
 	}
-	return known.history.newest()
+	results := make([]Result, 0, len(known.history))
+	for _, s := range known.history {
+		if s != (sample{}) {
+			results = append(results, s.result())
+		}
+	}
+	return results
 }

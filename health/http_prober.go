@@ -40,9 +40,12 @@ const userAgent = "proxyfleet"
 // Probe implements [Prober]. Besides the context's deadline it keeps the target's Timeout.
 func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	start := time.Now()
-	a := &attempt{target: t}
+	a := &attempt{target: t, protocol: alpnHTTP1}
 	failed := a.run(ctx, start.Add(t.Timeout))
 	end := time.Now()
+	if a.http1Declined && speaksHTTP2(ctx, t, start.Add(t.Timeout)) {
+		failed = &failure{PartyTarget, errHTTP2.Error()}
+	}
 	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status}
 	switch {
 	case failed == nil:
@@ -54,7 +57,20 @@ func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	return r
 }
 
-// attempt is one probe under way.
+// The protocols that a TLS handshake can negotiate.
+const (
+	alpnHTTP1 = "http/1.1"
+	alpnHTTP2 = "h2"
+)
+
+// speaksHTTP2 reports whether the URL's server agrees to HTTP/2 on a new connection. Many servers without HTTP/1.1 just close
+// the connection, so only a second handshake shows the cause.
+func speaksHTTP2(ctx context.Context, t Target, deadline time.Time) bool {
+	a := &attempt{target: t, protocol: alpnHTTP2}
+	return a.run(ctx, deadline) == nil && a.negotiated == alpnHTTP2
+}
+
+// attempt is one connection of a probe.
 type attempt struct {
 	target   Target
 	url      *url.URL // the target's
@@ -62,17 +78,21 @@ type attempt struct {
 	conn     net.Conn // to the proxy, and later through it
 	tlsParty Party    // who is blamed for an alert on conn: the innermost TLS on it, if any
 	status   int      // of the answer that decided
+
+	protocol      string // offered to the URL's server; with HTTP/2 the attempt ends after the handshake
+	negotiated    string // in the last handshake
+	http1Declined bool   // the attempt failed at a TLS server that did not agree to HTTP/1.1
 }
 
 func (a *attempt) run(ctx context.Context, deadline time.Time) *failure {
 	if err := a.target.Validate(); err != nil {
 		return &failure{PartyConfig, strings.ReplaceAll(err.Error(), "\n", "; ")}
 	}
-	a.url, a.port, _ = parseURL(a.target.URL) // valid, as Validate has just found
+	a.url, a.port, _ = parseURL(a.target.urls()[0]) // valid, as Validate has just found
 	if f := a.dial(ctx, deadline); f != nil {
 		return f
 	}
-	// The connection itself is closed, and not the TLS on it, which would first try to take leave of the peer.
+	// The connection itself is closed, and not the TLS on it, which would first send close_notify and could block.
 	raw := a.conn
 	defer raw.Close()
 	// Everything after dialling reads and writes this connection, so its deadline is the one of all that follows. The end of
@@ -88,7 +108,7 @@ func (a *attempt) run(ctx context.Context, deadline time.Time) *failure {
 // converse does everything after dialling.
 func (a *attempt) converse(ctx context.Context) *failure {
 	if a.target.Scheme == schemeHTTPS {
-		if f := a.handshake(ctx, a.target.ProxyTLS, a.target.Host, PartyProxyTLS, "in the TLS handshake with the proxy"); f != nil {
+		if f := a.handshake(ctx, tlsConfig(a.target.ProxyTLS, a.target.Host, alpnHTTP1), PartyProxyTLS, "in the TLS handshake with the proxy"); f != nil {
 			return f
 		}
 	}
@@ -106,11 +126,20 @@ func (a *attempt) converse(ctx context.Context) *failure {
 		return a.requestFromProxy()
 	}
 	if secure {
-		if f := a.handshake(ctx, a.target.TLS, a.url.Hostname(), PartyTLS, "in the TLS handshake with the target"); f != nil {
-			return f
-		}
+		return a.requestOverTLS(ctx)
 	}
 	return a.requestFromTarget()
+}
+
+// requestOverTLS requests an https URL through the tunnel.
+func (a *attempt) requestOverTLS(ctx context.Context) *failure {
+	cfg := tlsConfig(a.target.TLS, a.url.Hostname(), a.protocol)
+	if f := a.handshake(ctx, cfg, PartyTLS, "in the TLS handshake with the target"); f != nil || a.protocol == alpnHTTP2 {
+		return f
+	}
+	f := a.requestFromTarget()
+	a.http1Declined = f != nil && f.party == PartyTarget && a.negotiated == ""
+	return f
 }
 
 func (a *attempt) dial(ctx context.Context, deadline time.Time) *failure {
@@ -125,24 +154,25 @@ func (a *attempt) dial(ctx context.Context, deadline time.Time) *failure {
 }
 
 // handshake puts TLS on the connection.
-func (a *attempt) handshake(ctx context.Context, cfg *tls.Config, host string, party Party, doing string) *failure {
-	conn := tls.Client(a.conn, tlsConfig(cfg, host))
+func (a *attempt) handshake(ctx context.Context, cfg *tls.Config, party Party, doing string) *failure {
+	conn := tls.Client(a.conn, cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
+		a.http1Declined = party == PartyTLS && isProtocolAlert(err)
 		return broken(party, doing, err)
 	}
-	a.conn, a.tlsParty = conn, party
+	a.conn, a.tlsParty, a.negotiated = conn, party, conn.ConnectionState().NegotiatedProtocol
 	return nil
 }
 
-// tlsConfig is cfg for one handshake with host, for HTTP/1.1 only and without resuming sessions: each probe verifies anew.
-func tlsConfig(cfg *tls.Config, host string) *tls.Config {
+// tlsConfig is cfg for one handshake with host, for one protocol and without resuming sessions: each probe verifies anew.
+func tlsConfig(cfg *tls.Config, host, protocol string) *tls.Config {
 	if cfg = cfg.Clone(); cfg == nil {
 		cfg = &tls.Config{}
 	}
 	if cfg.ServerName == "" {
 		cfg.ServerName = host
 	}
-	cfg.NextProtos = []string{"http/1.1"}
+	cfg.NextProtos = []string{protocol}
 	cfg.ClientSessionCache = nil
 	return cfg
 }
@@ -150,10 +180,9 @@ func tlsConfig(cfg *tls.Config, host string) *tls.Config {
 // connectHTTP asks an HTTP proxy for a tunnel.
 func (a *attempt) connectHTTP() *failure {
 	const doing = "waiting for the proxy's answer to CONNECT"
-	address := net.JoinHostPort(a.url.Hostname(), strconv.Itoa(a.port))
-	got, err := a.exchange(http.MethodConnect, address, address, a.authorization())
+	got, err := a.exchange(http.MethodConnect, a.destination(), a.destination(), a.authorization())
 	if err != nil {
-		return a.broken(PartyProxyProtocol, doing, err)
+		return a.unanswered(doing, err)
 	}
 	switch {
 	case got.status == http.StatusProxyAuthRequired, got.status == http.StatusUnauthorized:
@@ -161,7 +190,7 @@ func (a *attempt) connectHTTP() *failure {
 		return a.unauthorized(fmt.Sprintf("with %d", got.status))
 	case got.status/100 != 2:
 		a.status = got.status
-		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy answered CONNECT with %d", got.status)}
+		return a.noTunnel(isGatewayError(got.status), fmt.Sprintf("CONNECT with %d", got.status))
 	case got.surplus:
 		return &failure{PartyProxyProtocol, "the proxy sent more than its answer to CONNECT"}
 	}
@@ -174,13 +203,21 @@ func (a *attempt) requestFromProxy() *failure {
 	absolute := a.url.Scheme + "://" + a.url.Host + a.url.RequestURI()
 	got, err := a.exchange(http.MethodGet, absolute, a.url.Host, a.authorization()+getHeaders)
 	if err != nil {
-		return a.broken(PartyProxyProtocol, doing, err)
+		return a.unanswered(doing, err)
 	}
 	a.status = got.status
 	if got.status == http.StatusProxyAuthRequired || got.status == http.StatusUnauthorized && got.tinyproxy {
 		return a.unauthorized(fmt.Sprintf("with %d", got.status))
 	}
-	return a.judge()
+	f := a.checkStatus()
+	switch {
+	case f == nil:
+	case isGatewayError(got.status):
+		f.message = fmt.Sprintf("the proxy cannot reach the probe URL at %s, or that server fails: %s", a.destination(), f.message)
+	case got.status == http.StatusForbidden:
+		f.message = fmt.Sprintf("the proxy forbids the probe URL at %s, or that server does: %s", a.destination(), f.message)
+	}
+	return f
 }
 
 // requestFromTarget asks the target through a tunnel.
@@ -191,7 +228,7 @@ func (a *attempt) requestFromTarget() *failure {
 		return a.broken(PartyTarget, doing, err)
 	}
 	a.status = got.status
-	return a.judge()
+	return a.checkStatus()
 }
 
 // getHeaders ask for a fresh answer: one from a cache would hide that the proxy reaches nothing any more.
@@ -206,15 +243,19 @@ func (a *attempt) exchange(method, target, host, headers string) (answer, error)
 	return readAnswer(a.conn, method)
 }
 
-// judge compares the status with what is expected.
-func (a *attempt) judge() *failure {
+// checkStatus compares the status with what is expected.
+func (a *attempt) checkStatus() *failure {
 	if slices.Contains(a.target.ExpectedStatus, a.status) {
 		return nil
 	}
-	return &failure{PartyStatus, fmt.Sprintf("the answer has status %d, expected is %s", a.status, list(a.target.ExpectedStatus))}
+	message := fmt.Sprintf("the answer has status %d, expected is %s", a.status, joinOr(a.target.ExpectedStatus))
+	if a.status == http.StatusHTTPVersionNotSupported {
+		message += ": the probe URL does not accept HTTP/1.1"
+	}
+	return &failure{PartyStatus, message}
 }
 
-func list(numbers []int) string {
+func joinOr(numbers []int) string {
 	var words []string
 	for _, n := range numbers {
 		words = append(words, strconv.Itoa(n))
@@ -237,7 +278,7 @@ func (a *attempt) authorization() string {
 	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
 }
 
-// unauthorized is the failure of a proxy that refused the credentials, or the lack of them.
+// unauthorized is the failure of a proxy that refused the credentials, or requires some.
 func (a *attempt) unauthorized(how string) *failure {
 	if _, _, given := a.login(); given {
 		return &failure{PartyProxyAuth, "the proxy refused the credentials " + how}
@@ -245,11 +286,39 @@ func (a *attempt) unauthorized(how string) *failure {
 	return &failure{PartyProxyAuth, "the proxy wants credentials, and there are none: it refused " + how}
 }
 
-// broken is a failure of conn. An alert is blamed on the TLS that carried it, for a peer judges a client's certificate only
+// broken is a failure of conn. An alert is blamed on the TLS that carried it, for a peer checkStatuss a client's certificate only
 // after the client has ended its handshake.
 func (a *attempt) broken(party Party, doing string, err error) *failure {
 	if a.tlsParty != "" && isAlert(err) {
 		party = a.tlsParty
 	}
 	return broken(party, doing, err)
+}
+
+// destination returns the host and port of the URL.
+func (a *attempt) destination() string {
+	return net.JoinHostPort(a.url.Hostname(), strconv.Itoa(a.port))
+}
+
+// noTunnel is the failure of a proxy that answered the request for a tunnel with an error.
+func (a *attempt) noTunnel(unreachable bool, answer string) *failure {
+	verb := "refuses to connect to"
+	if unreachable {
+		verb = "cannot reach"
+	}
+	return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy %s the probe URL at %s: it answered %s", verb, a.destination(), answer)}
+}
+
+// unanswered is the failure of a request that the proxy answers only after it has connected to the URL's server.
+func (a *attempt) unanswered(doing string, err error) *failure {
+	f := a.broken(PartyProxyProtocol, doing, err)
+	if f.party == PartyTimeout || errors.Is(err, io.EOF) {
+		f.message += "; the proxy is faulty, or cannot reach the probe URL at " + a.destination()
+	}
+	return f
+}
+
+// isGatewayError reports whether proxies answer with this status when they cannot reach a server. Tinyproxy uses 500.
+func isGatewayError(status int) bool {
+	return status == http.StatusInternalServerError || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
 }

@@ -4,7 +4,7 @@ import "time"
 
 // Result is what one probe found.
 type Result struct {
-	// OK: the answer came, and its status was an expected one.
+	// OK reports whether an answer with an expected status came.
 	OK bool
 	// Party is who failed. It is empty if OK.
 	Party Party
@@ -44,8 +44,8 @@ const (
 	PartyStatus Party = "status"
 	// PartyTimeout: the deadline of the probe passed.
 	PartyTimeout Party = "timeout"
-	// PartyLocal: this process lacks the means to probe, such as a free file descriptor. That says nothing about the proxy.
+	// PartyLocal: this process is out of a resource, such as file descriptors. That says nothing about the proxy.
 	PartyLocal Party = "local"
-	// PartyCanceled: the caller gave the probe up. That says nothing about the proxy.
+	// PartyCanceled: the caller canceled the probe. That says nothing about the proxy.
 	PartyCanceled Party = "canceled"
 )

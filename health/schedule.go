@@ -2,115 +2,126 @@ package health
 
 import (
 	"container/heap"
-	"context"
-	"math/rand/v2"
 	"time"
 )
 
-// entry is a target that the engine knows. It is in the schedule or being probed, never both, which is why no target is
-// ever probed twice at once.
-type entry struct {
-	target   Target
-	standing standing
-	history  history
-	due      time.Time // of the next probe
-	index    int       // in the schedule
-	probe    *probe    // the one under way, or nil
-	hurried  bool      // during the probe under way, another one was asked for
-	removed  bool      // during the probe under way; the entry goes when the probe ends
+// priority orders the probes that are due. The lowest value is first.
+type priority uint8
+
+const (
+	priorityHurried priority = iota // a client reported a failure
+	priorityHealthy                 // it is being leased, so a failure must be found soon
+	priorityNew                     // it has no verdict, and its last probe did not fail
+	priorityFailing
+	priorities
+)
+
+func priorityOf(e *entry) priority {
+	switch {
+	case e.hurried:
+		return priorityHurried
+	case e.tally.verdict == Healthy:
+		return priorityHealthy
+	case e.tally.verdict == Unknown && e.tally.failed == 0:
+		return priorityNew
+	}
+	return priorityFailing
 }
 
-// probe is a probe under way.
-type probe struct {
-	entry     *entry
-	target    Target // as it was at the start
-	started   time.Time
-	cancel    context.CancelFunc
-	abandoned bool // its result is of no use any more
+// fairTurn says that every eighth probe goes to the entry that has waited longest, so that no priority starves.
+const fairTurn = 8
+
+// schedule holds the entries that wait for their next probe, in one queue per priority.
+type schedule struct {
+	queues [priorities]queue
+	turn   int
+	// failingSlots is how many more probes of failing targets may start. These often last until their timeout, and would
+	// otherwise occupy every worker.
+	failingSlots int
 }
 
-// abandon voids the probe under way, if there is one.
-func (e *entry) abandon() {
-	if e.probe != nil {
-		e.probe.abandoned = true
-		e.probe.cancel()
+// add queues an entry, unless it is being probed.
+func (s *schedule) add(e *entry) {
+	if e.probe == nil {
+		e.priority = priorityOf(e)
+		heap.Push(&s.queues[e.priority], e)
 	}
 }
 
-// begin starts the entry afresh with a target of which nothing is known but, perhaps, a seed.
-func (e *entry) begin(t Target, seed Verdict, now time.Time) {
-	e.abandon()
-	e.standing = seeded(seed, t.SeedLatency)
-	e.history = history{}
-	e.hurried, e.removed = false, false
-	e.due = now
-	if seed != Unknown {
-		e.due = now.Add(rand.N(t.Interval))
-	}
-	e.update(t, now)
-}
-
-// update takes over the parameters of the target. A shorter interval takes effect at once.
-func (e *entry) update(t Target, now time.Time) {
-	e.target = t
-	e.standing.successThreshold = t.SuccessThreshold
-	e.standing.failureThreshold = t.FailureThreshold
-	if latest := now.Add(t.Interval); e.due.After(latest) {
-		e.due = latest
+// remove undoes add.
+func (s *schedule) remove(e *entry) {
+	if e.probe == nil {
+		heap.Remove(&s.queues[e.priority], e.index)
 	}
 }
 
-// follow sets when the probe after the one that started then is due: one interval later, less up to a tenth. Without the
-// tenth, targets that were set together would be probed together for ever.
-func (e *entry) follow(started time.Time) {
-	interval := e.target.Interval
-	e.due = started.Add(interval - rand.N(interval/10+1))
+// peek returns the entry to probe now, or nil.
+func (s *schedule) peek(now time.Time) *entry {
+	var best *entry
+	for p, q := range s.queues {
+		if len(q) == 0 || q[0].due.After(now) || priority(p) == priorityFailing && s.failingSlots == 0 {
+			continue
+		}
+		if best == nil || s.turn == fairTurn-1 && q[0].due.Before(best.due) {
+			best = q[0]
+		}
+	}
+	return best
 }
 
-// schedule holds the entries that wait for their next probe, the one due first in front. Only its first element is looked
-// at per tick, so that the work follows what is due and not the size of the fleet. It implements [heap.Interface].
-type schedule []*entry
-
-func (s schedule) Len() int           { return len(s) }
-func (s schedule) Less(i, j int) bool { return s[i].due.Before(s[j].due) }
-
-func (s schedule) Swap(i, j int) {
-	s[i], s[j] = s[j], s[i]
-	s[i].index, s[j].index = i, j
-}
-
-// Push is for package heap.
-func (s *schedule) Push(x any) {
-	e := x.(*entry)
-	e.index = len(*s)
-	*s = append(*s, e)
-}
-
-// Pop is for package heap.
-func (s *schedule) Pop() any {
-	last := len(*s) - 1
-	e := (*s)[last]
-	(*s)[last] = nil
-	*s = (*s)[:last]
+// take removes and returns the entry to probe now, or nil. The caller passes its priority to done after the probe.
+func (s *schedule) take(now time.Time) *entry {
+	e := s.peek(now)
+	if e == nil {
+		return nil
+	}
+	s.remove(e)
+	s.turn = (s.turn + 1) % fairTurn
+	if e.priority == priorityFailing {
+		s.failingSlots--
+	}
 	return e
 }
 
-// first returns the entry that is due first, or nil.
-func (s schedule) first() *entry {
-	if len(s) == 0 {
-		return nil
+func (s *schedule) done(p priority) {
+	if p == priorityFailing {
+		s.failingSlots++
 	}
-	return s[0]
 }
 
-// next takes the first entry out if it is due.
-func (s *schedule) next(now time.Time) *entry {
-	if e := s.first(); e == nil || e.due.After(now) {
-		return nil
+// lateness returns by how much the head of a queue has missed a whole interval, at most.
+func (s *schedule) lateness(now time.Time) (late time.Duration) {
+	for _, q := range s.queues {
+		if len(q) > 0 {
+			late = max(late, now.Sub(q[0].due)-q[0].target.Interval)
+		}
 	}
-	return heap.Pop(s).(*entry)
+	return late
 }
 
-func (s *schedule) add(e *entry)    { heap.Push(s, e) }
-func (s *schedule) remove(e *entry) { heap.Remove(s, e.index) }
-func (s *schedule) moved(e *entry)  { heap.Fix(s, e.index) }
+// queue is a heap of entries, ordered by when they are due.
+type queue []*entry
+
+func (q queue) Len() int           { return len(q) }
+func (q queue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
+
+func (q queue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+// Push implements [heap.Interface].
+func (q *queue) Push(x any) {
+	e := x.(*entry)
+	e.index = len(*q)
+	*q = append(*q, e)
+}
+
+// Pop implements [heap.Interface].
+func (q *queue) Pop() any {
+	last := len(*q) - 1
+	e := (*q)[last]
+	(*q)[last] = nil
+	*q = (*q)[:last]
+	return e
+}

@@ -19,6 +19,9 @@ const (
 	socksIPv4         = 1
 	socksName         = 3
 	socksIPv6         = 4
+	// The replies from socksNoNetwork to socksTTLExpired mean that the destination is unreachable.
+	socksNoNetwork  = 3
+	socksTTLExpired = 6
 	// socksMaxText is the longest user name or password: its length is one byte.
 	socksMaxText = 255
 )
@@ -35,13 +38,13 @@ func (a *attempt) connectSOCKS() *failure {
 	}
 	var head [4]byte // version, reply, reserved, type of the address that follows
 	if _, err := io.ReadFull(a.conn, head[:]); err != nil {
-		return broken(PartyProxyProtocol, doing, err)
+		return a.unanswered(doing, err)
 	}
 	switch {
 	case head[0] != socksVersion:
 		return notSOCKS()
 	case head[1] != 0:
-		return &failure{PartyProxyRefusal, "the proxy answered the SOCKS5 request with: " + socksReply(head[1])}
+		return a.noTunnel(head[1] >= socksNoNetwork && head[1] <= socksTTLExpired, "the SOCKS5 request with: "+socksReply(head[1]))
 	}
 	if err := a.skipSOCKSAddress(head[3]); err != nil {
 		return broken(PartyProxyProtocol, doing, err)
@@ -49,7 +52,7 @@ func (a *attempt) connectSOCKS() *failure {
 	return nil
 }
 
-// greetSOCKS settles how to log in, and logs in.
+// greetSOCKS negotiates the login method, and logs in.
 func (a *attempt) greetSOCKS() *failure {
 	const doing = "waiting for the proxy's answer to the SOCKS5 greeting"
 	user, password, given := a.login()
@@ -81,7 +84,7 @@ func (a *attempt) greetSOCKS() *failure {
 	}
 }
 
-// loginSOCKS sends user name and password. A proxy that hangs up on them has refused them: many do so without a word.
+// loginSOCKS sends user name and password. A proxy that hangs up on them has refused them: many do so without an answer.
 func (a *attempt) loginSOCKS(user, password string) *failure {
 	const doing = "waiting for the proxy's answer to user name and password"
 	message := []byte{socksLoginVersion, byte(len(user))}

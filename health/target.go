@@ -13,19 +13,6 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Verdict is what the probes of a target add up to.
-type Verdict string
-
-// The verdicts.
-const (
-	// Unknown: neither threshold was reached yet. Such a proxy is not to be leased.
-	Unknown Verdict = ""
-	// Healthy: SuccessThreshold probes in a row succeeded, and FailureThreshold in a row have not failed since.
-	Healthy Verdict = "healthy"
-	// Unhealthy: FailureThreshold probes in a row failed, and SuccessThreshold in a row have not succeeded since.
-	Unhealthy Verdict = "unhealthy"
-)
-
 // Target is one proxy and how to probe it. Fields are required unless their comment says what zero means; the package
 // has no defaults of its own for them, because the health check of a proxy is declared elsewhere, defaults included.
 type Target struct {
@@ -51,6 +38,9 @@ type Target struct {
 
 	// URL is what a probe requests through the proxy: an http or https URL with an ASCII host and without credentials.
 	URL string
+	// URLs replaces URL by alternatives; exactly one of the two is set. The engine tries them in order until one succeeds or the
+	// proxy itself fails. It calls the [Prober] for each, with URL set.
+	URLs []string
 	// TLS is used inside the tunnel, towards the host of an https URL. Nil verifies the host's certificate against the
 	// system's roots. Without a ServerName in it, the certificate must be valid for the URL's host.
 	TLS *tls.Config
@@ -59,7 +49,7 @@ type Target struct {
 
 	// Interval is the time from the start of a probe to the start of the next.
 	Interval time.Duration
-	// Timeout bounds a whole probe. It may exceed Interval: see [Engine.Run].
+	// Timeout bounds the whole request for one URL. It may exceed Interval: see [Engine.Run].
 	Timeout time.Duration
 	// SuccessThreshold is how many probes in a row must succeed for the verdict Healthy, at least 1.
 	SuccessThreshold int
@@ -86,8 +76,12 @@ func (t Target) Validate() error {
 		"Scheme: %q is not one of http, https, socks5 and socks5h", t.Scheme)
 	check(t.Host != "", "Host: is missing")
 	check(isPort(t.Port), "Port: %d is not within 1 to 65535", t.Port)
-	if _, _, err := parseURL(t.URL); err != nil {
-		problems = append(problems, err)
+	check(t.URL == "" || len(t.URLs) == 0, "URLs: must not be set beside URL")
+	for i, raw := range t.urls() {
+		if _, _, err := parseURL(raw); err != nil {
+			problems = append(problems, err)
+		}
+		check(slices.Index(t.urls(), raw) == i, "URLs: must not list a URL twice")
 	}
 	check(len(t.ExpectedStatus) > 0, "ExpectedStatus: is missing")
 	check(t.Interval > 0, "Interval: %v is not positive", t.Interval)
@@ -97,6 +91,14 @@ func (t Target) Validate() error {
 	check(slices.Contains([]Verdict{Unknown, Healthy, Unhealthy}, t.Seed), "Seed: %q is no verdict", t.Seed)
 	check(t.SeedLatency >= 0, "SeedLatency: %v is negative", t.SeedLatency)
 	return errors.Join(problems...)
+}
+
+// urls returns URLs, or URL as a list of one.
+func (t Target) urls() []string {
+	if len(t.URLs) > 0 {
+		return t.URLs
+	}
+	return []string{t.URL}
 }
 
 // The schemes of proxies and of probed URLs.

@@ -5,20 +5,23 @@ import (
 	"time"
 )
 
-// throttle keeps what may happen at every probe from filling the log.
+// warningPause is the time between two warnings of one kind.
+const warningPause = time.Minute
+
+// throttle limits a warning that every probe could cause.
 type throttle struct {
-	mu     sync.Mutex
-	passed time.Time
+	mu   sync.Mutex
+	last time.Time
 }
 
-// pass says whether to warn now: not before warningPause has passed since it last said so.
-func (t *throttle) pass() bool {
+// allow reports whether to warn now, which is at most once per warningPause.
+func (t *throttle) allow() bool {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now.Sub(t.passed) < warningPause {
+	if now.Sub(t.last) < warningPause {
 		return false
 	}
-	t.passed = now
+	t.last = now
 	return true
 }

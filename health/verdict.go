@@ -1,100 +1,77 @@
 package health
 
-import "time"
+import "math/bits"
 
-// minLatencyStep is the least change of latency that is news. The relative part of the rule alone would report a proxy
-// near zero milliseconds for ever.
-const minLatencyStep = 20 * time.Millisecond
+// Verdict is the engine's conclusion from the probes of a target.
+type Verdict string
 
-// standing is what the probes of one incarnation add up to, and what of it was told. It knows no locks and no schedule.
-type standing struct {
-	verdict          Verdict
-	passed, failed   int    // results in a row; one of them is zero
-	last             Result // the newest result
-	proof            Result // the newest result that agrees with the verdict
-	told             Verdict
-	toldProof        Result
-	toldAt           time.Time
-	successThreshold int
-	failureThreshold int
+// The verdicts.
+const (
+	// Unknown means that no threshold has been reached yet. Such a proxy must not be leased.
+	Unknown Verdict = ""
+	// Healthy follows SuccessThreshold successes in a row. An unstable proxy also needs 9 successes in its last 10 probes.
+	Healthy Verdict = "healthy"
+	// Unhealthy follows FailureThreshold failures in a row, or 8 failures in the last 20 probes. If successes lie between
+	// these 8, the proxy is unstable.
+	Unhealthy Verdict = "unhealthy"
+)
+
+// The limits at which a proxy becomes unstable, and stable again.
+const (
+	unstableFailures, unstableWindow = 8, 20
+	stableFailures, stableWindow     = 1, 10
+)
+
+// window has one bit per probe, set for a failure. The lowest bit is the newest probe.
+type window uint32
+
+func (w window) last(n int) window { return w & (1<<n - 1) }
+func (w window) failures() int     { return bits.OnesCount32(uint32(w)) }
+
+// tally turns the results of one incarnation into a verdict.
+type tally struct {
+	verdict        Verdict
+	passed, failed int // results in a row; one of them is zero
+	window         window
+	unstable       bool
+	refused        bool // the last failure was an unexpected status
 }
 
-// seeded is the standing of a target whose verdict an earlier process reached and told. Its counters are zero.
-func seeded(v Verdict, latency time.Duration) standing {
-	if v == Unknown {
-		return standing{}
+// pass counts a success.
+func (t *tally) pass(threshold int) {
+	t.passed, t.failed = t.passed+1, 0
+	t.window <<= 1
+	if recent := t.window.last(stableWindow); t.unstable && recent.failures() <= stableFailures {
+		// Older failures are dropped, or a single new one would make the proxy unstable again.
+		t.unstable, t.window = false, recent
 	}
-	r := Result{OK: v == Healthy, Latency: latency}
-	return standing{verdict: v, proof: r, told: v, toldProof: r}
+	if !t.unstable && t.passed >= threshold {
+		t.verdict = Healthy
+	}
 }
 
-// add counts a result and says whether the verdict turned.
-func (s *standing) add(r Result) (turned bool) {
-	s.last = r
-	before := s.verdict
-	if r.OK {
-		s.passed, s.failed = s.passed+1, 0
-		if s.passed >= s.successThreshold {
-			s.verdict = Healthy
-		}
-	} else {
-		s.passed, s.failed = 0, s.failed+1
-		if s.failed >= s.failureThreshold {
-			s.verdict = Unhealthy
-		}
+// fail counts a failure.
+func (t *tally) fail(threshold int, party Party) {
+	t.passed, t.failed, t.refused = 0, t.failed+1, party == PartyStatus
+	if t.verdict == Unhealthy && !t.unstable {
+		return // one long outage, such as a boot, must not delay the recovery
 	}
-	if s.lastAgrees() {
-		s.proof = r
+	t.window = t.window<<1 | 1
+	if n := t.window.last(unstableWindow).failures(); n >= unstableFailures {
+		t.verdict, t.unstable = Unhealthy, t.unstable || n > t.failed
 	}
-	return s.verdict != before
+	if t.failed >= threshold {
+		t.verdict = Unhealthy
+	}
 }
 
-// lastAgrees says whether the newest result bears the verdict out.
-func (s *standing) lastAgrees() bool {
-	return s.last.OK && s.verdict == Healthy || !s.last.OK && s.verdict == Unhealthy
-}
-
-// owed says whether a verdict is yet to be told.
-func (s *standing) owed() bool { return s.verdict != s.told }
-
-// news says whether there is something to tell. A verdict is told at once; a moved latency of a healthy proxy and a changed
-// reason of an unhealthy one wait until pause has passed since anything was told.
-func (s *standing) news(now time.Time, pause time.Duration) bool {
-	if s.owed() {
-		return true
+// excuse counts a refusal by a suspect URL. The answer came over verified TLS, which proves that the proxy works. Skipping it
+// would let rare failures add up until no proxy is left. A proxy that the URL refused before the others stays unhealthy.
+func (t *tally) excuse(threshold int) {
+	switch {
+	case t.verdict != Unhealthy:
+		t.pass(1)
+	case !t.refused:
+		t.pass(threshold)
 	}
-	if !s.lastAgrees() || now.Sub(s.toldAt) < pause {
-		return false
-	}
-	if s.verdict == Healthy {
-		moved := (s.last.Latency - s.toldProof.Latency).Abs()
-		return moved > max(minLatencyStep, s.toldProof.Latency/2)
-	}
-	return s.last.Party != s.toldProof.Party
-}
-
-// tell notes that everything was told.
-func (s *standing) tell(now time.Time) {
-	s.told, s.toldProof, s.toldAt = s.verdict, s.proof, now
-}
-
-// Snapshot is what the engine knows of one incarnation of a target.
-type Snapshot struct {
-	// Verdict is the verdict now.
-	Verdict Verdict
-	// Reported is the result to show beside Verdict. It moves only when the engine has something to tell, so that whoever
-	// writes it down on every look writes seldom. While the verdict is Unknown it is zero; while it is a seed, only OK and
-	// Latency are known.
-	Reported Result
-	// Last is the newest result, whatever it was; zero before the first.
-	Last Result
-}
-
-func (s *standing) snapshot() Snapshot {
-	reported := s.toldProof
-	if s.owed() {
-		// The verdict turned but the channel was full. Who looks now must not see it beside the result of the old one.
-		reported = s.proof
-	}
-	return Snapshot{Verdict: s.verdict, Reported: reported, Last: s.last}
 }

@@ -1,0 +1,82 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+)
+
+// DefaultWorkers is enough for 1,000 proxies of which a third never answer, at an interval of 30s and a timeout of 10s.
+const DefaultWorkers = 256
+
+// Config configures an [Engine].
+type Config struct {
+	// Prober makes the probes. Required.
+	Prober Prober
+	// Workers is how many probes run at once. Each proxy that answers nothing holds one for its whole timeout, so a large
+	// fleet needs about (proxies per interval) × (seconds per probe) of them; the engine warns when it runs late. Defaults
+	// to [DefaultWorkers].
+	Workers int
+	// Tick is how often an idle engine checks for due probes. Defaults to 1s.
+	Tick time.Duration
+	// MinReportInterval is the least time between an event and a following one that reports only a changed latency or
+	// party. Defaults to 60s.
+	MinReportInterval time.Duration
+	// TraceProbes makes a span "health.probe" for each probe, each in its own trace. Defaults to false.
+	TraceProbes bool
+	// TracerProvider makes the spans. Defaults to one that makes none.
+	TracerProvider trace.TracerProvider
+	// Logger receives changed verdicts, suspect URLs, and warnings about late probes and exhausted resources. Defaults
+	// to a logger that discards.
+	Logger *slog.Logger
+	// Recorder receives the result of every probe. Defaults to none.
+	Recorder Recorder
+}
+
+func (c Config) validate() error {
+	var problems []error
+	if c.Prober == nil {
+		problems = append(problems, errors.New("health: Prober: is missing"))
+	}
+	if c.Workers < 0 {
+		problems = append(problems, fmt.Errorf("health: Workers: %d is negative", c.Workers))
+	}
+	if c.Tick < 0 {
+		problems = append(problems, fmt.Errorf("health: Tick: %v is negative", c.Tick))
+	}
+	if c.MinReportInterval < 0 {
+		problems = append(problems, fmt.Errorf("health: MinReportInterval: %v is negative", c.MinReportInterval))
+	}
+	return errors.Join(problems...)
+}
+
+func (c Config) withDefaults() Config {
+	if c.Workers == 0 {
+		c.Workers = DefaultWorkers
+	}
+	if c.Tick == 0 {
+		c.Tick = time.Second
+	}
+	if c.MinReportInterval == 0 {
+		c.MinReportInterval = time.Minute
+	}
+	if c.TracerProvider == nil || !c.TraceProbes {
+		c.TracerProvider = noop.NewTracerProvider()
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Recorder == nil {
+		c.Recorder = noRecorder{}
+	}
+	return c
+}
+
+type noRecorder struct{}
+
+func (noRecorder) Probed(string, Result) {}
+func (noRecorder) Forgotten(string)      {}

@@ -1,0 +1,79 @@
+package health
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// entry is a target that the engine knows. It is either in the schedule or being probed, so no target is probed twice at once.
+type entry struct {
+	target   Target
+	tally    tally
+	last     sample // the newest result in tally
+	history  history
+	report   report
+	refusals *refusals // of the last probe, or nil
+
+	due      time.Time // of the next probe
+	probe    *probe    // the running one, or nil
+	index    int       // in its queue of the schedule
+	priority priority  // of that queue
+	hurried  bool      // Hurry was called since the last probe started
+	removed  bool      // Remove was called during the running probe
+}
+
+// abandon cancels the running probe, if there is one.
+func (e *entry) abandon() {
+	if e.probe != nil {
+		e.probe.abandoned = true
+		e.probe.cancel()
+	}
+}
+
+// reset starts the entry afresh with a target and its seed.
+func (e *entry) reset(t Target, now time.Time) {
+	e.abandon()
+	*e = entry{target: t, probe: e.probe, due: now}
+	if t.Seed != Unknown {
+		e.tally.verdict = t.Seed
+		e.report = report{verdict: t.Seed, sample: newSample(Result{OK: t.Seed == Healthy, Latency: t.SeedLatency})}
+		e.due = now.Add(rand.N(t.Interval))
+	}
+}
+
+// dueBy brings the next probe forward to latest, unless it is due earlier.
+func (e *entry) dueBy(latest time.Time) {
+	if e.due.After(latest) {
+		e.due = latest
+	}
+}
+
+// planNext makes the next probe due one interval after the start of the last, less up to a tenth. Without this jitter, targets
+// that were set together would always be probed together.
+func (e *entry) planNext(started, now time.Time) {
+	interval := e.target.Interval
+	e.due = started.Add(interval - rand.N(interval/10+1))
+	if e.hurried {
+		e.dueBy(now)
+	}
+}
+
+// count adds the result of a probe to the tally.
+func (e *entry) count(r Result) {
+	e.last = newSample(r)
+	e.history.add(e.last)
+	switch {
+	case r.OK:
+		e.tally.pass(e.target.SuccessThreshold)
+	case e.refusals.excused():
+		e.excuse()
+	default:
+		e.tally.fail(e.target.FailureThreshold, r.Party)
+	}
+}
+
+// excuse takes back the failures that the refusals of the last interval caused.
+func (e *entry) excuse() {
+	e.refusals.before.excuse(e.target.SuccessThreshold)
+	e.tally = e.refusals.before
+}

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"fmt"
+	"time"
+)
+
+// minLatencyStep is the least change of latency that causes an event. A relative limit alone would report a very fast proxy
+// after almost every probe.
+const minLatencyStep = 20 * time.Millisecond
+
+// Snapshot is what the engine knows of one incarnation of a target.
+type Snapshot struct {
+	// Verdict is the current verdict.
+	Verdict Verdict
+	// Reported is the result to show beside Verdict. It changes only with an event, so a caller that stores it writes seldom.
+	// It is zero while the verdict is Unknown. For a seed only OK and Latency are known.
+	Reported Result
+	// Last is the newest result, except for those of [PartyLocal]. It is zero before the first.
+	Last Result
+	// Suspect is set if the target is Healthy and a suspect URL refused its last probe. It is a sentence that names the URL's
+	// host and the status.
+	Suspect string
+}
+
+// report is the state of a target at its last event.
+type report struct {
+	verdict Verdict
+	sample  sample
+	suspect string
+	at      time.Time
+}
+
+func (e *entry) snapshot() Snapshot {
+	return Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect}
+}
+
+// updateReport renews the report if an event is due, and reports whether it did. A change of latency or party waits until the
+// report is as old as pause.
+func (e *entry) updateReport(now time.Time, pause time.Duration) bool {
+	next := report{verdict: e.tally.verdict, sample: e.last, at: now}
+	if next.verdict == Healthy {
+		next.suspect = e.refusals.warning()
+	}
+	last := e.last.result()
+	switch {
+	case next.verdict != e.report.verdict:
+	case next.suspect != e.report.suspect:
+		if !last.OK && !e.refusals.excused() {
+			next.sample = e.report.sample // the duration of a failure is not the proxy's latency
+		}
+	case now.Sub(e.report.at) < pause || !e.report.outdatedBy(last):
+		return false
+	}
+	if e.tally.unstable {
+		last.Message += fmt.Sprintf("; the proxy is unstable: %d of %d probes failed, and it needs %d successes in %d",
+			unstableFailures, unstableWindow, stableWindow-stableFailures, stableWindow)
+		next.sample = newSample(last)
+	}
+	e.report = next
+	return true
+}
+
+// outdatedBy reports whether a result confirms the verdict with a clearly different latency or another party.
+func (r report) outdatedBy(last Result) bool {
+	if last.OK {
+		return r.verdict == Healthy && (last.Latency-r.sample.latency).Abs() > max(minLatencyStep, r.sample.latency/2)
+	}
+	return r.verdict == Unhealthy && last.Party != r.sample.result().Party
+}

@@ -1,0 +1,177 @@
+package health
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
+)
+
+// probe is a running probe.
+type probe struct {
+	entry     *entry
+	target    Target // as it was at the start
+	priority  priority
+	started   time.Time
+	cancel    context.CancelFunc
+	abandoned bool // its result must be dropped
+}
+
+// logLine is a line to log once the engine's lock is released.
+type logLine struct {
+	level   slog.Level
+	message string
+	args    []any
+}
+
+// work runs the probes that are due whenever it is woken. It wakes another worker if more than one is due.
+func (e *Engine) work(ctx context.Context, wake chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+		}
+		for ctx.Err() == nil {
+			probeCtx, p, more := e.take(ctx)
+			if p == nil {
+				break
+			}
+			if more {
+				signal(wake)
+			}
+			for _, line := range e.finish(ctx, p, e.probe(probeCtx, p.target)) {
+				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...)
+			}
+		}
+	}
+}
+
+// take starts the next probe, or returns nil if none is due. It also reports whether more are due.
+func (e *Engine) take(ctx context.Context) (probeCtx context.Context, p *probe, more bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := time.Now()
+	next := e.schedule.take(now)
+	if next == nil {
+		return nil, nil, false
+	}
+	probeCtx, cancel := context.WithCancel(ctx)
+	next.hurried = false
+	next.probe = &probe{entry: next, target: next.target, priority: next.priority, started: now, cancel: cancel}
+	return probeCtx, next.probe, e.schedule.peek(now) != nil
+}
+
+// probe tries the URLs of a target in order, while another one could help. It returns a result for each that it tried.
+func (e *Engine) probe(ctx context.Context, t Target) (results []Result) {
+	for _, url := range t.urls() {
+		t.URL, t.URLs = url, nil
+		r := e.request(ctx, t)
+		results = append(results, r)
+		if r.OK || !dependsOnURL(r.Party) || ctx.Err() != nil {
+			break
+		}
+	}
+	return results
+}
+
+// dependsOnURL reports whether the URL can be the cause of a failure.
+func dependsOnURL(p Party) bool {
+	return !slices.Contains([]Party{PartyConfig, PartyDial, PartyProxyTLS, PartyProxyAuth, PartyLocal}, p)
+}
+
+// request calls the prober for one URL.
+func (e *Engine) request(ctx context.Context, t Target) Result {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	ctx, span := e.tracer.Start(ctx, "health.probe", trace.WithNewRoot(), trace.WithAttributes(attribute.String("proxy", t.Key)))
+	defer span.End()
+	r := e.cfg.Prober.Probe(ctx, t)
+	if r.At.IsZero() {
+		r.At = time.Now()
+	}
+	if !r.OK {
+		span.SetAttributes(attribute.String("party", string(r.Party)))
+		span.SetStatus(codes.Error, r.Message)
+	}
+	return r
+}
+
+// finish counts the results of a probe, of which the last decides, and puts the target back into the schedule.
+func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []logLine) {
+	p.cancel()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	defer e.reschedule(p)
+	if p.abandoned || ctx.Err() != nil {
+		return nil
+	}
+	known, r, now := p.entry, results[len(results)-1], time.Now()
+	known.planNext(p.started, now)
+	if r.Party == PartyLocal {
+		known.history.add(newSample(r))
+		if !e.local.allow() {
+			return nil
+		}
+		return []logLine{{slog.LevelWarn, "health probes do not count: this process is out of resources",
+			[]any{"proxy", p.target.Key, "message", r.Message}}}
+	}
+	e.urls.record(p, results, now)
+	for _, g := range e.urls.review(p.target.urls()) {
+		delete(g.blamed, known) // its result is counted below
+		log = append(log, e.suspicionChanged(g, now)...)
+	}
+	known.count(r)
+	e.cfg.Recorder.Probed(p.target.Key, r)
+	return append(log, e.publish(known, now)...)
+}
+
+func (e *Engine) reschedule(p *probe) {
+	e.schedule.done(p.priority)
+	p.entry.probe = nil
+	if p.entry.removed {
+		delete(e.entries, p.target.Key)
+		return
+	}
+	e.schedule.add(p.entry)
+}
+
+// suspicionChanged excuses the targets that a URL refused before it became suspect. When the suspicion ends, each target keeps
+// its verdict until its next probe.
+func (e *Engine) suspicionChanged(g *refusalGroup, now time.Time) []logLine {
+	args := []any{"url", g.url.origin, "status", g.status, "refused", g.size, "proxies", g.url.targets}
+	if !g.suspect {
+		return []logLine{{slog.LevelInfo, "probe URL is no longer suspect", args}}
+	}
+	log := []logLine{{slog.LevelWarn, "probe URL is suspect, and its refusals do not count: check healthCheck.url and expectedStatus", args}}
+	for known := range g.blamed {
+		if known.refusals.excused() {
+			e.schedule.remove(known)
+			known.excuse()
+			e.schedule.add(known)
+		}
+		log = append(log, e.publish(known, now)...)
+	}
+	g.blamed = map[*entry]bool{}
+	return log
+}
+
+// publish sends an event for a target if one is due. The event of a proxy that must leave the leases goes first.
+func (e *Engine) publish(known *entry, now time.Time) []logLine {
+	before, verdict := known.report.verdict, known.tally.verdict
+	if known.updateReport(now, e.cfg.MinReportInterval) {
+		e.events.push(known.target.Key, before == Healthy && verdict == Unhealthy)
+	}
+	if verdict == before {
+		return nil
+	}
+	args := []any{"proxy", known.target.Key, "verdict", string(verdict)}
+	if r := known.report.sample.result(); verdict == Unhealthy {
+		args = append(args, "party", string(r.Party), "message", r.Message)
+	}
+	return []logLine{{slog.LevelInfo, "health verdict", args}}
+}
