@@ -110,7 +110,9 @@ func sources() metrics.Sources {
 	checked := time.Date(2026, 1, 2, 3, 4, 5, 500e6, time.UTC)
 	return metrics.Sources{
 		Proxies: func(context.Context) ([]*proxy.Proxy, error) {
-			return []*proxy.Proxy{inPhase("a", proxy.Ready), inPhase("b", proxy.Unhealthy), inPhase("c", "")}, nil
+			a := inPhase("a", proxy.Ready)
+			a.Status.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.True, Reason: proxy.ReasonProbeURLSuspect})
+			return []*proxy.Proxy{a, inPhase("b", proxy.Unhealthy), inPhase("c", "")}, nil
 		},
 		Leases:    func() map[string]int { return map[string]int{"default/a": 2, "default/b": 1} },
 		Cooldowns: func() int { return 4 },

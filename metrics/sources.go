@@ -86,11 +86,13 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-// newRecords shows what the records say: every phase, and what may be leased.
+// newRecords collects the series that come from the records.
 func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.Collector {
 	proxies := desc("proxies", "Proxies that are declared, by phase. Only Ready ones are leased.", "phase")
 	capacity := desc("lease_capacity", "Leases that all Ready proxies together can bear at once.")
-	return readings{[]*prometheus.Desc{proxies, capacity}, func(ch chan<- prometheus.Metric) {
+	suspect := desc("healthcheck_url_suspect_proxies",
+		"Healthy proxies whose probe URL is suspect: it refuses at least half of its proxies with one status.")
+	return readings{[]*prometheus.Desc{proxies, capacity, suspect}, func(ch chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		all, err := list(ctx)
@@ -103,6 +105,7 @@ func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.C
 			ch <- gauge(proxies, float64(n), string(phase))
 		}
 		ch <- gauge(capacity, float64(leasable))
+		ch <- gauge(suspect, float64(countSuspect(all)))
 	}}
 }
 
@@ -123,6 +126,15 @@ func tally(all []*proxy.Proxy) (phases map[proxy.Phase]int, leasable int) {
 		}
 	}
 	return phases, leasable
+}
+
+func countSuspect(all []*proxy.Proxy) (n int) {
+	for _, p := range all {
+		if c, _ := p.Status.Condition(proxy.Healthy); c.Reason == proxy.ReasonProbeURLSuspect {
+			n++
+		}
+	}
+	return n
 }
 
 // newQueued shows the queue of each provider.

@@ -32,6 +32,15 @@ groups:
           summary: "No proxy of the fleet {{ $labels.instance }} is Ready"
           description: "Proxies are declared, and none can be leased: crawling stands still."
 
+      - alert: ProbeURLSuspect
+        expr: proxyfleet_healthcheck_url_suspect_proxies > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The probe URL refuses {{ $value }} proxies of {{ $labels.instance }}"
+          description: "They stay leased. Check healthCheck.url and expectedStatus."
+
       - alert: ManyUnhealthy
         expr: >
           sum without (phase) (proxyfleet_proxies{phase="Unhealthy"})

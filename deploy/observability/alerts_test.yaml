@@ -83,6 +83,20 @@ tests:
       - {series: 'proxyfleet_proxies{job="proxyfleet", instance="a", phase="Unhealthy"}', values: '9x30'}
     alert_rule_test:
       - {eval_time: 20m, alertname: NoProxyReady, exp_alerts: []}
+  - name: 'ProbeURLSuspect: for a quarter of an hour'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_healthcheck_url_suspect_proxies{job="proxyfleet", instance="a"}', values: '8x15 0x15'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ProbeURLSuspect, exp_alerts: []}
+      - eval_time: 12m
+        alertname: ProbeURLSuspect
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, severity: warning}
+            exp_annotations:
+              summary: 'The probe URL refuses 8 proxies of a'
+              description: 'They stay leased. Check healthCheck.url and expectedStatus.'
+      - {eval_time: 20m, alertname: ProbeURLSuspect, exp_alerts: []}
   - name: 'ManyUnhealthy: three of ten'
     interval: 1m
     input_series:
