@@ -148,7 +148,7 @@ func drain(e *health.Engine) (keys []string) {
 	}
 }
 
-// TestEvents says when there is something to tell.
+// TestEvents checks which results cause an event.
 func TestEvents(t *testing.T) {
 	type step struct {
 		after   time.Duration // since the step before
@@ -184,26 +184,26 @@ func TestEvents(t *testing.T) {
 			{0, ok(10 * ms), healthy, true}, {later, ok(30 * ms), healthy, false}, {later, ok(31 * ms), healthy, true},
 			{later, ok(11 * ms), healthy, false}, {later, ok(10 * ms), healthy, true},
 		}},
-		"latency is told once a minute": {1, 2, []step{
+		"latency is reported once a minute": {1, 2, []step{
 			{0, ok(10 * ms), healthy, true}, {0, ok(time.Second), healthy, false}, {50 * time.Second, ok(time.Second), healthy, false},
 			{10 * time.Second, ok(time.Second), healthy, true},
 		}},
-		"latency that moved back is not told": {1, 2, []step{
+		"latency that moved back is not reported": {1, 2, []step{
 			{0, ok(10 * ms), healthy, true}, {0, ok(time.Second), healthy, false}, {later, ok(10 * ms), healthy, false},
 		}},
-		"latency is not told of an unhealthy proxy": {3, 1, []step{
+		"latency is not reported of an unhealthy proxy": {3, 1, []step{
 			{0, bad("dial"), unhealthy, true}, {later, ok(time.Second), unhealthy, false}, {later, ok(2 * time.Second), unhealthy, false},
 		}},
-		"latency of a failure is not told": {1, 3, []step{
+		"latency of a failure is not reported": {1, 3, []step{
 			{0, ok(10 * ms), healthy, true}, {later, health.Result{Party: "timeout", Latency: 10 * time.Second}, healthy, false},
 		}},
 		"the reason changes": {1, 1, []step{
 			{0, bad("dial"), unhealthy, true}, {later, bad("dial"), unhealthy, false}, {later, bad("proxy_auth"), unhealthy, true},
 		}},
-		"the reason is told once a minute": {1, 1, []step{
+		"the reason is reported once a minute": {1, 1, []step{
 			{0, bad("dial"), unhealthy, true}, {0, bad("proxy_auth"), unhealthy, false}, {later, bad("proxy_auth"), unhealthy, true},
 		}},
-		"the reason of a failure that turns nothing is not told": {1, 2, []step{
+		"the reason of a failure that turns nothing is not reported": {1, 2, []step{
 			{0, ok(0), healthy, true}, {later, bad("dial"), healthy, false},
 		}},
 	} {
@@ -237,7 +237,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-func TestSnapshotReportsWhatWasTold(t *testing.T) {
+func TestReportedChangesOnlyWithAnEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		e := run(t, health.Config{Prober: f})
@@ -246,16 +246,16 @@ func TestSnapshotReportsWhatWasTold(t *testing.T) {
 		f.answer(ok(100 * time.Millisecond))
 		set(t, e, one)
 		tick()
-		told := snapshot(t, e, key).Reported
-		if !told.OK || told.Latency != 100*time.Millisecond || told.At.IsZero() {
-			t.Errorf("reported %+v, want the first result with its time", told)
+		reported := snapshot(t, e, key).Reported
+		if !reported.OK || reported.Latency != 100*time.Millisecond || reported.At.IsZero() {
+			t.Errorf("reported %+v, want the first result with its time", reported)
 		}
 		for _, r := range []health.Result{ok(110 * time.Millisecond), bad(health.PartyDial)} {
 			f.answer(r)
 			e.Hurry(key)
 			tick()
 			s := snapshot(t, e, key)
-			if s.Reported != told {
+			if s.Reported != reported {
 				t.Errorf("reported moved to %+v without an event", s.Reported)
 			}
 			if s.Last.OK != r.OK || s.Last.Latency != r.Latency || s.Last.Message != r.Message {
@@ -688,7 +688,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestRecorderHearsOfEveryProbe(t *testing.T) {
+func TestRecorderReceivesEveryProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		r := &notes{}
@@ -743,7 +743,7 @@ func TestLog(t *testing.T) {
 		tick()
 		for _, want := range []string{"level=INFO", "proxy=" + key, "verdict=unhealthy", "party=dial", "it was dial"} {
 			if !strings.Contains(log.String(), want) {
-				t.Errorf("the log lacks %q: %s", want, log.String())
+				t.Errorf("the log is missing %q: %s", want, log.String())
 			}
 		}
 		log.Reset()
@@ -792,7 +792,7 @@ func (l *logged) Reset() {
 	l.text.Reset()
 }
 
-// TestHealthyVerdictIsLoggedWithoutAReason: nobody failed.
+// TestHealthyVerdictIsLoggedWithoutAReason checks that no party is named.
 func TestHealthyVerdictIsLoggedWithoutAReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logged
@@ -806,8 +806,8 @@ func TestHealthyVerdictIsLoggedWithoutAReason(t *testing.T) {
 	})
 }
 
-// TestWhatThisProcessLacksDoesNotCount has probes that cannot be made, between a failure and the one that turns the verdict.
-func TestWhatThisProcessLacksDoesNotCount(t *testing.T) {
+// TestLocalFailuresDoNotCount has probes that cannot be made, between a failure and the one that turns the verdict.
+func TestLocalFailuresDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logged
 		f, recorded := newFake(t), &notes{}

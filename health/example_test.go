@@ -19,7 +19,7 @@ func ExampleEngine() {
 	engine, err := health.New(health.Config{
 		Prober: health.ProberFunc(func(_ context.Context, t health.Target) health.Result {
 			if t.Port != 3128 {
-				return health.Result{Party: health.PartyDial, Message: "nobody listens there"}
+				return health.Result{Party: health.PartyDial, Message: "connection refused"}
 			}
 			return health.Result{OK: true, Latency: 30 * time.Millisecond}
 		}),

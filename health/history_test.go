@@ -51,7 +51,7 @@ func TestRecent(t *testing.T) {
 		if got := e.Recent(key, "second"); got != nil {
 			t.Errorf("of an incarnation that it does not know: %v", got)
 		}
-		if got := e.Recent("default/nobody", "first"); got != nil {
+		if got := e.Recent("default/unknown", "first"); got != nil {
 			t.Errorf("of a key that it does not know: %v", got)
 		}
 

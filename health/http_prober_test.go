@@ -200,7 +200,7 @@ func TestRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := l.Addr().String()
+	closedPort := l.Addr().String()
 	_ = l.Close()
 	for name, c := range map[string]struct {
 		scheme, address, url string
@@ -208,7 +208,7 @@ func TestRefusals(t *testing.T) {
 		status               int
 		message              string
 	}{
-		"dial":                  {"http", nobody, secure.URL, health.PartyDial, 0, "connecting to the proxy: connection refused"},
+		"dial":                  {"http", closedPort, secure.URL, health.PartyDial, 0, "connecting to the proxy: connection refused"},
 		"closes at once":        {"http", closed, secure.URL, health.PartyProxyProtocol, 0, "CONNECT"},
 		"closes at once, plain": {"http", closed, plain.URL, health.PartyProxyProtocol, 0, "answer through the proxy"},
 		"closes at once, TLS":   {"https", closed, plain.URL, health.PartyProxyTLS, 0, "TLS handshake with the proxy"},
@@ -227,7 +227,7 @@ func TestRefusals(t *testing.T) {
 		"plain SOCKS answer":    {"http", speak("\x05\xff"), plain.URL, health.PartyTimeout, 0, ""},
 		"SOCKS refusal":         {"socks5", speak("\x05\x00", "\x05\x02\x00\x01\x00\x00\x00\x00\x00\x00"), plain.URL, health.PartyProxyRefusal, 0, "not allowed by the rules"},
 		"SOCKS unknown refusal": {"socks5", speak("\x05\x00", "\x05\x63\x00\x01\x00\x00\x00\x00\x00\x00"), plain.URL, health.PartyProxyRefusal, 0, "code 99"},
-		"SOCKS dead target":     {"socks5", socksProxy{}.start(t), "http://" + nobody, health.PartyProxyRefusal, 0, "connection refused"},
+		"SOCKS dead target":     {"socks5", socksProxy{}.start(t), "http://" + closedPort, health.PartyProxyRefusal, 0, "connection refused"},
 		"SOCKS4":                {"socks5", speak("\x00\x5a"), plain.URL, health.PartyProxyProtocol, 0, "not SOCKS5"},
 		"HTTP for SOCKS":        {"socks5", speak("HTTP/1.1 400 Bad Request\r\n\r\n"), plain.URL, health.PartyProxyProtocol, 0, "not SOCKS5"},
 		"SOCKS unoffered login": {"socks5", speak("\x05\x02"), plain.URL, health.PartyProxyProtocol, 0, "not offered"},

@@ -38,7 +38,7 @@ func daemon(t *testing.T, ready, config, path string, args ...string) string {
 	_ = l.Close() // another process may take the port now; the server then says so and the test fails
 	_, port, _ := net.SplitHostPort(address)
 	dir := t.TempDir()
-	// A server that was started by root reads its files as somebody else.
+	// A server that was started by root reads its files as another user.
 	for _, d := range []string{dir, filepath.Dir(dir)} {
 		if err := os.Chmod(d, 0o755); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func reach(t *testing.T, address string) {
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("nobody listens: %v", err)
+			t.Fatalf("the server does not listen: %v", err)
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -187,7 +187,7 @@ func logins(t *testing.T, scheme, address, user, password string) (cases []probi
 		cases = append(cases,
 			probing{kind + " target", withLogin(one, user, password), ""},
 			probing{kind + " target, wrong password", withLogin(one, user, "wrong"), health.PartyProxyAuth},
-			probing{kind + " target, wrong user", withLogin(one, "nobody", password), health.PartyProxyAuth},
+			probing{kind + " target, wrong user", withLogin(one, "unknown", password), health.PartyProxyAuth},
 			probing{kind + " target, no credentials", one, health.PartyProxyAuth})
 	}
 	return cases

@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// calls are the series of what is asked of providers. It fulfils provider.Recorder.
+// calls are the series of provider calls. It implements provider.Recorder.
 type calls struct {
 	series
 	known    providers

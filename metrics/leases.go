@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// leases are the series of what happens to leases. It fulfils lease.Recorder.
+// leases are the series of what happens to leases. It implements lease.Recorder.
 type leases struct {
 	series
 	requests, ended *prometheus.CounterVec

@@ -23,11 +23,11 @@ import (
 // namespace is the first word of every series of the fleet.
 const namespace = "proxyfleet"
 
-// scrapesAtOnce is how many scrapes are answered at the same time; they share one look at the fleet.
+// scrapesAtOnce is how many scrapes are answered at the same time; they share one collection.
 const scrapesAtOnce = 8
 
-// Metrics counts what the parts of a fleet tell. It is their Recorder, one for all, and may be used concurrently. Besides
-// the Recorders named below it fulfils the one of the fleet.
+// Metrics counts the events of a fleet's components. It is their Recorder, one for all, and may be used concurrently. Besides
+// the Recorders named below it implements the one of the fleet.
 type Metrics struct {
 	*Process
 	*leases
@@ -47,7 +47,7 @@ var (
 	_ discovery.Recorder = (*Metrics)(nil)
 )
 
-// Config is what [Metrics] can be told. The zero value is a good one.
+// Config configures [Metrics]. The zero value is valid.
 type Config struct {
 	// Version is that of the program, for proxyfleet_build_info. Defaults to "unknown".
 	Version string
@@ -57,7 +57,7 @@ type Config struct {
 	// Registry is where the series are registered. Defaults to a new one, which also has those of the Go runtime and of the
 	// process.
 	Registry *prometheus.Registry
-	// Logger gets a line for each scrape that lacks something. Defaults to none.
+	// Logger gets a line for each incomplete scrape. Defaults to none.
 	Logger *slog.Logger
 }
 
@@ -138,7 +138,7 @@ func (p *Process) register(series ...prometheus.Collector) error {
 }
 
 // Handler answers scrapes. What cannot be read is missing from the answer, logged, and counted in
-// promhttp_metric_handler_errors_total; the rest is there. Scrapes that come at once share one look at the fleet, and more
+// promhttp_metric_handler_errors_total; the rest is there. Scrapes that come at once share one collection, and more
 // than 8 of them are refused with 503.
 func (p *Process) Handler() http.Handler {
 	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{

@@ -99,7 +99,7 @@ func TestDashboardIsLaidOut(t *testing.T) {
 		}
 		ids[p.ID] = true
 		if p.Title == "" || p.Type != "row" && p.Description == "" {
-			t.Errorf("panel %d %q lacks a title or a description", p.ID, p.Title)
+			t.Errorf("panel %d %q has no title or no description", p.ID, p.Title)
 		}
 		for x := range p.GridPos.W {
 			for y := range p.GridPos.H {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// passes are the series of what the reconciler does. It fulfils the Recorder of the fleet.
+// passes are the series of what the reconciler does. It implements the Recorder of the fleet.
 type passes struct {
 	series
 	known       providers

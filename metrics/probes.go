@@ -9,9 +9,9 @@ import (
 	"github.com/proxyfleet/fleet/health"
 )
 
-// probes are the series of each proxy's probes. It fulfils health.Recorder.
+// probes are the series of each proxy's probes. It implements health.Recorder.
 //
-// The engine tells of a probe with its lock held, so a scrape of many proxies must not keep it waiting: the vectors of the
+// The engine records a probe with its lock held, so a scrape of many proxies must not keep it waiting: the vectors of the
 // Prometheus library are locked while a scrape reads them, and forget a proxy by looking at all of them.
 type probes struct {
 	readings

@@ -15,7 +15,7 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 	for _, key := range []string{"default/a", "default/b", "default/c"} {
 		p.Probed(key, health.Result{OK: true, Latency: time.Second})
 	}
-	scraped, told := make(chan prometheus.Metric), make(chan bool)
+	scraped, recorded := make(chan prometheus.Metric), make(chan bool)
 	go func() {
 		p.Collect(scraped)
 		close(scraped)
@@ -25,10 +25,10 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 		p.Probed("default/a", health.Result{Party: health.PartyDial})
 		p.Probed("default/d", health.Result{OK: true})
 		p.Forgotten("default/b")
-		close(told)
+		close(recorded)
 	}()
 	select {
-	case <-told:
+	case <-recorded:
 	case <-time.After(10 * time.Second):
 		t.Fatal("a probe waits for a scrape")
 	}

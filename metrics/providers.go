@@ -17,7 +17,7 @@ func newProviders(names []string) providers {
 	return known
 }
 
-// label is the value of the label provider. Specs are written by many hands, so what they name is no label by itself.
+// label is the value of the label provider. Unknown names share one value, which bounds the label.
 func (p providers) label(name string) string {
 	switch {
 	case name == "":
@@ -28,7 +28,7 @@ func (p providers) label(name string) string {
 	return unknownProvider
 }
 
-// labels are those that reconciling meets.
+// labels returns the values of the label for the reconciler's series.
 func (p providers) labels() []string {
 	labels := []string{noProvider}
 	for name := range p {

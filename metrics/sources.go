@@ -67,14 +67,14 @@ type readings struct {
 	read  func(ch chan<- prometheus.Metric)
 }
 
-// Describe is for the registry.
+// Describe implements [prometheus.Collector].
 func (r readings) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range r.descs {
 		ch <- d
 	}
 }
 
-// Collect is for the registry.
+// Collect implements [prometheus.Collector].
 func (r readings) Collect(ch chan<- prometheus.Metric) { r.read(ch) }
 
 // desc describes a series.
@@ -89,7 +89,7 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 // newRecords collects the series that come from the records.
 func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.Collector {
 	proxies := desc("proxies", "Proxies that are declared, by phase. Only Ready ones are leased.", "phase")
-	capacity := desc("lease_capacity", "Leases that all Ready proxies together can bear at once.")
+	capacity := desc("lease_capacity", "Leases that all Ready proxies together allow at once.")
 	suspect := desc("healthcheck_url_suspect_proxies",
 		"Healthy proxies whose probe URL is suspect: it refuses at least half of its proxies with one status.")
 	return readings{[]*prometheus.Desc{proxies, capacity, suspect}, func(ch chan<- prometheus.Metric) {
@@ -109,7 +109,7 @@ func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.C
 	}}
 }
 
-// tally counts the proxies of each phase, and the leases that the Ready ones can bear.
+// tally counts the proxies of each phase, and the leases that the Ready ones allow.
 func tally(all []*proxy.Proxy) (phases map[proxy.Phase]int, leasable int) {
 	phases = map[proxy.Phase]int{
 		proxy.Pending: 0, proxy.Provisioning: 0, proxy.Probing: 0, proxy.Ready: 0,

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// sweeps are the series of the orphan sweeper. It fulfils gc.Recorder.
+// sweeps are the series of garbage collection. It implements gc.Recorder.
 type sweeps struct {
 	series
 	known            providers
@@ -34,7 +34,7 @@ func newSweeps(known providers) *sweeps {
 		}, []string{"provider"}),
 		held: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: namespace, Subsystem: "gc", Name: "held_instances",
-			Help: "Instances that the brake holds back from deletion until an operator allows it. Above 0 the brake is engaged.",
+			Help: "Instances that the deletion limit holds back until an operator allows their deletion.",
 		}, []string{"provider"}),
 	}
 	for name := range known {
@@ -64,7 +64,7 @@ func (s *sweeps) Collected(provider, kind, result string) {
 	s.collected.WithLabelValues(s.known.label(provider), kind, result).Inc()
 }
 
-// Held shows how much the brake holds back.
+// Held records how many instances the deletion limit holds back.
 func (s *sweeps) Held(provider string, instances int) {
 	s.held.WithLabelValues(s.known.label(provider)).Set(float64(instances))
 }

@@ -1,8 +1,8 @@
 // Package proxy is the model: what a forward proxy is declared to be, what is known of it, and the contracts of the
 // stores that keep both.
 //
-// A [Proxy] is a record with a [Spec], written by whoever wants the proxy, and a [Status], written by the fleet. The
-// fleet reads and writes records through a [Store]; whoever declares proxies does so through a [Declarer]. [Memory] is
+// A [Proxy] is a record with a [Spec], written by the user, and a [Status], written by the fleet. The
+// fleet reads and writes records through a [Store]; users declare proxies through a [Declarer]. [Memory] is
 // both, in the memory of the process; other packages keep records in a file or in a Kubernetes API server. Package
 // storetest holds the tests that each of them passes.
 //

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Record is a proxy with what only its store needs to know of it.
+// Record is a proxy with the fields that only its store uses.
 type Record struct {
 	Proxy
 	// Source is who declared it.
@@ -30,7 +30,7 @@ func (r *Record) clone() *Record {
 }
 
 // Journal makes the records of a [Memory] durable. Its methods are called one at a time, before the change is visible to
-// anybody; when one fails the change does not happen, and its caller gets the error. Reads do not wait for it. A journal
+// readers; when one fails the change does not happen, and its caller gets the error. Reads do not wait for it. A journal
 // neither keeps nor changes what it is given.
 type Journal interface {
 	// Save keeps a record in the place of an earlier one of its key.
@@ -39,12 +39,12 @@ type Journal interface {
 	Remove(k Key) error
 }
 
-// MemoryConfig is what a [Memory] is made of.
+// MemoryConfig configures a [Memory].
 type MemoryConfig struct {
 	// Fleet is the identity from which UIDs are derived, together with the name: the same name in the same fleet has the
 	// same UID, even if all records were lost. Defaults to a random one.
 	Fleet string
-	// Secrets are where the references of specs lead. Defaults to none.
+	// Secrets resolve the references of specs. Defaults to none.
 	Secrets Secrets
 	// Journal makes records durable. Defaults to none.
 	Journal Journal
@@ -58,7 +58,7 @@ type Memory struct {
 	// life makes versions that no other process has used: tokens are made from them.
 	life string
 
-	// writing is held over a write as a whole, its journal included; who holds it may read all below.
+	// writing is held over a write as a whole, its journal included; its holder may read all fields below.
 	writing sync.Mutex
 	seq     uint64
 	// mu is held for moments: by readers, and by the writer while it changes what they read.
@@ -143,7 +143,7 @@ func (m *Memory) Put(_ context.Context, k Key, d Declaration, source string) (*P
 	return m.save(r)
 }
 
-// accepts says whether a source may declare the record anew.
+// accepts checks that a source may declare the record anew.
 func (r *Record) accepts(d Declaration, source string) error {
 	switch {
 	case r.Deleting:
@@ -169,7 +169,7 @@ func (r *Record) redeclared(d Declaration) *Record {
 	}
 	for k, v := range d.Annotations {
 		if was, known := r.Declared[k]; known && was == v {
-			continue // somebody may have changed it since it was declared
+			continue // another writer may have changed it since it was declared
 		}
 		if c.Annotations == nil {
 			c.Annotations = map[string]string{}

@@ -191,7 +191,7 @@ func TestJournalFailureChangesNothing(t *testing.T) {
 					t.Errorf("something changed (-before +after):\n%s", diff)
 				}
 				if calls != 0 {
-					t.Errorf("a watcher was told of %d changes", calls)
+					t.Errorf("a watcher received %d changes", calls)
 				}
 
 				j.err = nil
@@ -200,14 +200,14 @@ func TestJournalFailureChangesNothing(t *testing.T) {
 				}
 				synctest.Wait()
 				if calls == 0 {
-					t.Error("a watcher was not told of the change after the repair")
+					t.Error("a watcher did not receive the change after the repair")
 				}
 			})
 		})
 	}
 }
 
-func TestJournalIsToldWhatToKeep(t *testing.T) {
+func TestJournalReceivesEveryChange(t *testing.T) {
 	j := &ledger{}
 	m := proxy.NewMemory(proxy.MemoryConfig{Journal: j})
 	k := proxy.Key{Namespace: "crawl", Name: "a"}

@@ -10,7 +10,7 @@ import (
 const (
 	// FinalizerName is the finalizer that keeps a record until its instance is gone.
 	FinalizerName = "crawl.example.com/instance"
-	// SkipCleanupAnnotation, with the value "true", lets go of a record that is being deleted without deleting its
+	// SkipCleanupAnnotation, with the value "true", removes a record that is being deleted without deleting its
 	// instance.
 	SkipCleanupAnnotation = "crawl.example.com/skip-cleanup"
 	// RetryAnnotation asks for an attempt at once, whatever failed before; each new value asks again.
@@ -53,9 +53,9 @@ type Proxy struct {
 	Generation int64 `json:"generation"`
 	// Version is opaque and changes with every successful write of metadata, spec or status that changed anything.
 	Version string `json:"version"`
-	// Deleting says that the record goes as soon as its finalizer does.
+	// Deleting reports whether the record is removed as soon as its finalizer is.
 	Deleting bool `json:"deleting,omitempty"`
-	// Finalizer says that the record must stay because an instance may exist.
+	// Finalizer reports whether the record must stay because an instance may exist.
 	Finalizer   bool              `json:"finalizer,omitempty"`
 	Annotations map[string]string `json:"annotations,omitempty"`
 	Spec        Spec              `json:"spec"`

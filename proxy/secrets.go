@@ -18,13 +18,13 @@ type Secret struct {
 	Data   map[string]secret.Text
 }
 
-// Secrets are where the references of a spec lead. All methods may be called concurrently.
+// Secrets resolve the references of a spec. All methods may be called concurrently.
 type Secrets interface {
 	// Get returns the Secret of that name, or an error with [ErrSecretNotFound] in its tree. What it returns is not
-	// changed by anybody.
+	// modified afterwards.
 	Get(ctx context.Context, namespace, name string) (Secret, error)
 	// Watch calls fn with the name of each Secret that is there, then of each that appeared, changed or went, until ctx
-	// ends (then nil) or the watch is lost for good. The calls at the start leave no gap for whoever read a Secret just
+	// ends (then nil) or the watch is lost for good. The calls at the start leave no gap for a caller that read a Secret just
 	// before. Changes coalesce; fn does not block.
 	Watch(ctx context.Context, fn func(namespace, name string)) error
 }
@@ -55,7 +55,7 @@ func (e *InputError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *InputError) Unwrap() error { return e.Err }
 
-// Resolve looks up what a spec refers to. Secrets is nil where there are none. A reference that leads nowhere is an
+// Resolve looks up what a spec refers to. Secrets is nil where there are none. An unresolved reference is an
 // [InputError], and so are credentials of a Managed proxy that are both empty. A provider judges the rest.
 func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in Inputs, err error) {
 	if c := s.CloudInit; c != nil {
@@ -84,7 +84,7 @@ func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in
 	return in, nil
 }
 
-// value returns one value of a Secret that bears the label. One without the label is not there.
+// value returns one value of a Secret that has the label. One without the label counts as missing.
 func value(ctx context.Context, secrets Secrets, namespace, label string, r SecretKeyRef) (secret.Text, error) {
 	missing := fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\": %w", namespace, r.Name, label, ErrSecretNotFound)
 	if secrets == nil {

@@ -151,7 +151,7 @@ const (
 	SOCKS5H Scheme = "socks5h"
 )
 
-// A rule that stands here and not at its field does not have the value quoted, which may hold a password by mistake.
+// These rules are on the struct, because the error of a rule on a field quotes the value, which may hold a password.
 //
 // +kubebuilder:validation:XValidation:rule=`self.host.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$') || self.host.matches('^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$') && isIP(self.host.split('%')[0].lowerAscii().replace(':ffff:', ':fffe:'))`,message="must be a host name or an IP address, without scheme, user, port or brackets",fieldPath=".host"
 // +kubebuilder:validation:XValidation:rule="!has(self.tls) || self.scheme == 'https'",message="is for scheme https only",fieldPath=".tls"

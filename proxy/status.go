@@ -13,7 +13,7 @@ type Phase string
 const (
 	// Pending: nothing has been tried, or what was there is gone.
 	Pending Phase = "Pending"
-	// Provisioning: an instance is on its way.
+	// Provisioning: an instance is being created.
 	Provisioning Phase = "Provisioning"
 	// Probing: it is there, and there is no verdict on its health yet.
 	Probing Phase = "Probing"
@@ -23,7 +23,7 @@ const (
 	Unhealthy Phase = "Unhealthy"
 	// Replacing: it is taken out of service because the spec wants another.
 	Replacing Phase = "Replacing"
-	// Deleting: the record and its instance are on their way out.
+	// Deleting: the record and its instance are being deleted.
 	Deleting Phase = "Deleting"
 	// Failed: it cannot be made as it is declared.
 	Failed Phase = "Failed"
@@ -87,7 +87,7 @@ type ConditionType string
 const (
 	// Provisioned: the instance or endpoint is there and as the spec wants it.
 	Provisioned ConditionType = "Provisioned"
-	// Healthy: its probes succeed. It speaks of Instance.Incarnation only.
+	// Healthy: its probes succeed. It applies to Instance.Incarnation only.
 	Healthy ConditionType = "Healthy"
 	// Resolved: all that the spec refers to was found.
 	Resolved ConditionType = "Resolved"
@@ -161,7 +161,7 @@ func (s Status) Clone() Status {
 	return s
 }
 
-// Equal says whether two statuses are the same.
+// Equal reports whether two statuses are the same.
 func (s Status) Equal(o Status) bool {
 	sameConditions := slices.Equal(s.Conditions, o.Conditions)
 	return sameConditions && s.Format == o.Format && s.Phase == o.Phase && s.Instance == o.Instance &&

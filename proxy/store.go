@@ -11,22 +11,22 @@ import (
 var (
 	// ErrNotFound: there is no such record.
 	ErrNotFound = errors.New("proxy not found")
-	// ErrConflict: the record changed since the version at hand, or its name is in another life. Nothing was written; the
+	// ErrConflict: the record changed since the version at hand, or it has another UID now. Nothing was written; the
 	// caller reads again.
 	ErrConflict = errors.New("proxy changed meanwhile")
 	// ErrTerminating: the name's earlier proxy is still being deleted. The caller tries again when it is gone.
 	ErrTerminating = errors.New("the earlier proxy of that name is still being deleted")
-	// ErrOtherSource: the name is declared by somebody else, whose declaration stays.
+	// ErrOtherSource: the name is declared by another source, whose declaration stays.
 	ErrOtherSource = errors.New("declared by another source")
 )
 
-// Store is what the fleet needs to know of proxies and writes about them.
+// Store holds the records that the fleet reads and writes.
 //
 // A record is a [Proxy]: its metadata (finalizer and annotations), its spec and its status. A version names one state of
 // one record; it is opaque, and each write that changes anything gives the record another. All methods may be called
 // concurrently, and what they return belongs to the caller.
 type Store interface {
-	// Get returns a record, or [ErrNotFound]. It may be stale, for a cache may stand behind it, but within one process it
+	// Get returns a record, or [ErrNotFound]. It may be stale, because it may come from a cache, but within one process it
 	// never goes back behind what this store answered or wrote before.
 	Get(ctx context.Context, k Key) (*Proxy, error)
 	// List returns all records in the order of their keys, as stale as Get.
@@ -46,7 +46,7 @@ type Store interface {
 	// then. A write that would change nothing still compares, and keeps the version: so a caller makes sure that what it
 	// read is what is stored.
 	UpdateStatus(ctx context.Context, p *Proxy) (*Proxy, error)
-	// Inputs resolves what the spec of p refers to. A reference that leads nowhere is an [InputError].
+	// Inputs resolves what the spec of p refers to. An unresolved reference is an [InputError].
 	Inputs(ctx context.Context, p *Proxy) (Inputs, error)
 }
 
@@ -64,19 +64,19 @@ func HeldBy(p *Proxy) Held {
 	return Held{Key: p.Key, Mode: p.Spec.Canonical().Mode, Phase: p.Status.Phase, Deleting: p.Deleting, Instance: p.Status.Instance}
 }
 
-// Declaration is what somebody wants a proxy to be.
+// Declaration is the desired state of a proxy.
 type Declaration struct {
 	Spec        Spec
 	Annotations map[string]string
 }
 
-// Declarer is for those who want proxies: the applier of documents, embedders, tests. A source is a name for one who
-// declares; each record belongs to the source that first declared it. All methods may be called concurrently.
+// Declarer declares proxies for the applier of documents, embedders and tests. A source names one such
+// caller; each record belongs to the source that first declared it. All methods may be called concurrently.
 type Declarer interface {
 	// Put declares a proxy or changes its declaration. A new name gets a UID and the time of its creation, which then stay;
 	// the generation rises when the canonical spec changed; a declaration that changes nothing writes nothing. An annotation
 	// is set when the source declares it for the first time or with another value than before, and removed when the source
-	// leaves it out and nobody else has written it since; otherwise it stays as it is.
+	// leaves it out and no other writer has changed it since; otherwise it stays as it is.
 	//
 	// A spec that [Validate] or [ValidateUpdate] refuses is their error, a name that is still being deleted
 	// [ErrTerminating], one of another source [ErrOtherSource]; none of them changes anything.

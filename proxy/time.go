@@ -11,7 +11,7 @@ import (
 // +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$`
 
 // Time is an instant to the second, the precision that every store keeps. The zero value is no time; the first second of
-// 1970 cannot be told from it. It is written as RFC 3339 in UTC.
+// 1970 cannot be distinguished from it. It is written as RFC 3339 in UTC.
 type Time struct{ unix int64 }
 
 // At returns t to the second below.
@@ -30,10 +30,10 @@ func (t Time) Std() time.Time {
 	return time.Unix(t.unix, 0).UTC()
 }
 
-// IsZero says whether t is no time.
+// IsZero reports whether t is no time.
 func (t Time) IsZero() bool { return t.unix == 0 }
 
-// Equal says whether t and u are the same second.
+// Equal reports whether t and u are the same second.
 func (t Time) Equal(u Time) bool { return t == u }
 
 // String returns t as RFC 3339, or "never".

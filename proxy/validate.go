@@ -52,7 +52,7 @@ var (
 	secretKey = regexp.MustCompile(`^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$`)
 )
 
-// ValidateKey says whether namespace and name are DNS-1123 labels. It returns all problems, joined.
+// ValidateKey checks that namespace and name are DNS-1123 labels. It returns all problems, joined.
 func ValidateKey(k Key) error {
 	var p problems
 	p.name("metadata.namespace", k.Namespace)
@@ -60,7 +60,7 @@ func ValidateKey(k Key) error {
 	return p.join()
 }
 
-// Validate says what is wrong with a spec: a [FieldError] for each problem, joined.
+// Validate checks a spec. It returns a [FieldError] for each problem, joined.
 func Validate(s Spec) error {
 	var p problems
 	switch s.Mode {
@@ -80,7 +80,7 @@ func Validate(s Spec) error {
 	return p.join()
 }
 
-// ValidateUpdate says whether a valid spec may become another. Its error has a [FieldError] and [ErrImmutable] in its tree.
+// ValidateUpdate checks that a valid spec may become another. Its error has a [FieldError] and [ErrImmutable] in its tree.
 func ValidateUpdate(old, updated Spec) error {
 	was, is := old.Canonical().Mode, updated.Canonical().Mode
 	if was == is {
@@ -90,7 +90,7 @@ func ValidateUpdate(old, updated Spec) error {
 		fmt.Sprintf("cannot change from %s to %s; delete the proxy and declare it anew", was, is)}, ErrImmutable)
 }
 
-// ValidateHealthCheck says what is wrong with a health check whose path is given, as [Validate] does.
+// ValidateHealthCheck checks the health check at the path field, as [Validate] does.
 func ValidateHealthCheck(field string, h HealthCheck) error {
 	var p problems
 	p.healthCheck(field, h)
@@ -308,7 +308,7 @@ func (p *problems) url(field, s string) {
 	}
 }
 
-// isHost says whether a text is a DNS name in ASCII or an IP address, without brackets. The schema says it with isIP, which
+// isHost reports whether a text is a DNS name in ASCII or an IP address, without brackets. The schema says it with isIP, which
 // knows neither zones nor IPv4 addresses in IPv6.
 func isHost(s string) bool {
 	if len(s) > maxHost {

@@ -76,10 +76,10 @@ func (m *Memory) Watch(ctx context.Context, fn func(Key)) error {
 	return <-lost
 }
 
-// errSecretsWatch is said of [Secrets] that stopped watching for no reason.
+// errSecretsWatch means that a watch of [Secrets] ended early without an error.
 var errSecretsWatch = errors.New("it ended before its context")
 
-// watchSecrets touches whoever refers to a Secret that changed, until ctx ends.
+// watchSecrets notifies the watchers of each record that refers to a Secret that changed, until ctx ends.
 func (m *Memory) watchSecrets(ctx context.Context) error {
 	if m.cfg.Secrets == nil {
 		<-ctx.Done()
@@ -116,7 +116,7 @@ func (m *Memory) detach(w *watcher) {
 	delete(m.watchers, w)
 }
 
-// touch tells all watchers of a key. The caller holds the lock.
+// touch makes a key pending for all watchers. The caller holds the lock.
 func (m *Memory) touch(k Key) {
 	for w := range m.watchers {
 		w.add(k)

@@ -128,6 +128,7 @@ func (s *server) quotesNoPassword(t *testing.T) {
 		`{"provider": "p", "healthCheck": {"url": "ftp://me:hunter2@gw"}}`,
 		`{"provider": "p", "healthCheck": {"url": "http://me!hunter2/"}}`,
 		`{"provider": "p", "healthCheck": {"url": "http://hunter2:0/"}}`,
+		`{"provider": "p", "healthCheck": {"urls": ["http://me:hunter2@gw", "http://me:hunter2@gw"]}}`,
 	} {
 		if _, err := s.judge(t, document("test", json.RawMessage(spec))); err == nil || strings.Contains(err.Error(), password) {
 			t.Errorf("%s: %v", spec, err)

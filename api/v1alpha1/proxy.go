@@ -6,7 +6,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// The columns are those of kubectl get. The name is a label of metrics and of instances, and they are no longer.
+// The columns are those of kubectl get. The name becomes a label of metrics and instances, which limits its length.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -18,7 +18,7 @@ import (
 // +kubebuilder:printcolumn:name=Latency,type=integer,JSONPath=`.status.latencyMillis`,description="In milliseconds, of the last probe that was reported."
 // +kubebuilder:printcolumn:name=Healthy,type=string,JSONPath=`.status.conditions[?(@.type=="Healthy")].status`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:printcolumn:name=Message,type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Provisioned")].message`,description="What the instance waits for or lacks."
+// +kubebuilder:printcolumn:name=Message,type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Provisioned")].message`,description="What the instance waits for, or why it failed."
 
 // Proxy is one forward proxy of a fleet.
 type Proxy struct {

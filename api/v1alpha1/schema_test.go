@@ -149,7 +149,7 @@ func (s *server) judgesEdits(t *testing.T) {
 	}
 }
 
-// What nobody wrote a row for: texts put together from parts that are hard to judge.
+// judgesOddTexts compares Go and the schema on random texts made of difficult parts.
 func (s *server) judgesOddTexts(t *testing.T) {
 	const n = 60
 	long := strings.Repeat("a", 63) + " " + strings.Repeat("b.", 100)

@@ -11,7 +11,7 @@ import (
 )
 
 // create makes a new file. It gets its name when it is whole, and never in the place of one that another process made
-// meanwhile. A crash leaves at most a file of another name, which nobody misses.
+// meanwhile. A crash leaves at most an unused temporary file.
 func create(c Config) error {
 	folder, name := filepath.Split(c.Path)
 	folder = cmp.Or(folder, ".")

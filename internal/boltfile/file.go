@@ -1,5 +1,5 @@
-// Package boltfile opens files of bbolt that nobody can do without: no byte of them is believed before it was checked, none is
-// ever taken for an empty one, and a crash leaves a whole file or none.
+// Package boltfile opens bbolt files safely: it verifies every page before bbolt reads it, a damaged file is
+// never taken for an empty one, and a crash leaves a whole file or none.
 package boltfile
 
 import (
@@ -15,13 +15,13 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
-// Config says which file, and what is in it. All fields are required but Migrate.
+// Config describes a file. All fields are required but Migrate.
 type Config struct {
 	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
 	Path string
-	// Kind is what the file is a file of, in errors and in the line that says of what format it is.
+	// Kind names the content, such as "state", in errors and in the stored format line.
 	Kind string
-	// Format is the newest version that is known of what the file holds.
+	// Format is the newest format that this release knows.
 	Format int
 	// Migrate changes what a file of one format holds to what the next format holds. It is called for each format from that of the file up
 	// to the one before Format, in one transaction. Required where Format is above 1.
@@ -71,9 +71,9 @@ func open(c Config) (db *bbolt.DB, err error) {
 	return db, nil
 }
 
-// verify says what is wrong with a file. bbolt maps a file into memory and follows the numbers in it wherever they lead:
+// verify returns an error for a damaged file. bbolt maps a file into memory and follows the numbers in it wherever they lead:
 // one that is cut short ends the process, and one that is damaged may read as one with less in it. So every page is read
-// first by code that believes nothing.
+// first with bounds checks.
 func verify(c Config) error {
 	info, err := os.Stat(c.Path)
 	switch {

@@ -196,7 +196,7 @@ var declareCases = []testCase{
 			f.shown(p)
 			f.declared(source, key("a"), key("b"), proxy.Key{Namespace: "other", Name: "a"})
 			f.declared("another", key("c"))
-			f.declared("nobody")
+			f.declared("unknown")
 			f.delete(key("a"))
 			f.gone(key("a"))
 			f.declared(source, key("b"), proxy.Key{Namespace: "other", Name: "a"})

@@ -15,7 +15,7 @@ import (
 type Secrets struct {
 	mu       sync.Mutex
 	secrets  map[proxy.Key]proxy.Secret
-	watchers map[chan struct{}]map[proxy.Key]bool // by the wake-up of each: what it was not told yet
+	watchers map[chan struct{}]map[proxy.Key]bool // undelivered keys, by the watcher's wake-up channel
 }
 
 var (

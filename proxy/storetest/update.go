@@ -86,7 +86,7 @@ var updateCases = []testCase{
 	},
 	{
 		name:        "a record of an earlier life conflicts",
-		explanation: "Both writes compare UID and version, and versions do not repeat: a name that was removed and declared again is not written by whoever read the earlier record.",
+		explanation: "Both writes compare UID and version, and versions do not repeat: a name that was removed and declared again is not written by a caller that read the earlier record.",
 		run: func(f *fixture) {
 			seen := map[string]bool{}
 			first := f.put(key("a"), declaration())

@@ -72,7 +72,7 @@ var watchCases = []testCase{
 			o.wakesOnly("it changed", func() { f.Secrets.Set("crawl", "login", loginSecret("second")) }, key("both"), key("login"))
 			o.wakesOnly("it went", func() { f.Secrets.Remove("crawl", "login") }, key("both"), key("login"))
 			o.wakesOnly("another appeared", func() { f.Secrets.Set("crawl", "init", initSecret("#!")) }, key("both"), key("init"))
-			o.wakesOnly("one that nobody refers to appeared", func() { f.Secrets.Set("crawl", "unused", initSecret("#!")) })
+			o.wakesOnly("one that no proxy refers to appeared", func() { f.Secrets.Set("crawl", "unused", initSecret("#!")) })
 			o.wakesOnly("one of another namespace appeared", func() { f.Secrets.Set("other", "login", loginSecret("first")) },
 				proxy.Key{Namespace: "other", Name: "both"})
 		},
@@ -102,7 +102,7 @@ var watchCases = []testCase{
 	},
 	{
 		name:        "watch never loses the last change",
-		explanation: "Changes coalesce while fn is busy, but after the last one its key is delivered once more: whoever reads on delivery has read the last state.",
+		explanation: "Changes coalesce while fn is busy, but after the last one its key is delivered once more: a watcher that reads on delivery has read the last state.",
 		run: func(f *fixture) {
 			var mu sync.Mutex
 			seen := map[proxy.Key]int64{}

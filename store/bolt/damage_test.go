@@ -85,7 +85,7 @@ func inUse(t *testing.T, path string) (n int) {
 	return n
 }
 
-// A file with a damaged byte is refused, or the byte did not matter. A damaged newest meta page cannot be told from one
+// A file with a damaged byte is refused, or the byte did not matter. A damaged newest meta page cannot be distinguished from one
 // whose write a crash cut off: then the state before the last write is there, in which the last record was not yet removed.
 func TestDamagedFiles(t *testing.T) {
 	made, want := filled(t, 40)

@@ -111,7 +111,7 @@ func (j *journal) failure() error {
 	return j.failed
 }
 
-// reached says whether the file is in the state that a transaction made, or could not say.
+// reached reports whether the file is in the state that a transaction made, or could not say.
 func (j *journal) reached(id int) bool {
 	last := 0
 	err := boltfile.Guard(func() error {
@@ -124,7 +124,7 @@ func (j *journal) reached(id int) bool {
 }
 
 // shut closes the file. A fault has left bbolt's locks in an unknown state, and then only the process's end is sure to
-// let go of it.
+// release the file.
 func (j *journal) shut() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -163,7 +163,7 @@ func writeHeader(tx *bbolt.Tx, fleet string) error {
 		meta.Put([]byte(keyRecords), seal([]byte("0"))))
 }
 
-// readHeader returns whose file it is.
+// readHeader returns the identity of the file's fleet.
 func readHeader(tx *bbolt.Tx) (fleet string, err error) {
 	b, err := unseal(tx.Bucket([]byte(bucketMeta)).Get([]byte(keyFleet)))
 	if err != nil {

@@ -2,7 +2,7 @@
 //
 // The file is a bbolt database. A write is acknowledged when it is on disk, and a crash at any moment leaves the last
 // acknowledged state or the one after it. What cannot be read is refused by name and never taken for an empty fleet,
-// because instances whose records are gone run on and nobody knows of them. Secrets are not in the file.
+// because instances whose records are gone would be leaked. Secrets are not in the file.
 package bolt
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Config says which file a store is and what stands behind it.
+// Config configures a [Store].
 type Config struct {
 	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
 	// Required.
@@ -30,7 +30,7 @@ type Config struct {
 	// Fleet is the declared identity of the fleet, 1 to 63 of a-z, 0-9 and -. A file of another fleet is refused. Defaults
 	// to the identity that is kept in the file, and in a new file to a random one.
 	Fleet string
-	// Secrets are where the references of specs lead. Defaults to none.
+	// Secrets resolve the references of specs. Defaults to none.
 	Secrets proxy.Secrets
 	// Timeout is how long to wait for another process that holds the file. Defaults to 1s.
 	Timeout time.Duration
@@ -149,5 +149,5 @@ func (s *Store) Err() error {
 	}
 }
 
-// Close lets go of the file. Later writes fail; reads are answered from memory.
+// Close closes the file. Later writes fail; reads are answered from memory.
 func (s *Store) Close() error { return s.journal.shut() }

@@ -264,7 +264,7 @@ func TestForeignFiles(t *testing.T) {
 	}
 }
 
-// TestOlderRecords: what was written before records knew when they were declared is read, and says that nobody knows.
+// TestOlderRecords: a record without a creation time is read with the zero time.
 func TestOlderRecords(t *testing.T) {
 	path, _ := filled(t, 1)
 	older := `{"namespace":"crawl","name":"p-000","uid":"u-1","generation":2,"version":"v-1","finalizer":true,"spec":{"provider":"lab"},` +
@@ -320,7 +320,7 @@ func TestRelativePath(t *testing.T) {
 }
 
 func TestSecretsAreNotInTheFile(t *testing.T) {
-	const password, userData, inline = "hunter2-password", "hunter2-user-data", "inline is for everybody"
+	const password, userData, inline = "hunter2-password", "hunter2-user-data", "inline is public"
 	secrets := storetest.NewSecrets()
 	secrets.Set("crawl", "login", proxy.Secret{
 		Labels: map[string]string{proxy.CredentialsLabel: "true", proxy.CloudInitLabel: "true"},
@@ -380,7 +380,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("the copy differs (-want +got):\n%s", diff)
 	}
 	if err := s.Backup(brokenPipe{}); !errors.Is(err, io.ErrClosedPipe) {
-		t.Errorf("to nobody: %v", err)
+		t.Errorf("to a broken writer: %v", err)
 	}
 	closed(t, s)
 	if err := s.Backup(io.Discard); err == nil {
@@ -392,7 +392,7 @@ type brokenPipe struct{}
 
 func (brokenPipe) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// Whoever takes a copy slowly must not stop the fleet: the file has to grow meanwhile.
+// A slow reader of a backup must not stop the fleet: the file has to grow meanwhile.
 func TestBackupToASlowReader(t *testing.T) {
 	path, _ := filled(t, 3)
 	s := openTest(t, Config{Path: path})

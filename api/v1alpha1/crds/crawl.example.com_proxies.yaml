@@ -34,7 +34,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
-    - description: What the instance waits for or lacks.
+    - description: What the instance waits for, or why it failed.
       jsonPath: .status.conditions[?(@.type=="Provisioned")].message
       name: Message
       priority: 1
