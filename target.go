@@ -17,7 +17,7 @@ func target(p *proxy.Proxy, in proxy.Inputs, check proxy.HealthCheck) (health.Ta
 	t := health.Target{
 		Key: p.Key.String(), Incarnation: p.Status.Instance.Incarnation,
 		Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: in.Username, Password: in.Password,
-		URL: check.URL, Interval: time.Duration(check.Interval), Timeout: time.Duration(check.Timeout),
+		URL: check.URL, URLs: check.URLs, Interval: time.Duration(check.Interval), Timeout: time.Duration(check.Timeout),
 		SuccessThreshold: int(check.SuccessThreshold), FailureThreshold: int(check.FailureThreshold),
 		Seed: seed(p), SeedLatency: time.Duration(p.Status.LatencyMillis) * time.Millisecond,
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/service"
 )
 
@@ -79,7 +80,7 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "least `LEVEL` that is logged: debug, info, warn or error")
 	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
-	flags.IntVar(&o.service.Health.Workers, "health-workers", 8, "`N` probes may run at once")
+	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
 }
 
 func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {

@@ -39,7 +39,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 	secure := fmt.Sprintf(", tls: {ca: %q}", ca)
 	p.write("fleet.yaml", p.configuration(), userSecret("anna", "a"), userSecret("bert", "b"), userSecret("eve", "a"),
 		external("anna", "http", plain, "anna", ""), external("bert", "http", plain, "bert", ""), external("eve", "http", plain, "eve", ""),
-		external("secure", "https", terminator(t, p.target.secure.TLS, plain), "anna", secure), external("socks", "socks5", socks, "", ""))
+		external("secure", "https", terminator(t, p.target.secure.TLS, plain), "anna", secure), external("socks", "socks5h", socks, "", ""))
 	s := p.start()
 	eventually(t, func() string {
 		all := s.list()
@@ -60,6 +60,9 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 		granted, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": name}})
 		if err != nil {
 			t.Fatal(err)
+		}
+		if scheme := granted.Leases[0].Proxy.Scheme; name == "socks" && scheme != "socks5h" {
+			t.Errorf("a socks5h proxy is leased as %s", scheme)
 		}
 		if name != "secure" { // the crawler of this test does not know the CA of that proxy
 			p.target.crawl(t, granted.Leases[0].Proxy.RevealURL())
