@@ -7,60 +7,61 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
-	"strings"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// source is who declares what documents declare. It is one for all files, so that a document can move between them, and
-// it is in state files, so it never changes.
+// source owns the records that this package declares. All files share it, so that a document can move between them. It is
+// stored in state files and must not change.
 const source = "documents"
 
-// Store is what an [Applier] keeps like its documents. Every [proxy.Declarer] that is a [proxy.Store] too is one.
+// Store is what an [Applier] writes to. Every [proxy.Declarer] that is also a [proxy.Store] implements it.
 type Store interface {
 	proxy.Declarer
-	// Get returns a record, or [proxy.ErrNotFound]. The applier looks for edits that cannot be made before it makes any.
+	// Get returns a record, or [proxy.ErrNotFound]. The applier checks all edits before it makes the first.
 	Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error)
 }
 
-// ApplierConfig is what an [Applier] is made of.
+// ApplierConfig configures an [Applier].
 type ApplierConfig struct {
-	// Sources are what Run follows.
+	// Sources are the files that Run follows.
 	Sources Sources
-	// Store is kept like the set. Required.
+	// Store receives the proxies. Required.
 	Store Store
 	// Secrets are those that the store was opened with. Required.
 	Secrets *Secrets
-	// Logger is told what was applied, and why not. Defaults to none.
+	// Logger records applied and refused edits. Defaults to none.
 	Logger *slog.Logger
-	// AllowDelete is how many proxies the first set that is applied may delete at once. Later sets may delete 3, or a
-	// fifth of the proxies if that is more. Defaults to the same.
+	// AllowDelete is how many proxies the first applied set may delete regardless of the deletion limits. Defaults to 0.
 	AllowDelete int
-	// Poll is the time between two looks at the sources. A change is applied when two looks in a row find the same.
-	// Defaults to 1s.
+	// Poll is the time between two reads of the sources. A change is applied when two reads in a row agree. Defaults to 1s.
 	Poll time.Duration
 }
 
-// Applier keeps a store like its documents, and [Secrets] like theirs. Its methods are called one after the other, from
-// any goroutine.
+// Applier keeps a store and its [Secrets] in step with the sources. Reload and Problems may be called at any time; the
+// other methods must not run concurrently.
 //
-// A set is refused as a whole if a document is broken, if it makes an edit that cannot be made, or if too many proxies
-// vanish with it. What was applied last then stays in force.
+// It refuses a set as a whole, and keeps the last applied one, if a document is invalid, an immutable field changes, or a
+// deletion limit is exceeded. One edit may delete a fifth of the Managed proxies, must leave half as many External proxies
+// as there were, and may always delete three of each. [Lists] must keep half their length, and must not be cut off.
 type Applier struct {
-	cfg ApplierConfig
+	cfg      ApplierConfig
+	poller   poller
+	reload   chan struct{}
+	problems atomic.Pointer[[]string]
 
-	started bool           // whether a set was applied
-	running *Configuration // of the first set that was applied: what the process runs with
-	current *Configuration // of the last one
-	pending *plan          // nil when nothing is left to be done
-
-	seen     digest // at the last look
-	judged   digest // applied or refused
-	reported string // what was last logged as an error, so that it is not logged at each look
+	applied *Set           // the last accepted set; nil before the first
+	running *Configuration // of the first accepted set
+	pending *plan          // nil when no writes remain
+	decided version        // of the last accepted or refused sources
+	refusal error          // nil if those were accepted
+	logged  string         // the last logged error, which is not logged again at each poll
 }
 
-// NewApplier makes an applier, or returns all that is wrong with its configuration.
+// NewApplier returns an applier, or all problems of its configuration.
 func NewApplier(cfg ApplierConfig) (*Applier, error) {
 	var problems []error
 	if cfg.Store == nil {
@@ -77,63 +78,72 @@ func NewApplier(cfg ApplierConfig) (*Applier, error) {
 	}
 	cfg.Poll = cmp.Or(cfg.Poll, time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Applier{cfg: cfg}, errors.Join(problems...)
+	return &Applier{cfg: cfg, poller: poller{sources: cfg.Sources}, reload: make(chan struct{}, 1)}, errors.Join(problems...)
 }
 
-// Apply makes the store like a set. Its error says why nothing was done, or what failed and is tried again by Run.
-// A proxy whose name is still being deleted has not failed; Run declares it when the name is free.
-//
-// The first set that is applied is the one whose configuration the process runs with.
-func (a *Applier) Apply(ctx context.Context, set *Set) error {
-	before, err := look(ctx, a.cfg.Store, set)
-	if err != nil {
-		return err
-	}
-	allow := a.cfg.AllowDelete
-	if a.started {
-		allow = 0
-	}
-	p, err := judge(set, before, allow)
-	a.seen, a.judged = set.digest, set.digest
-	if err != nil {
-		return err
-	}
-	a.pending = p
-	a.configure(set.Configuration)
-	return a.proceed(ctx)
-}
-
-// configure notes the configuration of a set that is applied, and says so if the process would need another one.
-func (a *Applier) configure(c *Configuration) {
-	if !a.started {
-		a.started, a.running, a.current = true, c, c
-		return
-	}
-	if !reflect.DeepEqual(c, a.running) && !reflect.DeepEqual(c, a.current) {
-		a.cfg.Logger.Warn("the FleetConfiguration changed, which takes effect when the process starts again; proxies and Secrets are applied now")
-	}
-	a.current = c
-}
-
-// proceed does what is left to be done. Secrets come before the proxies that need them, and go after those that did.
-func (a *Applier) proceed(ctx context.Context) error {
-	p := a.pending
-	a.cfg.Secrets.add(p.set.Secrets)
-	err := p.carryOut(ctx, a.cfg.Store)
-	if p.left() == 0 {
-		a.cfg.Secrets.replace(p.set.Secrets)
-		a.pending = nil
-	}
-	if !p.begun || p.left() == 0 {
-		a.cfg.Logger.Info("applied the documents",
-			"created", p.created, "changed", p.changed, "deleted", p.deleted, "waiting", p.left())
-	}
-	p.begun = true
+// Check returns the reason why Apply would refuse a set, or nil. It changes nothing.
+func (a *Applier) Check(ctx context.Context, set *Set) error {
+	_, err := a.plan(ctx, set)
 	return err
 }
 
-// Run follows the sources until ctx ends. It looks at their content rather than waiting for events of the file system,
-// which network file systems do not send and which editors and mounted Secrets send for the wrong file.
+func (a *Applier) plan(ctx context.Context, set *Set) (*plan, error) {
+	if a.applied == nil {
+		return newPlan(ctx, a.cfg.Store, set, a.cfg.AllowDelete)
+	}
+	if err := set.checkLists(a.applied); err != nil {
+		return nil, &refusedError{err}
+	}
+	return newPlan(ctx, a.cfg.Store, set, 0)
+}
+
+// Apply makes the store match a set. Its error is the reason why the set was refused, or the failed writes, which Run
+// retries. A proxy whose name is still being deleted is no error; Run declares it when the name is free.
+//
+// The process is assumed to run with the configuration of the first applied set.
+func (a *Applier) Apply(ctx context.Context, set *Set) error {
+	p, err := a.plan(ctx, set)
+	if err != nil {
+		return err
+	}
+	if a.applied == nil {
+		a.running = set.Configuration
+	} else {
+		p.changedSecrets = changedSecrets(a.applied.Secrets, set.Secrets)
+	}
+	a.logWarnings(set)
+	a.applied, a.pending, a.decided, a.refusal = set, p, set.version, nil
+	a.poller.reset(set.version)
+	return a.writePending(ctx)
+}
+
+func (a *Applier) logWarnings(set *Set) {
+	for _, warning := range set.Warnings {
+		a.cfg.Logger.Warn("a file has a likely mistake", "problem", warning.Error())
+	}
+	if c := set.Configuration; !reflect.DeepEqual(c, a.running) && !reflect.DeepEqual(c, a.applied.Configuration) {
+		a.cfg.Logger.Warn("the FleetConfiguration changed, which takes effect when the process starts again; proxies and Secrets are applied now")
+	}
+}
+
+// writePending executes the pending plan. Secrets appear before the proxies that use them, and are removed after them.
+func (a *Applier) writePending(ctx context.Context) error {
+	p := a.pending
+	a.cfg.Secrets.add(p.set.Secrets)
+	err := p.execute(ctx, a.cfg.Store)
+	if p.remaining() == 0 {
+		a.cfg.Secrets.replace(p.set.Secrets)
+		a.pending = nil
+	}
+	if !p.started || p.remaining() == 0 {
+		a.cfg.Logger.Info("applied the documents",
+			"created", p.created, "changed", p.changed, "deleted", p.deleted, "waiting", p.remaining(), "changedSecrets", len(p.changedSecrets))
+	}
+	p.started = true
+	return err
+}
+
+// Run applies changes of the sources until ctx ends.
 func (a *Applier) Run(ctx context.Context) {
 	ticker := time.NewTicker(a.cfg.Poll)
 	defer ticker.Stop()
@@ -143,69 +153,73 @@ func (a *Applier) Run(ctx context.Context) {
 			return
 		case <-ticker.C:
 			a.poll(ctx)
+		case <-a.reload:
+			a.cfg.Logger.Info("reading the documents again")
+			c := a.cfg.Sources.read()
+			a.poller.reset(c.version)
+			a.logged = ""
+			a.report(ctx, a.applyContents(ctx, c))
 		}
 	}
 }
 
-// poll looks at the sources once.
-func (a *Applier) poll(ctx context.Context) {
-	c := a.cfg.Sources.read()
-	changed := c.digest != a.seen
-	a.seen = c.digest
-	if changed { // and may be half written
-		a.reported = ""
-		return
-	}
-	var err error
-	switch {
-	case c.digest != a.judged:
-		err = a.take(ctx, c)
-	case a.pending != nil:
-		err = a.proceed(ctx)
-	default:
-		return
-	}
-	if ctx.Err() == nil {
-		a.report(err)
+// Reload makes Run read and apply all sources at once, changed or not, and log the result. It does not wait.
+func (a *Applier) Reload() {
+	select {
+	case a.reload <- struct{}{}:
+	default: // a reload is already due
 	}
 }
 
-// take judges what was read, and applies it.
-func (a *Applier) take(ctx context.Context, c contents) error {
+// Problems returns why Run has not applied the latest edit, a line for each of the first problems, or nil if it has.
+func (a *Applier) Problems() []string {
+	if p := a.problems.Load(); p != nil {
+		return slices.Clone(*p)
+	}
+	return nil
+}
+
+func (a *Applier) poll(ctx context.Context) {
+	c, stable := a.poller.poll()
+	switch {
+	case !stable:
+		a.logged = ""
+	case c.version != a.decided:
+		a.report(ctx, a.applyContents(ctx, c))
+	case a.pending != nil:
+		a.report(ctx, a.writePending(ctx))
+	default:
+		a.report(ctx, nil)
+	}
+}
+
+func (a *Applier) applyContents(ctx context.Context, c contents) error {
 	set, err := parse(c)
 	if err != nil {
-		a.judged = c.digest
-		return &refusedError{err}
+		err = &refusedError{err}
+	} else {
+		err = a.Apply(ctx, set)
 	}
-	return a.Apply(ctx, set)
+	if isRefusal(err) {
+		a.decided, a.refusal = c.version, err
+	}
+	return err
 }
 
-// report logs an error, once for as long as it stays the same.
-func (a *Applier) report(err error) {
-	if err == nil {
-		a.reported = ""
+// report publishes the result of an attempt for Problems, and logs an error unless it repeats the previous one.
+func (a *Applier) report(ctx context.Context, err error) {
+	if problem := cmp.Or(a.refusal, err); problem != nil {
+		a.problems.Store(new(lines(problem)))
+	} else {
+		a.problems.Store(nil)
+	}
+	if err == nil || ctx.Err() != nil || err.Error() == a.logged {
 		return
 	}
-	if err.Error() == a.reported {
-		return
+	a.logged = err.Error()
+	if isRefusal(err) {
+		a.cfg.Logger.Error("refused the documents: nothing is applied, and the last applied version stays in force", "problems", lines(err))
+	} else {
+		a.cfg.Logger.Error("could not apply all documents; the rest is tried again", "problems", lines(err))
 	}
-	a.reported = err.Error()
-	if _, refused := errors.AsType[*refusedError](err); refused {
-		a.cfg.Logger.Error("refused the documents: nothing is applied, and what was applied last stays in force until they are mended",
-			"problems", lines(err))
-		return
-	}
-	a.cfg.Logger.Error("could not apply all documents; the rest is tried again", "problems", lines(err))
-}
-
-// maxLogged is how many problems one entry of the log holds.
-const maxLogged = 20
-
-// lines returns what an error says, a line for each problem.
-func lines(err error) []string {
-	all := strings.Split(err.Error(), "\n")
-	if n := len(all) - maxLogged; n > 0 {
-		all = append(all[:maxLogged], fmt.Sprintf("and %d more", n))
-	}
-	return all
 }

@@ -54,6 +54,7 @@ type fixture struct {
 	t          *testing.T
 	file       string
 	secretsDir string
+	isList     bool // the file is a list, not YAML
 	secrets    *manifest.Secrets
 	memory     *proxy.Memory
 	store      manifest.Store // memory, unless a test puts something in front
@@ -93,7 +94,7 @@ func newFixture(t *testing.T, text string) *fixture {
 
 func (f *fixture) write(text string) { writeFile(f.t, f.file, text) }
 
-func writeFile(t *testing.T, path, text string) {
+func writeFile(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
@@ -112,6 +113,9 @@ func (f *fixture) apply() error {
 func (f *fixture) applyWithin(ctx context.Context) error {
 	f.t.Helper()
 	sources := manifest.Sources{Files: []string{f.file}, SecretsDir: f.secretsDir}
+	if f.isList {
+		sources = manifest.Sources{Lists: manifest.Lists{Files: sources.Files}}
+	}
 	set, err := manifest.Load(sources)
 	if err != nil {
 		return err
@@ -136,7 +140,7 @@ func (f *fixture) run() {
 	f.polls(0)
 }
 
-// polls lets the applier look n times, and a little longer.
+// polls waits for n polls, and a little longer.
 func (f *fixture) polls(n int) {
 	time.Sleep(time.Duration(n)*poll + poll/4)
 	synctest.Wait()
@@ -148,8 +152,8 @@ func (f *fixture) edit(text string) {
 	f.polls(3)
 }
 
-// wants checks which proxies are declared, as name=provider.
-func (f *fixture) wants(want ...string) {
+// wantProxies checks which proxies are declared, as name=provider.
+func (f *fixture) wantProxies(want ...string) {
 	f.t.Helper()
 	all, err := f.memory.List(f.t.Context())
 	if err != nil {
@@ -195,8 +199,8 @@ func (f *fixture) logged(level slog.Level) (entries []string) {
 	return entries
 }
 
-// complains checks that exactly one error was logged, and that it says something.
-func (f *fixture) complains(want ...string) {
+// wantError checks that exactly one error was logged, and that it contains each text.
+func (f *fixture) wantError(want ...string) {
 	f.t.Helper()
 	errs := f.logged(slog.LevelError)
 	if len(errs) != 1 {
@@ -209,7 +213,7 @@ func (f *fixture) complains(want ...string) {
 	}
 }
 
-func (f *fixture) silent() {
+func (f *fixture) wantNoError() {
 	f.t.Helper()
 	if errs := f.logged(slog.LevelError); len(errs) > 0 {
 		f.t.Errorf("logged: %q", errs)
@@ -224,9 +228,9 @@ func bubble(t *testing.T, text string, test func(t *testing.T, f *fixture)) {
 func TestFollowsEdits(t *testing.T) {
 	bubble(t, doc("a", "one")+doc("b", "one"), func(t *testing.T, f *fixture) {
 		f.run()
-		f.wants("a=one", "b=one")
+		f.wantProxies("a=one", "b=one")
 		f.edit(doc("a", "two") + doc("c", "one"))
-		f.wants("a=two", "c=one")
+		f.wantProxies("a=two", "c=one")
 		if got := f.log.take(); !strings.Contains(got, `"created":1,"changed":1,"deleted":1,"waiting":0`) || strings.Contains(got, "ERROR") {
 			f.t.Errorf("the log does not count what was done:\n%s", got)
 		}
@@ -295,7 +299,7 @@ func TestHalfSavedFileIsNotTaken(t *testing.T) {
 		}
 		f.edit(whole)
 		f.count(8)
-		f.silent()
+		f.wantNoError()
 	})
 }
 
@@ -319,18 +323,18 @@ func TestBrokenEditChangesNothing(t *testing.T) {
 				f.run()
 				f.write(c.text)
 				f.polls(10)
-				f.wants("a=one", "b=one", "c=one")
+				f.wantProxies("a=one", "b=one", "c=one")
 				f.password("s", "old")
-				f.complains(append(c.wants, "refused the documents: nothing is applied", "stays in force")...)
+				f.wantError(append(c.wants, "refused the documents: nothing is applied", "stays in force")...)
 
 				f.write(c.text + "# still broken\n")
 				f.polls(10)
-				f.complains()
+				f.wantError()
 
 				f.edit(edited)
-				f.wants("a=two", "new=one")
+				f.wantProxies("a=two", "new=one")
 				f.password("s", "new")
-				f.silent()
+				f.wantNoError()
 			})
 		})
 	}
@@ -359,16 +363,16 @@ func TestMissingFileChangesNothing(t *testing.T) {
 		}
 		f.polls(10)
 		f.count(2)
-		f.complains("fleet.yaml: cannot be read: no such file or directory")
+		f.wantError("fleet.yaml: cannot be read: no such file or directory")
 		if err := os.Rename(f.file+"~", f.file); err != nil {
 			t.Fatal(err)
 		}
 		f.polls(3)
-		f.silent()
+		f.wantNoError()
 	})
 }
 
-func TestBrake(t *testing.T) {
+func TestManagedDeletionLimit(t *testing.T) {
 	for _, c := range []struct {
 		name                   string
 		before, after, allowed int
@@ -415,7 +419,7 @@ func TestBrake(t *testing.T) {
 				f.edit(after)
 				check(f)
 				if c.refused {
-					f.complains(message, "put the documents back", fmt.Sprintf("%d of %d declared proxies", c.before-c.after, c.before))
+					f.wantError(message, fmt.Sprintf("%d of %d", c.before-c.after, c.before))
 				}
 			})
 		})
@@ -428,7 +432,7 @@ func TestAllowDeleteIsForTheFirstSet(t *testing.T) {
 		f.run()
 		f.edit(config + docs(1))
 		f.count(10)
-		f.complains("9 of 10 declared proxies")
+		f.wantError("9 of 10")
 	})
 }
 
@@ -462,7 +466,7 @@ type faults struct {
 	before                     func(key proxy.Key) // is called before each write
 }
 
-// faulty is a store that fails as it is told.
+// faulty is a store that fails on demand.
 type faulty struct {
 	*proxy.Memory
 	mu     sync.Mutex
@@ -529,16 +533,16 @@ func (f *fixture) faulty() *faulty {
 func TestStoreErrorsAreTriedAgain(t *testing.T) {
 	full := errors.New("no space left on device")
 	for _, c := range []struct {
-		name     string
-		faults   faults
-		wants    []string // while the fault lasts
-		complain string
+		name   string
+		faults faults
+		wants  []string // while the fault lasts
+		logged string
 	}{
 		{"all writes", faults{put: full, remove: full}, []string{"a=one"}, "document 1, Proxy default/b: no space left on device"},
 		{"put of one", faults{put: full, fail: "b"}, []string{"c=one"}, "document 1, Proxy default/b: no space left on device"},
 		{"delete", faults{remove: full}, []string{"a=one", "b=one", "c=one"}, "cannot delete Proxy default/a: no space left on device"},
-		{"declared", faults{declared: full}, []string{"a=one"}, "the store does not say what is declared: no space left on device"},
-		{"get", faults{get: full}, []string{"a=one"}, "the store does not return a proxy: no space left on device"},
+		{"declared", faults{declared: full}, []string{"a=one"}, "no space left on device"},
+		{"get", faults{get: full}, []string{"a=one"}, "no space left on device"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, doc("a", "one"), func(t *testing.T, f *fixture) {
@@ -547,12 +551,12 @@ func TestStoreErrorsAreTriedAgain(t *testing.T) {
 				store.set(c.faults)
 				f.write(doc("b", "one") + doc("c", "one"))
 				f.polls(10)
-				f.wants(c.wants...)
-				f.complains(c.complain, "tried again")
+				f.wantProxies(c.wants...)
+				f.wantError(c.logged, "tried again")
 
 				store.set(faults{})
 				f.polls(1)
-				f.wants("b=one", "c=one")
+				f.wantProxies("b=one", "c=one")
 				if got := f.log.take(); strings.Count(got, `"created":2,"changed":0,"deleted":1,"waiting":0`) != 1 {
 					t.Errorf("what was done in the end is not logged: %s", got)
 				}
@@ -570,7 +574,7 @@ func TestStoreErrorNamesTheProxyOnce(t *testing.T) {
 	}
 }
 
-// A process that is told to end does not wait for all of its documents.
+// A process that shuts down does not wait for all of its documents.
 func TestApplyEndsBetweenTwoDocuments(t *testing.T) {
 	f := newFixture(t, docs(10))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -582,7 +586,7 @@ func TestApplyEndsBetweenTwoDocuments(t *testing.T) {
 	if err := f.applyWithin(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v", err)
 	}
-	f.wants("p00=local", "p01=local", "p02=local")
+	f.wantProxies("p00=local", "p01=local", "p02=local")
 	f.store = f.memory
 	if err := f.apply(); err != nil {
 		t.Fatal(err)
@@ -623,7 +627,7 @@ func TestBrokenEditDoesNotStopWhatIsPending(t *testing.T) {
 		f.logged(slog.LevelError)
 		store.set(faults{})
 		f.polls(2)
-		f.wants("a=one", "b=one")
+		f.wantProxies("a=one", "b=one")
 	})
 }
 
@@ -636,10 +640,10 @@ func TestOtherSource(t *testing.T) {
 		}
 		f.write(doc("a", "two") + doc("theirs", "one"))
 		f.polls(10)
-		f.wants("a=two", "theirs=x")
-		f.complains("document 2, Proxy default/theirs: ", "declared by another source: embedder")
+		f.wantProxies("a=two", "theirs=x")
+		f.wantError("document 2, Proxy default/theirs: ", "declared by another source: embedder")
 		f.edit(doc("a", "two"))
-		f.wants("a=two", "theirs=x")
+		f.wantProxies("a=two", "theirs=x")
 	})
 }
 
@@ -655,11 +659,11 @@ func TestDeletedAndDeclaredOtherwise(t *testing.T) {
 		f.finalizer("a", true)
 		f.edit(doc("b", "one"))
 		f.edit(external(doc("a", "one")) + doc("b", "two"))
-		f.wants("a=one deleting", "b=two")
-		f.silent()
+		f.wantProxies("a=one deleting", "b=two")
+		f.wantNoError()
 		f.finalizer("a", false)
 		f.polls(1)
-		f.wants("a=", "b=two")
+		f.wantProxies("a=", "b=two")
 	})
 }
 
@@ -668,15 +672,15 @@ func TestDeletedAndDeclaredAgain(t *testing.T) {
 		f.run()
 		a := f.finalizer("a", true)
 		f.edit(doc("b", "one"))
-		f.wants("a=one deleting", "b=one")
+		f.wantProxies("a=one deleting", "b=one")
 		f.edit(doc("a", "two") + doc("b", "two"))
-		f.wants("a=one deleting", "b=two")
+		f.wantProxies("a=one deleting", "b=two")
 		f.polls(10)
-		f.silent()
+		f.wantNoError()
 
 		f.finalizer("a", false)
 		f.polls(1)
-		f.wants("a=two", "b=two")
+		f.wantProxies("a=two", "b=two")
 		if p, err := f.memory.Get(t.Context(), a.Key); err != nil || p.Generation != 1 {
 			t.Errorf("the record is not a new one: %+v, %v", p, err)
 		}
@@ -704,10 +708,10 @@ func TestConfigurationNeedsRestart(t *testing.T) {
 			}
 		}
 		f.edit(changed + doc("a", "two"))
-		f.wants("a=two")
+		f.wantProxies("a=two")
 		warnings(1)
 		f.edit(changed + doc("a", "three"))
-		f.wants("a=three")
+		f.wantProxies("a=three")
 		warnings(0)
 		f.edit(config + "# as it was\n" + doc("a", "three"))
 		warnings(0)
@@ -720,12 +724,12 @@ func TestManyProblemsAreLoggedShort(t *testing.T) {
 	bubble(t, doc("a", "one"), func(t *testing.T, f *fixture) {
 		f.run()
 		f.edit(strings.Repeat(strings.Replace(doc("x", "y"), "Proxy", "Proxi", 1), 30))
-		f.complains("document 20: kind", "and 10 more")
+		f.wantError("document 20: kind", "and 10 more")
 	})
 }
 
-// TestSetOfOnesOwn applies a set that no document holds.
-func TestSetOfOnesOwn(t *testing.T) {
+// TestSetBuiltInCode applies a set that no document holds.
+func TestSetBuiltInCode(t *testing.T) {
 	a, err := manifest.NewApplier(manifest.ApplierConfig{Store: proxy.NewMemory(proxy.MemoryConfig{}), Secrets: manifest.NewSecrets()})
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 type blank struct {
 	at    place
 	field string
-	// lost says that the document has text there, which YAML took for a tag, an anchor or a comment.
+	// lost reports whether the document has text there, which YAML took for a tag, an anchor or a comment.
 	lost bool
 }
 
@@ -36,7 +36,7 @@ func blanks(at place, body []byte, object map[string]any, data map[string]secret
 	return found
 }
 
-// isLost reports whether a key is followed by text that YAML does not take for a value. The parser does not tell.
+// isLost reports whether a key is followed by text that YAML does not take for a value. The parsed value does not show that.
 func isLost(body []byte, key string) bool {
 	return regexp.MustCompile(`(?m)^([^#\n]*[\s{,"'])?` + regexp.QuoteMeta(key) + `["']?[ \t]*:[ \t]+(!|&|#\S)`).Match(body)
 }
@@ -44,8 +44,8 @@ func isLost(body []byte, key string) bool {
 // use is a value of a Secret that a proxy uses.
 type use struct {
 	secret, key string
-	// required says that the value must not be empty: a proxy that is made with an empty password is open. One that exists already may
-	// want none.
+	// required reports whether the value must not be empty. A Managed proxy with an empty password would be open; an External
+	// one may need none.
 	required bool
 }
 
@@ -71,7 +71,7 @@ func (b *builder) refuseBlanks() {
 				continue
 			}
 			refused[v] = true
-			b.problem(v.at, &proxy.FieldError{Field: v.field, Problem: fmt.Sprintf("is read as empty, and Proxy %v uses it: put the value in quotes; "+
+			b.problems.add(v.at, &proxy.FieldError{Field: v.field, Problem: fmt.Sprintf("is read as empty, and Proxy %v uses it: put the value in quotes; "+
 				"without them YAML takes ~ and null for no value, and what begins with !, & or # for a tag, an anchor or a comment", k)})
 		}
 	}

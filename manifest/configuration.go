@@ -11,23 +11,23 @@ import (
 // Configuration is what a document of kind FleetConfiguration holds.
 type Configuration struct {
 	// FleetID is the identity of the fleet, from which the names and marks of its instances are made: 1 to 63 lower-case
-	// letters, digits or '-'. It may be left out; who needs it says so.
+	// letters, digits or '-'. It is required if the instances of a provider outlive the process.
 	FleetID string `json:"fleetID,omitempty"`
-	// HealthCheck holds what the health checks of proxies default to. Its own fields default to the built-in ones.
+	// HealthCheck holds the defaults of the proxies' health checks. Its own fields default to the built-in ones.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
-	// Providers are what the proxies of mode Managed may name.
+	// Providers are the providers that Managed proxies may use.
 	Providers []Provider `json:"providers,omitempty"`
 }
 
 // Provider is one configured provider.
 type Provider struct {
-	// Name is what specs call it.
+	// Name is the value of spec.provider that selects it.
 	Name string `json:"name"`
-	// Type says which implementation it is.
+	// Type selects the implementation.
 	Type string `json:"type"`
 	// MaxInstances is how many instances it may have at once. Defaults to 0, which is no limit.
 	MaxInstances int `json:"maxInstances,omitempty"`
-	// Config is an object that the implementation decodes, and refuses what it does not know. Defaults to an empty one.
+	// Config is an object that the implementation decodes strictly. Defaults to an empty one.
 	Config json.RawMessage `json:"config,omitempty"`
 }
 

@@ -60,7 +60,7 @@ func (d *decoder) value(path string, v any, to reflect.Value) {
 func (d *decoder) object(path string, v any, to reflect.Value) {
 	object, ok := v.(map[string]any)
 	if !ok {
-		d.add(path, "must be an object, not "+named(v))
+		d.add(path, "must be an object, not "+kindOf(v))
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(object)) {
@@ -85,7 +85,7 @@ func fieldOf(s reflect.Value, name string) (reflect.Value, bool) {
 func (d *decoder) dict(path string, v any, to reflect.Value) {
 	object, ok := v.(map[string]any)
 	if !ok {
-		d.add(path, "must be an object, not "+named(v))
+		d.add(path, "must be an object, not "+kindOf(v))
 		return
 	}
 	to.Set(reflect.MakeMapWithSize(to.Type(), len(object)))
@@ -99,7 +99,7 @@ func (d *decoder) dict(path string, v any, to reflect.Value) {
 func (d *decoder) list(path string, v any, to reflect.Value) {
 	list, ok := v.([]any)
 	if !ok {
-		d.add(path, "must be a list, not "+named(v))
+		d.add(path, "must be a list, not "+kindOf(v))
 		return
 	}
 	to.Set(reflect.MakeSlice(to.Type(), len(list), len(list)))
@@ -117,13 +117,13 @@ func (d *decoder) scalar(path string, v any, to reflect.Value) {
 	case err == nil:
 	case to.CanInt() && excess(v) != "":
 		d.add(path, fmt.Sprintf("is %s a number: must be %s, which is up to %d",
-			excess(v), wanted(to.Type()), math.MaxInt64>>(64-to.Type().Bits())))
+			excess(v), describeType(to.Type()), math.MaxInt64>>(64-to.Type().Bits())))
 	default:
-		d.add(path, "must be "+wanted(to.Type())+", not "+named(v))
+		d.add(path, "must be "+describeType(to.Type())+", not "+kindOf(v))
 	}
 }
 
-// excess says how a whole number misses a type that did not take it, or "" of what is no whole number.
+// excess returns "too small" or "too large" for a whole number that overflowed, and "" for other values.
 func excess(v any) string {
 	n := reflect.ValueOf(v)
 	switch {
@@ -137,7 +137,7 @@ func excess(v any) string {
 
 func isWhole(f float64) bool { return f == math.Trunc(f) && !math.IsInf(f, 0) }
 
-// custom is for types that read themselves. What they say may quote the value, so no Secret has one.
+// custom decodes a json.Unmarshaler. Its errors may quote the value, so a Secret has no field of such a type.
 func (d *decoder) custom(path string, v any, to json.Unmarshaler) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -162,8 +162,8 @@ func join(path, name string) string {
 	return path + "." + name
 }
 
-// wanted says what a scalar of a type is written as.
-func wanted(t reflect.Type) string {
+// describeType describes the values of a scalar type.
+func describeType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
 		return "a string"
@@ -175,8 +175,8 @@ func wanted(t reflect.Type) string {
 	return "of type " + t.String()
 }
 
-// named says what kind of value v is, and never which.
-func named(v any) string {
+// kindOf describes the type of v without revealing its value.
+func kindOf(v any) string {
 	switch v.(type) {
 	case map[string]any:
 		return "an object"

@@ -1,9 +1,8 @@
-// Package manifest reads the YAML documents that declare a fleet, and keeps a store like them.
+// Package manifest reads the YAML documents and the [Lists] that declare a fleet, and applies them to a store.
 //
-// The documents are those that kubectl apply takes, of the kinds Proxy and Secret, and one FleetConfiguration with what
-// only a fleet without Kubernetes needs. They are read strictly: whatever is not understood is an error that names the
-// place, and [Load] returns all errors of all files at once. An [Applier] declares the proxies of a [Set] and follows the
-// files while they change; [Secrets] holds the Secrets of the set that is in force.
+// The documents are the Proxies and Secrets that kubectl apply takes, and one FleetConfiguration. [Load] reads them
+// strictly, and returns the problems of all files at once, each with its place. An [Applier] declares the proxies of a
+// [Set] and follows changes of the files. [Secrets] holds the Secrets of the applied set.
 //
-// A set is taken whole or not at all. No error holds a value of a Secret.
+// A set is accepted or refused as a whole. No error holds a value of a Secret.
 package manifest

@@ -15,11 +15,11 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// apiVersion is that of the kinds of this project.
+// apiVersion is the version of Proxy and FleetConfiguration.
 const apiVersion = "crawl.example.com/v1alpha1"
 
-// metadata is what kubectl apply takes, and what kubectl get prints beside it: an API server's own fields are ignored, so
-// that an object can be copied out of a cluster.
+// metadata is the metadata of an object. The fields that an API server sets are accepted and ignored, so that an object
+// can be copied out of a cluster.
 type metadata struct {
 	Name        string            `json:"name"`
 	Namespace   string            `json:"namespace"`
@@ -39,14 +39,14 @@ func (m metadata) key() proxy.Key {
 	return proxy.Key{Namespace: cmp.Or(m.Namespace, "default"), Name: m.Name}
 }
 
-// proxyDocument is a Proxy. Its status is the fleet's and is ignored, as kubectl apply does.
+// proxyDocument is a Proxy. Its status is ignored, as by kubectl apply.
 type proxyDocument struct {
 	Metadata metadata   `json:"metadata"`
 	Spec     proxy.Spec `json:"spec"`
 	Status   any        `json:"status"`
 }
 
-// secretDocument is a Secret. The strings are secret until they are in a [secret.Text].
+// secretDocument is a Secret. It holds the values as plain strings and must not be printed.
 type secretDocument struct {
 	Metadata   metadata          `json:"metadata"`
 	Type       string            `json:"type"`
@@ -61,56 +61,56 @@ type listDocument struct {
 	Items    []any `json:"items"`
 }
 
-// document takes one parsed document into the set.
-func (b *builder) document(at place, v any) {
+// addDocument adds one parsed document to the set.
+func (b *builder) addDocument(at place, v any) {
 	object, ok := v.(map[string]any)
 	if !ok {
-		b.problem(at, errors.New("must be an object with apiVersion and kind, not "+named(v)))
+		b.problems.add(at, errors.New("must be an object with apiVersion and kind, not "+kindOf(v)))
 		return
 	}
 	var header struct{ kind, apiVersion string }
 	header.kind, _ = object["kind"].(string)
 	header.apiVersion, _ = object["apiVersion"].(string)
-	take, want := b.kind(header.kind)
+	add, want := b.kind(header.kind)
 	switch {
-	case take == nil:
-		b.problem(at, &proxy.FieldError{Field: "kind", Problem: fmt.Sprintf("must be Proxy, Secret or FleetConfiguration, not %q", header.kind)})
+	case add == nil:
+		b.problems.add(at, &proxy.FieldError{Field: "kind", Problem: fmt.Sprintf("must be Proxy, Secret or FleetConfiguration, not %q", header.kind)})
 		return
 	case header.apiVersion != want:
-		b.problem(at, &proxy.FieldError{Field: "apiVersion", Problem: fmt.Sprintf("must be %s for kind %s, not %q", want, header.kind, header.apiVersion)})
+		b.problems.add(at, &proxy.FieldError{Field: "apiVersion", Problem: fmt.Sprintf("must be %s for kind %s, not %q", want, header.kind, header.apiVersion)})
 		return
 	}
 	delete(object, "kind")
 	delete(object, "apiVersion")
 	at.subject = header.kind
-	take(at, object)
+	add(at, object)
 }
 
-// kind returns what takes the documents of a kind, and the apiVersion that they have.
-func (b *builder) kind(kind string) (take func(place, map[string]any), version string) {
+// kind returns the method that adds documents of a kind, and their apiVersion.
+func (b *builder) kind(kind string) (add func(place, map[string]any), version string) {
 	switch kind {
 	case "Proxy":
-		return b.proxy, apiVersion
+		return b.addProxy, apiVersion
 	case "FleetConfiguration":
-		return b.configuration, apiVersion
+		return b.addConfiguration, apiVersion
 	case "Secret":
-		return b.secret, "v1"
+		return b.addSecret, "v1"
 	case "List":
-		return b.list, "v1"
+		return b.addItems, "v1"
 	}
 	return nil, ""
 }
 
-func (b *builder) list(at place, object map[string]any) {
+func (b *builder) addItems(at place, object map[string]any) {
 	var doc listDocument
-	b.problem(at, decode(object, &doc)...)
+	b.problems.add(at, decode(object, &doc)...)
 	for i, item := range doc.Items {
 		at.item, at.subject = i+1, ""
-		b.document(at, item)
+		b.addDocument(at, item)
 	}
 }
 
-func (b *builder) proxy(at place, object map[string]any) {
+func (b *builder) addProxy(at place, object map[string]any) {
 	var doc proxyDocument
 	problems := decode(object, &doc)
 	key := doc.Metadata.key()
@@ -118,14 +118,14 @@ func (b *builder) proxy(at place, object map[string]any) {
 	if len(problems) == 0 {
 		problems = append(problems, proxy.ValidateKey(key), proxy.Validate(doc.Spec))
 	}
-	b.problem(at, problems...)
-	if b.first(at) {
+	b.problems.add(at, problems...)
+	if b.claim(at) {
 		b.set.Proxies[key] = proxy.Declaration{Spec: doc.Spec, Annotations: doc.Metadata.Annotations}
 		b.set.places[key] = at
 	}
 }
 
-func (b *builder) configuration(at place, object map[string]any) {
+func (b *builder) addConfiguration(at place, object map[string]any) {
 	var c Configuration
 	problems := decode(object, &c)
 	for i := range c.Providers {
@@ -136,13 +136,13 @@ func (b *builder) configuration(at place, object map[string]any) {
 	if len(problems) == 0 {
 		problems = c.validate()
 	}
-	b.problem(at, problems...)
-	if b.first(at) {
+	b.problems.add(at, problems...)
+	if b.claim(at) {
 		b.set.Configuration = &c
 	}
 }
 
-func (b *builder) secret(at place, object map[string]any) {
+func (b *builder) addSecret(at place, object map[string]any) {
 	var doc secretDocument
 	problems := decode(object, &doc)
 	key := doc.Metadata.key()
@@ -155,14 +155,14 @@ func (b *builder) secret(at place, object map[string]any) {
 	if !isSecretName(key.Name) {
 		problems = append(problems, &proxy.FieldError{Field: "metadata.name", Problem: fmt.Sprintf("must be a DNS subdomain, not %q", key.Name)})
 	}
-	b.problem(at, problems...)
-	if b.first(at) {
+	b.problems.add(at, problems...)
+	if b.claim(at) {
 		b.set.Secrets[key] = proxy.Secret{Labels: doc.Metadata.Labels, Data: data}
 		b.blanks[key] = blanks(at, b.body, object, data)
 	}
 }
 
-// values returns the data, over which stringData goes.
+// values returns the decoded data, overridden by stringData.
 func (doc *secretDocument) values() (map[string]secret.Text, []error) {
 	var problems []error
 	add := func(path, problem string) {
@@ -172,8 +172,8 @@ func (doc *secretDocument) values() (map[string]secret.Text, []error) {
 	for _, key := range slices.Sorted(maps.Keys(doc.Data)) {
 		value, err := base64.StdEncoding.DecodeString(doc.Data[key])
 		if err != nil {
-			// The error would tell where, and that is more than a log needs to know of a secret.
-			add(join("data", key), "is not base64; a value as it is belongs under stringData")
+			// The error is omitted: its offset reveals something about the secret.
+			add(join("data", key), "is not base64; plain text belongs under stringData")
 		}
 		plain[key] = string(value)
 	}
@@ -202,5 +202,5 @@ func isSecretKey(s string) bool {
 	return secretKey.MatchString(s) && s != "." && !strings.HasPrefix(s, "..")
 }
 
-// isSecretName says whether s is a DNS subdomain. As in Kubernetes, its parts may be longer than DNS would let them be.
+// isSecretName reports whether s is a DNS subdomain. As in Kubernetes, its parts may be longer than DNS allows.
 func isSecretName(s string) bool { return len(s) <= 253 && secretName.MatchString(s) }

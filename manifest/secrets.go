@@ -11,8 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Secrets are the Secrets of the set that an [Applier] has in force; until then there are none. A store is opened with
-// them, and the applier is made with both.
+// Secrets holds the Secrets of the set that an [Applier] applied last. Open the store with it, and give both to the
+// applier.
 type Secrets struct {
 	mu       sync.Mutex
 	secrets  map[proxy.Key]proxy.Secret // replaced, never changed
@@ -21,7 +21,7 @@ type Secrets struct {
 
 var _ proxy.Secrets = (*Secrets)(nil)
 
-// NewSecrets returns an empty one.
+// NewSecrets returns an empty Secrets.
 func NewSecrets() *Secrets {
 	return &Secrets{watchers: map[*secretsWatcher]bool{}}
 }
@@ -37,8 +37,8 @@ func (s *Secrets) Get(_ context.Context, namespace, name string) (proxy.Secret, 
 	return found, nil
 }
 
-// Watch calls fn with the name of each Secret that is there, and then of each one that appeared, changed or went, until
-// ctx ends. It is never lost.
+// Watch calls fn with the name of each existing Secret, and then of each one that is added, changed or removed, until
+// ctx ends. It always returns nil.
 func (s *Secrets) Watch(ctx context.Context, fn func(namespace, name string)) error {
 	w := s.attach()
 	defer s.detach(w)
@@ -48,7 +48,7 @@ func (s *Secrets) Watch(ctx context.Context, fn func(namespace, name string)) er
 			return nil
 		case <-w.wake:
 		}
-		for _, k := range s.take(w) {
+		for _, k := range s.drain(w) {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -57,7 +57,7 @@ func (s *Secrets) Watch(ctx context.Context, fn func(namespace, name string)) er
 	}
 }
 
-// secretsWatcher is one Watch that is under way. The mutex of its Secrets guards it.
+// secretsWatcher is the state of one call of Watch. The mutex of its Secrets guards it.
 type secretsWatcher struct {
 	pending map[proxy.Key]bool
 	wake    chan struct{}
@@ -71,7 +71,7 @@ func (w *secretsWatcher) add(k proxy.Key) {
 	}
 }
 
-// attach begins a watch. Whoever read a Secret before that learns of it again, for it may have changed in between.
+// attach begins a watch. It reports every Secret, because one may have changed since the caller read it.
 func (s *Secrets) attach() *secretsWatcher {
 	w := &secretsWatcher{pending: map[proxy.Key]bool{}, wake: make(chan struct{}, 1)}
 	s.mu.Lock()
@@ -89,7 +89,7 @@ func (s *Secrets) detach(w *secretsWatcher) {
 	delete(s.watchers, w)
 }
 
-func (s *Secrets) take(w *secretsWatcher) []proxy.Key {
+func (s *Secrets) drain(w *secretsWatcher) []proxy.Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keys := slices.SortedFunc(maps.Keys(w.pending), proxy.Key.Compare)
@@ -97,42 +97,47 @@ func (s *Secrets) take(w *secretsWatcher) []proxy.Key {
 	return keys
 }
 
-// add makes Secrets visible, in the place of earlier ones of their names. The others stay.
+// add adds or overwrites Secrets, and keeps the others.
 func (s *Secrets) add(more map[proxy.Key]proxy.Secret) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := make(map[proxy.Key]proxy.Secret, len(s.secrets)+len(more))
 	maps.Copy(all, s.secrets)
 	maps.Copy(all, more)
-	s.become(all)
+	s.publish(all)
 }
 
-// replace makes Secrets visible, and no others.
+// replace replaces all Secrets.
 func (s *Secrets) replace(all map[proxy.Key]proxy.Secret) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.become(maps.Clone(all))
+	s.publish(maps.Clone(all))
 }
 
-// become tells the watchers what differs. The caller holds the lock.
-func (s *Secrets) become(all map[proxy.Key]proxy.Secret) {
-	for k, old := range s.secrets {
-		if now, ok := all[k]; !ok || !equal(old, now) {
-			s.touch(k)
-		}
-	}
-	for k := range all {
-		if _, ok := s.secrets[k]; !ok {
-			s.touch(k)
+// publish stores the Secrets and notifies the watchers of the changes. The caller holds the lock.
+func (s *Secrets) publish(all map[proxy.Key]proxy.Secret) {
+	for k := range changedSecrets(s.secrets, all) {
+		for w := range s.watchers {
+			w.add(k)
 		}
 	}
 	s.secrets = all
 }
 
-func (s *Secrets) touch(k proxy.Key) {
-	for w := range s.watchers {
-		w.add(k)
+// changedSecrets returns the keys of the Secrets that were added, changed or removed.
+func changedSecrets(before, after map[proxy.Key]proxy.Secret) map[proxy.Key]bool {
+	changed := map[proxy.Key]bool{}
+	for k, old := range before {
+		if now, ok := after[k]; !ok || !equal(old, now) {
+			changed[k] = true
+		}
 	}
+	for k := range after {
+		if _, ok := before[k]; !ok {
+			changed[k] = true
+		}
+	}
+	return changed
 }
 
 func equal(a, b proxy.Secret) bool {

@@ -167,7 +167,7 @@ func TestSecretsDir(t *testing.T) {
 		}
 		f.polls(3)
 		reports(t, seen, "crawl/t.u")
-		f.silent()
+		f.wantNoError()
 	})
 }
 
@@ -256,7 +256,7 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-// TestWatchEnds also holds that a watch whose context ended calls nobody any more.
+// TestWatchEnds also checks that a watch makes no calls after its context ended.
 func TestWatchEnds(t *testing.T) {
 	bubble(t, secretDoc("s", "x")+secretDoc("t", "x"), func(t *testing.T, f *fixture) {
 		f.run()

@@ -11,8 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// readSecrets reads a directory of secrets: dir/NAMESPACE/NAME/KEY.
-func readSecrets(dir string) []file {
+// readSecretsDir reads a directory of secrets: dir/NAMESPACE/NAME/KEY.
+func readSecretsDir(dir string) []file {
 	r := secretsReader{left: maxSecrets}
 	for _, namespace := range r.entries(dir, ".") {
 		for _, name := range r.entries(filepath.Join(dir, namespace), ".") {
@@ -68,27 +68,27 @@ func (r *secretsReader) secret(dir string, name proxy.Key) {
 	}
 }
 
-// directory takes the Secrets of the directory into the set.
-func (b *builder) directory(files []file) {
+// addSecretFiles adds the Secrets of the directory.
+func (b *builder) addSecretFiles(files []file) {
 	found := map[proxy.Key]proxy.Secret{}
 	for _, f := range files {
 		at := place{file: f.path}
 		switch {
 		case f.err != nil:
-			b.problem(at, f.err)
+			b.problems.add(at, f.err)
 			continue
 		case !dnsLabel.MatchString(f.secret.Namespace) || !isSecretName(f.secret.Name) || !isSecretKey(f.key):
-			b.problem(at, errors.New("must be NAMESPACE/NAME/KEY below the directory, each as Kubernetes allows it"))
+			b.problems.add(at, errors.New("must be NAMESPACE/NAME/KEY below the directory, each as Kubernetes allows it"))
 			continue
 		}
-		s, begun := found[f.secret]
-		if !begun {
+		s, seen := found[f.secret]
+		if !seen {
 			s = proxy.Secret{
 				Labels: map[string]string{proxy.CloudInitLabel: "true", proxy.CredentialsLabel: "true"},
 				Data:   map[string]secret.Text{},
 			}
 			found[f.secret] = s
-			if b.first(place{file: filepath.Dir(f.path), subject: "Secret " + f.secret.String()}) {
+			if b.claim(place{file: filepath.Dir(f.path), subject: "Secret " + f.secret.String()}) {
 				b.set.Secrets[f.secret] = s
 			}
 		}

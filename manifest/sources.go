@@ -14,55 +14,81 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Sources say where a set is read from.
+// Sources are the files that a set is read from.
 type Sources struct {
-	// Files hold YAML documents. A declaration may move from one to another.
+	// Files hold YAML documents. A document may move from one to another.
 	Files []string
-	// SecretsDir holds Secrets as NAMESPACE/NAME/KEY, each NAME laid out as Kubernetes mounts a Secret. Whoever puts one
-	// there means it for this fleet, so each bears both labels that make a Secret visible to it. Defaults to none.
+	// SecretsDir holds Secrets as NAMESPACE/NAME/KEY, each NAME laid out as Kubernetes mounts a Secret. They get both labels
+	// that make a Secret visible to proxies. Defaults to none.
 	SecretsDir string
+	// Lists hold further proxies, one on each line. Defaults to none.
+	Lists Lists
 }
 
-// file is one file as it was read.
+// contents are what the sources hold at one moment, errors included.
+type contents struct {
+	files, lists, secrets []file
+	listSettings          Lists
+	version               version
+}
+
+// version identifies contents by their digests.
+type version struct{ files, lists, secrets [sha256.Size]byte }
+
+func (s Sources) read() contents {
+	var c contents
+	c.readFiles(s)
+	c.readSecrets(s)
+	return c
+}
+
+func (c *contents) readFiles(s Sources) {
+	c.files, c.lists, c.listSettings = readEach(s.Files), readEach(s.Lists.Files), s.Lists
+	c.version.files, c.version.lists = digest(c.files), digest(c.lists)
+}
+
+func (c *contents) readSecrets(s Sources) {
+	if s.SecretsDir != "" {
+		c.secrets = readSecretsDir(s.SecretsDir)
+		c.version.secrets = digest(c.secrets)
+	}
+}
+
+// file is the result of reading one file.
 type file struct {
 	path string
 	data []byte
 	err  error
-	// Of the directory of secrets only: what its path means.
+	// secret and key are set for the files of the directory of secrets.
 	secret proxy.Key
 	key    string
 }
 
-// digest tells contents apart.
-type digest [sha256.Size]byte
-
-// contents are what the sources hold at one moment, errors included.
-type contents struct {
-	files, secrets []file
-	digest         digest
+func readEach(paths []string) []file {
+	files := make([]file, len(paths))
+	for i, path := range paths {
+		files[i].path = path
+		files[i].data, files[i].err = readFile(path, maxFile)
+	}
+	return files
 }
 
-func (s Sources) read() contents {
-	var c contents
-	for _, path := range s.Files {
-		data, err := readFile(path, maxFile)
-		c.files = append(c.files, file{path: path, data: data, err: err})
+func (f *file) text() ([]byte, error) {
+	if f.err != nil {
+		return nil, f.err
 	}
-	if s.SecretsDir != "" {
-		c.secrets = readSecrets(s.SecretsDir)
-	}
+	return decodeText(f.data)
+}
+
+func digest(files []file) [sha256.Size]byte {
 	h := sha256.New()
-	for _, f := range c.files {
+	for _, f := range files {
 		f.hash(h)
 	}
-	for _, f := range c.secrets {
-		f.hash(h)
-	}
-	h.Sum(c.digest[:0])
-	return c
+	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// hash writes all that matters of a file, each part behind its length.
+// hash writes path, error and data, each prefixed by its length.
 func (f *file) hash(h hash.Hash) {
 	var problem string
 	if f.err != nil {
@@ -104,7 +130,7 @@ func readFile(path string, limit int) ([]byte, error) {
 
 func tooLarge(limit int) error { return fmt.Errorf("is larger than %d MiB", limit>>20) }
 
-// cannotRead leaves out the path, which its place has already.
+// cannotRead omits the path, which the place of the error has.
 func cannotRead(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err

@@ -3,31 +3,29 @@ package manifest
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"go.yaml.in/yaml/v2"
+	"go.yaml.in/yaml/v3"
 )
 
-// text is one document as a file has it.
-type text struct {
-	// line is where its content begins, first where its body does. Both count from 1.
-	line, first int
-	body        []byte
+// rawDocument is the text of one document of a file.
+type rawDocument struct {
+	body []byte
+	// bodyLine is the line of the file at which body begins, and contentLine the first one that is not empty or a comment.
+	bodyLine, contentLine int
 }
 
-// split cuts a file at the lines that begin with --- or ..., as YAML has it, and leaves out documents without content.
-// It does not parse: a document that is broken takes no other one with it.
-func split(data []byte) []text {
-	var docs []text
-	doc, start, end, n := text{first: 1}, 0, 0, 0
+// split cuts a file at the markers --- and ..., and omits documents without content. It does not parse, so a broken
+// document does not hide the problems of the others.
+func split(data []byte) []rawDocument {
+	var docs []rawDocument
+	doc, start, end, n := rawDocument{bodyLine: 1}, 0, 0, 0
 	flush := func() {
-		if doc.body = data[start:end]; doc.line > 0 {
+		if doc.body = data[start:end]; doc.contentLine > 0 {
 			docs = append(docs, doc)
 		}
 	}
@@ -37,11 +35,11 @@ func split(data []byte) []text {
 		if isMarker(line, "---") || isMarker(line, "...") {
 			flush()
 			content = line[len("---"):]
-			doc, start = text{first: n}, end+len("---")
+			doc, start = rawDocument{bodyLine: n}, end+len("---")
 		}
 		end += len(line)
-		if content = bytes.TrimSpace(content); doc.line == 0 && len(content) > 0 && content[0] != '#' {
-			doc.line = n
+		if content = bytes.TrimSpace(content); doc.contentLine == 0 && len(content) > 0 && content[0] != '#' {
+			doc.contentLine = n
 		}
 	}
 	flush()
@@ -53,128 +51,46 @@ func isMarker(line []byte, marker string) bool {
 	return ok && (len(rest) == 0 || bytes.ContainsRune([]byte(" \t\r\n"), rune(rest[0])))
 }
 
-// lineError is a problem of a document whose line is known.
-type lineError struct {
-	line    int // within the body, from 1; 0 if not known
-	problem string
+// finding is a problem or a warning about a line of a document.
+type finding struct {
+	line int // within the body, from 1; 0 if unknown
+	text string
 }
 
-func (e *lineError) Error() string { return e.problem }
+// parsed is a document as maps with string keys, lists and scalars. The value is usable only if there are no problems.
+type parsed struct {
+	value              any
+	problems, warnings []finding
+}
 
-// tree parses one document into maps with string keys, lists, and scalars. YAML is read by the library that kubectl uses,
-// so that the same text means the same. budget is how much the document may still expand to by its aliases.
-//
-// The library's parser is used rather than its conversion to JSON because that ignores what follows the first document,
-// and because its errors quote values, which may be secrets.
-func tree(body []byte, budget *int) (any, []error) {
-	var v, more any
+// parseYAML parses one document, and subtracts its size with all aliases expanded from budget.
+func parseYAML(body []byte, budget *int) parsed {
+	var root, next yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(body))
-	d.SetStrict(true)
-	if err := d.Decode(&v); err != nil {
-		return nil, yamlErrors(err)
+	if err := d.Decode(&root); err != nil {
+		return parsed{problems: []finding{syntaxProblem(err)}}
 	}
-	if err := d.Decode(&more); !errors.Is(err, io.EOF) {
-		return nil, []error{errors.New("goes on after its end: begin each document with a line that holds only ---")}
+	if err := d.Decode(&next); !errors.Is(err, io.EOF) {
+		return parsed{problems: []finding{{text: "continues after its end: begin each document with a line that holds only ---"}}}
 	}
-	v, err := plain(v, budget)
-	if err != nil {
-		return nil, []error{err}
-	}
-	return v, nil
+	c := converter{budget: budget}
+	c.value = c.convert(root.Content[0], 0)
+	return c.parsed
 }
 
-var errTooLarge = fmt.Errorf("expands to more than %d MiB: use fewer aliases", maxExpanded>>20)
+var yamlMessage = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
 
-// plain turns what the parser returns into what encoding/json would return for the same document.
-func plain(v any, budget *int) (any, error) {
-	if *budget--; *budget < 0 {
-		return nil, errTooLarge
-	}
-	switch v := v.(type) {
-	case string:
-		*budget -= len(v)
-		return v, nil
-	case []any:
-		for i := range v {
-			var err error
-			if v[i], err = plain(v[i], budget); err != nil {
-				return nil, err
-			}
-		}
-		return v, nil
-	case map[any]any:
-		return plainMap(v, budget)
-	}
-	return v, nil
-}
-
-func plainMap(v map[any]any, budget *int) (any, error) {
-	m := make(map[string]any, len(v))
-	for k, item := range v {
-		key, err := plainKey(k)
-		if err != nil {
-			return nil, err
-		}
-		if _, twice := m[key]; twice {
-			return nil, fmt.Errorf("has the key %q twice in one object", key)
-		}
-		*budget -= len(key)
-		if m[key], err = plain(item, budget); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
-}
-
-// plainKey writes a key as JSON needs it, and as kubectl does.
-func plainKey(k any) (string, error) {
-	switch k := k.(type) {
-	case string:
-		if !utf8.ValidString(k) {
-			return "", errors.New("has a key that is not UTF-8")
-		}
-		return k, nil
-	case bool, int, int64, uint64:
-		return fmt.Sprint(k), nil
-	case float64:
-		return strconv.FormatFloat(k, 'g', -1, 32), nil
-	}
-	return "", errors.New("has a key that is not a string")
-}
-
-var (
-	yamlLine      = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
-	yamlDuplicate = regexp.MustCompile(`^key ("[^"\\]{1,253}") already set in map$`)
-)
-
-// yamlErrors rewrites what the parser says. Only messages without a value in them are passed on.
-func yamlErrors(err error) []error {
-	messages := []string{err.Error()}
-	if t, ok := errors.AsType[*yaml.TypeError](err); ok {
-		messages = t.Errors
-	}
-	var all []error
-	for _, message := range messages {
-		parts := yamlLine.FindStringSubmatch(message) // it matches whatever the message is
-		line, _ := strconv.Atoi(parts[1])
-		all = append(all, &lineError{line, yamlProblem(parts[2])})
-	}
-	return all
-}
-
-func yamlProblem(message string) string {
-	if key := yamlDuplicate.FindStringSubmatch(message); key != nil {
-		return fmt.Sprintf("has the key %s twice in one object", key[1])
-	}
-	fixed := []string{"did not find ", "could not find ", "found ", "block ", "mapping ", "control characters ", "exceeded max depth ",
-		"document contains excessive aliasing", "map merge "}
+// syntaxProblem rewrites an error of the parser. It passes on only messages that quote no value, which may be a secret.
+func syntaxProblem(err error) finding {
+	parts := yamlMessage.FindStringSubmatch(err.Error()) // matches every message
+	line, _ := strconv.Atoi(parts[1])
+	message := parts[2]
+	safe := []string{"did not find ", "could not find ", "found ", "block ", "mapping ", "control characters ", "exceeded max depth "}
 	switch {
-	case slices.ContainsFunc(fixed, func(s string) bool { return strings.HasPrefix(message, s) }):
-		return "is not YAML: " + message
+	case slices.ContainsFunc(safe, func(s string) bool { return strings.HasPrefix(message, s) }):
+		return finding{line, "is not YAML: " + message}
 	case strings.HasPrefix(message, "unknown anchor "):
-		return "is not YAML: an alias has no anchor; a value that begins with * belongs in quotes"
-	case strings.HasSuffix(message, " already set in map"):
-		return "has a key twice in one object"
+		return finding{line, "is not YAML: an alias has no anchor in this document; a value that begins with * belongs in quotes"}
 	}
-	return "is not YAML"
+	return finding{line, "is not YAML"}
 }

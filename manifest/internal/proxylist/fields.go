@@ -1,0 +1,65 @@
+package proxylist
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// fields are the parts of a line before validation.
+type fields struct {
+	scheme, host, port, username, password string
+	attributes                             map[string]string
+}
+
+func (f fields) entry(defaultScheme proxy.Scheme) (Entry, error) {
+	scheme, err := parseScheme(cmp.Or(f.scheme, string(defaultScheme)))
+	if err != nil {
+		return Entry{}, err
+	}
+	port, err := strconv.ParseUint(f.port, 10, 16)
+	if err != nil || port == 0 {
+		return Entry{}, errors.New("the port must be a number from 1 to 65535")
+	}
+	host, err := canonicalHost(f.host)
+	if err != nil {
+		return Entry{}, err
+	}
+	if strings.ContainsFunc(f.username+f.password, unicode.IsControl) {
+		return Entry{}, errors.New("the user or password has a tab or another control character")
+	}
+	return Entry{
+		Endpoint: proxy.Endpoint{Scheme: scheme, Host: host, Port: int32(port)},
+		Username: f.username, Password: f.password, Attributes: f.attributes,
+	}, nil
+}
+
+// parseScheme returns the scheme of a name, and http for "". SOCKS5 becomes socks5h, so that clients leave the resolution of
+// names to the proxy.
+func parseScheme(name string) (proxy.Scheme, error) {
+	switch strings.ToLower(name) {
+	case "", "http":
+		return proxy.HTTP, nil
+	case "https":
+		return proxy.HTTPS, nil
+	case "socks5", "socks5h":
+		return proxy.SOCKS5H, nil
+	}
+	return "", errors.New("the scheme must be http, https, socks5 or socks5h")
+}
+
+// canonicalHost returns the same text for all spellings of a host.
+func canonicalHost(host string) (string, error) {
+	if addr, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		return addr.String(), nil
+	}
+	if strings.Trim(host, "0123456789.") == "" {
+		return "", errors.New("the host must be a name, or an IP address without leading zeros")
+	}
+	return strings.ToLower(host), nil
+}
