@@ -5,49 +5,87 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
 )
 
-// documents are the files that declare a fleet, and where it keeps its state.
+// documents are the flags that run and validate share: the files that declare a fleet, and its state file.
 type documents struct {
-	files      []string
-	secretsDir string
-	state      string
+	files       []string
+	secretsDir  string
+	lists       []string
+	listScheme  string
+	probeURL    string
+	state       string
+	allowDelete int
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, Secret and FleetConfiguration; may be repeated (required)")
+	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, Secret and FleetConfiguration; may be repeated")
 	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` of further Secrets, laid out as NAMESPACE/NAME/KEY")
-	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the first -f file's name with the extension .db)")
+	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV with a header; may be repeated")
+	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
+	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
+	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
+	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
+}
+
+// filesNeedFlags refuses arguments, and names the flag that a file needs.
+func filesNeedFlags(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	flag := "-f"
+	if slices.Contains([]string{".txt", ".csv", ".tsv", ".list"}, strings.ToLower(filepath.Ext(args[0]))) {
+		flag = "--proxies"
+	}
+	return cli.Usagef("%s takes no arguments: name each file with a flag, as in \"%s %s %s\"", cmd.Name(), cmd.CommandPath(), flag, args[0])
 }
 
 func (d *documents) validate() error {
-	if len(d.files) == 0 {
-		return cli.Usagef("-f FILE is required: the YAML documents that declare the fleet")
+	switch {
+	case len(d.files)+len(d.lists) == 0:
+		return cli.Usagef("-f FILE is required for YAML documents, or --proxies FILE for a list of proxies")
+	case d.allowDelete < 0:
+		return cli.Usagef("--allow-delete must not be negative")
+	case len(d.lists) == 0 && d.listScheme+d.probeURL != "":
+		return cli.Usagef("--proxies-scheme and --proxies-probe-url need --proxies FILE")
+	case !slices.Contains([]proxy.Scheme{"", proxy.HTTP, proxy.HTTPS, proxy.SOCKS5, proxy.SOCKS5H}, proxy.Scheme(d.listScheme)):
+		return cli.Usagef("--proxies-scheme must be http, https or socks5h, not %q", d.listScheme)
+	}
+	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: d.probeURL})); ok {
+		return cli.Usagef("--proxies-probe-url %s", e.Problem)
 	}
 	return nil
 }
 
 func (d *documents) sources() manifest.Sources {
-	return manifest.Sources{Files: d.files, SecretsDir: d.secretsDir}
+	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme)}
+	if d.probeURL != "" {
+		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}
+	}
+	return manifest.Sources{Files: d.files, SecretsDir: d.secretsDir, Lists: lists}
 }
 
-// statePath is the file that the fleet keeps its records in.
-func (d *documents) statePath() string { return cmp.Or(d.state, withoutExtension(d.files[0])+".db") }
+func (d *documents) statePath() string {
+	return cmp.Or(d.state, withoutExtension(slices.Concat(d.files, d.lists)[0])+".db")
+}
 
 // providerDir is the directory in which each provider may have one of its own.
 func (d *documents) providerDir() string { return withoutExtension(d.statePath()) + ".d" }
 
 func withoutExtension(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
 
-// load reads the documents, and returns all that is wrong with them, down to the configuration of the providers. It changes
-// nothing: what it opens is to be looked at only.
+// load reads the documents, and returns all their problems, including those of the providers' configuration. It changes
+// nothing; the returned providers are only for validation.
 func (d *documents) load(types map[string]ProviderType) (*manifest.Set, map[string]provider.Provider, error) {
 	set, err := manifest.Load(d.sources())
 	if err != nil {
@@ -65,10 +103,10 @@ func (d *documents) load(types map[string]ProviderType) (*manifest.Set, map[stri
 	return set, providers, nil
 }
 
-// notKnown stands for the identity of a fleet in providers that are to be looked at only.
+// notKnown is the identity of the fleet in providers that are only for validation.
 const notKnown = "not-known-yet"
 
-// configuration returns that of a set, or an empty one where no document holds it.
+// configuration returns the FleetConfiguration of a set, or an empty one.
 func configuration(set *manifest.Set) *manifest.Configuration {
 	return cmp.Or(set.Configuration, &manifest.Configuration{})
 }

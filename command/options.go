@@ -25,7 +25,6 @@ type runOptions struct {
 	documents
 	leases        string
 	documentsPoll time.Duration
-	allowDelete   int
 
 	listen            string
 	tokenFile         string
@@ -44,7 +43,6 @@ type runOptions struct {
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
 	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns (default: the state file's name with the extension .leases.db)")
-	flags.IntVar(&o.allowDelete, "allow-delete", 0, "`N` proxies may vanish from the documents at the start (default: 3, or a fifth of them)")
 	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
@@ -56,8 +54,6 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
-	file := flags.Lookup("file")
-	file.Usage = strings.Replace(file.Usage, "(required)", "(required without --kubernetes)", 1)
 	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most")
 	var mode pflag.FlagSet
 	o.program.Cluster.AddFlags(&mode)
@@ -125,7 +121,7 @@ const minCheckInterval = 10 * time.Second
 func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	names, why := o.clusterFlags, "only with --kubernetes"
 	if o.kubernetes {
-		names = []string{"state", "secrets-dir", "leases", "allow-delete", "documents-poll"}
+		names = []string{"state", "secrets-dir", "leases", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url"}
 		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster, and leases are in memory"
 	}
 	var given []string
@@ -154,8 +150,6 @@ func (o *runOptions) validate() error {
 		return cli.Usagef("--tls-cert-file and --tls-key-file go together")
 	case o.logLevel < slog.LevelDebug:
 		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
-	case o.allowDelete < 0:
-		return cli.Usagef("--allow-delete must not be negative")
 	case o.service.Health.Workers < 1:
 		return cli.Usagef("--health-workers must be at least 1")
 	case checks.Interval > 0 && checks.Interval < minCheckInterval:

@@ -150,3 +150,7 @@ func (r *replica) campaign(ctx context.Context) error {
 	stopStore()
 	return errors.Join(err, <-stopped)
 }
+
+func (r *replica) reload() {
+	r.log.Info("ignored SIGHUP: the objects of the cluster are watched, and a changed FleetConfiguration needs a restart")
+}

@@ -12,16 +12,22 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/logging"
 )
 
-const runHelp = `run keeps the fleet that YAML documents declare, and serves its HTTP API until it is interrupted.
+const runHelp = `run keeps the fleet that YAML documents or lists declare, and serves its HTTP API until it is interrupted.
+
+A list (--proxies) has an existing proxy on each line: host:port, host:port:user:pass, user:pass@host:port or
+scheme://user:pass@host:port. It may also be CSV with a header such as host,port,username,password.
 
 The documents have the format of kubectl apply: the kinds Proxy and Secret, and one FleetConfiguration. They are
 applied at the start and whenever a file changes; an invalid edit changes nothing. Records are kept in a state file,
 and leases in a lease file beside it, so the fleet continues after a crash.
 
 The first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the process at once.
-Instances that outlive the process keep running.`
+Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts as SIGTERM.`
 
-const runExamples = `  # A fleet for this machine only; its state is in fleet.db.
+const runExamples = `  # Probe and lease the proxies of a list.
+  proxyfleet run --proxies proxies.txt
+
+  # A fleet for this machine only; its state is in fleet.db.
   proxyfleet run -f fleet.yaml
 
   # A fleet for other machines, whose clients must send the token.
@@ -41,11 +47,11 @@ const clusterExample = `
 func newRun(p Program) *cobra.Command {
 	o := runOptions{program: p}
 	cmd := &cobra.Command{
-		Use:     "run -f FILE...",
-		Short:   "Run the fleet that documents declare",
+		Use:     "run (-f FILE | --proxies FILE)...",
+		Short:   "Run the fleet that documents or lists declare",
 		Long:    runHelp,
 		Example: runExamples,
-		Args:    cobra.NoArgs,
+		Args:    filesNeedFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.refuseOtherMode(cmd.Flags()); err != nil {
 				return err
@@ -69,6 +75,8 @@ func newRun(p Program) *cobra.Command {
 type server interface {
 	// run serves until ctx ends or a part fails, and then closes the server. It is called once.
 	run(ctx context.Context) error
+	// reload asks the server to read its files again. It does not block, and may be called at any time.
+	reload()
 }
 
 func openServer(ctx context.Context, o runOptions, log *slog.Logger) (server, error) {
@@ -80,6 +88,8 @@ func openServer(ctx context.Context, o runOptions, log *slog.Logger) (server, er
 
 // runServer opens a server and runs it until ctx ends.
 func runServer(ctx context.Context, o runOptions, log *slog.Logger) error {
+	ctx, reloads, stopHangups := handleHangups(ctx, log)
+	defer stopHangups()
 	s, err := openServer(ctx, o, log)
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -88,6 +98,7 @@ func runServer(ctx context.Context, o runOptions, log *slog.Logger) error {
 	case err != nil:
 		return err
 	}
+	go forEachSignal(ctx, reloads, s.reload)
 	stop := context.AfterFunc(ctx, func() { log.Info("ending", "timeout", o.shutdownTimeout.String()) })
 	defer stop()
 	return runWithShutdownTimeout(ctx, o.shutdownTimeout, s.run)

@@ -36,7 +36,7 @@ func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*stand
 		return nil, errors.Join(err, s.discard())
 	}
 	fleet := s.service.State().Fleet()
-	if s.configuration.FleetID == "" {
+	if s.configuration.FleetID == "" && len(o.files) > 0 {
 		log.Info("the documents declare no fleetID: the state file keeps a generated one", "fleet", fleet)
 	}
 	s.announce("fleet", fleet, "state", o.statePath(), "leases", o.leasesPath())
@@ -48,6 +48,7 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	o, secrets := s.options, manifest.NewSecrets()
 	c := s.serviceConfig()
 	c.StateFile, c.LeaseFile, c.ProviderDir, c.Secrets = o.statePath(), o.leasesPath(), o.providerDir(), secrets
+	c.API.Warnings = s.warnings
 	if s.service, err = service.New(c); err != nil {
 		return err
 	}
@@ -56,7 +57,22 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.metrics.ReadDocuments(s.hasUnappliedEdit); err != nil {
+		return err
+	}
 	return s.applier.Apply(ctx, set)
+}
+
+func (s *standalone) reload() { s.applier.Reload() }
+
+func (s *standalone) hasUnappliedEdit() bool { return len(s.applier.Problems()) > 0 }
+
+// warnings omits the problems themselves: they quote the files, and /readyz needs no token.
+func (s *standalone) warnings() []string {
+	if !s.hasUnappliedEdit() {
+		return nil
+	}
+	return []string{"The latest edit of the documents or lists is not applied; the log of the server has the reason."}
 }
 
 // run keeps the fleet and serves it until ctx ends or a part fails.

@@ -2,54 +2,68 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
+const validateHelp = `validate reports what run would refuse, and changes nothing. It also warns of likely mistakes, of skipped
+lines of a list, and of proxies that could not be created as declared.
+
+If the state file exists, validate compares the files with it, to find too many deletions and changes of mode or
+fleetID. If a running fleet holds the state file, validate asks the server at --server for the state. If that
+fails, it warns that it checked the documents alone.`
+
 func newValidate(types map[string]ProviderType) *cobra.Command {
 	var d documents
 	cmd := &cobra.Command{
-		Use:   "validate -f FILE...",
-		Short: "Check documents without applying them",
-		Long: `validate says all that is wrong with documents, down to the configuration of the providers: all that run
-would refuse before it changes anything. It may be used while a fleet runs on the same files.
-
-It warns of proxies that would be declared and could not be made as they are.`,
-		Example: `  proxyfleet validate -f fleet.yaml`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := d.validate(); err != nil {
-				return err
-			}
-			set, providers, err := d.load(types)
-			if err != nil {
-				return err
-			}
-			doubts, err := rehearse(cmd.Context(), set, providers)
-			if err != nil {
-				return err
-			}
-			for _, doubt := range doubts {
-				cli.PrintError(cmd.ErrOrStderr(), doubt)
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d\n", len(set.Proxies), len(set.Secrets), len(providers))
-			return nil
-		},
+		Use:     "validate (-f FILE | --proxies FILE)...",
+		Short:   "Check documents and lists without applying them",
+		Long:    validateHelp,
+		Example: "  proxyfleet validate -f fleet.yaml\n  proxyfleet validate --proxies proxies.txt",
+		Args:    filesNeedFlags,
 	}
 	d.addFlags(cmd.Flags())
+	backup := remote.StateDownloader(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := d.validate(); err != nil {
+			return err
+		}
+		set, providers, err := d.load(types)
+		if err != nil {
+			return err
+		}
+		warnings, err := dryRun(cmd.Context(), set, providers)
+		if err != nil {
+			return err
+		}
+		err = stateCheck{path: d.statePath(), allowDelete: d.allowDelete, backup: backup}.check(cmd.Context(), set)
+		if errors.Is(err, errStateUnavailable) {
+			warnings, err = append(warnings, err), nil
+		}
+		for _, warning := range slices.Concat(set.Warnings, warnings) {
+			cli.PrintError(cmd.ErrOrStderr(), fmt.Errorf("warning: %w", warning))
+		}
+		if err == nil {
+			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d\n", len(set.Proxies), len(set.Secrets), len(providers))
+		}
+		return err
+	}
 	return cmd
 }
 
-// rehearse applies a set to a store that is thrown away, and returns a warning for each proxy that could not be made.
-func rehearse(ctx context.Context, set *manifest.Set, providers map[string]provider.Provider) (doubts []error, err error) {
+// dryRun applies a set to a temporary store, and returns a warning for each proxy that could not be created.
+func dryRun(ctx context.Context, set *manifest.Set, providers map[string]provider.Provider) (warnings []error, err error) {
 	secrets := manifest.NewSecrets()
-	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "rehearsal", Secrets: secrets})
+	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "dry-run", Secrets: secrets})
 	applier, err := manifest.NewApplier(manifest.ApplierConfig{Store: store, Secrets: secrets})
 	if err != nil {
 		return nil, err
@@ -67,24 +81,24 @@ func rehearse(ctx context.Context, set *manifest.Set, providers map[string]provi
 			err = plan(p, in, providers)
 		}
 		if err != nil {
-			doubts = append(doubts, fmt.Errorf("warning: Proxy %v: %w", p.Key, err))
+			warnings = append(warnings, fmt.Errorf("Proxy %v: %w", p.Key, err))
 		}
 	}
-	return doubts, nil
+	return warnings, nil
 }
 
-// plan returns why a proxy that is to be made cannot be, as far as that is known without asking anybody.
+// plan returns why a Managed proxy cannot be created, as far as its provider knows without calling the backend.
 func plan(p *proxy.Proxy, in proxy.Inputs, providers map[string]provider.Provider) error {
 	spec := p.Spec.Canonical()
 	if spec.Mode != proxy.Managed {
 		return nil
 	}
-	made, ok := providers[spec.Provider]
+	configured, ok := providers[spec.Provider]
 	if !ok {
 		return fmt.Errorf("spec.provider: no provider %q is configured", spec.Provider)
 	}
-	_, err := made.Plan(provider.Request{
-		Name:        "proxy-rehearsal",
+	_, err := configured.Plan(provider.Request{
+		Name:        "proxy-dry-run",
 		Placement:   provider.Placement(spec.Placement),
 		Port:        int(spec.Port),
 		CloudInit:   in.CloudInit,

@@ -49,7 +49,7 @@ func Open(c Config) (*bbolt.DB, error) {
 	}
 	db, err := open(c)
 	if errors.Is(err, bbolterrors.ErrTimeout) {
-		err = errors.New("is in use by another process")
+		err = ErrInUse
 	}
 	return db, err
 }

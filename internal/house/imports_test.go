@@ -62,7 +62,9 @@ var house = rules{
 			"a store serves the contract of proxy, and works without the reconciler"},
 		{"./internal/boltfile", "go.etcd.io/bbolt/...",
 			"two files are bbolt's, and both need the same checks, whatever they hold"},
-		{"./manifest", "./secret ./proxy sigs.k8s.io/yaml sigs.k8s.io/json go.yaml.in/yaml/v2 github.com/fsnotify/fsnotify",
+		{"./manifest/internal/proxylist", "./proxy",
+			"the syntax of lists needs only the endpoint of the model"},
+		{"./manifest", "./secret ./proxy ./manifest/internal/proxylist go.yaml.in/yaml/v3",
 			"documents become declarations and secrets of the model; it works without the reconciler"},
 
 		{"./provider/local", "./secret ./provider",

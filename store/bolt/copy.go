@@ -1,0 +1,31 @@
+package bolt
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/proxyfleet/fleet/internal/boltfile"
+)
+
+// ErrInUse is in the tree of the error for a state file that another process has open.
+var ErrInUse = boltfile.ErrInUse
+
+// Copy writes the state file at path to w, as [Store.Backup] does. Unlike [Open], it neither creates nor migrates the file.
+func Copy(w io.Writer, path string) error {
+	if err := boltfile.Copy(w, boltfile.Config{Path: path, Kind: "state", Options: bbolt.Options{Timeout: time.Millisecond}}); err != nil {
+		return fmt.Errorf("state file %s: %w", path, err)
+	}
+	return nil
+}
+
+// BelongsTo reports whether the state file at path is that of a fleet, even if another process has it open. bbolt cannot read
+// such a file, so BelongsTo searches its bytes for the sealed identity. A concurrent write can cause a false negative.
+func BelongsTo(path, fleet string) bool {
+	data, err := os.ReadFile(path)
+	return err == nil && bytes.Contains(data, append([]byte(keyFleet), seal([]byte(fleet))...))
+}
