@@ -13,8 +13,8 @@ import (
 	"github.com/proxyfleet/fleet/manifest"
 )
 
-// Connections that are left open at the address of the metrics, as many as it has places for, keep no probe of a kubelet from its
-// answer, whether they have asked for something or not. A kubelet waits for five seconds, a few times; a busy machine gets eight.
+// Idle connections that fill the metrics address do not block the kubelet's probes. A kubelet waits five seconds; the test allows
+// eight for a busy machine.
 func TestProbesAreAnswered(t *testing.T) {
 	o := newOptions(t)
 	o.metricsListen = "127.0.0.1:0"

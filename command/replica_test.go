@@ -122,7 +122,7 @@ type testReplica struct {
 	ended   chan error
 }
 
-// newReplica makes one in the folder of the test. The port of its API is taken, and nobody serves there.
+// newReplica makes a replica that has bound the port of its API but does not serve yet.
 func newReplica(t *testing.T, configuration *manifest.Configuration, types map[string]ProviderType) *testReplica {
 	t.Helper()
 	return newReplicaWith(t, newOptions(t), access{}, configuration, types)
@@ -199,8 +199,8 @@ func forwardProxy(t *testing.T) *httptest.Server {
 	return s
 }
 
-// A replica answers for the proxies all the time and leases while it leads. What a term has granted ends with it, and whoever
-// waits or holds something is told so; nothing of a term is left when the next begins, or when the process ends.
+// A replica always lists proxies, and grants leases while it leads. Leases, waiting requests, series and goroutines of a term end
+// with it.
 func TestTerms(t *testing.T) {
 	forward := forwardProxy(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -237,7 +237,7 @@ func TestTerms(t *testing.T) {
 			waited := r.wait()
 			r.elector.lose <- struct{}{}
 			if w := <-waited; w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
-				t.Errorf("who waits when a term ends is told %d %s", w.Code, w.Body)
+				t.Errorf("a request that waits when a term ends gets %d %s", w.Code, w.Body)
 			}
 			synctest.Wait()
 			if w := r.ask("POST /v1/leases/"+lease+"/renew", "{}"); w.Code != http.StatusServiceUnavailable {
@@ -247,7 +247,7 @@ func TestTerms(t *testing.T) {
 				t.Errorf("after term %d, pruned %d times:\n%s", term, r.checks.pruned.Load(), text)
 			}
 			if n := strings.Count(r.journal.String(), `level=WARN msg="the term has ended: its leases and cooldowns are lost" leases=1`); n != term {
-				t.Errorf("%d terms have ended loudly, not %d:\n%s", n, term, r.journal)
+				t.Errorf("%d terms have logged their lost leases, not %d:\n%s", n, term, r.journal)
 			}
 		}
 		r.elector.elect <- struct{}{}
@@ -255,7 +255,7 @@ func TestTerms(t *testing.T) {
 		waited := r.wait()
 		close(r.ending) // requests end first
 		if w := <-waited; w.Code != http.StatusServiceUnavailable {
-			t.Errorf("who waits when the process ends is told %d %s", w.Code, w.Body)
+			t.Errorf("a request that waits when the process ends gets %d %s", w.Code, w.Body)
 		}
 		if w := r.ask("POST /v1/leases/"+between(granted, `"leaseID":"`, `"`)+"/renew", "{}"); w.Code != http.StatusOK {
 			t.Errorf("while requests end: %d %s", w.Code, w.Body)
@@ -268,7 +268,7 @@ func TestTerms(t *testing.T) {
 	})
 }
 
-// wait has somebody wait for a lease, and returns where the answer will be.
+// wait starts a request that waits for a lease, and returns the channel of its answer.
 func (r *testReplica) wait() <-chan *httptest.ResponseRecorder {
 	answered := make(chan *httptest.ResponseRecorder)
 	go func() { answered <- r.ask("POST /v1/leases", `{"waitSeconds":60}`) }()
@@ -317,7 +317,7 @@ func TestUnsyncedReplica(t *testing.T) {
 	})
 }
 
-// What takes its time to be read may be given up by the process.
+// A replica shuts down cleanly before its store has read the records.
 func TestUnsyncedReplicaEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, &manifest.Configuration{}, nil)
@@ -330,7 +330,7 @@ func TestUnsyncedReplicaEnds(t *testing.T) {
 	})
 }
 
-// hanging is a provider that ends when it wants to.
+// hanging is a provider whose Run ignores its context.
 type hanging struct {
 	provider.Provider
 	begun, end chan struct{}
@@ -342,7 +342,7 @@ func (s hanging) Run(context.Context) error {
 	return nil
 }
 
-// A term of which something does not end must have no next one beside it: the process ends instead.
+// A term that does not stop in time ends the process, so that two terms never overlap in it.
 func TestTermThatDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := hanging{begun: make(chan struct{}), end: make(chan struct{})}
@@ -374,7 +374,7 @@ func TestTermThatCannotBegin(t *testing.T) {
 	})
 }
 
-// A fleet that sees one namespace does not sweep, and says why to whoever asks, unless it is told that all is its own.
+// With one namespace, garbage collection is off and the API gives the reason, unless a flag allows it.
 func TestNamespacedSweeper(t *testing.T) {
 	for _, allowed := range []bool{false, true} {
 		t.Run(fmt.Sprint(allowed), func(t *testing.T) {
@@ -408,7 +408,7 @@ func TestNamespacedSweeper(t *testing.T) {
 	}
 }
 
-// A replica names the leader to nobody but itself: the scheme is that of its own API.
+// A replica forwards only to another replica, with the scheme of its own API.
 func TestLeaderOfOthers(t *testing.T) {
 	r := newReplica(t, &manifest.Configuration{}, nil)
 	for _, test := range []struct {
@@ -432,7 +432,7 @@ func TestBackupOfACluster(t *testing.T) {
 	}
 }
 
-// Objects of the cluster are not declared by documents, which would be read once and then forgotten.
+// A replica refuses documents of proxies and Secrets, which it would never apply.
 func TestDocumentsOfACluster(t *testing.T) {
 	const conf = "apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\nfleetID: home\n"
 	const one = "---\napiVersion: crawl.example.com/v1alpha1\nkind: Proxy\nmetadata: {name: one}\nspec: {provider: x}\n"

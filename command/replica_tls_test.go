@@ -44,8 +44,7 @@ func certify(t *testing.T, cert, key string) {
 	}
 }
 
-// Replicas with TLS and a token speak to each other with both: the leader answers who knows the token, and a replica tells a
-// token to nobody who shows another certificate than its own.
+// Forwarded requests use TLS and the client's token. A replica forwards only to a leader with the same certificate.
 func TestReplicasSpeakTLS(t *testing.T) {
 	dir := t.TempDir()
 	o := newOptions(t)

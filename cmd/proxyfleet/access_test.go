@@ -81,8 +81,8 @@ func TestTokenAndTLS(t *testing.T) {
 	}
 }
 
-// Who may reach a fleet without a token by its name may also change it, if that is what was asked for.
-func TestOpenToEverybody(t *testing.T) {
+// With --insecure-no-token, a client may change the fleet under any host name.
+func TestInsecureNoToken(t *testing.T) {
 	s := startEmpty(t, "--listen", "0.0.0.0:0", "--insecure-no-token")
 	if r := s.cli("lease", "acquire"); r.code != 1 || !strings.Contains(r.stderr, "no proxy matches the selector") {
 		t.Errorf("at %s: got %+v", s.url, r)
@@ -100,11 +100,11 @@ func TestOpenToEverybody(t *testing.T) {
 	}
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusForbidden {
-		t.Errorf("a fleet of this machine alone answers %s to a name that somebody else resolves", answer.Status)
+		t.Errorf("a fleet of this machine alone answers %s to a name that a third party resolves", answer.Status)
 	}
 }
 
-// A token that no request could bear is refused by where it came from.
+// The error about an invalid token names its origin.
 func TestTokenOfTheEnvironmentIsNamed(t *testing.T) {
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration())

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A backup is a state file: whoever starts with it has the same fleet.
+// A backup is a state file: a server that starts from it has the same fleet.
 func TestBackup(t *testing.T) {
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration(), login("a"), declared{name: "one"}.String())

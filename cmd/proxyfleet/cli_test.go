@@ -90,7 +90,7 @@ func TestOperator(t *testing.T) {
 		t.Errorf("retry in another namespace: %+v", r)
 	}
 
-	// The provider goes out of the configuration: what it made cannot be deleted any more, and somebody must say so.
+	// The provider goes out of the configuration: what it made cannot be deleted any more, and an operator must skip the cleanup.
 	s.kill()
 	p.write("fleet.yaml", strings.Replace(p.configuration(), "name: here", "name: there", 1), login("a"))
 	s = p.start("--state", p.path("state.db"))
@@ -101,7 +101,7 @@ func TestOperator(t *testing.T) {
 	s.awaitPhases(map[string]string{})
 }
 
-// Every command says what it is for, and nobody is greeted by an error.
+// Every command has a help text, and asking for it is no error.
 func TestHelp(t *testing.T) {
 	for _, args := range [][]string{{}, {"get", "--help"}, {"lease", "--help"}, {"run", "--help"}, {"help", "lease", "acquire"}, {"version"}} {
 		if r := call(t, args...); r.code != 0 || r.stdout == "" || r.stderr != "" {

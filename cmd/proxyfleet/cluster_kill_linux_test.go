@@ -13,7 +13,7 @@ import (
 )
 
 // Of two replicas the one that leads is killed, stopped for longer than it may, or cut off from the API server, wherever something
-// is half done. The other one takes over: no instance is doubled, and after one sweep none is without an owner; what nobody
+// is half done. The other one takes over: no instance is doubled, and after one sweep none is without an owner; what the test never
 // touches is Ready all the time and keeps its instance; both are read from throughout; leases are granted again within one
 // failover, and the log says that the earlier ones are lost.
 //
@@ -22,13 +22,13 @@ func TestLeaders(t *testing.T) {
 	t.Parallel()
 	kills := number("KILLS", 8)
 	worlds := min(5, max(1, kills/50))
-	r := newRealm(t, cluster.Config{})
+	r := newClusterEnv(t, cluster.Config{})
 	total := tally{}
 	t.Run("worlds", func(t *testing.T) {
 		world := func(name string, points func() []end, times int) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				m := newReign(t, r.cluster, name, "--namespace", name, "--gc-allow-namespaced", "--gc-interval", "1h")
+				m := newClusterWorld(t, r.cluster, name, "--namespace", name, "--gc-allow-namespaced", "--gc-interval", "1h")
 				m.begin()
 				m.run(points, times)
 				total.add(m.counted, len(m.cloud.History()))
@@ -47,11 +47,11 @@ func TestLeaders(t *testing.T) {
 // was.
 type end struct {
 	name string
-	meet func(*reign) (hit string)
+	meet func(*clusterWorld) (hit string)
 }
 
 // run ends leaders as often as that, and audits the world after every ten times and at the end.
-func (m *reign) run(ends func() []end, times int) {
+func (m *clusterWorld) run(ends func() []end, times int) {
 	var due []end
 	for n := range times {
 		if len(due) == 0 {
@@ -85,25 +85,25 @@ func (m *reign) run(ends func() []end, times int) {
 // deaths are the points at which leaders are killed.
 func deaths() []end {
 	all := []end{
-		{"a random moment", (*reign).atRandom},
-		{"a random moment", (*reign).atRandom},
-		{"the first seconds of a term", (*reign).atStart},
-		{"the first seconds of a term", (*reign).atStart},
+		{"a random moment", (*clusterWorld).atRandom},
+		{"a random moment", (*clusterWorld).atRandom},
+		{"the first seconds of a term", (*clusterWorld).atStart},
+		{"the first seconds of a term", (*clusterWorld).atStart},
 	}
 	for when, how := range []string{before: "sent, and never done", during: "sent, and done when the leader was dead", after: "done, and not answered"} {
 		for _, call := range []struct{ name, method string }{{"a create", http.MethodPost}, {"a delete", http.MethodDelete}} {
-			all = append(all, end{call.name, func(m *reign) string {
+			all = append(all, end{call.name, func(m *clusterWorld) string {
 				return m.killed(m.atCall(moment(when), call.method, call.name+": "+how, (*replica).fell))
 			}})
 		}
 	}
 	for n := range 5 {
 		all = append(all,
-			end{"a write", func(m *reign) string { m.wanted(); return m.atWrite(n+1, "declared", m.pick(false), m.declare) }},
-			end{"a write", func(m *reign) string { return m.atWrite(n+1, "moved", m.pick(true), m.move) }})
+			end{"a write", func(m *clusterWorld) string { m.wanted(); return m.atWrite(n+1, "declared", m.pick(false), m.declare) }},
+			end{"a write", func(m *clusterWorld) string { return m.atWrite(n+1, "moved", m.pick(true), m.move) }})
 	}
 	for n := range 2 {
-		all = append(all, end{"a write", func(m *reign) string {
+		all = append(all, end{"a write", func(m *clusterWorld) string {
 			m.spared()
 			return m.atWrite(n+1, "deleted", m.pick(true), m.undeclare)
 		}})
@@ -113,10 +113,10 @@ func deaths() []end {
 
 // absences are the ways in which leaders cannot lead, and live.
 func absences() []end {
-	atRandom := func(m *reign, act func(*replica)) *replica {
+	atRandom := func(m *clusterWorld, act func(*replica)) *replica {
 		leader, _ := m.leader()
 		for range m.random.IntN(4) {
-			m.stir()
+			m.disturb()
 			<-time.After(m.moment(300 * time.Millisecond))
 		}
 		act(leader)
@@ -129,19 +129,19 @@ func absences() []end {
 		"frozen":  {func(r *replica) { r.way.Freeze() }, func(r *replica) { r.way.Mend() }},
 	} {
 		all = append(all,
-			end{what, func(m *reign) string {
+			end{what, func(m *clusterWorld) string {
 				return m.away(atRandom(m, absence.leave), absence.back, what+" at a random moment")
 			}},
-			end{what, func(m *reign) string {
+			end{what, func(m *clusterWorld) string {
 				gone, hit := m.atCall(after, http.MethodPost, what+" when a create is done", absence.leave)
 				return m.away(gone, absence.back, hit)
 			}},
-			end{what, func(m *reign) string {
+			end{what, func(m *clusterWorld) string {
 				gone, hit := m.atCall(after, http.MethodDelete, what+" when a delete is done", absence.leave)
 				return m.away(gone, absence.back, hit)
 			}})
 	}
-	return append(all, end{"cut off", func(m *reign) string {
+	return append(all, end{"cut off", func(m *clusterWorld) string {
 		leader := atRandom(m, func(r *replica) { r.way.Cut() })
 		<-time.After(m.moment(4 * time.Second))
 		leader.way.Mend()
@@ -164,7 +164,7 @@ func (r *replica) resume() { r.signal(syscall.SIGCONT) }
 
 // killed has the other replica take over from a leader that is dead, and starts another one in its place. Where none was killed,
 // hit is "".
-func (m *reign) killed(dead *replica, hit string) string {
+func (m *clusterWorld) killed(dead *replica, hit string) string {
 	m.t.Helper()
 	if hit == "" {
 		return ""
@@ -179,18 +179,18 @@ func (m *reign) killed(dead *replica, hit string) string {
 }
 
 // other returns the other replica.
-func (m *reign) other(r *replica) *replica {
+func (m *clusterWorld) other(r *replica) *replica {
 	if m.ways[0] == r.way {
 		return m.ways[1].replica
 	}
 	return m.ways[0].replica
 }
 
-func (m *reign) atRandom() string {
+func (m *clusterWorld) atRandom() string {
 	leader, _ := m.leader()
 	for range m.random.IntN(6) {
 		m.spared()
-		m.stir()
+		m.disturb()
 		<-time.After(m.moment(300 * time.Millisecond))
 	}
 	leader.fell()
@@ -198,23 +198,23 @@ func (m *reign) atRandom() string {
 }
 
 // atStart kills a leader, and the next one as soon as it leads, or soon after.
-func (m *reign) atStart() string {
+func (m *clusterWorld) atStart() string {
 	leader, next := m.leader()
 	leader.fell()
-	m.stir()
+	m.disturb()
 	m.free()
 	m.launch(leader.way)
 	m.join(leader.way)
 	eventually(m.t, func() string {
 		if !next.leads() && !leader.way.replica.leads() {
-			return "nobody leads"
+			return "there is no leader"
 		}
 		return ""
 	})
 	if !next.leads() {
 		next = leader.way.replica
 	}
-	m.stir()
+	m.disturb()
 	<-time.After(m.moment(time.Second))
 	next.fell()
 	m.counted["on the way to the first second of a term"]++
@@ -222,7 +222,7 @@ func (m *reign) atStart() string {
 }
 
 // atCall ends a leader at a call of the cloud.
-func (m *reign) atCall(when moment, method, hit string, act func(*replica)) (ended *replica, met string) {
+func (m *clusterWorld) atCall(when moment, method, hit string, act func(*replica)) (ended *replica, met string) {
 	m.t.Helper()
 	leader, _ := m.leader()
 	t := newTrap(when, method, func() { act(leader) })
@@ -235,7 +235,7 @@ func (m *reign) atCall(when moment, method, hit string, act func(*replica)) (end
 }
 
 // atWrite kills a leader when the n-th change of a proxy that follows a request is stored.
-func (m *reign) atWrite(n int, what, name string, request func(string)) string {
+func (m *clusterWorld) atWrite(n int, what, name string, request func(string)) string {
 	m.t.Helper()
 	leader, _ := m.leader()
 	sprung := make(chan struct{})
@@ -260,14 +260,14 @@ func (m *reign) atWrite(n int, what, name string, request func(string)) string {
 }
 
 // away has the other replica take over from a leader that lives and does not lead, lets that come back, and sees it follow.
-func (m *reign) away(gone *replica, back func(*replica), hit string) string {
+func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) string {
 	m.t.Helper()
 	if hit == "" {
 		return ""
 	}
 	m.succeeded(gone)
 	for range m.random.IntN(4) {
-		m.stir()
+		m.disturb()
 	}
 	<-time.After(m.moment(2 * time.Second))
 	back(gone)

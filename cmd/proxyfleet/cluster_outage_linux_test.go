@@ -23,13 +23,12 @@ import (
 // sweeps is the time from one search for instances that no proxy holds to the next, in a fleet that outlives outages.
 const sweeps = 2 * time.Second
 
-// The API server is away for long, or answers that everything is too old, or that somebody was faster each time, or knows other
-// objects than before: nothing that a proxy has is deleted or made twice, and nobody asks without end. What is asked for without
-// a change, and for the end of many, is counted.
+// The API server is down for long, expires watches, answers with conflicts, or has other objects than before. No live instance is
+// deleted or duplicated, and retries are bounded. The test counts the requests of an idle fleet and of a mass deletion.
 func TestOutages(t *testing.T) {
 	t.Parallel()
-	r := newRealm(t, cluster.Config{})
-	m := newReign(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s")
+	r := newClusterEnv(t, cluster.Config{})
+	m := newClusterWorld(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s")
 	m.begin()
 	m.withoutAPI()
 	m.expired()
@@ -40,7 +39,7 @@ func TestOutages(t *testing.T) {
 }
 
 // ids are the instances that there are.
-func (m *reign) ids() []int64 {
+func (m *clusterWorld) ids() []int64 {
 	var ids []int64
 	for _, i := range m.cloud.History() {
 		if i.State(time.Now()) != cloud.Gone {
@@ -52,7 +51,7 @@ func (m *reign) ids() []int64 {
 }
 
 // same holds the cloud to it that nothing was made or deleted since.
-func (m *reign) same(ids []int64, made int, while string) {
+func (m *clusterWorld) same(ids []int64, made int, while string) {
 	m.t.Helper()
 	if diff := cmp.Diff(ids, m.ids()); diff != "" || len(m.cloud.History()) != made {
 		m.t.Errorf("%s, instances were made or deleted, %d in all (-before +now):\n%s", while, len(m.cloud.History())-made, diff)
@@ -63,7 +62,7 @@ func (m *reign) same(ids []int64, made int, while string) {
 func (j *journal) lines() int { return strings.Count(j.String(), "\n") }
 
 // withoutAPI has no API server for 25 seconds: many sweeps, and more than a term.
-func (m *reign) withoutAPI() {
+func (m *clusterWorld) withoutAPI() {
 	const long = 25 * time.Second
 	leader, follower := m.leader()
 	before, made := m.ids(), len(m.cloud.History())
@@ -97,7 +96,7 @@ func (m *reign) withoutAPI() {
 }
 
 // refused sees that a replica grants no lease and says when to ask again.
-func (m *reign) refused(r *replica) error {
+func (m *clusterWorld) refused(r *replica) error {
 	answer, err := http.Post(r.url+"/v1/leases", "application/json", strings.NewReader(`{"target": "example.com"}`))
 	if err != nil {
 		return err
@@ -110,7 +109,7 @@ func (m *reign) refused(r *replica) error {
 }
 
 // audited sees the fleet be what it should, with the same instances, for some sweeps.
-func (m *reign) audited(ids []int64, made int, when string) {
+func (m *clusterWorld) audited(ids []int64, made int, when string) {
 	m.t.Helper()
 	leader, _ := m.leader()
 	m.calm(leader)
@@ -122,7 +121,7 @@ func (m *reign) audited(ids []int64, made int, when string) {
 }
 
 // expired cuts both replicas off, edits, and has the API server know nothing from before when they come back: their watches cannot go on.
-func (m *reign) expired() {
+func (m *clusterWorld) expired() {
 	before, made := m.ids(), len(m.cloud.History())
 	for _, w := range m.ways {
 		w.Cut()
@@ -146,7 +145,7 @@ func (m *reign) expired() {
 }
 
 // requests counts what the replicas have asked of the API server since a time.
-func (m *reign) requests(since time.Time) map[string]int {
+func (m *clusterWorld) requests(since time.Time) map[string]int {
 	m.t.Helper()
 	events, err := m.cluster.Audit()
 	if err != nil {
@@ -165,8 +164,8 @@ func (m *reign) requests(since time.Time) map[string]int {
 	return counts
 }
 
-// contended has somebody else write each proxy all the time, while proxies are declared, moved and deleted.
-func (m *reign) contended() {
+// contended has another client write each proxy all the time, while proxies are declared, moved and deleted.
+func (m *clusterWorld) contended() {
 	begun := time.Now()
 	ctx, stop := context.WithCancel(m.t.Context())
 	var writers sync.WaitGroup
@@ -190,16 +189,16 @@ func (m *reign) contended() {
 	stop()
 	writers.Wait()
 	counts := m.requests(begun)
-	m.t.Logf("%v of writes by somebody else: %v", time.Since(begun).Round(time.Second), counts)
+	m.t.Logf("%v of writes by another client: %v", time.Since(begun).Round(time.Second), counts)
 	if counts["conflicts"] == 0 {
-		m.t.Error("nobody was in the way of anybody")
+		m.t.Error("no write had a conflict")
 	}
 	leader, _ = m.leader()
 	m.calm(leader)
 }
 
 // steady counts what is asked for while nothing changes.
-func (m *reign) steady() {
+func (m *clusterWorld) steady() {
 	long := 15 * time.Second
 	if number("KILLS", 0) > 100 {
 		long = time.Minute
@@ -236,7 +235,7 @@ func (m *reign) steady() {
 }
 
 // statuses are those of all proxies, but for what a probe measures, as the API server has them.
-func (m *reign) statuses() map[string]any {
+func (m *clusterWorld) statuses() map[string]any {
 	m.t.Helper()
 	list, err := m.at("proxies").List(m.t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -253,14 +252,14 @@ func (m *reign) statuses() map[string]any {
 }
 
 // crowd declares many proxies, that exist already and that are made, and deletes them at once.
-func (m *reign) crowd() {
+func (m *clusterWorld) crowd() {
 	externals, managed := 200, 10
 	if number("KILLS", 0) > 100 {
 		externals, managed = 1000, 200
 	}
 	begun := time.Now()
 	m.declareMany(externals, func(n int) string {
-		return external(fmt.Sprintf("crowd-e%d", n), "http", "127.0.0.1:1", "", "") + // nobody listens there
+		return external(fmt.Sprintf("crowd-e%d", n), "http", "127.0.0.1:1", "", "") + // a closed port
 			"  healthCheck: {interval: 10m, failureThreshold: 1}\n"
 	})
 	m.declareMany(managed, func(n int) string {
@@ -311,7 +310,7 @@ func (m *reign) crowd() {
 }
 
 // declareMany applies as many documents, ten at a time, with a label that they have in common.
-func (m *reign) declareMany(count int, document func(n int) string) {
+func (m *clusterWorld) declareMany(count int, document func(n int) string) {
 	m.t.Helper()
 	var all sync.WaitGroup
 	for worker := range 10 {
@@ -327,7 +326,7 @@ func (m *reign) declareMany(count int, document func(n int) string) {
 }
 
 // crowdOf returns the many proxies that a replica knows.
-func (m *reign) crowdOf(r *replica) map[string]client.Proxy {
+func (m *clusterWorld) crowdOf(r *replica) map[string]client.Proxy {
 	m.t.Helper()
 	all := r.list()
 	for name := range m.proxies {
@@ -337,8 +336,8 @@ func (m *reign) crowdOf(r *replica) map[string]client.Proxy {
 }
 
 // otherUIDs has all proxies be declared anew while no replica runs, as after a restore of what was declared: then none of the instances that there
-// are has a proxy. All of them are held back, until somebody says that they may go.
-func (m *reign) otherUIDs() {
+// are has a proxy. All of them are held back, until an operator allows their deletion.
+func (m *clusterWorld) otherUIDs() {
 	old, count := m.ids(), len(m.proxies)
 	m.unwatch()
 	for _, w := range m.ways {
@@ -361,7 +360,7 @@ func (m *reign) otherUIDs() {
 	leader, follower := m.leader()
 	leader.await(count, "Ready")
 	<-time.After(3 * sweeps)
-	if r := follower.cli("gc"); r.code != 1 || !strings.Contains(r.stdout, fmt.Sprintf("%d listed, 0 deleted, %d held back by the brake", 2*count, count)) {
+	if r := follower.cli("gc"); r.code != 1 || !strings.Contains(r.stdout, fmt.Sprintf("%d listed, 0 deleted, %d held back", 2*count, count)) {
 		m.t.Errorf("a sweep that would delete half of what there is: %+v", r)
 	}
 	if kept := slices.DeleteFunc(m.ids(), func(id int64) bool { return !slices.Contains(old, id) }); len(kept) != count {

@@ -28,9 +28,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// reign is a fleet of two replicas whose proxies are objects in a namespace of a cluster and whose instances, at the example
+// clusterWorld is a fleet of two replicas whose proxies are objects in a namespace of a cluster and whose instances, at the example
 // cloud, outlive both.
-type reign struct {
+type clusterWorld struct {
 	*world
 	cluster   *cluster.Cluster
 	namespace string
@@ -38,7 +38,7 @@ type reign struct {
 	objects   dynamic.Interface
 	ways      [2]*way
 	readers   sync.WaitGroup
-	still     map[string]int64 // the instances of proxies that nobody touches, by name
+	still     map[string]int64 // the instances of untouched proxies, by name
 	founder   *replica         // the first that ever led
 	counted   map[string]int
 	slowest   time.Duration // from the end of a leader until leases were granted
@@ -56,18 +56,18 @@ type way struct {
 	replica    *replica
 }
 
-// replica is one that somebody reads from until it is known to be dying.
+// replica is one that the test reads from until it is known to be dying.
 type replica struct {
 	*server
 	way   *way
 	dying atomic.Bool
 }
 
-func newReign(t *testing.T, c *cluster.Cluster, namespace string, flags ...string) *reign {
+func newClusterWorld(t *testing.T, c *cluster.Cluster, namespace string, flags ...string) *clusterWorld {
 	t.Helper()
-	m := &reign{world: newWorld(t), cluster: c, namespace: namespace, flags: flags, counted: map[string]int{}, still: map[string]int64{}}
+	m := &clusterWorld{world: newWorld(t), cluster: c, namespace: namespace, flags: flags, counted: map[string]int{}, still: map[string]int64{}}
 	for n := range 2 {
-		m.proxies[fmt.Sprintf("still%d", n)] = &wish{declared: true, zone: "a"}
+		m.proxies[fmt.Sprintf("still%d", n)] = &desired{declared: true, zone: "a"}
 	}
 	rest, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
 	if err != nil {
@@ -95,7 +95,7 @@ providers:
 }
 
 // newWay opens a way to the API server that lasts as long as the test.
-func (m *reign) newWay() *way {
+func (m *clusterWorld) newWay() *way {
 	m.t.Helper()
 	relay, err := m.cluster.Relay()
 	if err != nil {
@@ -110,8 +110,8 @@ func (m *reign) newWay() *way {
 }
 
 // begin declares all proxies, starts both replicas, and waits until each proxy is Ready, and until no answer of the cloud is so old
-// that what nobody touches has yet to start in it.
-func (m *reign) begin() {
+// that the untouched proxies have yet to start in it.
+func (m *clusterWorld) begin() {
 	m.t.Helper()
 	m.apply(login("0"))
 	for name := range m.proxies {
@@ -145,7 +145,7 @@ func (m *reign) begin() {
 }
 
 // join waits until the replica of a way serves, and reads from it from now on.
-func (m *reign) join(w *way) {
+func (m *clusterWorld) join(w *way) {
 	m.t.Helper()
 	r := w.replica
 	m.serves(r)
@@ -153,7 +153,7 @@ func (m *reign) join(w *way) {
 }
 
 // launch starts a replica in place of the one that there was.
-func (m *reign) launch(w *way) {
+func (m *clusterWorld) launch(w *way) {
 	m.t.Helper()
 	w.replica = &replica{server: launch(m.t, append([]string{"--kubernetes", "--kubeconfig", w.kubeconfig, "-f", m.path("fleet.yaml"),
 		"--leader-election-namespace", m.namespace, "--gc-min-age", minAge.String(), "--requeue-interval", "50ms", "--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drift-poll", "500ms", "--first-retry", "100ms",
@@ -161,14 +161,14 @@ func (m *reign) launch(w *way) {
 }
 
 // serves waits until a replica is ready.
-func (m *reign) serves(r *replica) {
+func (m *clusterWorld) serves(r *replica) {
 	m.t.Helper()
 	r.serving()
 	eventually(m.t, r.ready)
 }
 
-// read lists the proxies of a replica for as long as it should answer. What nobody touches is Ready all the time.
-func (m *reign) read(r *replica) {
+// read lists the proxies of a replica for as long as it should answer. Untouched proxies are Ready all the time.
+func (m *clusterWorld) read(r *replica) {
 	untouched := client.Filter{Attributes: map[string]string{"touched": "false"}}
 	for {
 		all, err := r.client.ListProxies(m.t.Context(), untouched)
@@ -186,7 +186,7 @@ func (m *reign) read(r *replica) {
 			}
 		}
 		if ready != len(m.still) {
-			m.t.Errorf("a replica says of those that nobody touches: %+v", all)
+			m.t.Errorf("a replica says of the untouched proxies: %+v", all)
 			return
 		}
 		select {
@@ -198,7 +198,7 @@ func (m *reign) read(r *replica) {
 }
 
 // at returns where the API has objects of a kind.
-func (m *reign) at(resource string) dynamic.ResourceInterface {
+func (m *clusterWorld) at(resource string) dynamic.ResourceInterface {
 	where := map[string]schema.GroupVersionResource{
 		"proxies":    {Group: "crawl.example.com", Version: "v1alpha1", Resource: "proxies"},
 		"secrets":    {Version: "v1", Resource: "secrets"},
@@ -212,7 +212,7 @@ func (m *reign) at(resource string) dynamic.ResourceInterface {
 }
 
 // apply applies a document.
-func (m *reign) apply(document string) {
+func (m *clusterWorld) apply(document string) {
 	m.t.Helper()
 	if err := m.tryApply(document); err != nil {
 		m.t.Fatal(err)
@@ -220,7 +220,7 @@ func (m *reign) apply(document string) {
 }
 
 // tryApply does what kubectl apply --server-side does.
-func (m *reign) tryApply(document string) error {
+func (m *clusterWorld) tryApply(document string) error {
 	o := &unstructured.Unstructured{}
 	if err := yaml.Unmarshal([]byte(document), &o.Object); err != nil {
 		return err
@@ -231,7 +231,7 @@ func (m *reign) tryApply(document string) error {
 }
 
 // declare applies a proxy as it should be by now.
-func (m *reign) declare(name string) {
+func (m *clusterWorld) declare(name string) {
 	m.t.Helper()
 	p := m.proxies[name]
 	p.declared = true
@@ -241,7 +241,7 @@ func (m *reign) declare(name string) {
 }
 
 // undeclare deletes one, and does not wait until it is gone.
-func (m *reign) undeclare(name string) {
+func (m *clusterWorld) undeclare(name string) {
 	m.t.Helper()
 	m.proxies[name].declared = false
 	if err := m.at("proxies").Delete(m.t.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -250,7 +250,7 @@ func (m *reign) undeclare(name string) {
 }
 
 // move moves one to the other zone: its instance is deleted, and another one created.
-func (m *reign) move(name string) {
+func (m *clusterWorld) move(name string) {
 	m.t.Helper()
 	p := m.proxies[name]
 	p.zone = map[string]string{"a": "b", "b": "a"}[p.zone]
@@ -258,7 +258,7 @@ func (m *reign) move(name string) {
 }
 
 // pick returns a proxy that is declared or gone, and may be touched.
-func (m *reign) pick(declared bool) string {
+func (m *clusterWorld) pick(declared bool) string {
 	m.t.Helper()
 	var names []string
 	for name, p := range m.proxies {
@@ -273,8 +273,8 @@ func (m *reign) pick(declared bool) string {
 	return names[m.random.IntN(len(names))]
 }
 
-// removed says whether the object of a proxy is gone.
-func (m *reign) removed(name string) bool {
+// removed reports whether the object of a proxy is gone.
+func (m *clusterWorld) removed(name string) bool {
 	m.t.Helper()
 	_, err := m.at("proxies").Get(m.t.Context(), name, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
@@ -284,7 +284,7 @@ func (m *reign) removed(name string) bool {
 }
 
 // spared makes sure that one can be undeclared.
-func (m *reign) spared() {
+func (m *clusterWorld) spared() {
 	if m.count() <= len(m.proxies)-gone {
 		if name := m.pick(false); name != "" {
 			m.declare(name)
@@ -293,7 +293,7 @@ func (m *reign) spared() {
 }
 
 // wanted makes sure that one can be declared.
-func (m *reign) wanted() {
+func (m *clusterWorld) wanted() {
 	if m.count() == len(m.proxies) {
 		m.undeclare(m.pick(true))
 	}
@@ -305,8 +305,8 @@ func (m *reign) wanted() {
 	})
 }
 
-// stir edits something, or lets an instance die.
-func (m *reign) stir() {
+// disturb edits something, or lets an instance die.
+func (m *clusterWorld) disturb() {
 	m.t.Helper()
 	name := m.pick(true)
 	switch m.random.IntN(5) {
@@ -331,7 +331,7 @@ func (m *reign) stir() {
 }
 
 // watch hears of each change of a proxy until the end of the test.
-func (m *reign) watch() {
+func (m *clusterWorld) watch() {
 	m.t.Helper()
 	changes, err := m.at("proxies").Watch(m.t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -346,7 +346,7 @@ func (m *reign) watch() {
 				continue
 			}
 			if phase, _, _ := unstructured.NestedString(o.Object, "status", "phase"); m.still[o.GetName()] != 0 && phase != "Ready" {
-				m.t.Errorf("%s, which nobody touches, is %s", o.GetName(), phase)
+				m.t.Errorf("%s, which is untouched, is %s", o.GetName(), phase)
 			}
 			m.mu.Lock()
 			written := m.written
@@ -358,15 +358,15 @@ func (m *reign) watch() {
 	})
 }
 
-// hear has a function hear of each change of a proxy from now on; nil: nobody.
-func (m *reign) hear(written func(name string)) {
+// hear sets the function that receives each change of a proxy; nil removes it.
+func (m *clusterWorld) hear(written func(name string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.written = written
 }
 
 // leader waits until one of the replicas that live leads, and returns it and the other one.
-func (m *reign) leader() (leads, follows *replica) {
+func (m *clusterWorld) leader() (leads, follows *replica) {
 	m.t.Helper()
 	a, b := m.ways[0].replica, m.ways[1].replica
 	eventually(m.t, func() string {
@@ -376,7 +376,7 @@ func (m *reign) leader() (leads, follows *replica) {
 		case b.grantsLeases():
 			leads, follows = b, a
 		default:
-			return "nobody leads"
+			return "there is no leader"
 		}
 		return ""
 	})
@@ -393,7 +393,7 @@ func (r *replica) lastOfTerms() (last string) {
 	return last
 }
 
-// leads says whether it has a term, and grantsLeases whether that has come so far, as the log of one has it that is not dying.
+// leads reports whether it has a term, and grantsLeases whether that has come so far, as the log of one has it that is not dying.
 func (r *replica) leads() bool {
 	last := r.lastOfTerms()
 	return last != "" && !strings.Contains(last, "leads no more") && !r.dying.Load()
@@ -410,7 +410,7 @@ func (r *replica) fell() {
 }
 
 // free has the Lease of a leader that is dead be as if it had run out.
-func (m *reign) free() {
+func (m *clusterWorld) free() {
 	m.t.Helper()
 	body, err := json.Marshal(map[string]any{"spec": map[string]any{"holderIdentity": "", "leaseDurationSeconds": 1}})
 	if err != nil {
@@ -422,7 +422,7 @@ func (m *reign) free() {
 }
 
 // leases has a replica grant a lease, and gives it back.
-func (m *reign) leases(r *replica) {
+func (m *clusterWorld) leases(r *replica) {
 	m.t.Helper()
 	l := r.grants(lease.Request{Target: "example.com", Wait: 45 * time.Second})
 	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
@@ -431,8 +431,8 @@ func (m *reign) leases(r *replica) {
 }
 
 // succeeded waits until another replica than this one leads, and has said that the leases of the earlier leader are lost. Leases
-// are granted by then, whoever of those that live is asked.
-func (m *reign) succeeded(gone *replica) {
+// are granted by then, through every live replica.
+func (m *clusterWorld) succeeded(gone *replica) {
 	m.t.Helper()
 	begun := time.Now()
 	var leader *replica
@@ -462,7 +462,7 @@ func (m *reign) succeeded(gone *replica) {
 }
 
 // calm lets the cloud be fair, and waits until the fleet is what is declared.
-func (m *reign) calm(s *replica) {
+func (m *clusterWorld) calm(s *replica) {
 	m.t.Helper()
 	m.cloud.Heal()
 	eventually(m.t, func() string {
@@ -481,7 +481,7 @@ func (m *reign) calm(s *replica) {
 }
 
 // audit lets all calm down, makes one sweep, and looks at each instance that there is.
-func (m *reign) audit() {
+func (m *clusterWorld) audit() {
 	m.t.Helper()
 	leader, follower := m.leader()
 	m.calm(follower)
@@ -496,13 +496,13 @@ func (m *reign) audit() {
 	m.judge()
 	for name, id := range m.still {
 		if i := m.instance(m.uids[name]); i == nil || i.ID != id || i.State(time.Now()) != cloud.Running {
-			m.t.Fatalf("nobody touched %s, whose instance was %d and is %+v", name, id, i)
+			m.t.Fatalf("%s is untouched, but its instance was %d and is %+v", name, id, i)
 		}
 	}
 }
 
 // unowned says which instance is not the one of a proxy, or which proxy has none.
-func (m *reign) unowned() string {
+func (m *clusterWorld) unowned() string {
 	leader, _ := m.leader()
 	ports := map[string]int{}
 	for _, p := range leader.list() {

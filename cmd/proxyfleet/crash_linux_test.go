@@ -16,7 +16,7 @@ import (
 
 // A fleet is killed at each point at which something is half done: around a create, each write of its records, a delete, the
 // end of a record and a sweep. After a restart and one sweep, each instance is the one that a proxy holds, each proxy has one,
-// what nobody touched is what it was, and the instances of others are there.
+// untouched proxies are unchanged, and the instances of others are there.
 //
 // KILLS is how often, SEED repeats the decisions of an earlier run.
 func TestCrashMatrix(t *testing.T) {
@@ -71,7 +71,7 @@ type matrix struct {
 	mu      sync.Mutex // of s
 	s       *server
 	counted map[string]int
-	still   map[string]int64 // the instances of proxies that nobody touches, by name
+	still   map[string]int64 // the instances of untouched proxies, by name
 	foreign []int64          // instances that are none of the fleet's
 	orphans int              // how many were planted
 }
@@ -85,7 +85,7 @@ type point struct {
 func newMatrix(t *testing.T) *matrix {
 	m := &matrix{world: newWorld(t), counted: map[string]int{}, still: map[string]int64{}}
 	for n := range 2 {
-		m.proxies[fmt.Sprintf("still%d", n)] = &wish{declared: true, zone: "a"}
+		m.proxies[fmt.Sprintf("still%d", n)] = &desired{declared: true, zone: "a"}
 	}
 	m.foreign = append(m.foreign, m.plant("other", "foreign1", "a"), m.plant("", "foreign2", "b"))
 	m.write()
@@ -176,14 +176,14 @@ func (m *matrix) start() {
 	m.s = m.world.launch("--gc-min-age", minAge.String(), "--gc-interval", "1h")
 }
 
-// kill kills it, whoever asks.
+// kill kills the server, from any goroutine.
 func (m *matrix) kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.s.kill()
 }
 
-// awaits says whether something happens within a time in which it should.
+// awaits reports whether something happens within a time in which it should.
 func awaits(what <-chan struct{}) bool {
 	select {
 	case <-what:
@@ -205,7 +205,7 @@ func (m *matrix) pick(declared bool) string {
 	return names[m.random.IntN(len(names))]
 }
 
-// gone is how many proxies may be undeclared at a time, so that the brake on vanished documents has no say.
+// gone is how many proxies may be undeclared at a time, so that the deletion limit of the documents does not apply.
 const gone = 2
 
 // spared makes sure that one more may be undeclared.
@@ -341,7 +341,7 @@ func (m *matrix) plant(fleet, name, zone string) (id int64) {
 func (m *matrix) atSweep(when moment, method string, hits func(*http.Request, cloud.Spec) bool, hit string) string {
 	m.cloud.Heal()
 	if m.loose() > 0 {
-		m.audit() // else there are so many that the brake holds them
+		m.audit() // else there are so many that the deletion limit holds them
 	}
 	for range 2 {
 		m.plant("kills", fmt.Sprintf("orphan%d", m.orphans), "a")
@@ -363,7 +363,7 @@ func (m *matrix) loose() int {
 	n := 0
 	for _, i := range m.cloud.History() {
 		planted := strings.HasPrefix(i.Name, "orphan")
-		if (planted || m.strays[i.ID]) && i.State(time.Now()) != cloud.Gone {
+		if (planted || m.duplicates[i.ID]) && i.State(time.Now()) != cloud.Gone {
 			n++
 		}
 	}
@@ -407,13 +407,13 @@ func (m *matrix) late(back func()) string {
 	if !ok {
 		m.t.Error("the create did not come true")
 	}
-	m.strays[made.ID] = true
+	m.duplicates[made.ID] = true
 	m.s.kill()
 	m.start()
 	m.s.serving()
 	m.audit()
 	m.s.kill()
-	return "a create: it comes true long after, for nobody"
+	return "a create: it takes effect much later, as an orphan"
 }
 
 // audit lets all calm down, makes one sweep, and looks at each instance that there is.
@@ -431,12 +431,12 @@ func (m *matrix) audit() {
 	m.judge()
 	for name, id := range m.still {
 		if i := m.instance(m.uids[name]); i == nil || i.ID != id || i.State(time.Now()) != cloud.Running {
-			m.t.Fatalf("nobody touched %s, whose instance was %d and is %+v", name, id, i)
+			m.t.Fatalf("%s is untouched, but its instance was %d and is %+v", name, id, i)
 		}
 	}
 	for _, i := range m.cloud.History() {
 		if slices.Contains(m.foreign, i.ID) && i.State(time.Now()) != cloud.Running {
-			m.t.Fatalf("an instance of somebody else is %+v", i)
+			m.t.Fatalf("an instance of another owner is %+v", i)
 		}
 	}
 }

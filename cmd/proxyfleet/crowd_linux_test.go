@@ -33,7 +33,7 @@ import (
 // crowd is a large fleet in a cluster: External proxies, all of which are this process, and two replicas, each of which the API
 // server knows by a name of its own.
 type crowd struct {
-	*realm
+	*clusterEnv
 	size        int
 	interval    time.Duration // of probes
 	steady      time.Duration // for which nothing happens but probes
@@ -49,8 +49,8 @@ type crowd struct {
 	moves  int // those of one that stays Ready: its latency moved
 }
 
-// What a fleet costs its cluster, and how long it takes. Few proxies show what holds on any machine: how many requests there are.
-// With FIGURES=N there are N, probed as often as by default, and the log has all that docs/performance.md shows.
+// The load that a fleet puts on its cluster. With few proxies the test checks the number of requests. With FIGURES=N it runs N
+// proxies at the default probe interval, and logs the figures of docs/performance.md.
 func TestCrowd(t *testing.T) {
 	c := &crowd{size: 200, interval: time.Second, steady: 5 * time.Second, phases: map[string]proxy.Phase{}}
 	if n, err := strconv.Atoi(os.Getenv("FIGURES")); err == nil {
@@ -69,7 +69,7 @@ func TestCrowd(t *testing.T) {
 
 // begin starts the cluster and the proxies, and makes the users.
 func (c *crowd) begin(t *testing.T) {
-	c.realm = newRealm(t, cluster.Config{})
+	c.clusterEnv = newClusterEnv(t, cluster.Config{})
 	config, err := clientcmd.BuildConfigFromFlags("", c.cluster.Kubeconfig())
 	if err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func (c *crowd) declare() {
 }
 
 // account waits until each write that the replicas ever made is seen as a change of an object: there is none that changes
-// nothing. Nobody writes any more. Of what the end of a replica cut short nobody knows whether it was done.
+// nothing. All writes have ended. The outcome of a request that the end of a replica interrupted is unknown.
 func (c *crowd) account() {
 	c.t.Helper()
 	eventually(c.t, func() string {

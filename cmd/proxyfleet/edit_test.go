@@ -63,7 +63,7 @@ func TestEdits(t *testing.T) {
 		write()
 		eventually(t, func() string {
 			if list := s.cli("get", "proxies").stdout; !strings.Contains(list, unknown) {
-				return "nobody tells of the slip:\n" + list
+				return "the mistake is not reported:\n" + list
 			}
 			return ""
 		})

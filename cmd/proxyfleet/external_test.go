@@ -54,7 +54,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 		return ""
 	})
 	if list := s.cli("get", "proxies").stdout; !strings.Contains(list, "ProbeFailed: proxy_auth: the proxy refused the credentials") {
-		t.Errorf("nobody tells that a login is refused:\n%s", list)
+		t.Errorf("the refused login is not reported:\n%s", list)
 	}
 	for _, name := range []string{"anna", "bert", "secure", "socks"} {
 		granted, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": name}})

@@ -123,7 +123,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// at says whether the trap springs at an answer.
+// at reports whether the trap springs at an answer.
 func (t *trap) at(status int) bool {
 	if t.answered == nil {
 		return status < http.StatusBadRequest
@@ -167,7 +167,7 @@ func lists(second bool) func(*http.Request, cloud.Spec) bool {
 	}
 }
 
-// plant makes an instance at a cloud, as somebody else would.
+// plant makes an instance at a cloud, as another user would.
 func plant(t *testing.T, url, fleet, uid, name, zone string) (id int64) {
 	t.Helper()
 	body, err := json.Marshal(cloud.Spec{Name: name, Labels: map[string]string{"proxyfleet-fleet": fleet, "proxyfleet-uid": uid, "proxyfleet-hash": "v1-x"}})

@@ -23,8 +23,8 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// googled is a place with a Compute Engine of its own, whose machines have a proxy that stands in for each at its address.
-type googled struct {
+// gcpEnv is a place with a Compute Engine of its own, whose machines have a proxy that stands in for each at its address.
+type gcpEnv struct {
 	*place
 	cloud *gcptest.Server
 	url   string
@@ -33,10 +33,10 @@ type googled struct {
 	hosts map[string]string // by the name of the machine
 }
 
-// newGoogled serves a cloud. Its machines take a moment to boot, and to go.
-func newGoogled(t *testing.T) *googled {
+// newGCPEnv serves a cloud. Its machines take a moment to boot, and to go.
+func newGCPEnv(t *testing.T) *gcpEnv {
 	t.Helper()
-	g := &googled{place: newPlace(t), hosts: map[string]string{}}
+	g := &gcpEnv{place: newPlace(t), hosts: map[string]string{}}
 	g.cloud = gcptest.New(gcptest.Config{Project: "test-project", Address: g.host,
 		Boot: 100 * time.Millisecond, Insert: 50 * time.Millisecond, Stop: 100 * time.Millisecond})
 	server := httptest.NewServer(g.cloud)
@@ -46,7 +46,7 @@ func newGoogled(t *testing.T) *googled {
 }
 
 // host returns the address of a machine, with a proxy that listens there. The same name has the same address.
-func (g *googled) host(name string) string {
+func (g *gcpEnv) host(name string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if host, ok := g.hosts[name]; ok {
@@ -69,7 +69,7 @@ func (g *googled) host(name string) string {
 }
 
 // standIn is a proxy that asks for a password.
-func (g *googled) standIn() http.Handler {
+func (g *gcpEnv) standIn() http.Handler {
 	forward := goproxy.NewProxyHttpServer()
 	want := "Basic " + base64.StdEncoding.EncodeToString([]byte("crawler:"+planted))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -84,10 +84,10 @@ func (g *googled) standIn() http.Handler {
 
 // document writes the documents of proxies by their zones. Whatever is late here takes effect half a second before the cloud has
 // settled at the latest: the time of an intent is kept to the second.
-func (g *googled) document(zones map[string]string) {
+func (g *gcpEnv) document(zones map[string]string) {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-fleetID: googled
+fleetID: gcpEnv
 healthCheck: {url: %q, interval: 1s, timeout: 5s}
 providers:
 - name: google
@@ -108,12 +108,12 @@ providers:
 }
 
 // run starts the fleet, with waits as short as those of its cloud.
-func (g *googled) run() *server {
+func (g *gcpEnv) run() *server {
 	return g.place.launch("--last-retry", "500ms", "--quota-retry", "500ms", "--permanent-retry", "2s", "--drain-timeout", "500ms")
 }
 
 // alive returns the machines that there are now, by the names of their proxies' UIDs.
-func (g *googled) alive() map[string][]gcptest.Machine {
+func (g *gcpEnv) alive() map[string][]gcptest.Machine {
 	all := map[string][]gcptest.Machine{}
 	for _, m := range g.cloud.History() {
 		if m.Status(time.Now()) != "" {
@@ -125,7 +125,7 @@ func (g *googled) alive() map[string][]gcptest.Machine {
 }
 
 // judge looks through all that ever was for two machines of one proxy at one time.
-func (g *googled) judge() {
+func (g *gcpEnv) judge() {
 	g.t.Helper()
 	last := map[string]gcptest.Machine{}
 	history := g.cloud.History()
@@ -141,7 +141,7 @@ func (g *googled) judge() {
 }
 
 // settled waits until each proxy is Ready on the one machine that it has, in its zone, and no other machine is there.
-func (g *googled) settled(s *server, zones map[string]string) map[string]client.Proxy {
+func (g *gcpEnv) settled(s *server, zones map[string]string) map[string]client.Proxy {
 	g.t.Helper()
 	var all map[string]client.Proxy
 	eventually(g.t, func() string {
@@ -165,7 +165,7 @@ func (g *googled) settled(s *server, zones map[string]string) map[string]client.
 // From documents to machines, to leases, and back to nothing.
 func TestComputeEngine(t *testing.T) {
 	t.Parallel()
-	g := newGoogled(t)
+	g := newGCPEnv(t)
 	zones := map[string]string{"p0": "us-central1-a", "p1": "us-central1-b", "p2": "europe-west1-b"}
 	g.document(zones)
 	s := g.run().serving()
@@ -211,11 +211,10 @@ func TestComputeEngine(t *testing.T) {
 	}
 }
 
-// That a create came to nothing, and why, is shown to whoever looks at the proxy, also after a restart that forgot its
-// operation.
+// The status of a proxy shows why its create failed, even after a restart that lost the operation.
 func TestComputeEngineHasNoRoom(t *testing.T) {
 	t.Parallel()
-	g := newGoogled(t)
+	g := newGCPEnv(t)
 	zones := map[string]string{"p0": "us-central1-a"}
 	g.document(zones)
 	g.cloud.Inject(gcptest.Fault{Method: "instances.insert", Times: 1000, Fails: `{"errors":[{"code":"ZONE_RESOURCE_POOL_EXHAUSTED",` +
@@ -248,10 +247,10 @@ func TestComputeEngineCrashes(t *testing.T) {
 	const zone, elsewhere = "us-central1-a", "us-central1-b"
 	tests := map[string]struct {
 		fault gcptest.Fault
-		hold  bool                // the answer is held back until after the crash
-		wait  func(*googled) bool // when to kill the process
-		edit  bool                // the zone is edited while nobody runs
-		extra []gcptest.Fault     // what else goes wrong
+		hold  bool               // the answer is held back until after the crash
+		wait  func(*gcpEnv) bool // when to kill the process
+		edit  bool               // the zone is edited while the server is down
+		extra []gcptest.Fault    // what else goes wrong
 	}{
 		"accepted, and the answer not read":      {fault: gcptest.Fault{}, hold: true, wait: made},
 		"the same, and then an edit":             {fault: gcptest.Fault{}, hold: true, wait: made, edit: true},
@@ -264,12 +263,12 @@ func TestComputeEngineCrashes(t *testing.T) {
 			{Method: "zoneOperations.get", Status: 503, Times: 10}, {Method: "zoneOperations.list", Status: 503, Times: 10}}},
 		"the operation does not answer": {fault: gcptest.Fault{Hidden: time.Second}, wait: asked, extra: []gcptest.Fault{
 			{Method: "zoneOperations.get", Hang: true, Times: 2}}},
-		"it fails later, and nobody is there to see it": {fault: gcptest.Fault{Fails: `{"errors":[{"code":"INTERNAL_ERROR"}]}`}, wait: asked},
+		"it fails later, while the server is down": {fault: gcptest.Fault{Fails: `{"errors":[{"code":"INTERNAL_ERROR"}]}`}, wait: asked},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newGoogled(t)
+			g := newGCPEnv(t)
 			zones := map[string]string{"p0": zone}
 			g.document(zones)
 			held := make(chan struct{})
@@ -310,11 +309,11 @@ func TestComputeEngineCrashes(t *testing.T) {
 	}
 }
 
-// made says whether there was a machine.
-func made(g *googled) bool { return len(g.cloud.History()) > 0 }
+// made reports whether there was a machine.
+func made(g *gcpEnv) bool { return len(g.cloud.History()) > 0 }
 
-// asked says whether an insert has arrived.
-func asked(g *googled) bool { return g.cloud.Requests()["instances.insert"] > 0 }
+// asked reports whether an insert has arrived.
+func asked(g *gcpEnv) bool { return g.cloud.Requests()["instances.insert"] > 0 }
 
 // A fleet on a Compute Engine that fails, loses answers and is late is killed at random moments, while its proxies move from
 // zone to zone and its machines are taken away.
@@ -323,7 +322,7 @@ func TestComputeEngineRandomKills(t *testing.T) {
 	seed := number("SEED", int(time.Now().UnixNano()%1e9))
 	t.Logf("SEED=%d", seed)
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
-	g := newGoogled(t)
+	g := newGCPEnv(t)
 	zones := map[string]string{}
 	for n := range 4 {
 		zones["p"+strconv.Itoa(n)] = "us-central1-a"

@@ -57,21 +57,21 @@ func number(variable string, otherwise int) int {
 	return n
 }
 
-// world is the example cloud, a fleet on it, and whoever troubles both.
+// world is the example cloud, a fleet on it, and the source of random faults for both.
 type world struct {
 	*place
-	cloud    *cloud.Cloud
-	gate     *gate
-	url      string // of the gate
-	random   *rand.Rand
-	password int
-	proxies  map[string]*wish
-	uids     map[string]string // by name
-	strays   map[int64]bool    // instances that were made on purpose beside another one
+	cloud      *cloud.Cloud
+	gate       *gate
+	url        string // of the gate
+	random     *rand.Rand
+	password   int
+	proxies    map[string]*desired
+	uids       map[string]string // by name
+	duplicates map[int64]bool    // instances that were made on purpose beside another one
 }
 
-// wish is what a proxy is declared to be.
-type wish struct {
+// desired is what a proxy is declared to be.
+type desired struct {
 	declared bool
 	zone     string
 	region   int // an attribute, which shapes no instance
@@ -80,12 +80,12 @@ type wish struct {
 func newWorld(t *testing.T) *world {
 	seed := number("SEED", int(time.Now().UnixNano()%1e9))
 	t.Logf("SEED=%d", seed)
-	w := &world{place: newPlace(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), proxies: map[string]*wish{}, uids: map[string]string{},
-		strays: map[int64]bool{}}
+	w := &world{place: newPlace(t), random: rand.New(rand.NewPCG(uint64(seed), 0)), proxies: map[string]*desired{}, uids: map[string]string{},
+		duplicates: map[int64]bool{}}
 	w.cloud, _ = cloudtest.Start(t, cloud.Config{Boot: 50 * time.Millisecond, Stop: 50 * time.Millisecond, PageSize: 2})
 	w.gate, w.url = newGate(t, w.cloud)
 	for n := range 6 {
-		w.proxies[fmt.Sprintf("p%d", n)] = &wish{declared: true, zone: "a"}
+		w.proxies[fmt.Sprintf("p%d", n)] = &desired{declared: true, zone: "a"}
 	}
 	return w
 }
@@ -154,7 +154,7 @@ func (w *world) disturb() {
 	name := slices.Sorted(maps.Keys(w.proxies))[w.random.IntN(len(w.proxies))]
 	p := w.proxies[name]
 	switch w.random.IntN(6) {
-	case 0: // half of them stay, so that the brake on vanished documents has no say in this
+	case 0: // half of them stay, so that the deletion limit of the documents does not apply
 		if !p.declared || w.count() > len(w.proxies)/2 {
 			p.declared = !p.declared
 		}
@@ -186,7 +186,7 @@ func (w *world) count() int {
 // instance returns the instance of a proxy that there is now, or nil.
 func (w *world) instance(uid string) *cloud.Instance {
 	for _, i := range w.cloud.History() {
-		if i.Labels["proxyfleet-uid"] == uid && i.State(time.Now()) != cloud.Gone && !w.strays[i.ID] {
+		if i.Labels["proxyfleet-uid"] == uid && i.State(time.Now()) != cloud.Gone && !w.duplicates[i.ID] {
 			return &i
 		}
 	}
@@ -224,7 +224,7 @@ func (w *world) judge() {
 	last := map[string]cloud.Instance{}
 	for _, i := range w.cloud.History() {
 		uid := i.Labels["proxyfleet-uid"]
-		if w.strays[i.ID] {
+		if w.duplicates[i.ID] {
 			continue
 		}
 		if before, ok := last[uid]; ok && (before.Ended.IsZero() || before.Ended.After(i.Created)) {
@@ -256,7 +256,7 @@ func (w *world) calm(s *server) {
 }
 
 // compare says how what the fleet and the cloud have differs from what is declared.
-func (w *world) compare(want *wish, has client.Proxy, i *cloud.Instance) string {
+func (w *world) compare(want *desired, has client.Proxy, i *cloud.Instance) string {
 	through := &url.URL{Scheme: "http", User: url.UserPassword("crawler", planted+strconv.Itoa(w.password)),
 		Host: net.JoinHostPort(has.Host, strconv.Itoa(int(has.Port)))}
 	switch {

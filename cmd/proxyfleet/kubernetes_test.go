@@ -21,16 +21,16 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// realm is a Kubernetes cluster that has the definitions of this release, and a folder with a target for probes.
-type realm struct {
+// clusterEnv is a Kubernetes cluster that has the definitions of this release, and a folder with a target for probes.
+type clusterEnv struct {
 	*place
 	cluster *cluster.Cluster
 }
 
-func newRealm(t *testing.T, config cluster.Config) *realm {
+func newClusterEnv(t *testing.T, config cluster.Config) *clusterEnv {
 	t.Helper()
 	c := testenv.Cluster(t, config)
-	r := &realm{newPlace(t), c}
+	r := &clusterEnv{newPlace(t), c}
 	crds := call(t, "crds")
 	r.input(crds.stdout, "apply", "--server-side", "-f", "-")
 	r.kubectl("wait", "--for=condition=Established", "customresourcedefinition", "--all", "--timeout=60s")
@@ -38,12 +38,12 @@ func newRealm(t *testing.T, config cluster.Config) *realm {
 }
 
 // kubectl returns what it prints.
-func (r *realm) kubectl(args ...string) string {
+func (r *clusterEnv) kubectl(args ...string) string {
 	r.t.Helper()
 	return r.input("", args...)
 }
 
-func (r *realm) input(text string, args ...string) string {
+func (r *clusterEnv) input(text string, args ...string) string {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
@@ -55,20 +55,20 @@ func (r *realm) input(text string, args ...string) string {
 }
 
 // apply applies documents.
-func (r *realm) apply(documents ...string) {
+func (r *clusterEnv) apply(documents ...string) {
 	r.t.Helper()
 	r.input(strings.Join(documents, "---\n"), "apply", "-f", "-")
 }
 
 // configure writes the FleetConfiguration of the replicas, with some providers, as YAML.
-func (r *realm) configure(providers string) {
+func (r *clusterEnv) configure(providers string) {
 	r.t.Helper()
 	r.write("fleet.yaml", fmt.Sprintf("apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\nhealthCheck: {url: %q, interval: 1s, timeout: 5s}\n%s",
 		r.target.plain.URL+"/healthz", providers))
 }
 
 // replica starts one, and returns when it serves.
-func (r *realm) replica(args ...string) *server {
+func (r *clusterEnv) replica(args ...string) *server {
 	r.t.Helper()
 	quick := []string{"--kubernetes", "--kubeconfig", r.cluster.Kubeconfig(), "-f", r.path("fleet.yaml"), "--requeue-interval", "50ms",
 		"--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drift-poll", "500ms", "--first-retry", "100ms", "--drain-timeout", "5s"}
@@ -107,13 +107,13 @@ func (s *server) grants(r lease.Request) lease.Lease {
 	return granted.Leases[0]
 }
 
-// leads says whether a replica has a term, as its log has it.
+// leads reports whether a replica has a term, as its log has it.
 func (s *server) leads() bool {
 	return strings.Count(s.log.String(), `"msg":"leases are granted"`) > strings.Count(s.log.String(), `"msg":"this replica leads no more"`)
 }
 
 // leaderOf waits until one of two replicas leads, and returns it and the other one.
-func (r *realm) leaderOf(a, b *server) (leader, follower *server) {
+func (r *clusterEnv) leaderOf(a, b *server) (leader, follower *server) {
 	r.t.Helper()
 	eventually(r.t, func() string {
 		switch {
@@ -122,7 +122,7 @@ func (r *realm) leaderOf(a, b *server) (leader, follower *server) {
 		case b.leads():
 			leader, follower = b, a
 		default:
-			return "nobody leads"
+			return "there is no leader"
 		}
 		return ""
 	})
@@ -143,29 +143,29 @@ func use(t *testing.T, l lease.Lease, target string) {
 	}
 }
 
-// vigil notes each phase that a proxy is seen in.
-type vigil struct {
+// phaseLog notes each phase that a proxy is seen in.
+type phaseLog struct {
 	mu   sync.Mutex
 	seen bytes.Buffer
 }
 
-func (v *vigil) Write(b []byte) (int, error) {
+func (v *phaseLog) Write(b []byte) (int, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.seen.Write(b)
 }
 
 // phases are lines of a name and a phase.
-func (v *vigil) phases() string {
+func (v *phaseLog) phases() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.seen.String()
 }
 
-// watch keeps a vigil over the proxies until the end of the test.
-func (r *realm) watch() *vigil {
+// watch keeps a phaseLog over the proxies until the end of the test.
+func (r *clusterEnv) watch() *phaseLog {
 	r.t.Helper()
-	v := &vigil{}
+	v := &phaseLog{}
 	cmd := exec.Command(r.cluster.KubectlPath(), "--kubeconfig="+r.cluster.Kubeconfig(), "get", "proxies", "--watch",
 		`--output=jsonpath={.metadata.name} {.status.phase}{"\n"}`)
 	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+r.path("kubectl"), "KUBERC=off")
@@ -179,18 +179,18 @@ func (r *realm) watch() *vigil {
 	})
 	eventually(r.t, func() string {
 		if v.phases() == "" {
-			return "the vigil has not begun"
+			return "the phaseLog has not begun"
 		}
 		return ""
 	})
 	return v
 }
 
-// Proxies that exist already are objects of a cluster, leased through whichever replica is asked. Who holds a lease is told
-// when the leader that granted it is lost; the proxies stay what they are, and the other replica goes on.
+// External proxies are objects of a cluster, and any replica leases them. When the leader is lost, holders learn that their leases
+// are gone, the proxies are unchanged, and the other replica takes over.
 func TestReplicas(t *testing.T) {
 	t.Parallel()
-	r := newRealm(t, cluster.Config{})
+	r := newClusterEnv(t, cluster.Config{})
 	r.configure("")
 	one, two := r.replica(), r.replica()
 	leader, follower := r.leaderOf(one, two)
@@ -212,7 +212,7 @@ func TestReplicas(t *testing.T) {
 }
 
 // bothAnswer leases through either replica, and hears of it from either.
-func (r *realm) bothAnswer(leader, follower *server) {
+func (r *clusterEnv) bothAnswer(leader, follower *server) {
 	t := r.t
 	l := follower.grants(lease.Request{Target: "example.com", Selector: nil})
 	use(t, l, r.target.plain.URL+"/")
@@ -250,7 +250,7 @@ func (r *realm) bothAnswer(leader, follower *server) {
 }
 
 // edits changes what is declared, and sees it followed by both replicas.
-func (r *realm) edits(leader, follower *server, plain string) {
+func (r *clusterEnv) edits(leader, follower *server, plain string) {
 	t := r.t
 	r.kubectl("patch", "proxy", "anna", "--type=merge", "-p", `{"spec":{"attributes":{"region":"eu"}}}`)
 	eventually(t, func() string {
@@ -297,7 +297,7 @@ func (r *realm) edits(leader, follower *server, plain string) {
 }
 
 // failover kills the leader, and has the other replica take over.
-func (r *realm) failover(leader, follower *server) {
+func (r *clusterEnv) failover(leader, follower *server) {
 	t := r.t
 	held := follower.grants(lease.Request{Target: "example.net"})
 	v := r.watch()
@@ -352,7 +352,7 @@ func read(ctx context.Context, c *client.Client) error {
 }
 
 // handOver ends the leader in an orderly way: the next one, which it returns, need not wait until it is missed.
-func (r *realm) handOver(leader *server) (next *server) {
+func (r *clusterEnv) handOver(leader *server) (next *server) {
 	t := r.t
 	next = r.replica()
 	held := next.grants(lease.Request{Target: "example.edu"})
@@ -372,9 +372,9 @@ func (r *realm) handOver(leader *server) (next *server) {
 	return next
 }
 
-// alone has one replica keep the proxies of a namespace without an election: it asks nobody whether it may lead. What it does
+// alone has one replica keep the proxies of a namespace without an election or a Lease. What it does
 // not see it does not collect.
-func (r *realm) alone() {
+func (r *clusterEnv) alone() {
 	t := r.t
 	s := r.replica("--leader-elect=false", "--namespace", "default", "--fleet-id", "home")
 	use(t, s.grants(lease.Request{Target: "example.com"}), r.target.plain.URL+"/")

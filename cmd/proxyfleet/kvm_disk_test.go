@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Machines write to their disks while somebody else fills the host's. They are paused, and their proxies say why. Each is replaced
+// Machines write to their disks while another process fills the host's. They are paused, and their proxies say why. Each is replaced
 // once: while the host stays full nothing is started, however often its proxy looks for room; and when there is some, the next
 // machine serves.
 func vmsOnAFullDisk(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 )
 
 // Of the two hosts of a provider one goes down. Its proxies stay what they are: while only its daemons are gone they are leased and
-// used as ever, and while its wire is cut they are unhealthy, and nothing else. Those of the other host go on, new ones too. Nobody
+// used as ever, and while its wire is cut they are unhealthy, and nothing else. Those of the other host go on, new ones too. No sweep
 // takes what the other host lists for the whole: an orphan there stays until both hosts answer again. Then all is as declared, and
 // no machine was ever started twice.
 func vmsOnTwoHosts(t *testing.T) {
@@ -20,7 +20,7 @@ func vmsOnTwoHosts(t *testing.T) {
 	s := v.start("--gc-interval", "1s", "--gc-min-age", "1s", "--metrics-listen", "127.0.0.1:0", "--provider-check-interval", "10s")
 	runs := func(host int, name string) string {
 		if has := v.on(host, "virsh list --name"); !strings.Contains(has, name) {
-			return fmt.Sprintf("host %s lacks %s, and has %q", hostNames[host], name, has)
+			return fmt.Sprintf("host %s does not have %s, and has %q", hostNames[host], name, has)
 		}
 		return ""
 	}

@@ -108,7 +108,7 @@ func (w *crawl) crawl(s *server, random *rand.Rand) {
 	crawlers.Wait()
 }
 
-// step does one thing, and says whether the fleet has answered.
+// step does one thing, and reports whether the fleet has answered.
 func (w *crawl) step(fleet *client.Client, random *rand.Rand, name string) bool {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
@@ -134,7 +134,7 @@ func (w *crawl) step(fleet *client.Client, random *rand.Rand, name string) bool 
 	})
 }
 
-// pick returns a lease that nobody else does anything to, or nil. Until the caller says otherwise it may be renewed.
+// pick returns a lease that no other crawler uses, or nil. Until the caller says otherwise it may be renewed.
 func (w *crawl) pick(random *rand.Rand) *leased {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -226,7 +226,7 @@ func (w *crawl) judge(s *server) {
 		}
 	}
 	for target := range found {
-		w.t.Errorf("nobody ever asked for lease %s", target)
+		w.t.Errorf("no crawler asked for lease %s", target)
 	}
 	for target, when := range w.bans {
 		if !cooling[target] && time.Since(when) < 10*time.Minute { // the window
@@ -246,7 +246,7 @@ func (l *leased) compare(there bool, expires time.Time) string {
 		return ""
 	case !there:
 		return "it is lost"
-	case l.renewing && !expires.Before(l.Expires): // whether it was renewed nobody knows
+	case l.renewing && !expires.Before(l.Expires): // the outcome of the renewal is unknown
 		return ""
 	case !expires.Equal(l.Expires):
 		return fmt.Sprintf("it expires at %v", expires)

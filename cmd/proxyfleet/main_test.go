@@ -31,7 +31,7 @@ const asProgram = "PROXYFLEET_AS_PROGRAM"
 // The program of the tests also knows the example cloud, whose instances outlive it.
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) == "" {
-		for _, variable := range os.Environ() { // of whoever works with a fleet of their own
+		for _, variable := range os.Environ() { // the developer's own settings
 			if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PROXYFLEET_") || strings.HasPrefix(name, "OTEL_") {
 				_ = os.Unsetenv(name)
 			}

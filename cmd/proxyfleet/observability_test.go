@@ -26,8 +26,8 @@ import (
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
 )
 
-// Prometheus scrapes a fleet: each panel of the dashboard has something to show, and operators are told of a brake that is
-// engaged and of a provider that died, and not before.
+// Prometheus scrapes a fleet: each panel of the dashboard has data, and the alerts for the deletion limit and for a dead provider
+// fire, but not before their cause.
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t)
@@ -55,7 +55,7 @@ func TestPrometheus(t *testing.T) {
 	w.leaveOrphans(5)
 	prom.await(`ALERTS{alertname="BrakeEngaged", alertstate="firing", provider="toy"}`)
 	if lifted := s.cli("gc", "--allow", "toy", "--max", "5"); lifted.code != 0 {
-		t.Fatalf("the brake cannot be lifted: %s", lifted.stderr)
+		t.Fatalf("the deletion limit cannot be lifted: %s", lifted.stderr)
 	}
 	prom.awaitNone(`ALERTS{alertname="BrakeEngaged"}`)
 	prom.await(`proxyfleet_gc_collected_total{provider="toy", kind="orphan", result="ok"} == 5`)
@@ -224,8 +224,8 @@ scrape_configs:
 	return &prometheus{t: t, url: "http://" + address}
 }
 
-// freeAddress is one that nobody listens on, for programs that do not say which they took. Its port is below those that Linux gives
-// to whoever takes any, so that nobody comes in between.
+// freeAddress returns an unused address, for programs that do not report theirs. Its port is below the ephemeral range of Linux,
+// so that no other socket takes it meanwhile.
 func freeAddress() string {
 	for {
 		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 31100+rand.IntN(1600))); err == nil {

@@ -192,7 +192,7 @@ func (g *target) note(h http.Header) {
 	maps.Copy(g.headers, h)
 }
 
-// header returns a header that somebody sent.
+// header returns a header that a client sent.
 func (g *target) header(name string) (value string, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -237,7 +237,7 @@ func (g *target) get(site string, through *url.URL) (from string, err error) {
 	return string(text), err
 }
 
-// listens says whether somebody accepts connections at an address.
+// listens reports whether a server accepts connections at an address.
 func listens(p client.Proxy) bool {
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(p.Host, fmt.Sprint(p.Port)), 5*time.Second)
 	if err != nil {

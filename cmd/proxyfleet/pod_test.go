@@ -19,15 +19,15 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// podded is a realm with a node, whose proxies are pods that run there.
-type podded struct {
-	*realm
+// podEnv is a clusterEnv with a node, whose proxies are pods that run there.
+type podEnv struct {
+	*clusterEnv
 	site string // what pods may lead to
 }
 
-func newPodded(t *testing.T) *podded {
+func newPodEnv(t *testing.T) *podEnv {
 	t.Helper()
-	r := newRealm(t, cluster.Config{Controllers: true})
+	r := newClusterEnv(t, cluster.Config{Controllers: true})
 	archive, image, err := cluster.SquidImage(t.Context())
 	if err == nil {
 		err = r.cluster.Node(t.Context(), archive)
@@ -44,7 +44,7 @@ func newPodded(t *testing.T) *podded {
 		r.kubectl("create", "namespace", namespace)
 		r.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 	}
-	p := &podded{r, site.URL}
+	p := &podEnv{r, site.URL}
 	p.write("fleet.yaml", fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 healthCheck: {url: %q, interval: 1s, timeout: 5s}
@@ -59,7 +59,7 @@ providers:
 }
 
 // pods returns the UIDs of the pods that do not go, by the name of their proxy's UID.
-func (p *podded) pods() map[string]string {
+func (p *podEnv) pods() map[string]string {
 	p.t.Helper()
 	all := map[string]string{}
 	for line := range strings.Lines(p.kubectl("get", "pods", "--namespace=proxies",
@@ -72,7 +72,7 @@ func (p *podded) pods() map[string]string {
 }
 
 // tidy waits until there is nothing in the namespace but so many pods, each with the Secret that it owns.
-func (p *podded) tidy(count int) {
+func (p *podEnv) tidy(count int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		owners := strings.Fields(p.kubectl("get", "secrets", "--namespace=proxies", "--output=jsonpath={.items[*].metadata.ownerReferences[0].uid}"))
@@ -86,7 +86,7 @@ func (p *podded) tidy(count int) {
 }
 
 // says waits until kubectl says a text.
-func (p *podded) says(text string, args ...string) {
+func (p *podEnv) says(text string, args ...string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if said := p.kubectl(args...); !strings.Contains(said, text) {
@@ -97,7 +97,7 @@ func (p *podded) says(text string, args ...string) {
 }
 
 // serve waits until the proxies whose pods are well are Ready, with the pods and Secrets that they have, and nothing else.
-func (p *podded) serve(s *server, count int) {
+func (p *podEnv) serve(s *server, count int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		ready := 0
@@ -115,10 +115,10 @@ func (p *podded) serve(s *server, count int) {
 }
 
 // Proxies that are pods of a real node: probed, leased and used; made once, also when the leader is killed while it makes them; made
-// again when somebody kills one; gone with their proxies. What keeps a pod from running is said by its proxy.
+// again when one is killed; gone with their proxies. What keeps a pod from running is said by its proxy.
 func TestPods(t *testing.T) {
 	t.Parallel()
-	p := newPodded(t)
+	p := newPodEnv(t)
 	one, two := p.replica(), p.replica()
 	leader, follower := p.leaderOf(one, two)
 
@@ -155,7 +155,7 @@ func TestPods(t *testing.T) {
 }
 
 // used leases a proxy of the fleet and uses it.
-func (p *podded) used(s *server) {
+func (p *podEnv) used(s *server) {
 	p.t.Helper()
 	l := s.grants(lease.Request{Target: "example.com"})
 	use(p.t, l, p.site+"/")
@@ -167,13 +167,13 @@ func (p *podded) used(s *server) {
 }
 
 // replaced kills a pod, and says that another one takes its place and that no other pod is touched.
-func (p *podded) replaced(s *server, count int) {
+func (p *podEnv) replaced(s *server, count int) {
 	p.t.Helper()
 	made, victim := p.pods(), s.list()["pod-0"].UID
 	p.kubectl("delete", "pod", "--namespace=proxies", "--selector=crawl.example.com/uid="+victim)
 	eventually(p.t, func() string {
 		if now := p.pods()[victim]; now == "" || now == made[victim] {
-			return "nobody replaces the pod that was killed"
+			return "the killed pod is not replaced"
 		}
 		return ""
 	})

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// Whatever is wrong at the start is told in a line that says what, and nothing is left behind or touched.
+// A refused start prints one line with the cause, and creates or changes no file.
 func TestRefusals(t *testing.T) {
 	p := newPlace(t)
 	ok := p.configuration() + "---\n" + login("a")
@@ -103,7 +103,7 @@ func TestRefusals(t *testing.T) {
 		{name: "unknown thing to get", args: []string{"get", "pods"}, code: 2, want: `unknown command "pods" for "proxyfleet get"`},
 
 		{name: "selector without a value", args: []string{"lease", "acquire", "--selector", "region"}, code: 2, want: "region must be formatted as key=value"},
-		{name: "nobody answers", args: []string{"get", "proxies", "--server", "http://127.0.0.1:1"}, want: `connection refused: is "proxyfleet run" running there?`},
+		{name: "no server", args: []string{"get", "proxies", "--server", "http://127.0.0.1:1"}, want: `connection refused: is "proxyfleet run" running there?`},
 		{name: "no URL", args: []string{"get", "proxies", "--server", "localhost"}, code: 2, want: "--server: "},
 		{name: "a lease without an ID", args: []string{"lease", "release"}, code: 2, want: "accepts 1 arg(s), received 0"},
 		{name: "backup over a file", args: []string{"backup", "{dir}/token"}, want: "{dir}/token exists: choose another name, or say --force to replace it"},

@@ -23,7 +23,7 @@ type loss struct {
 	first func(*installation)
 	// do makes what the right is needed for; nil if the replica needs it by itself.
 	do func(*installation)
-	// seen returns "" when somebody who looks sees what is broken.
+	// seen returns "" when an operator can see what is broken.
 	seen func(*installation, *server) string
 }
 

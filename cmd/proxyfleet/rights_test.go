@@ -91,8 +91,8 @@ func (i *installation) field(path, kind, name string, more ...string) string {
 	return i.kubectl(append([]string{"get", kind, name, "--ignore-not-found", "--output=jsonpath=" + path}, more...)...)
 }
 
-// replica starts one with the flags that are shipped, but for what belongs to this test: files, ports, and intervals that nobody
-// wants to wait for.
+// replica starts one with the flags that are shipped, but for what belongs to this test: files, ports, and intervals that would
+// slow it down.
 func (i *installation) replica() *server {
 	i.Helper()
 	args := strings.Fields(i.field("{.spec.template.spec.containers[0].args[*]}", "deployment", "proxyfleet", "--namespace=proxyfleet"))
@@ -285,7 +285,7 @@ func (i *installation) complain(times int) {
 
 const resolved = `{.status.conditions[?(@.type=="Resolved")].status}`
 
-// complaints are how often Events say that the proxy lacks what it refers to.
+// complaints are how often Events say that a reference of the proxy is missing.
 func (i *installation) complaints() string {
 	i.Helper()
 	return i.kubectl("get", "events", "--field-selector=involvedObject.name=complains,reason=CredentialsError", "--output=jsonpath={.items[*].count}")

@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// One Secret of ten proxies is rotated: a few at a time are replaced, and whoever wants a lease gets one that works.
+// One Secret of ten proxies is rotated: a few at a time are replaced, and every granted lease works.
 func TestRotatedSecret(t *testing.T) {
 	t.Parallel()
 	const fleetSize, atOnce = 10, 2

@@ -27,7 +27,7 @@ func secrets() map[string]string {
 		"the password of an External proxy":      "Q3password-of-office",
 		"the password of a file":                 "Q4password-of-file",
 		"a cloud-init":                           "Q5cloud-init",
-		"a Secret that nobody refers to":         "Q6nobody",
+		"an unreferenced Secret":                 "Q6unused",
 		"the token of the API":                   "Q7token-of-the-api",
 		"a token that is wrong":                  "Q8token-that-is-wrong",
 		"the password of the collector of spans": "Q9password-of-the-collector",
@@ -71,7 +71,7 @@ func secretDocuments(p *place, cloudURL string) []string {
 		doc("toy", "credentials", "password", all["the password of a proxy in the cloud"]),
 		doc("office", "credentials", "password", all["the password of an External proxy"]),
 		doc("init", "cloud-init", "user-data", all["a cloud-init"]),
-		doc("spare", "credentials", "password", all["a Secret that nobody refers to"]),
+		doc("spare", "credentials", "password", all["an unreferenced Secret"]),
 		managed("here", "here", "credentials: {secretRef: {name: here}}"),
 		managed("toy", "toy", "credentials: {secretRef: {name: toy}}"),
 		managed("file", "toy", "credentials: {secretRef: {name: file}}"),
@@ -178,7 +178,7 @@ func TestSecretsStayHidden(t *testing.T) {
 // tour asks for everything, rightly and wrongly.
 func (i *inspector) tour() {
 	i.t.Helper()
-	for _, name := range []string{"here", "toy", "file", "init", "office", "nobody"} {
+	for _, name := range []string{"here", "toy", "file", "init", "office", "missing"} {
 		i.ask("GET", "/v1/proxies/default/"+name, "", false)
 		i.ask("GET", "/v1/proxies/default/"+name+"/explain", "", false)
 		i.ask("GET", "/proxies/default/"+name, "", false)

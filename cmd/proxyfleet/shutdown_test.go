@@ -89,7 +89,7 @@ func TestTerminatedFleetAnswersFirst(t *testing.T) {
 	}
 }
 
-// A sweep may be stopped anywhere: neither the fleet nor who asked for it waits for its end.
+// A shutdown interrupts a sweep: neither the server nor the client waits for its end.
 func TestTerminatedFleetStopsItsSweep(t *testing.T) {
 	asked := make(chan struct{})
 	cloud := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

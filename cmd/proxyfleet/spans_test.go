@@ -161,7 +161,7 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// Without a word from the operator probes make no spans, and what the last passes did arrives although the process ends.
+// Probes make no spans by default, and the spans of the last passes are exported during the shutdown.
 func TestSpansOfAnEnd(t *testing.T) {
 	c := collectSpans(t)
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "3600000")

@@ -153,7 +153,7 @@ func TestTwoFleets(t *testing.T) {
 	}
 }
 
-// Who loses the records, or has them under other names, does not lose the fleet.
+// The deletion limit keeps the instances when the records are lost or renamed.
 func TestBrake(t *testing.T) {
 	t.Parallel()
 	c, url := cloudtest.Start(t, cloud.Config{Boot: 10 * time.Millisecond, Stop: 10 * time.Millisecond, PageSize: 4})
@@ -175,7 +175,7 @@ func TestBrake(t *testing.T) {
 	s = o.run()
 	const held = `proxyfleet_gc_held_instances{provider="toy"}`
 	for range 2 {
-		if r := o.sweep(s); r.code != 1 || !strings.Contains(r.stdout, "12 listed, 0 deleted, 6 held back by the brake") {
+		if r := o.sweep(s); r.code != 1 || !strings.Contains(r.stdout, "12 listed, 0 deleted, 6 held back") {
 			t.Errorf("a sweep that would delete half of what there is: %+v", r)
 		}
 	}
@@ -205,7 +205,7 @@ func TestBrake(t *testing.T) {
 	for n := range 4 {
 		plant(t, url, "home", fmt.Sprintf("00000000-0000-4000-8000-%012d", n), fmt.Sprintf("planted%d", n), "a")
 	}
-	if r := o.sweep(s); r.code != 1 || !strings.Contains(r.stdout, "4 held back by the brake") {
+	if r := o.sweep(s); r.code != 1 || !strings.Contains(r.stdout, "4 held back") {
 		t.Errorf("what was allowed once holds for ever: %+v", r)
 	}
 }
@@ -237,7 +237,7 @@ func TestSweepWithoutAPage(t *testing.T) {
 	if r := o.sweep(s); r.code != 0 || !strings.Contains(r.stdout, "7 listed, 1 deleted") {
 		t.Errorf("the next sweep: %+v", r)
 	}
-	if r := s.cli("gc", "--allow", "nobody", "--max", "1"); r.code != 1 || !strings.Contains(r.stderr, `"nobody"; there are: toy`) {
-		t.Errorf("the brake of a provider that there is not: %+v", r)
+	if r := s.cli("gc", "--allow", "missing", "--max", "1"); r.code != 1 || !strings.Contains(r.stderr, `"missing"; there are: toy`) {
+		t.Errorf("the deletion limit of an unknown provider: %+v", r)
 	}
 }

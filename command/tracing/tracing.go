@@ -34,8 +34,8 @@ func Open(ctx context.Context, version string, log *slog.Logger) (_ trace.Tracer
 	if !wanted(log) {
 		return noop.NewTracerProvider(), func(context.Context) error { return nil }, nil
 	}
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn(misread, "err", gist(err)) }))
-	otel.SetLogger(logr.FromSlogHandler(wordless{log.Handler()}))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn(invalidVariable, "err", withoutValue(err)) }))
+	otel.SetLogger(logr.FromSlogHandler(messageOnly{log.Handler()}))
 	if err := os.Setenv(exporter, value(exporter)); err != nil { // autoexport does not normalize it
 		return nil, nil, err
 	}
@@ -48,8 +48,8 @@ func Open(ctx context.Context, version string, log *slog.Logger) (_ trace.Tracer
 	if err != nil {
 		return nil, nil, errors.New("OTEL_RESOURCE_ATTRIBUTES must be name=value, and more of them behind commas, with other characters percent-encoded")
 	}
-	spans := sdk.NewTracerProvider(sdk.WithBatcher(&impatient{SpanExporter: to, log: log}), sdk.WithResource(process))
-	otel.SetErrorHandler(&troubles{log: log})
+	spans := sdk.NewTracerProvider(sdk.WithBatcher(&slowExportLogger{SpanExporter: to, log: log}), sdk.WithResource(process))
+	otel.SetErrorHandler(&errorLogger{log: log})
 	return spans, spans.Shutdown, nil
 }
 

@@ -167,7 +167,7 @@ func TestExportsThatTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		to := &exports{takes: time.Hour}
-		spans := &impatient{SpanExporter: to, log: slog.New(slog.NewTextHandler(&log, nil))}
+		spans := &slowExportLogger{SpanExporter: to, log: slog.New(slog.NewTextHandler(&log, nil))}
 		export := func(takes time.Duration, lines int) {
 			t.Helper()
 			to.takes = takes
@@ -190,11 +190,11 @@ func TestExportsThatTakeLong(t *testing.T) {
 func TestExportsThatTakeLongAreTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		spans := &impatient{SpanExporter: &exports{takes: time.Hour}, log: slog.New(slog.NewTextHandler(&log, nil))}
+		spans := &slowExportLogger{SpanExporter: &exports{takes: time.Hour}, log: slog.New(slog.NewTextHandler(&log, nil))}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- spans.ExportSpans(ctx, nil) }()
-		time.Sleep(patience)
+		time.Sleep(slowExport)
 		synctest.Wait()
 		if log.Len() == 0 {
 			t.Error("nothing is logged while the export tries")
@@ -207,13 +207,13 @@ func TestExportsThatTakeLongAreTold(t *testing.T) {
 func TestTroublesAreLoggedOnceInAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		said := &troubles{log: slog.New(slog.NewTextHandler(&log, nil))}
+		said := &errorLogger{log: slog.New(slog.NewTextHandler(&log, nil))}
 		for range 10 {
 			said.Handle(errors.New("no collector"))
-			time.Sleep(quiet / 5)
+			time.Sleep(errorLogInterval / 5)
 		}
 		if lines := strings.Count(log.String(), "no collector"); lines != 2 || !strings.Contains(log.String(), "silenced=4") {
-			t.Errorf("ten troubles within two minutes are logged as:\n%s", log.String())
+			t.Errorf("ten errors within two minutes are logged as:\n%s", log.String())
 		}
 	})
 }
@@ -234,6 +234,6 @@ func TestCloseIsBounded(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := shutdown(ctx); err == nil {
-		t.Error("spans that nobody took count as exported")
+		t.Error("spans that the collector did not take count as exported")
 	}
 }

@@ -3,7 +3,7 @@
 //
 //	embedded -proxies URL,URL,… PAGE…
 //
-// Nobody probes these proxies. One that fails gets no leases for a minute, which is the least that can take the place of a
+// These proxies are not probed. One that fails gets no leases for a minute, as a minimal substitute for a
 // health check.
 package main
 
@@ -38,7 +38,7 @@ func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
 	known := map[string]lease.Candidate{}
 	var store *lease.Memory
 	store, err := lease.NewMemory(lease.Config{
-		Policy: lease.Spread{}, // one page after the other, each through the proxy that has rested longest
+		Policy: lease.Spread{}, // one page after the other, each through the proxy that was idle longest
 		Failed: func(key string) {
 			away := known[key]
 			away.Healthy = false
@@ -72,7 +72,7 @@ func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
 	return nil
 }
 
-// candidate makes what the store wants to know of a proxy's URL.
+// candidate converts the URL of a proxy for the lease store.
 func candidate(name, text string) (lease.Candidate, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" {

@@ -35,7 +35,8 @@ func (p *Provider) checkZone(ctx context.Context, zone string) provider.TargetSt
 	return provider.TargetStatus{Target: zone, Reason: reasonOf(ctx, err), Message: err.Error()}
 }
 
-// reasonOf is a word that stays for as long as the cause does, made from the class: a code of the cloud may be anything.
+// reasonOf returns a reason that is stable while the cause lasts. It uses the error's class, because the cloud's codes are
+// arbitrary.
 func reasonOf(ctx context.Context, err error) string {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return provider.Timeout

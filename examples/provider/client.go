@@ -14,17 +14,17 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// This file is what an author whose cloud has a library for Go writes least of: the way to the cloud and back.
+// This file is the REST client. For most clouds, an SDK replaces it.
 
 // maxAnswer bounds what is read of an answer.
 const maxAnswer = 1 << 20
 
-// labels are the marks as the cloud stores them. They are made to fit.
+// labels returns the marks as labels of the cloud.
 func labels(m provider.Marks) map[string]string {
 	return map[string]string{"proxyfleet-fleet": m.Fleet, "proxyfleet-uid": m.UID, "proxyfleet-hash": m.Hash}
 }
 
-// owned is what the cloud says of whose something is.
+// owned has the labels that identify the owner of an instance or an operation.
 type owned struct{ Labels map[string]string }
 
 func (o owned) marks() provider.Marks {
@@ -41,7 +41,7 @@ type instance struct {
 	Created                     time.Time
 }
 
-// instance is what the fleet makes of it; that of nothing is nothing.
+// instance converts to the type of the contract. The zero value stays zero.
 func (i instance) instance() provider.Instance {
 	if i.ID == "" {
 		return provider.Instance{}
@@ -53,7 +53,7 @@ func (i instance) instance() provider.Instance {
 	}
 }
 
-// state goes by the address where the cloud has a status that this provider does not know: it may run, and must not be deleted.
+// state maps the cloud's status. For an unknown status the address decides, because the instance may run and must not be deleted.
 func (i instance) state() (state provider.State, reason string) {
 	known, ok := map[string]provider.State{
 		"PROVISIONING": provider.Provisioning, "RUNNING": provider.Running, "STOPPED": provider.Stopped, "STOPPING": provider.Terminating,
@@ -67,13 +67,13 @@ func (i instance) state() (state provider.State, reason string) {
 	return provider.Provisioning, i.State
 }
 
-// operation is what the cloud tells of a creation.
+// operation is the cloud's record of a create.
 type operation struct {
 	owned
 	Error string
 }
 
-// failure returns the error of a creation that came to nothing, and for any other the one that says that nothing is there.
+// failure returns the error of a failed create, and otherwise notFound.
 func (o operation) failure(notFound error) error {
 	class := provider.ErrPermanent
 	switch o.Error {
@@ -94,7 +94,7 @@ func (p *Provider) one(ctx context.Context, op, method, path string, in any) (in
 		return instance{}, err
 	}
 	if i.ID == "" {
-		return instance{}, broken(ctx, op, errors.New("the answer is no instance"))
+		return instance{}, transportError(ctx, op, errors.New("the answer is no instance"))
 	}
 	return i, nil
 }
@@ -118,12 +118,12 @@ func (p *Provider) call(ctx context.Context, op, method, path, match string, in,
 	}
 	answer, err := p.client.Do(r)
 	if err != nil {
-		return broken(ctx, op, err)
+		return transportError(ctx, op, err)
 	}
 	defer answer.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
-		return broken(ctx, op, err)
+		return transportError(ctx, op, err)
 	}
 	if answer.StatusCode >= 300 {
 		return refused(op, answer, data)
@@ -132,13 +132,13 @@ func (p *Provider) call(ctx context.Context, op, method, path, match string, in,
 		return nil
 	}
 	if err := json.Unmarshal(data, out); err != nil {
-		return broken(ctx, op, err)
+		return transportError(ctx, op, err)
 	}
 	return nil
 }
 
-// broken is the error of a call whose outcome is not known.
-func broken(ctx context.Context, op string, err error) error {
+// transportError returns the error of a call whose outcome is unknown.
+func transportError(ctx context.Context, op string, err error) error {
 	if interrupted := provider.Interrupted(ctx, op); interrupted != nil {
 		return interrupted
 	}
@@ -160,10 +160,10 @@ func answered(err error, status int) bool {
 	return ok && r.status == status
 }
 
-// refused goes by the code first: a status says less, for there may be no such instance, but also no such zone.
+// refused classifies an error answer. The code comes before the status, because a 404 may also mean a missing zone.
 func refused(op string, answer *http.Response, data []byte) error {
 	var said struct{ Code string }
-	_ = json.Unmarshal(data, &said) // What is not from the cloud itself has no code.
+	_ = json.Unmarshal(data, &said) // An answer from a gateway in between has no code.
 	e := &provider.Error{Op: op, Class: provider.ErrPermanent, Err: &refusal{answer.StatusCode, said.Code}}
 	switch {
 	case said.Code == "instance_not_found", said.Code == "id_mismatch":

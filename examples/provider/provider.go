@@ -1,4 +1,4 @@
-// Package examplecloud is the provider of the example cloud, written from the contract as a stranger would write it. It is the
+// Package examplecloud is the provider of the example cloud, written from the contract alone. It is the
 // tutorial for authors of providers: read it from top to bottom beside package provider, and README.md on how to test it.
 package examplecloud
 
@@ -23,7 +23,7 @@ type Config struct {
 	Zones []string `json:"zones"`
 }
 
-// Provider makes instances at the example cloud. It keeps nothing: whatever it has to know it asks the cloud.
+// Provider makes instances at the example cloud. It keeps no state.
 type Provider struct {
 	fleet string
 	Config
@@ -35,7 +35,7 @@ var (
 	_ provider.Delayer     = (*Provider)(nil)
 )
 
-// New is the [provider.Constructor]. It says all that is wrong with the configuration, and calls nobody yet.
+// New is the [provider.Constructor]. It returns all problems of the configuration, and makes no network call.
 func New(env provider.Environment, config json.RawMessage) (provider.Provider, error) {
 	p := &Provider{fleet: env.Fleet, client: &http.Client{Timeout: 30 * time.Second}} // Most contexts end sooner.
 	if err := provider.DecodeConfig(config, &p.Config); err != nil {
@@ -73,7 +73,7 @@ func (p *Provider) Plan(r provider.Request) (string, error) {
 
 func (p *Provider) plan(op string, r provider.Request) (zone string, err error) {
 	if zone = r.Placement.Zone; zone == "" && len(p.Zones) == 1 {
-		zone = p.Zones[0] // Where there is one place, nobody needs to name it.
+		zone = p.Zones[0] // The only zone is the default.
 	}
 	user, password := r.Credentials.Username.Reveal(), r.Credentials.Password.Reveal()
 	switch {
@@ -103,8 +103,8 @@ var word = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // planned is an ID as Plan returns it.
 var planned = regexp.MustCompile(`^zones/([A-Za-z0-9._-]+)/instances/([A-Za-z0-9._-]+)$`)
 
-// Create sends the marks in the call that makes the instance, and the token for the case that a transport repeats it. When
-// the name is taken, it looks at whose it is. The fleet compares the hash.
+// Create sends the marks with the instance, and the token in case a transport repeats the request. If the name is taken, it checks
+// the owner. The fleet compares the hash.
 func (p *Provider) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
 	const op = "create"
 	zone, err := p.plan(op, r)
@@ -120,7 +120,7 @@ func (p *Provider) Create(ctx context.Context, r provider.Request) (provider.Ins
 	}
 	in, err = p.one(ctx, op, http.MethodGet, collection(zone)+"/"+r.Name, nil)
 	switch {
-	case errors.Is(err, provider.ErrNotFound): // Its owner cannot be seen yet, or has just gone. Soon we know.
+	case errors.Is(err, provider.ErrNotFound): // The instance is not visible yet, or was just deleted.
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrTransient, Err: errors.New("the name is taken")}
 	case err == nil && !in.ours(p.fleet, r.Marks.UID):
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NameTaken}
@@ -141,15 +141,15 @@ func (p *Provider) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 		return provider.Instance{}, err
 	}
 	for _, o := range answer.Operations {
-		if o.ours(p.fleet, ref.UID) { // The youngest that is ours decides.
+		if o.ours(p.fleet, ref.UID) { // The latest operation for this proxy decides.
 			return provider.Instance{}, o.failure(err)
 		}
 	}
 	return provider.Instance{}, err
 }
 
-// find returns the instance that a ref means. One that is not ours is not there, and one in a place that is no longer
-// configured cannot be asked for: it may run, and must not be forgotten.
+// find returns the instance of a ref. One with other marks counts as not found. One in a zone that is no longer configured is an
+// error, because it may still run.
 func (p *Provider) find(ctx context.Context, op string, ref provider.Ref) (instance, error) {
 	place := planned.FindStringSubmatch(ref.ID)
 	if place == nil || !slices.Contains(p.Zones, place[1]) {
@@ -162,8 +162,8 @@ func (p *Provider) find(ctx context.Context, op string, ref provider.Ref) (insta
 	return in, err
 }
 
-// Delete names the incarnation that it saw to the cloud, so that whatever happens in between, it hits that one or none. Where it has
-// no right to read, it goes by the one that the fleet saw.
+// Delete passes the incarnation that it read to the cloud, so that it deletes this instance or none. Without the right to read, it
+// uses the incarnation in the ref.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	const op = "delete"
 	in, err := p.find(ctx, op, ref)
@@ -179,7 +179,7 @@ func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	return err
 }
 
-// List reads all pages of all zones. One that fails fails the list: half of one would look like all there is.
+// List reads all pages of all zones. Any failure fails the list, because a partial list would look complete.
 func (p *Provider) List(ctx context.Context) ([]provider.Instance, error) {
 	var all []provider.Instance
 	for _, zone := range p.Zones {

@@ -129,7 +129,7 @@ func count(c *cloud.Cloud) int {
 	return n
 }
 
-// plant makes an instance as somebody else would who uses the same cloud.
+// plant makes an instance as another user of the cloud would.
 func plant(t testing.TB, url string, r provider.Request) {
 	t.Helper()
 	labels := map[string]string{}

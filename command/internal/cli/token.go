@@ -12,8 +12,8 @@ import (
 // TokenVariable is where the token comes from that no file holds.
 const TokenVariable = "PROXYFLEET_TOKEN"
 
-// ReadToken returns the token that a file or else the environment holds, or the zero value for none. One that is there but
-// empty is an error: something else was meant than a fleet that is open to everybody.
+// ReadToken returns the token in a file or, without a path, in the environment; the zero value means none. An empty token is an
+// error, so that a mistake does not leave the API open.
 func ReadToken(path string) (secret.Text, error) {
 	if path == "" {
 		token, set := os.LookupEnv(TokenVariable)
@@ -36,7 +36,7 @@ func ReadToken(path string) (secret.Text, error) {
 // maxToken leaves room for the rest of a request's header.
 const maxToken = 8 << 10
 
-// parseToken refuses what no request could bear, and says where it came from.
+// parseToken refuses a token that a header cannot carry. The error names its origin.
 func parseToken(origin, token string) (secret.Text, error) {
 	switch {
 	case len(token) > maxToken:

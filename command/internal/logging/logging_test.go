@@ -23,7 +23,7 @@ func TestLinesOfATraceSaySo(t *testing.T) {
 	for line := range bytes.Lines(out.Bytes()) {
 		var entry map[string]any
 		if err := json.Unmarshal(line, &entry); err != nil {
-			t.Fatalf("%q is no JSON, and nobody sits at a terminal: %v", line, err)
+			t.Fatalf("%q is no JSON, although the writer is no terminal: %v", line, err)
 		}
 		lines = append(lines, entry)
 	}

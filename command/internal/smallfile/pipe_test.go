@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/smallfile"
 )
 
-// Whoever opens a pipe that nobody writes to waits for ever.
+// Opening a pipe without a writer would block forever.
 func TestPipeIsNotOpened(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

@@ -1,5 +1,5 @@
-// Package smallfile reads the files that a command line names, such as tokens and certificates: whole, and without waiting
-// for whoever may be at the other end of a pipe.
+// Package smallfile reads the files that a command line names, such as tokens and certificates. It bounds their size,
+// and never blocks on a pipe.
 package smallfile
 
 import (

@@ -17,7 +17,7 @@ import (
 // maxBody bounds what a caller may send.
 const maxBody = 64 << 10
 
-// apiError is an answer that says no, with a stable code.
+// apiError is an error answer with a stable code.
 type apiError struct {
 	Status     int    `json:"-"`
 	RetryAfter int    `json:"-"`
@@ -60,7 +60,7 @@ func (i *Instance) answer(t time.Time) instanceAnswer {
 func (c *Cloud) show(i *Instance, t time.Time) instanceAnswer {
 	a := i.answer(t)
 	if a.State == Running {
-		a.State = cmp.Or(c.weather.Status, Running)
+		a.State = cmp.Or(c.injector.Status, Running)
 	}
 	return a
 }
@@ -88,7 +88,7 @@ type operations struct {
 	Operations []operation `json:"operations"`
 }
 
-// request is a call whose body was read and whose fate was drawn.
+// request is a call whose body was read and whose fault was chosen.
 type request struct {
 	*http.Request
 	body  []byte
@@ -113,7 +113,7 @@ func (c *Cloud) routes() http.Handler {
 func (c *Cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.mux.ServeHTTP(w, r) }
 
 // call serves an operation, with what goes wrong. The body is read before anything is delayed, and a delayed effect comes
-// also when its caller has gone: that is what makes it a trap.
+// also when its caller has gone, as in real clouds.
 func (c *Cloud) call(op string, do func(request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -143,7 +143,7 @@ func (c *Cloud) inZone(r request, do func(request) (any, error)) (any, error) {
 	return do(r)
 }
 
-// pause waits, and says whether to go on.
+// pause waits, and reports whether to go on.
 func (c *Cloud) pause(millis int, gone <-chan struct{}) bool {
 	if millis == 0 {
 		return true
@@ -187,7 +187,7 @@ func (c *Cloud) make(zone string, spec Spec, failure string, now time.Time) (*In
 	if c.state.find(zone, spec.Name, now) != nil {
 		return nil, &apiError{Status: 409, Code: "already_exists", Message: "the name is taken"}
 	}
-	if limit := c.weather.Capacity; limit > 0 && c.state.count(now) >= limit {
+	if limit := c.injector.Capacity; limit > 0 && c.state.count(now) >= limit {
 		return nil, &apiError{Status: 429, Code: "quota_exceeded", Message: "there is no room for another instance"}
 	}
 	port, err := c.port()
@@ -306,7 +306,7 @@ func (c *Cloud) look(read func(t time.Time) error) error {
 	}
 	now := time.Now()
 	c.observe(now)
-	return read(c.weather.moment(now))
+	return read(c.injector.moment(now))
 }
 
 // decode reads exactly one JSON document without unknown fields.

@@ -25,7 +25,7 @@ import (
 	"time"
 )
 
-// Config is how a cloud is. Only Dir is required.
+// Config configures a cloud. Only Dir is required.
 type Config struct {
 	// Dir holds the state of the cloud and the files of its instances. It is made when it is missing, for its owner alone.
 	// One cloud at a time may use it; the next one takes over what runs.
@@ -38,9 +38,9 @@ type Config struct {
 	Stop time.Duration
 	// PageSize is how many instances a list answers at once. Defaults to 50.
 	PageSize int
-	// Conditions are those of the beginning. Defaults to fair ones.
+	// Conditions are the initial conditions. Defaults to no faults, lag or limit.
 	Conditions Conditions
-	// Log hears of what people would want to know. Defaults to nowhere.
+	// Log gets the events of the cloud. Defaults to none.
 	Log *slog.Logger
 }
 
@@ -76,7 +76,7 @@ func (c Config) validate() error {
 	return errors.Join(append(problems, c.Conditions.validate())...)
 }
 
-// errClosed is the answer of a cloud that has let go of its directory.
+// errClosed is the error of calls after Close.
 var errClosed = &apiError{Status: 503, Code: "unavailable", Message: "the cloud is closed"}
 
 // Cloud is a cloud. It is an [http.Handler] for both of its APIs. All methods may be called concurrently.
@@ -91,7 +91,7 @@ type Cloud struct {
 	state     state
 	processes map[int64]*process // those that run, by the id of the instance
 	nextPort  int
-	weather   weather
+	injector  injector
 }
 
 // Open takes over the directory and what runs in it, or begins an empty cloud there.
@@ -101,7 +101,7 @@ func Open(config Config) (*Cloud, error) {
 		return nil, fmt.Errorf("example cloud: %w", err)
 	}
 	c := &Cloud{config: config, closed: make(chan struct{}), nextPort: firstPort + rand.IntN(portCount)}
-	c.weather.set(config.Conditions)
+	c.injector.set(config.Conditions)
 	c.mux = c.routes()
 	if err := c.open(); err != nil {
 		return nil, fmt.Errorf("example cloud: %w", err)
@@ -130,7 +130,7 @@ func (c *Cloud) open() (err error) {
 
 // takeOver brings the processes in line with the state: one whose instance is to run is adopted, any other is killed. An
 // instance without a process has died: its predecessor's cloud was killed between the record and the start, or the process
-// went while nobody looked.
+// ended while no cloud ran.
 func (c *Cloud) takeOver() error {
 	if err := c.state.load(c.statePath()); err != nil {
 		return err
@@ -158,8 +158,7 @@ func (c *Cloud) takeOver() error {
 	return c.save()
 }
 
-// Close lets go of the directory. The instances run on; calls are refused from now on, and those that were delayed have no
-// effect any more.
+// Close releases the directory. The instances keep running; later calls are refused, and delayed ones have no effect.
 func (c *Cloud) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,8 +220,8 @@ func (c *Cloud) Purge() error {
 	return errors.Join(err, awaitEnd(ended))
 }
 
-// change is for whatever changes the world: it looks at the world first, then does its work, and keeps what came of it.
-// A change that needs a record before its effect saves that itself.
+// change observes the processes, applies a change, and saves the state. A change that needs a record before its effect saves that
+// itself.
 func (c *Cloud) change(do func(now time.Time) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

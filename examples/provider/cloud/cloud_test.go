@@ -240,7 +240,7 @@ func TestProxy(t *testing.T) {
 	assertPrivate(t, dir)
 }
 
-// assertPrivate says that nobody else can read the files of a cloud, and that its state has no password.
+// assertPrivate checks that only the owner can read the files of a cloud, and that its state has no password.
 func assertPrivate(t *testing.T, dir string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -377,7 +377,7 @@ func TestTheNextCloudTakesOver(t *testing.T) {
 	}
 }
 
-func TestTheNextCloudEndsWhatNobodyKnows(t *testing.T) {
+func TestTheNextCloudEndsUnknownProcesses(t *testing.T) {
 	dir := t.TempDir()
 	first, c := start(t, cloud.Config{Dir: dir})
 	c.want(200, http.MethodPost, zoneA, one)

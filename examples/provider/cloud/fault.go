@@ -49,7 +49,7 @@ func (f Fault) validate() error {
 	return errors.Join(problems...)
 }
 
-// hits says whether the fault is for an operation.
+// hits reports whether the fault is for an operation.
 func (f Fault) hits(op string) bool { return f.Op == "" || f.Op == op }
 
 // refusal is the answer instead of an effect, if there is to be one. It repeats the request as careless servers do, so that
@@ -107,14 +107,14 @@ func defaultFaults() []Fault {
 	}
 }
 
-// weather is what befalls calls: the scripted faults that are still due, and the conditions.
-type weather struct {
+// injector chooses the faults of calls, from the script and the conditions.
+type injector struct {
 	Conditions
 	script []Fault
 	random *rand.Rand
 }
 
-func (w *weather) set(c Conditions) {
+func (w *injector) set(c Conditions) {
 	if len(c.Faults) == 0 {
 		c.Faults = defaultFaults()
 	}
@@ -124,7 +124,7 @@ func (w *weather) set(c Conditions) {
 
 // draw returns what goes wrong with the next call of an operation: the first of the script that is for it, or something
 // random.
-func (w *weather) draw(op string) Fault {
+func (w *injector) draw(op string) Fault {
 	n := slices.IndexFunc(w.script, func(f Fault) bool { return f.hits(op) })
 	if n < 0 {
 		return w.chance(op)
@@ -141,7 +141,7 @@ func (w *weather) draw(op string) Fault {
 	return f
 }
 
-func (w *weather) chance(op string) Fault {
+func (w *injector) chance(op string) Fault {
 	if w.random.Float64() >= w.Probability {
 		return Fault{}
 	}
@@ -154,17 +154,17 @@ func (w *weather) chance(op string) Fault {
 	return f
 }
 
-// moment is as of when a question that comes now is answered.
-func (w *weather) moment(now time.Time) time.Time {
+// moment returns the time whose state a read shows, given the lag.
+func (w *injector) moment(now time.Time) time.Time {
 	return now.Add(-time.Duration(w.part(w.LagMillis)) * time.Millisecond)
 }
 
-func (w *weather) part(n int) int { return w.random.IntN(n + 1) }
+func (w *injector) part(n int) int { return w.random.IntN(n + 1) }
 
 func (c *Cloud) draw(op string) Fault {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.weather.draw(op)
+	return c.injector.draw(op)
 }
 
 // Inject adds a fault to the script. Calls of its operation take the faults in the order of their coming.
@@ -174,7 +174,7 @@ func (c *Cloud) Inject(f Fault) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.weather.script = append(c.weather.script, f)
+	c.injector.script = append(c.injector.script, f)
 	return nil
 }
 
@@ -185,14 +185,14 @@ func (c *Cloud) SetConditions(next Conditions) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.weather.set(next)
+	c.injector.set(next)
 	return nil
 }
 
-// Heal forgets all faults and makes the conditions fair.
+// Heal removes all faults and resets the conditions.
 func (c *Cloud) Heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.weather.script = nil
-	c.weather.set(Conditions{})
+	c.injector.script = nil
+	c.injector.set(Conditions{})
 }

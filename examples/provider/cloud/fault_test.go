@@ -12,7 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 )
 
-// inject tells the cloud of a fault, as somebody with curl would.
+// inject adds a fault through the admin API.
 func (c caller) inject(fault string) {
 	c.Helper()
 	c.want(204, http.MethodPost, "/admin/faults", fault)

@@ -47,10 +47,10 @@ type Instance struct {
 	Ended time.Time `json:"ended,omitzero"`
 }
 
-// exists says whether there is such an instance at a moment.
+// exists reports whether there is such an instance at a moment.
 func (i *Instance) exists(t time.Time) bool { return !t.Before(i.Created) && !reached(t, i.Ended) }
 
-// runs says whether there is to be a process at a moment.
+// runs reports whether there is to be a process at a moment.
 func (i *Instance) runs(t time.Time) bool {
 	return i.exists(t) && i.Failure == "" && !reached(t, i.Died) && !reached(t, i.Stopping)
 }
@@ -70,10 +70,10 @@ func (i *Instance) State(t time.Time) State {
 	return Provisioning
 }
 
-// reached says whether something that has its moment has happened by t.
+// reached reports whether an event has happened by t.
 func reached(t, moment time.Time) bool { return !moment.IsZero() && !t.Before(moment) }
 
-// has says whether the instance bears all labels.
+// has reports whether the instance bears all labels.
 func (i *Instance) has(labels map[string]string) bool {
 	for key, value := range labels {
 		if got, ok := i.Labels[key]; !ok || got != value {

@@ -30,13 +30,13 @@ type process struct {
 	conf string
 }
 
-// alive says whether the process runs. One that has ended and was not waited for has no command line.
+// alive reports whether the process runs. One that has ended and was not waited for has no command line.
 func (p *process) alive() bool {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.Pid))
 	return err == nil && confOf(line) == p.conf
 }
 
-// ended says whether nothing of the process is left but perhaps a zombie. It loses its command line before its listener.
+// ended reports whether nothing of the process is left but perhaps a zombie. It loses its command line before its listener.
 func (p *process) ended() bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 	if err != nil {
@@ -82,7 +82,7 @@ func (c *Cloud) startProcess(i *Instance, s Spec) error {
 	}
 	p := &process{Process: cmd.Process, conf: conf}
 	c.processes[i.ID] = p
-	// It ends with the process, which would stay a zombie if nobody waited for it.
+	// It ends with the process, which would otherwise stay a zombie.
 	go func() { _ = cmd.Wait() }()
 	for !p.alive() && !p.ended() { // the kernel shows a command line a moment after it has begun
 		<-time.After(100 * time.Microsecond)
@@ -102,7 +102,7 @@ func (c *Cloud) configuration(i *Instance, s Spec) []byte {
 	return b.Bytes()
 }
 
-// port returns the next port on which nobody listens.
+// port returns the next free port.
 func (c *Cloud) port() (int, error) {
 	for range portCount {
 		port := c.nextPort

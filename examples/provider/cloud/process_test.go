@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A pid that was given to somebody else must never be taken for an instance.
+// A pid that was reused by another process must never be taken for an instance.
 func TestAPidThatIsUsedAgainIsLeftAlone(t *testing.T) {
 	stranger := exec.Command("sleep", "60")
 	if err := stranger.Start(); err != nil {

@@ -87,7 +87,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	return serve(ctx, listener, c)
 }
 
-// listen takes loopback addresses only: the API starts processes for whoever asks.
+// listen takes loopback addresses only: the API starts processes for any client.
 func listen(ctx context.Context, address string) (net.Listener, error) {
 	if a, err := netip.ParseAddrPort(address); err != nil || !a.Addr().IsLoopback() {
 		return nil, fmt.Errorf("examplecloud: -listen: want a loopback address like 127.0.0.1:9080, not %q", address)
