@@ -20,7 +20,7 @@ const (
 	briefTimeout   = 2 * time.Second // to read, of a brief server
 	writeTimeout   = time.Minute
 	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 64 << 10
+	maxHeaderBytes = 256 << 10 // above the limit of the API, which answers in JSON; net/http answers in plain text
 	maxConnections = 4096
 )
 
@@ -54,10 +54,11 @@ func (c Config) connections(files int) int {
 
 // Server has an address, and serves when it is run.
 type Server struct {
-	cfg    Config
-	cert   *certificate // nil: no TLS
-	socket net.Listener
-	scheme string
+	cfg     Config
+	cert    *certificate // nil: no TLS
+	limiter *limiter
+	socket  net.Listener
+	scheme  string
 }
 
 // Listen takes the address, so that whoever starts a process learns at once that it is in use. Connections wait for
@@ -74,7 +75,8 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve at %s: %w", cfg.Address, reason(err))
 	}
-	s.socket = bound(socket, cfg.connections(maxOpenFiles()))
+	s.limiter = newLimiter(socket, cfg.connections(maxOpenFiles()), cfg.Logger)
+	s.socket = s.limiter
 	if s.cert != nil {
 		s.scheme = "https"
 		s.socket = tls.NewListener(s.socket, &tls.Config{
@@ -97,6 +99,9 @@ func reason(err error) error {
 // URL is where the server is.
 func (s *Server) URL() string { return s.scheme + "://" + s.socket.Addr().String() }
 
+// MaxRequests returns how many long requests the handler may have in progress, so that connections remain for quick ones.
+func (s *Server) MaxRequests() int { return max(1, unreserved(s.limiter.limit)) }
+
 // Close gives the address back. It is for a server that is not run.
 func (s *Server) Close() error { return s.socket.Close() }
 
@@ -104,7 +109,8 @@ func (s *Server) Close() error { return s.socket.Close() }
 // once.
 func (s *Server) Run(ctx context.Context, handler http.Handler) error {
 	server := &http.Server{
-		Handler:           handler,
+		Handler:           s.limiter.shedding(handler),
+		ConnState:         s.limiter.track,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
