@@ -4,6 +4,7 @@ package safejson
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -26,6 +27,17 @@ func Escape(text []byte) []byte {
 		}
 	}
 	return escaped
+}
+
+// Writer applies [Escape] to what it writes to W. No write may end inside a character.
+type Writer struct{ W io.Writer }
+
+// Write writes the escaped text.
+func (w Writer) Write(text []byte) (int, error) {
+	if _, err := w.W.Write(Escape(text)); err != nil {
+		return 0, err
+	}
+	return len(text), nil
 }
 
 // needsEscape skips the controls below DEL: in valid JSON they are white space between values.

@@ -30,6 +30,12 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	if err == nil {
 		return 0
 	}
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		if exit.Err != nil {
+			PrintError(stderr, exit.Err)
+		}
+		return exit.Code
+	}
 	if _, ok := errors.AsType[*UsageError](err); ok || !parsed {
 		line := strings.Join(strings.Fields(err.Error()), " ") // cobra's suggestions span several lines
 		PrintError(stderr, fmt.Errorf("%s (see '%s --help')", line, command.CommandPath()))
@@ -56,6 +62,15 @@ func Printable(text string) string {
 		return r
 	}, text)
 }
+
+// ExitError makes [Execute] return Code, after it has printed Err if that is not nil.
+type ExitError struct {
+	Code int
+	Err  error
+}
+
+// Error names the exit code.
+func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Code) }
 
 // UsageError reports wrong flags or arguments.
 type UsageError struct{ problem string }

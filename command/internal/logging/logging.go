@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet/internal/safejson"
 )
 
 // Format is how lines of the log are written.
@@ -42,7 +44,7 @@ func New(w io.Writer, format Format, level slog.Level) *slog.Logger {
 	if format == Text || format == Auto && isTerminal(w) {
 		return slog.New(traced{slog.NewTextHandler(w, options)})
 	}
-	return slog.New(traced{slog.NewJSONHandler(w, options)})
+	return slog.New(traced{slog.NewJSONHandler(safejson.Writer{W: w}, options)})
 }
 
 func isTerminal(w io.Writer) bool {

@@ -110,7 +110,7 @@ func calling(t *testing.T, c discovery.Config, args ...string) called {
 	root := &cobra.Command{Use: "proxyfleet"}
 	root.AddCommand(Commands()...)
 	code := cli.Execute(t.Context(), root, args, &stdout, &stderr)
-	if text := stdout.String() + stderr.String(); strings.ContainsAny(text, "\x1b\u009b\a") && !strings.Contains(strings.Join(args, " "), "json") {
+	if text := stdout.String() + stderr.String(); strings.ContainsAny(text, "\x1b\u009b\a") {
 		t.Errorf("%v does something to the terminal: %q", args, text)
 	}
 	return called{stdout.String(), stderr.String(), code}

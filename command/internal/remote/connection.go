@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -16,14 +17,16 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/smallfile"
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/lease"
 )
 
 // serverVariable says where the fleet is when no flag does.
 const serverVariable = "PROXYFLEET_SERVER"
 
 // connection is how a command reaches the fleet that runs.
-type connection struct{ server, tokenFile, caFile string }
+type connection struct {
+	server, tokenFile, caFile string
+	serverProxy               bool
+}
 
 // addFlags gives a command, and those below it, the flags that say which fleet is meant.
 func (c *connection) addFlags(cmd *cobra.Command) {
@@ -31,6 +34,7 @@ func (c *connection) addFlags(cmd *cobra.Command) {
 	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(serverVariable), "http://127.0.0.1:8090"), "`URL` of the fleet (env "+serverVariable+")")
 	flags.StringVar(&c.tokenFile, "token-file", "", "`FILE` with the token of the fleet (default: the value of "+cli.TokenVariable+")")
 	flags.StringVar(&c.caFile, "ca-file", "", "`FILE` of certificates that are trusted instead of the system's")
+	flags.BoolVar(&c.serverProxy, "server-proxy", false, "reach an http:// server through the proxy in http_proxy, which can then read the token")
 }
 
 // call calls the fleet, and explains what went wrong.
@@ -39,7 +43,7 @@ func (c *connection) call(do func(*client.Client) error) error {
 	if err != nil {
 		return err
 	}
-	return c.explain(do(fleet))
+	return c.withRemedy(do(fleet))
 }
 
 func (c *connection) dial() (*client.Client, error) {
@@ -47,21 +51,45 @@ func (c *connection) dial() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := client.Config{BaseURL: c.server, Token: token, UserAgent: "proxyfleet"}
-	if c.caFile != "" {
-		if cfg.HTTPClient, err = trusting(c.caFile); err != nil {
-			return nil, err
-		}
-	}
-	fleet, err := client.New(cfg)
+	transport, err := c.transport()
 	if err != nil {
-		return nil, cli.Usagef("--server: %v", err)
+		return nil, err
+	}
+	fleet, err := client.New(client.Config{BaseURL: c.server, Token: token, UserAgent: "proxyfleet", HTTPClient: &http.Client{Transport: transport}})
+	if err != nil {
+		return nil, cli.Usagef("--server (or %s) %s", serverVariable, serverProblem(c.server))
 	}
 	return fleet, nil
 }
 
-// trusting returns an HTTP client that trusts the certificates of a file and no others.
-func trusting(path string) (*http.Client, error) {
+// serverProblem describes an invalid server URL. It quotes none that may hold a password.
+func serverProblem(server string) string {
+	switch {
+	case strings.Contains(server, "@"):
+		return "must not hold a user or password: give the token with --token-file or " + cli.TokenVariable
+	case server != "" && !strings.Contains(server, "://"):
+		return fmt.Sprintf("needs a scheme: use http://%.100s or https://%.100s", server, server)
+	}
+	return "must be an http or https URL without query or fragment, such as http://127.0.0.1:8090"
+}
+
+// transport uses a proxy from the environment only if TLS hides the token from it, or with --server-proxy.
+func (c *connection) transport() (*http.Transport, error) {
+	t := &http.Transport{TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true}
+	if c.serverProxy || strings.HasPrefix(strings.ToLower(c.server), "https:") {
+		t.Proxy = http.ProxyFromEnvironment
+	}
+	if c.caFile != "" {
+		roots, err := readRoots(c.caFile)
+		if err != nil {
+			return nil, err
+		}
+		t.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	}
+	return t, nil
+}
+
+func readRoots(path string) (*x509.CertPool, error) {
 	pem, err := smallfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("CA file: %w", err)
@@ -70,23 +98,15 @@ func trusting(path string) (*http.Client, error) {
 	if !roots.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("CA file %s holds no certificate in PEM", path)
 	}
-	return &http.Client{Transport: &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		TLSHandshakeTimeout: 10 * time.Second,
-		ForceAttemptHTTP2:   true,
-	}}, nil
+	return roots, nil
 }
 
-// explain says what to do about an error.
-func (c *connection) explain(err error) error {
-	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
-		return errors.New(refusal(none))
-	}
+// withRemedy adds to an error what the user can do about it.
+func (c *connection) withRemedy(err error) error {
 	if said, ok := errors.AsType[*client.APIError](err); ok {
 		switch {
 		case said.Status == http.StatusUnauthorized:
-			return fmt.Errorf("%w: give it by --token-file or %s", err, cli.TokenVariable)
+			return fmt.Errorf("%w: %s", err, c.tokenRemedy())
 		case said.Code == "unknown_proxy":
 			return fmt.Errorf("%w: \"proxyfleet get proxies --all-namespaces\" lists those that there are", err)
 		}
@@ -101,15 +121,12 @@ func (c *connection) explain(err error) error {
 	return err
 }
 
-// refusal says what stands in the way of a lease.
-func refusal(none *lease.NoMatch) string {
-	if none.Considered == 0 {
-		return "no proxy matches the selector; \"proxyfleet get proxies\" shows those that there are"
+func (c *connection) tokenRemedy() string {
+	switch {
+	case c.tokenFile != "":
+		return "check the token in " + c.tokenFile
+	case os.Getenv(cli.TokenVariable) != "":
+		return "check the token in " + cli.TokenVariable
 	}
-	said := fmt.Sprintf("no proxy is free: of %d that match, %d are not ready, %d at capacity, %d in cooldown and %d eligible",
-		none.Considered, none.Unhealthy, none.AtCapacity, none.InCooldown, none.Eligible)
-	if none.RetryAfter > 0 {
-		said += "; try again in " + cli.FormatDuration(none.RetryAfter)
-	}
-	return said
+	return "give it by --token-file or " + cli.TokenVariable
 }

@@ -65,7 +65,7 @@ func (e explanation) print(w io.Writer) error {
 		e.section(table, "Instance", e.instance())
 	}
 	e.section(table, "Probes, newest first", e.probes())
-	e.section(table, fmt.Sprintf("Leases, %d of %d", len(e.Leases), e.Proxy.MaxLeases), e.leases())
+	e.section(table, fmt.Sprintf("Leases, %d of %d", e.openLeases(), e.Proxy.MaxLeases), e.leases())
 	e.section(table, "Cooldowns", e.cooldowns())
 	e.section(table, "Passes", e.passes())
 	return table.Flush()
@@ -181,8 +181,11 @@ func (e explanation) probes() []string {
 	return rows
 }
 
+// openLeases returns the number of open leases. Servers of the first release list all of them and send no count.
+func (e explanation) openLeases() int { return max(e.LeaseCount, len(e.Leases)) }
+
 func (e explanation) leases() []string {
-	return firstOf(e.Leases, func(l client.OpenLease) string {
+	return firstOf(e.Leases, e.LeaseCount, func(l client.OpenLease) string {
 		granted := "granted before the fleet was started"
 		if !l.GrantedAt.IsZero() {
 			granted = "granted " + ago(e.At, l.GrantedAt)
@@ -192,7 +195,7 @@ func (e explanation) leases() []string {
 }
 
 func (e explanation) cooldowns() []string {
-	return firstOf(e.Cooldowns, func(c client.Cooldown) string {
+	return firstOf(e.Cooldowns, e.CooldownCount, func(c client.Cooldown) string {
 		what := "rests, ends " + until(e.At, c.Until)
 		if c.State != "cooling" {
 			what = "may be tried by one lease at a time"
@@ -202,11 +205,11 @@ func (e explanation) cooldowns() []string {
 }
 
 // firstOf returns as many rows as a page has room for, and says how many more there are.
-func firstOf[T any](all []T, show func(T) string) []string {
+func firstOf[T any](all []T, total int, show func(T) string) []string {
 	var rows []string
 	for i, one := range all {
 		if i == maxRows {
-			return append(rows, fmt.Sprintf("and %d more, which -o json shows", len(all)-i))
+			return append(rows, fmt.Sprintf("and %d more; -o json shows the first %d", max(total, len(all))-i, len(all)))
 		}
 		rows = append(rows, show(one))
 	}

@@ -126,6 +126,9 @@ func (o *gcOptions) print(w io.Writer, plan client.SweepPlan) error {
 			sum := client.InstanceSweep{Reason: reason}
 			fmt.Fprintln(table, "  "+row("keep", instances(kept[reason]), "", joined(reason, meaning(sum))))
 		}
+		if p.Omitted != (client.SweepCounts{}) {
+			fmt.Fprintf(table, "  and %d more\n", p.Listed-len(p.Instances))
+		}
 	}
 	return table.Flush()
 }
@@ -136,15 +139,15 @@ func (o *gcOptions) headline(p client.ProviderSweep) string {
 		return p.Provider + ": not known"
 	}
 	n := count(p)
-	said := fmt.Sprintf("%s: %d listed, %d deleted", p.Provider, p.Listed, n.deleted)
+	said := fmt.Sprintf("%s: %d listed, %d deleted", p.Provider, p.Listed, n.Delete)
 	if o.dryRun {
-		said = fmt.Sprintf("%s: %d listed, %d to delete", p.Provider, p.Listed, n.deleted)
+		said = fmt.Sprintf("%s: %d listed, %d to delete", p.Provider, p.Listed, n.Delete)
 	}
-	if n.failed > 0 {
-		said += fmt.Sprintf(", %d not deleted", n.failed)
+	if n.Failed > 0 {
+		said += fmt.Sprintf(", %d not deleted", n.Failed)
 	}
-	if n.held > 0 {
-		said += fmt.Sprintf(", %d held back by the brake", n.held)
+	if n.Hold > 0 {
+		said += fmt.Sprintf(", %d held back by the brake", n.Hold)
 	}
 	if p.Allowed > 0 {
 		said += fmt.Sprintf(" (up to %d allowed)", p.Allowed)
@@ -152,20 +155,11 @@ func (o *gcOptions) headline(p client.ProviderSweep) string {
 	return said
 }
 
-// sweepCount is how many instances of a provider have which fate.
-type sweepCount struct{ deleted, failed, held int }
-
-func count(p client.ProviderSweep) sweepCount {
-	var n sweepCount
+// count counts all instances of a provider, including those that the plan omits.
+func count(p client.ProviderSweep) client.SweepCounts {
+	n := p.Omitted
 	for _, v := range p.Instances {
-		switch {
-		case v.Action == client.SweepHold:
-			n.held++
-		case v.Action == client.SweepDelete && v.Error != "":
-			n.failed++
-		case v.Action == client.SweepDelete:
-			n.deleted++
-		}
+		n.Add(v)
 	}
 	return n
 }
@@ -222,12 +216,12 @@ func (o *gcOptions) shortfall(plan client.SweepPlan) error {
 			all = append(all, fmt.Errorf("%s: nothing is deleted, for nobody knows what is there: %s; \"proxyfleet get providers\" may say more",
 				p.Provider, p.Error))
 		}
-		if n.held > 0 {
+		if n.Hold > 0 {
 			all = append(all, fmt.Errorf("%s: the brake holds back %d of %s; if they may all go, say \"proxyfleet gc --allow %s --max %d\"",
-				p.Provider, n.held, instances(p.Listed), p.Provider, n.held))
+				p.Provider, n.Hold, instances(p.Listed), p.Provider, n.Hold))
 		}
-		if n.failed > 0 {
-			all = append(all, fmt.Errorf("%s: %s could not be deleted; the next sweep tries again", p.Provider, instances(n.failed)))
+		if n.Failed > 0 {
+			all = append(all, fmt.Errorf("%s: %s could not be deleted; the next sweep tries again", p.Provider, instances(n.Failed)))
 		}
 	}
 	return errors.Join(all...)

@@ -42,27 +42,30 @@ func newGetProxies(c *connection) *cobra.Command {
 		Example: `  proxyfleet get proxies
   proxyfleet get proxies --all-namespaces --selector region=eu
   proxyfleet get proxies -o json | jq -r '.proxies[] | select(.phase != "Ready") | .name'`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cli.Usagef(`"get proxies" takes no name: use "%s proxy %.253s"`, cmd.Parent().CommandPath(), args[0])
+			}
 			filter := client.Filter{Namespace: namespace.name, Attributes: selector}
 			if all {
 				filter.Namespace = ""
 			}
 			return c.call(func(fleet *client.Client) error {
-				proxies, err := fleet.ListProxies(cmd.Context(), filter)
+				list, err := fleet.ListProxiesWithWarnings(cmd.Context(), filter)
+				for _, warning := range list.Warnings {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.Printable(warning))
+				}
 				switch {
 				case err != nil:
 					return err
 				case output == asJSON:
-					return printJSON(cmd.OutOrStdout(), proxyList{append([]client.Proxy{}, proxies...), len(proxies)})
-				case len(proxies) == 0 && all:
-					fmt.Fprintln(cmd.ErrOrStderr(), "No proxies found.")
-					return nil
-				case len(proxies) == 0:
-					fmt.Fprintf(cmd.ErrOrStderr(), "No proxies found in namespace %s; -A lists those of all.\n", namespace.name)
+					list.Proxies = append([]client.Proxy{}, list.Proxies...) // never null
+					return printJSON(cmd.OutOrStdout(), list)
+				case list.Count == 0:
+					fmt.Fprintln(cmd.ErrOrStderr(), noProxies(filter))
 					return nil
 				}
-				return printProxies(cmd.OutOrStdout(), proxies, all)
+				return printProxies(cmd.OutOrStdout(), list.Proxies, all)
 			})
 		},
 	}
@@ -71,6 +74,18 @@ func newGetProxies(c *connection) *cobra.Command {
 	cmd.Flags().BoolVarP(&all, "all-namespaces", "A", false, "list the proxies of all namespaces")
 	addSelector(cmd.Flags(), &selector)
 	return cmd
+}
+
+// noProxies describes an empty list.
+func noProxies(f client.Filter) string {
+	text := "No proxies found"
+	if len(f.Attributes) > 0 {
+		text = "No proxies match the selector " + formatAttributes(f.Attributes)
+	}
+	if f.Namespace != "" {
+		text += " in namespace " + f.Namespace + "; -A searches all namespaces"
+	}
+	return cli.Printable(text + ".")
 }
 
 func newGetProxy(c *connection) *cobra.Command {
@@ -178,12 +193,6 @@ func troubles(now time.Time, p client.Provider) []string {
 		return []string{"its first check has not ended"}
 	}
 	return []string{""}
-}
-
-// proxyList is what the API answers, on one page.
-type proxyList struct {
-	Proxies []client.Proxy `json:"proxies"`
-	Count   int            `json:"count"`
 }
 
 // printProxies prints a table.

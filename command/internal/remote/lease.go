@@ -1,10 +1,13 @@
 package remote
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
@@ -16,16 +19,17 @@ func newLease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lease",
 		Short: "Acquire, renew, release and report on leases",
-		Long: `A lease is the right to send requests through one proxy for a time. Whoever reports what came back keeps
-the proxies that a target has banned away from that target.`,
-		Example: `  proxyfleet lease acquire --target example.com
+		Long: `A lease is the right to send requests through one proxy for a time. Report a ban, and the fleet
+stops leasing that proxy for that target for a while.`,
+		Example: `  proxyfleet lease run --target example.com -- curl https://example.com/
+  proxyfleet lease acquire --target example.com
   proxyfleet lease report ID banned
   proxyfleet lease release ID`,
 		Args: cobra.NoArgs,
 		RunE: cli.RequireSubcommand,
 	}
 	c.addFlags(cmd)
-	cmd.AddCommand(newLeaseAcquire(&c), newLeaseRenew(&c), newLeaseRelease(&c), newLeaseReport(&c))
+	cmd.AddCommand(newLeaseRun(&c), newLeaseAcquire(&c), newLeaseRenew(&c), newLeaseRelease(&c), newLeaseReport(&c))
 	return cmd
 }
 
@@ -36,14 +40,17 @@ func newLeaseAcquire(c *connection) *cobra.Command {
 		Use:   "acquire",
 		Short: "Lease a proxy",
 		Long: `acquire leases a healthy proxy and prints its URL, which holds its credentials. The ID of the lease, for
-renew, release and report, goes to stderr. With --count there is a line for each lease, or with -o json a list.`,
-		Example: `  curl -x "$(proxyfleet lease acquire --target example.com)" https://example.com/
+renew, release and report, goes to stderr. With --count there is a line for each lease, or with -o json a list.
+
+If no proxy is free, stdout is empty, and curl -x "" uses no proxy: check the exit code, and release the lease when
+you are done. "proxyfleet lease run" does both.`,
+		Example: `  P=$(proxyfleet lease acquire --target example.com) && curl -x "$P" https://example.com/
   proxyfleet lease acquire --target example.com --session alice --wait 30s
   proxyfleet lease acquire --selector region=eu --ttl 1m -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.call(func(fleet *client.Client) error {
-				grant, err := fleet.Acquire(cmd.Context(), r)
+				grant, err := acquire(cmd.Context(), fleet, r)
 				if err != nil {
 					return err
 				}
@@ -52,15 +59,49 @@ renew, release and report, goes to stderr. With --count there is a line for each
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&r.Target, "target", "", "`NAME` of what is to be crawled, mostly a host: proxies that it banned are left out")
-	addSelector(flags, &r.Selector)
-	cli.DurationVar(flags, &r.TTL, "ttl", 0, "how long the lease lasts (default: what the fleet is set to)")
+	addRequestFlags(flags, &r)
 	flags.StringVar(&r.ID, "request-id", "", "`ID` under which the same request gets the same lease again")
-	cli.DurationVar(flags, &r.Wait, "wait", 0, "how long to wait for a proxy to come free (default: not at all)")
-	flags.StringVar(&r.Session, "session", "", "`NAME` of requests that stay with one proxy while that is possible")
 	flags.IntVar(&r.Count, "count", 1, "how many leases, each of another proxy: all `N` or none")
 	output.addFlag(flags)
 	return cmd
+}
+
+// addRequestFlags adds the flags that acquire and run share.
+func addRequestFlags(flags *pflag.FlagSet, r *lease.Request) {
+	flags.StringVar(&r.Target, "target", "", "`NAME` of what is to be crawled, mostly a host: proxies that it banned are left out")
+	addSelector(flags, &r.Selector)
+	cli.DurationVar(flags, &r.TTL, "ttl", 0, "how long the lease lasts (default: what the fleet is set to)")
+	cli.DurationVar(flags, &r.Wait, "wait", 0, "how long to wait for a proxy to come free (default: not at all)")
+	flags.StringVar(&r.Session, "session", "", "`NAME` of requests that stay with one proxy while that is possible")
+}
+
+// acquire asks for leases, and describes a refusal in terms of the flags.
+func acquire(ctx context.Context, store lease.Store, r lease.Request) (lease.Grant, error) {
+	grant, err := store.Acquire(ctx, r)
+	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
+		err = errors.New(refusal(r, none))
+	}
+	return grant, err
+}
+
+func refusal(r lease.Request, none *lease.NoMatch) string {
+	text := "no proxy is free"
+	switch {
+	case none.Considered == 0 && len(r.Selector) == 0:
+		return "the fleet has no proxies: declare some in its documents"
+	case none.Considered == 0:
+		return fmt.Sprintf(`no proxy matches the selector %s; "proxyfleet get proxies -A -o json" shows their attributes`, formatAttributes(r.Selector))
+	case r.Count > none.Considered:
+		return fmt.Sprintf("--count %d is above the number of matching proxies (%d): each lease needs a different proxy", r.Count, none.Considered)
+	case none.Eligible > 0 && r.Count > 1:
+		text = fmt.Sprintf("too few proxies are free for --count %d", r.Count)
+	}
+	text += fmt.Sprintf(": of %d that match, %d are not ready, %d at capacity, %d in cooldown and %d eligible",
+		none.Considered, none.Unhealthy, none.AtCapacity, none.InCooldown, none.Eligible)
+	if none.RetryAfter > 0 {
+		text += "; try again in " + cli.FormatDuration(none.RetryAfter)
+	}
+	return text
 }
 
 // printGrant prints what was granted: the URLs to stdout, where programs read them, and the rest to stderr.
@@ -118,9 +159,25 @@ func newLeaseRelease(c *connection) *cobra.Command {
 		Short: "End a lease",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.call(func(fleet *client.Client) error { return fleet.Release(cmd.Context(), args[0]) })
+			return c.call(func(fleet *client.Client) error {
+				unknown := isUnknown(cmd.Context(), fleet, args[0])
+				err := fleet.Release(cmd.Context(), args[0])
+				if err == nil && unknown {
+					fmt.Fprintln(cmd.ErrOrStderr(), "nothing to release: the lease is unknown or has already ended")
+				}
+				return err
+			})
 		},
 	}
+}
+
+// isUnknown reports whether the server has no open lease with this ID. The answer to a release does not tell, so it tries the
+// shortest renewal.
+func isUnknown(ctx context.Context, store lease.Store, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a server that is not ready renews nothing, but takes releases
+	defer cancel()
+	_, err := store.Renew(ctx, id, time.Second)
+	return errors.Is(err, lease.ErrUnknown)
 }
 
 func newLeaseReport(c *connection) *cobra.Command {
@@ -154,6 +211,8 @@ type leaseDocument struct {
 
 type leaseEndpoint struct {
 	URL        string            `json:"url"`
+	Username   string            `json:"username"`
+	Password   string            `json:"password"`
 	Host       string            `json:"host"`
 	Port       int               `json:"port"`
 	Name       string            `json:"name"`
@@ -166,7 +225,7 @@ func documentOf(l lease.Lease) leaseDocument {
 	p := l.Proxy
 	return leaseDocument{
 		LeaseID:    l.ID,
-		Proxy:      leaseEndpoint{p.RevealURL().String(), p.Host, p.Port, p.Name, p.Namespace, p.Attributes},
+		Proxy:      leaseEndpoint{p.RevealURL().String(), p.User.Reveal(), p.Password.Reveal(), p.Host, p.Port, p.Name, p.Namespace, p.Attributes},
 		Target:     l.Target,
 		ExpiresAt:  l.Expires,
 		TTLSeconds: int64(l.TTL / time.Second),

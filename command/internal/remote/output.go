@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/safejson"
 )
 
 // format is how a command prints: for people, or as JSON.
@@ -42,7 +43,7 @@ func (f *format) Type() string { return "FORMAT" }
 
 // printJSON prints a document. URLs in it stay readable.
 func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(safejson.Writer{W: w})
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)

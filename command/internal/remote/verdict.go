@@ -79,7 +79,7 @@ func (e explanation) readiness() string {
 			return fmt.Sprintf("its probes succeed, but it rests from every target, and is leased again %s", until(e.At, c.Until))
 		}
 	}
-	open := len(e.Leases)
+	open := e.openLeases()
 	if open >= int(p.MaxLeases) {
 		return fmt.Sprintf("its probes succeed, and all of its %d leases are out", p.MaxLeases)
 	}

@@ -1,0 +1,88 @@
+package remote
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// oneProxy returns a lease store with one SOCKS5 proxy.
+func oneProxy(t *testing.T) *lease.Memory {
+	t.Helper()
+	leases, err := lease.NewMemory(lease.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leases.Set(lease.Candidate{Key: "default/one", Healthy: true, MaxLeases: 1, Endpoint: lease.Endpoint{
+		Scheme: "socks5", Host: "192.0.2.1", Port: 1080, User: secret.New("u"), Password: secret.New("p@"),
+	}})
+	return leases
+}
+
+func TestProxyFromEnvironment(t *testing.T) {
+	for c, want := range map[connection]bool{
+		{server: "http://fleet"}:                    false,
+		{server: "http://fleet", serverProxy: true}: true,
+		{server: "https://fleet"}:                   true,
+	} {
+		if transport, err := c.transport(); err != nil || (transport.Proxy != nil) != want {
+			t.Errorf("%+v: error %v, want a proxy: %v", c, err, want)
+		}
+	}
+}
+
+func TestOutputNamesTheCause(t *testing.T) {
+	for _, test := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"get proxies one", 2, "get proxy one"},
+		{"get proxies -l region=mars", 0, "region=mars"},
+		{"get proxies --server localhost:8090", 2, "http://localhost:8090"},
+		{"get proxies --server u:planted@localhost", 2, "--token-file"},
+		{"get proxies", 0, "edit refused"},
+		{"get proxies -o json", 0, `"warnings"`},
+		{"lease acquire -l region=mars", 1, "region=mars"},
+		{"lease acquire --count 5", 1, "--count 5"},
+		{"lease acquire -o json", 0, `"password": "p@"`},
+		{"lease release none", 0, "unknown"},
+		{"explain one", 0, "4990"},
+	} {
+		c := api(t)
+		c.Leases, c.Warnings = oneProxy(t), func() []string { return []string{"edit refused" + hostile} }
+		c.Explain = func(ctx context.Context, k proxy.Key) (discovery.Explanation, error) {
+			p, err := c.Proxies.Get(ctx, k)
+			return discovery.Explanation{Proxy: p, Cooldowns: make([]discovery.Cooldown, 5000)}, err
+		}
+		got := calling(t, c, strings.Fields(test.args)...)
+		if text := got.stdout + got.stderr; got.code != test.code || !strings.Contains(text, test.want) || strings.Contains(text, "planted") {
+			t.Errorf("%s: got %+v, want code %d and %q", test.args, got, test.code, test.want)
+		}
+	}
+}
+
+func TestWrongTokenNamesItsSource(t *testing.T) {
+	c := api(t)
+	c.Token = secret.New("another")
+	if got := calling(t, c, "get", "proxies"); !strings.Contains(got.stderr, "PROXYFLEET_TOKEN") || strings.Contains(got.stderr, "--token-file") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestReleaseOfAnOpenLeaseIsSilent(t *testing.T) {
+	c, leases := api(t), oneProxy(t)
+	c.Leases = leases
+	grant, err := leases.Acquire(t.Context(), lease.Request{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := calling(t, c, "lease", "release", grant.Leases[0].ID); got != (called{}) || len(leases.Counts()) > 0 {
+		t.Errorf("got %+v, open leases %v", got, leases.Counts())
+	}
+}

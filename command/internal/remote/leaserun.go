@@ -1,0 +1,137 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	// leaseVariable holds the ID of the lease in the environment of the command.
+	leaseVariable = "PROXYFLEET_LEASE"
+	// renewRetry is the longest pause after a failed renewal.
+	renewRetry = time.Second
+	// releaseTimeout bounds the release, which may have to wait for a server that restarts.
+	releaseTimeout = 10 * time.Second
+)
+
+func newLeaseRun(c *connection) *cobra.Command {
+	var r lease.Request
+	cmd := &cobra.Command{
+		Use:   "run [flags] -- COMMAND [ARG...]",
+		Short: "Run a command through a leased proxy",
+		Long: `run leases a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. Without a lease it
+does not start COMMAND and exits with 1. Otherwise it passes signals on and exits with the code of COMMAND.
+
+COMMAND gets these variables, the first four also in upper case:
+
+  http_proxy, https_proxy, all_proxy   the URL of the proxy; socks5h for SOCKS5, so that the proxy resolves names
+  no_proxy                             the host of --server: requests to any port of that host use no proxy
+  PROXYFLEET_LEASE, PROXYFLEET_SERVER  the ID of the lease and --server, for "proxyfleet lease report"
+
+A program that ignores these variables uses no proxy. If the lease is lost, run prints a warning, and COMMAND goes
+on with the same proxy.`,
+		Example: `  proxyfleet lease run --target example.com -- curl https://example.com/
+  proxyfleet lease run --selector region=eu --wait 1m -- python crawl.py`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Usagef("name the command to run, as in: %s -- curl https://example.com/", cmd.CommandPath())
+			}
+			return c.call(func(fleet *client.Client) error { return runLeased(cmd, fleet, c.server, r, args) })
+		},
+	}
+	cmd.Flags().SetInterspersed(false) // flags after COMMAND are its own
+	addRequestFlags(cmd.Flags(), &r)
+	return cmd
+}
+
+// runLeased holds a lease for as long as the command args runs.
+func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.Request, args []string) error {
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return err
+	}
+	if _, err := exec.LookPath(args[0]); err != nil { // fail before a long wait for a lease
+		return startError(err)
+	}
+	grant, err := acquire(cmd.Context(), fleet, r)
+	if err != nil {
+		return err
+	}
+	l := grant.Leases[0]
+	uninterrupted := context.WithoutCancel(cmd.Context()) // the command may outlast a signal
+	defer releaseOrWarn(uninterrupted, fleet, l.ID, cmd.ErrOrStderr())
+
+	var renewer sync.WaitGroup
+	defer renewer.Wait()
+	renewing, stop := context.WithCancel(uninterrupted)
+	defer stop()
+	renewer.Go(func() { keepRenewed(renewing, fleet, l, cmd.ErrOrStderr()) })
+
+	child := exec.CommandContext(uninterrupted, args[0], args[1:]...)
+	child.Env = append(os.Environ(), leaseEnvironment(l, serverURL)...)
+	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	return runChild(cmd.Context(), child)
+}
+
+// leaseEnvironment returns the variables that send a program's requests through the proxy of a lease.
+func leaseEnvironment(l lease.Lease, server *url.URL) []string {
+	if l.Proxy.Scheme == "socks5" {
+		l.Proxy.Scheme = "socks5h"
+	}
+	proxy := documentOf(l).Proxy.URL
+	env := []string{leaseVariable + "=" + l.ID, serverVariable + "=" + server.String()}
+	for name, value := range map[string]string{"http_proxy": proxy, "https_proxy": proxy, "all_proxy": proxy, "no_proxy": server.Hostname()} {
+		env = append(env, name+"="+value, strings.ToUpper(name)+"="+value)
+	}
+	return env
+}
+
+// keepRenewed renews a lease after each third of its TTL, until ctx ends or the lease is lost.
+func keepRenewed(ctx context.Context, store lease.Store, l lease.Lease, stderr io.Writer) {
+	interval := max(l.TTL, time.Second) / 3
+	for pause, failing := interval, false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		switch _, err := store.Renew(ctx, l.ID, 0); {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			pause, failing = interval, false
+		case errors.Is(err, lease.ErrUnknown), errors.Is(err, lease.ErrProxyGone):
+			cli.PrintError(stderr, fmt.Errorf("the lease is lost, and the command goes on with the same proxy: %w", err))
+			return
+		case !failing:
+			cli.PrintError(stderr, fmt.Errorf("cannot renew the lease, retrying: %w", err))
+			pause, failing = min(interval, renewRetry), true
+		}
+	}
+}
+
+// releaseOrWarn only prints a failure, because the exit code belongs to the command.
+func releaseOrWarn(ctx context.Context, fleet *client.Client, id string, stderr io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	if err := fleet.Release(ctx, id); err != nil {
+		cli.PrintError(stderr, fmt.Errorf("cannot release the lease: %w", err))
+	}
+	if fleet.Flush(ctx) != nil {
+		cli.PrintError(stderr, errors.New("giving up: the lease stays taken until it expires"))
+	}
+}
