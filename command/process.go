@@ -113,6 +113,7 @@ func constructors(types map[string]ProviderType) map[string]provider.Constructor
 // apiConfig returns the settings that all API handlers of the process share.
 func (p *process) apiConfig() discovery.Config {
 	return discovery.Config{
+		MaxRequests:    p.apiServer.MaxRequests(),
 		Ending:         p.ending,
 		Token:          p.access.token,
 		AnyHost:        p.access.anyHost,

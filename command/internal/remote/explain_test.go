@@ -91,7 +91,7 @@ Leases, 12 of 20
   example.net   granted 1m ago   ends in 7m
   example.net   granted 1m ago   ends in 8m
   example.net   granted 1m ago   ends in 9m
-  and 2 more, which -o json shows
+  and 2 more; -o json shows the first 12
 
 Cooldowns
   example.com   rests, ends in 8m
