@@ -154,7 +154,7 @@ func TestTwoFleets(t *testing.T) {
 }
 
 // The deletion limit keeps the instances when the records are lost or renamed.
-func TestBrake(t *testing.T) {
+func TestDeletionLimit(t *testing.T) {
 	t.Parallel()
 	c, url := cloudtest.Start(t, cloud.Config{Boot: 10 * time.Millisecond, Stop: 10 * time.Millisecond, PageSize: 4})
 	o := newOnCloud(t, c, url, "home")
