@@ -32,39 +32,34 @@ type tunnel struct {
 
 func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
 
-// idleAt returns when nothing will have moved for too long, as it looks now.
-func (t *tunnel) idleAt() time.Time { return t.since.Add(time.Duration(t.moved.Load()) + tunnelIdle) }
+// idle reports whether nothing has moved for tunnelIdle. It allows one more interval, because the other direction may have copied
+// bytes that it has not counted yet.
+func (t *tunnel) idle() bool {
+	return time.Since(t.since)-time.Duration(t.moved.Load()) >= tunnelIdle+lookEvery
+}
 
 // copy copies in one direction. An error ends the other direction too.
 func (t *tunnel) copy(to, from net.Conn) {
 	for {
-		look := time.Now().Add(lookEvery)
+		next := time.Now().Add(lookEvery)
 		// What was read is lost when it cannot be written in time, so that this limit is the last.
-		stuck := look.Add(tunnelIdle)
-		_ = from.SetReadDeadline(earlier(look, t.idleAt())) // a connection that takes no limit is closed, as the copy finds
+		stuck := next.Add(tunnelIdle)
+		_ = from.SetReadDeadline(next) // fails only on a closed connection, which the copy reports
 		_ = to.SetWriteDeadline(stuck)
 		n, err := io.Copy(to, from)
 		if n > 0 || err == nil {
 			t.touch()
 		}
-		now := time.Now()
 		switch {
 		case err == nil:
 			if half, ok := to.(interface{ CloseWrite() error }); ok {
 				_ = half.CloseWrite()
 			}
 			return
-		case !errors.Is(err, os.ErrDeadlineExceeded), !now.Before(stuck), !now.Before(t.idleAt()):
+		case !errors.Is(err, os.ErrDeadlineExceeded), !time.Now().Before(stuck), t.idle():
 			_ = to.Close()
 			_ = from.Close()
 			return
 		}
 	}
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

@@ -33,8 +33,8 @@ func TestIdleTunnelEnds(t *testing.T) {
 		start := time.Now()
 		_, _, ended := tunnelled(t)
 		<-ended
-		if took := time.Since(start); took != tunnelIdle {
-			t.Errorf("it ended after %v, want %v", took, tunnelIdle)
+		if took := time.Since(start); took < tunnelIdle || took > tunnelIdle+lookEvery {
+			t.Errorf("it ended after %v, want about %v", took, tunnelIdle)
 		}
 	})
 }
@@ -63,6 +63,26 @@ func TestSlowTunnel(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Traffic just before the idle limit keeps a tunnel open, whichever direction wakes first.
+func TestLateTrafficKeepsTunnelOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for range 50 {
+			client, destination, ended := tunnelled(t)
+			go func() {
+				for range 2 {
+					time.Sleep(tunnelIdle - time.Second)
+					_, _ = destination.Write([]byte("x"))
+				}
+			}()
+			got, err := io.ReadAll(client)
+			if <-ended; string(got) != "xx" {
+				t.Errorf("the client read %q, %v; want both bytes", got, err)
+			}
+			time.Sleep(tunnelIdle) // lets the sender end
+		}
+	})
 }
 
 // A peer that takes nothing does not hold a tunnel for ever.
