@@ -388,6 +388,16 @@ func TestSquidServesOverlappingClients(t *testing.T) {
 	}
 }
 
+// Allowing every network leaves no internal one to refuse, and Squid does not start with a rule over an undefined list.
+func TestSquidWithAllDestinationsAllowed(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(headers))
+	defer target.Close()
+	proxy, _ := setUp(t, open(func(p *nocloud.Proxy) { p.AllowedDestinations = prefixes("0.0.0.0/0", "::/0") }))
+	if got, body := get(t, proxy, nil, target.URL); got != http.StatusOK {
+		t.Errorf("status %d, want 200: %s", got, body)
+	}
+}
+
 func TestSquidRefusesStrangers(t *testing.T) {
 	target := httptest.NewServer(http.HandlerFunc(headers))
 	defer target.Close()
