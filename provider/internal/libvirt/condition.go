@@ -67,6 +67,9 @@ func (c Condition) describePaused(set func(provider.State, string, string)) {
 	switch golibvirt.DomainPausedReason(c.Reason) {
 	case golibvirt.DomainPausedStartingUp:
 		set(provider.Provisioning, "", "the machine starts")
+	case golibvirt.DomainPausedSnapshot, golibvirt.DomainPausedDump, golibvirt.DomainPausedMigration, golibvirt.DomainPausedPostcopy:
+		// Libvirt resumes these itself. Stopped would make the fleet delete a machine during its backup.
+		set(provider.Running, Paused, "libvirt has paused the machine for a snapshot, a dump or a migration")
 	case golibvirt.DomainPausedIoerror:
 		set(provider.Stopped, DiskFull, "the machine was paused when its disk could not be written to: look at the free space of the host's pool")
 	default:
