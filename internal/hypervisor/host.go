@@ -40,7 +40,7 @@ func Start(ctx context.Context) (*Host, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("a hypervisor needs root")
 	}
-	for _, program := range []string{"libvirtd", "qemu-system-x86_64", "sshd", "unshare", "virsh", "dbus-daemon"} {
+	for _, program := range []string{"libvirtd", "qemu-system-x86_64", "sshd", "unshare", "virsh", "dbus-daemon", "dbus-send", "/usr/lib/polkit-1/polkitd"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return nil, fmt.Errorf("a hypervisor needs %s: hack/install-test-deps.sh installs it", program)
 		}
