@@ -320,11 +320,11 @@ func safe(message string) string {
 	if strings.Contains(strings.ToLower(message), "metadata") {
 		return "(withheld: it speaks of metadata, and may quote it)"
 	}
-	message, _, _ = strings.Cut(message, "\n")
+	message = strings.Join(strings.Fields(message), " ")
 	if runes := []rune(message); len(runes) > most {
 		message = string(runes[:most]) + "…"
 	}
-	return strings.TrimSpace(message)
+	return message
 }
 
 // met reports whether an operation came to nothing because the name of its machine is taken.

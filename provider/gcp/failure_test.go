@@ -364,3 +364,13 @@ func TestNothingIsRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestMessagesKeepAllTheirLines(t *testing.T) {
+	p := open(t, "f", serving(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, `{"error": {"code": 403, "message": "Request denied:\n  billing is disabled"}}`)
+	}), nil)
+	if _, err := p.List(t.Context()); !strings.Contains(fmt.Sprint(err), "Request denied: billing is disabled") {
+		t.Errorf("List returned %v, want both lines of the message on one", err)
+	}
+}
