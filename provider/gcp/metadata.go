@@ -2,6 +2,7 @@ package gcp
 
 import (
 	"fmt"
+	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
@@ -56,8 +57,15 @@ type entry struct{ key, value string }
 // oversize returns an error for a request whose metadata is too large. Metadata of usual size is not built for that: it has a hash of
 // the password, which takes long, and a request is judged at every pass.
 func (s settings) oversize(r provider.Request) error {
-	const usual, perNetwork = 64 << 10, 80
-	if len(r.CloudInit.Reveal())+perNetwork*(len(s.AllowedClients)+len(s.AllowedDestinations)) <= usual {
+	const (
+		usual          = 64 << 10
+		perClient      = 80
+		perDestination = 6 << 10    // cutting one out of the refused networks leaves up to 127 prefixes
+		gzipMagic      = "\x1f\x8b" // such a document is sent uncompressed
+	)
+	cloudInit := r.CloudInit.Reveal()
+	estimate := len(cloudInit) + perClient*len(s.AllowedClients) + perDestination*len(s.AllowedDestinations)
+	if estimate <= usual && !strings.HasPrefix(cloudInit, gzipMagic) {
 		return nil
 	}
 	_, err := s.metadata(r)

@@ -1,6 +1,7 @@
 package gcp_test
 
 import (
+	"compress/gzip"
 	"fmt"
 	"strings"
 	"testing"
@@ -39,5 +40,31 @@ func TestPlanRefusesLargeMetadata(t *testing.T) {
 	r.CloudInit = secret.New("#cloud-config\n#" + strings.Repeat("x", 60<<10))
 	if _, err := p.Plan(r); provider.ClassOf(err) != provider.ErrPermanent {
 		t.Errorf("Plan returned %v, want a permanent error", err)
+	}
+}
+
+// Small inputs can grow to large metadata. If only Create refused them, the old machine would be deleted by then.
+func TestPlanRefusesMetadataThatGrows(t *testing.T) {
+	var compressed strings.Builder
+	w := gzip.NewWriter(&compressed)
+	_, _ = w.Write([]byte("#cloud-config\n#" + strings.Repeat("x", 300<<10)))
+	_ = w.Close()
+	var destinations []string
+	for n := range 200 {
+		destinations = append(destinations, fmt.Sprintf("fd00:%x:1111:2222:3333:4444:5555:6666/128", n))
+	}
+	for name, tt := range map[string]struct {
+		cloudInit    string
+		destinations []string
+	}{
+		"compressed cloud-init": {cloudInit: compressed.String()},
+		"many destinations":     {destinations: destinations},
+	} {
+		p := open(t, "f", "http://127.0.0.1:1", map[string]any{"allowedDestinations": tt.destinations})
+		r := named("us-central1-a", "u")
+		r.CloudInit = secret.New(tt.cloudInit)
+		if _, err := p.Plan(r); provider.ClassOf(err) != provider.ErrPermanent {
+			t.Errorf("%s: Plan returned %v, want a permanent error", name, err)
+		}
 	}
 }
