@@ -17,8 +17,8 @@ const (
 	grace = time.Second
 )
 
-// backend is a provider as a sweeper calls it. No call is waited for much longer than its context lasts, whether the provider
-// heeds that or not. While one that was given up has not returned no other is made, so that they do not pile up.
+// backend wraps a provider so that a call which ignores its context cannot block a sweep. While an abandoned call is still running,
+// new calls fail, so that they do not pile up.
 type backend struct {
 	provider provider.Provider
 	lost     atomic.Int32 // calls that were given up and have not returned
@@ -35,18 +35,18 @@ func (b *backend) delete(ctx context.Context, ref provider.Ref) error {
 	return err
 }
 
-// silent returns an error while a call that was given up has not returned.
-func (b *backend) silent() error {
+// checkAbandoned returns an error while an abandoned call is still running.
+func (b *backend) checkAbandoned() error {
 	if b.lost.Load() > 0 {
 		return errors.New("an earlier call, which was given up, has not returned yet")
 	}
 	return nil
 }
 
-// await makes a call and waits for it, or gives it up.
+// await runs call, and abandons it if it outlives its context by more than grace.
 func await[T any](ctx context.Context, b *backend, call func(context.Context) (T, error)) (T, error) {
 	var none T
-	if err := b.silent(); err != nil {
+	if err := b.checkAbandoned(); err != nil {
 		return none, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -80,12 +80,12 @@ func clipped(err error) error {
 	if err == nil {
 		return nil
 	}
-	return brief{err}
+	return clippedError{err}
 }
 
-// brief is an error with a bound on its text.
-type brief struct{ error }
+// clippedError is an error whose text is shortened by [provider.Clip].
+type clippedError struct{ error }
 
-func (b brief) Error() string { return provider.Clip(b.error.Error()) }
+func (b clippedError) Error() string { return provider.Clip(b.error.Error()) }
 
-func (b brief) Unwrap() error { return b.error }
+func (b clippedError) Unwrap() error { return b.error }

@@ -15,69 +15,68 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// ErrRestricted is what [New] returns when the records are not all there are, and nobody has said that this is meant.
+// ErrRestricted is returned by [New] if Restricted is set without AllowRestricted.
 var ErrRestricted = errors.New("gc: the store shows only some of the records, and instances of the others would count as orphans")
 
-// Config is what a [Sweeper] is made of.
+// Config configures a [Sweeper].
 type Config struct {
 	// Fleet is the identity of the installation: only instances with this mark are ever deleted. Required.
 	Fleet string
-	// Providers are swept, all of them, by their names. Defaults to none.
+	// Providers are the providers to sweep, by name. Defaults to none.
 	Providers map[string]provider.Provider
-	// Live returns what the record of each UID holds, complete and no older than the call, or an error: what it leaves out
-	// may be deleted, so a cache cannot answer it. A record that is being deleted is among them until it is gone. It is
-	// called concurrently, once for each provider after its list and once before each deletion, and ends by its context.
-	// Required.
+	// Live returns all records by UID, including those being deleted. The result must be complete and no older than the call, so it cannot
+	// come from a cache: the instance of an omitted record may be deleted. Live is called concurrently, after each provider's list and
+	// before each deletion, and must return when its context ends. Required.
 	Live func(context.Context) (map[string]Held, error)
 	// Interval is the time from one sweep of Run to the next. Defaults to 10m.
 	Interval time.Duration
 	// MinAge is how old an instance must be to be deleted. Defaults to 10m.
 	MinAge time.Duration
-	// Restricted says that Live knows only some of the records, such as those of one namespace. New then refuses with
-	// [ErrRestricted]. Defaults to false.
+	// Restricted declares that Live sees only some records, such as those of one namespace. New then returns [ErrRestricted]. Defaults to
+	// false.
 	Restricted bool
-	// AllowRestricted says that no instance with the mark of this fleet belongs to a record that Live does not know, although
-	// it is Restricted. Defaults to false.
+	// AllowRestricted declares that Live, although Restricted, sees every record that has an instance of this fleet. Defaults to false.
 	AllowRestricted bool
 	// Logger gets a line for each deletion, and for what could not be swept or is held back. Defaults to none.
 	Logger *slog.Logger
 	// TracerProvider makes a span of each sweep. Defaults to one that makes none.
 	TracerProvider trace.TracerProvider
-	// Recorder hears of each sweep. Defaults to none.
+	// Recorder receives the metrics of sweeps. Defaults to none.
 	Recorder Recorder
 }
 
-// Held is what the record of a UID holds.
+// Held describes a record and the instance that it holds.
 type Held struct {
 	// Key is namespace/name.
 	Key string
-	// External: the record wants no instance. What its status still names is the reconciler's to remove; all else is a stray.
+	// External reports whether the record needs no instance. The reconciler deletes one that the status still names; any other is a
+	// [Stray].
 	External bool
-	// Deleting: the record and all that belongs to it are the reconciler's to remove.
+	// Deleting reports whether the reconciler is deleting the record and its instances.
 	Deleting bool
-	// Provider, ID and Incarnation are those of the instance in the status. Without an ID nothing was made yet, or the last
-	// one is proven gone; without an Incarnation it was not seen yet.
+	// Provider, ID and Incarnation come from the status. ID is empty if nothing was created or the last instance is proven gone.
+	// Incarnation is empty until the instance has been seen.
 	Provider, ID, Incarnation string
 }
 
-// Recorder hears of sweeps. It is called concurrently.
+// Recorder receives the metrics of sweeps. It is called concurrently.
 type Recorder interface {
-	// Swept says that a provider's part of a sweep ended: ok, unreadable, braked or records_unreadable. One that its caller
-	// gave up before it knew what to delete is not told.
+	// Swept records the result of sweeping a provider: "ok", "unreadable", "braked" (deletion limit) or "records_unreadable". A sweep that
+	// is canceled before it has a plan is not recorded.
 	Swept(provider, result string, took time.Duration)
-	// Collected says that a deletion was sent: of an orphan or a stray, with result ok or error.
+	// Collected records a deletion. The kind is "orphan" or "stray", the result "ok" or "error".
 	Collected(provider, kind, result string)
-	// Held says how many instances the brake holds back after a sweep; 0: none. It is not called when there was nothing to
-	// judge by.
+	// Held records how many deletions the deletion limit held back in a sweep. It is not called if the list or the records were
+	// unreadable.
 	Held(provider string, instances int)
 }
 
-// ignore is the recorder of those who have none.
-type ignore struct{}
+// nopRecorder is the default Recorder.
+type nopRecorder struct{}
 
-func (ignore) Swept(string, string, time.Duration) {}
-func (ignore) Collected(string, string, string)    {}
-func (ignore) Held(string, int)                    {}
+func (nopRecorder) Swept(string, string, time.Duration) {}
+func (nopRecorder) Collected(string, string, string)    {}
+func (nopRecorder) Held(string, int)                    {}
 
 func (c Config) withDefaults() Config {
 	if c.Interval == 0 {
@@ -93,7 +92,7 @@ func (c Config) withDefaults() Config {
 		c.TracerProvider = noop.NewTracerProvider()
 	}
 	if c.Recorder == nil {
-		c.Recorder = ignore{}
+		c.Recorder = nopRecorder{}
 	}
 	return c
 }

@@ -1,13 +1,12 @@
-// Package gc deletes instances that no record knows: the net under the reconciler, for what a crash, a lost state file or a
-// create that its backend executed long after its time has left running.
+// Package gc deletes instances that no record holds: those left by a crash, a lost state file, or a create that the backend executed
+// very late.
 //
-// An orphan is an instance with the mark of this fleet whose proxy is not in the records. A stray is an instance whose proxy
-// is there, and holds another one. A [Sweeper] lists what each provider has and then reads the records, in this order: the
-// fleet writes down what it is about to make before it makes it, so what was listed and is not in records that were read
-// later is nobody's, however busy the fleet is meanwhile. It deletes by incarnation, so that nothing that came later under
-// the same name is hit.
+// An instance of this fleet is an [Orphan] if its proxy has no record, and a [Stray] if the record holds another instance. A [Sweeper]
+// first lists a provider's instances and then reads the records. Because the reconciler writes its intent before it creates, a listed
+// instance that later records do not name has no owner, whatever the fleet does concurrently. Deletions name the incarnation, so they
+// cannot hit a successor.
 //
-// What the order cannot protect from are records that are wrong: a backup that was restored with new UIDs, a store that is
-// empty. For these there is a minimum age, and the brake: when a large part of what a provider has would go, nothing of it
-// goes until an operator allows it; see [Sweeper.Allow].
+// That order does not protect against wrong records, such as an empty store or a backup restored with new UIDs. A minimum age and the
+// deletion limit do: if a sweep would delete a large part of a provider's instances, it deletes none until an operator calls
+// [Sweeper.Allow].
 package gc

@@ -34,7 +34,7 @@ type backend struct {
 	deletes   []provider.Ref
 }
 
-// List returns what is there, also with an error: nobody may take a part for the whole.
+// List returns the instances even with an error, to catch a sweeper that uses a partial list.
 func (b *backend) List(ctx context.Context) ([]provider.Instance, error) {
 	var err error
 	if b.beforeList != nil {
@@ -85,7 +85,7 @@ func old(uid string) provider.Instance {
 		State: provider.Running, Created: time.Now().Add(-time.Hour)}
 }
 
-// olds are so many, of UIDs that begin alike.
+// olds returns several old instances with a common UID prefix.
 func olds(prefix string, n int) (all []provider.Instance) {
 	for i := range n {
 		all = append(all, old(fmt.Sprintf("%s%02d", prefix, i)))

@@ -13,7 +13,7 @@ import (
 // A provider has two instances of this fleet, and one of the two proxies is in no record.
 func Example() {
 	cloud := new(providertest.Memory)
-	for _, uid := range []string{"uid-of-berlin", "uid-of-nobody"} {
+	for _, uid := range []string{"uid-of-berlin", "uid-of-no-proxy"} {
 		cloud.Plant(provider.Request{Name: uid, Marks: provider.Marks{Fleet: "acme", UID: uid}})
 	}
 	records := func(context.Context) (map[string]gc.Held, error) {
@@ -41,5 +41,5 @@ func Example() {
 	}
 	// Output:
 	// keep memory/uid-of-berlin Live default/berlin
-	// delete memory/uid-of-nobody Orphan
+	// delete memory/uid-of-no-proxy Orphan
 }

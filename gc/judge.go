@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// judge decides about the instances of one provider by the records.
+// judge compares the instances of one provider with the records.
 type judge struct {
 	fleet    string
 	provider string
@@ -16,7 +16,7 @@ type judge struct {
 	records  map[string]Held
 }
 
-// verdict decides about an instance.
+// verdict decides whether to keep or delete an instance.
 func (j judge) verdict(in provider.Instance) Verdict {
 	v := Verdict{ID: in.ID, Incarnation: in.Incarnation, UID: in.Marks.UID, Created: in.Created, Action: Keep}
 	switch {
@@ -44,12 +44,11 @@ func (j judge) verdict(in provider.Instance) Verdict {
 	return v
 }
 
-// claim says whether the record of an instance's UID holds it, and the key of that record.
+// claim returns how the instance relates to the record of its UID, and that record's key.
 //
-// A record owns whatever has the ID of its status at the provider of its status, or a fuller one, of any incarnation: that is what
-// the reconciler finds when it asks, and no two instances have one ID. It also owns the incarnation of its status under any
-// name, for two providers of the configuration may lead to the same backend. All else is a stray, but only once the record
-// has seen its instance: until then it may be about to meet this one.
+// A record holds any incarnation with the provider and ID (or a longer form) of its status, because the reconciler's Get finds that
+// instance. It also holds the incarnation of its status under any ID, because two providers may share a backend. Any other instance is
+// a Stray, but only after the record has seen its own: until then Create may still return this one.
 func (j judge) claim(v Verdict) (Reason, string) {
 	held, known := j.records[v.UID]
 	switch {
@@ -69,9 +68,8 @@ func (j judge) claim(v Verdict) (Reason, string) {
 	return Stray, held.Key
 }
 
-// verdicts decides about what a provider listed, in the order of IDs. What it listed twice has one verdict, for a list that
-// grows by its repetitions would make any number of deletions a small part of it. Where two entries of one incarnation
-// differ, the one that keeps it counts.
+// verdicts returns the verdicts on a list, sorted by ID. Repeated entries count once, since they would raise the deletion limit. If
+// they disagree, Keep wins.
 func (j judge) verdicts(list []provider.Instance) []Verdict {
 	var all []Verdict
 	for _, in := range list {
@@ -84,18 +82,18 @@ func (j judge) verdicts(list []provider.Instance) []Verdict {
 	return slices.CompactFunc(all, func(a, b Verdict) bool { return a.ID == b.ID && a.Incarnation == b.Incarnation })
 }
 
-// unclaimed says whether the reason is that of an instance which no record holds.
+// unclaimed reports whether r means that no record holds the instance.
 func (r Reason) unclaimed() bool { return r == Orphan || r == Stray }
 
-// The brake lets so much of what a provider has go in one sweep; more than both is held back.
+// The deletion limit: a sweep that exceeds both values at a provider deletes nothing there.
 const (
 	freeDeletions = 3
 	freePercent   = 20
 )
 
-// brake holds all deletions back when they are too many and not allowed. Wrong records make many orphans at once; a crash
-// makes few.
-func (p *ProviderPlan) brake() {
+// applyDeletionLimit holds back all deletions if they exceed the limit and the allowance. Wrong records cause many orphans at once; a
+// crash causes few.
+func (p *ProviderPlan) applyDeletionLimit() {
 	n := p.count(Delete)
 	if n <= freeDeletions || n*100 <= p.Listed*freePercent || n <= p.Allowed {
 		return

@@ -187,7 +187,7 @@ func (w *world) deletable(in provider.Instance) bool {
 	return known && in.Marks.Fleet == fleetID && in.State != provider.Terminating && time.Since(in.Created) >= 10*time.Minute
 }
 
-// owned says whether a record has or may come to have an instance.
+// owned reports whether a record has or may come to have an instance.
 func (w *world) owned(name string, in provider.Instance) bool {
 	h, there := w.records.held[in.Marks.UID]
 	if !there {

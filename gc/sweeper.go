@@ -23,20 +23,18 @@ var (
 	ErrUnknownProvider = errors.New("no such provider")
 )
 
-// Sweeper finds and deletes orphans and strays. All its methods may be called concurrently; sweeps are made one after the
-// other.
+// Sweeper deletes instances that no record holds. Its methods may be called concurrently; sweeps run one at a time.
 type Sweeper struct {
 	cfg      Config
 	backends map[string]*backend
 	tracer   trace.Tracer
-	turn     chan struct{} // holds what the one sweep that is under way has put there
+	turn     chan struct{} // holds a token while a sweep runs
 
 	mu      sync.Mutex
 	allowed map[string]int // by provider: what an operator has allowed the next sweep
 }
 
-// New makes a sweeper. It starts nothing and calls nobody; its error holds all problems of the configuration, and is
-// [ErrRestricted] when that is among them.
+// New returns a sweeper without starting it. The error lists all problems of c, and may wrap [ErrRestricted].
 func New(c Config) (*Sweeper, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -55,8 +53,8 @@ func New(c Config) (*Sweeper, error) {
 	return s, nil
 }
 
-// Run sweeps every Interval, first after a full one, until ctx ends; it then returns nil, when the sweep that was under way
-// has ended. What goes wrong in a sweep is logged, and the next one tries again.
+// Run sweeps every Interval, beginning after the first. Failures are logged and retried by the next sweep. When ctx ends, Run waits
+// for the current sweep and returns nil.
 func (s *Sweeper) Run(ctx context.Context) error {
 	ticker := time.NewTicker(s.cfg.Interval)
 	defer ticker.Stop()
@@ -70,9 +68,8 @@ func (s *Sweeper) Run(ctx context.Context) error {
 	}
 }
 
-// Plan says what a sweep would do now, and does nothing. What an operator has allowed is taken into account and not used up.
-// The error is [ErrRecords] when the records could not be read, or that of ctx when it ended; the plan is then of use only
-// for those providers that have no Err.
+// Plan returns what a sweep would do now. It respects allowances without using them up. The error is [ErrRecords] or that of ctx; the
+// plan is then valid only for providers without Err.
 func (s *Sweeper) Plan(ctx context.Context) (Plan, error) {
 	s.mu.Lock()
 	allowed := maps.Clone(s.allowed)
@@ -82,13 +79,11 @@ func (s *Sweeper) Plan(ctx context.Context) (Plan, error) {
 	})
 }
 
-// Sweep makes one sweep now and says what it did, when the one that is under way has ended. The error is as that of
-// [Sweeper.Plan]; whatever happened before it is in the plan. A provider that cannot be read, or does not delete, is no
-// error of the sweep.
+// Sweep waits for any current sweep, runs one, and returns what it did. Errors are those of [Sweeper.Plan], and the plan holds the
+// work done until then. A provider's failure appears only in the plan.
 //
-// The providers are swept at once, and no call is waited for much longer than two minutes, so that none delays another for
-// long. One that does not even return then is not called again before it has. When the records cannot be read
-// everything stops: what cannot be read for one provider says nothing about any.
+// Providers are swept concurrently. A call is abandoned after two minutes, and that provider is not called again until it returns. If
+// the records cannot be read, the sweep stops at all providers.
 func (s *Sweeper) Sweep(ctx context.Context) (Plan, error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -119,8 +114,8 @@ func (s *Sweeper) sweep(ctx context.Context) (Plan, error) {
 	return plan, err
 }
 
-// Allow lifts the brake of a provider for the next sweep and no other, whatever comes of it, and for at most so many
-// deletions: when the sweep finds more, all stay held back. Saying it again replaces what was said before.
+// Allow raises a provider's deletion limit to most for the next sweep only, whatever its result. If that sweep finds more to delete,
+// it deletes nothing. A second call replaces the first.
 func (s *Sweeper) Allow(provider string, most int) error {
 	switch _, known := s.cfg.Providers[provider]; {
 	case !known:
@@ -132,11 +127,11 @@ func (s *Sweeper) Allow(provider string, most int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.allowed[provider] = most
-	s.cfg.Logger.Warn("garbage collection is allowed to delete what the brake holds back", "provider", provider, "most", most)
+	s.cfg.Logger.Warn("garbage collection is allowed to exceed the deletion limit once", "provider", provider, "most", most)
 	return nil
 }
 
-// each visits all providers at once. An error of a visit ends the others.
+// each visits all providers concurrently. The first error cancels the other visits.
 func (s *Sweeper) each(ctx context.Context, do func(context.Context, visit, time.Time) (ProviderPlan, error)) (Plan, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

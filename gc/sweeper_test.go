@@ -101,7 +101,7 @@ func TestARecordThatComesLateCounts(t *testing.T) {
 	})
 }
 
-// Where UIDs come from names, a proxy may be declared again after the plan was made, and meet what was nobody's.
+// A proxy that is declared again after the plan, with the same UID, keeps the former orphan.
 func TestAProxyThatIsDeclaredAgainKeepsItsInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r := &backend{}, &records{}
@@ -157,7 +157,7 @@ func TestSuccessorsAreNotHit(t *testing.T) {
 	})
 }
 
-// A list that failed on its way is no list, whatever it holds; other providers are swept all the same.
+// A failed list is ignored, and other providers are still swept.
 func TestAProviderThatCannotBeListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broken, sound, told := &backend{}, &backend{}, &ledger{}
@@ -180,7 +180,7 @@ func TestAProviderThatCannotBeListed(t *testing.T) {
 	})
 }
 
-// A provider that hangs holds nobody up, and its calls have an end.
+// Calls to a hanging provider time out and delay no other provider.
 func TestAProviderThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung, sound, start := &backend{}, &backend{}, time.Now()
@@ -252,7 +252,7 @@ func TestAListThatNeverReturns(t *testing.T) {
 	})
 }
 
-// A deletion that heeds no context costs its own time, and those behind it none.
+// A deletion that ignores its context costs one timeout; the following ones fail at once.
 func TestADeletionThatNeverReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, told, release, start := &backend{}, &ledger{}, make(chan struct{}), time.Now()
@@ -381,7 +381,7 @@ func TestRecordsThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// A sweep whose caller gives up deletes nothing more, and says of each what was not done.
+// A canceled sweep deletes nothing more, and records an error for each remaining deletion.
 func TestASweepThatIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, told := &backend{}, &ledger{}
@@ -407,7 +407,7 @@ func TestASweepThatIsGivenUp(t *testing.T) {
 	})
 }
 
-// Two sweeps at once are made one after the other; who does not want to wait does not.
+// Concurrent sweeps run one at a time, and a waiting one can be canceled.
 func TestSweepsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, at := &backend{}, 0

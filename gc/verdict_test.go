@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// TestVerdicts says what happens to each kind of instance. The one that is judged is that of UID x at the provider here,
+// TestVerdicts checks what happens to each kind of instance. The one that is judged is that of UID x at the provider here,
 // unless a case changes it; a case without a record has none of that UID.
 func TestVerdicts(t *testing.T) {
 	type change = func(*provider.Instance)
@@ -27,15 +27,15 @@ func TestVerdicts(t *testing.T) {
 		reason gc.Reason
 		key    string
 	}{
-		{"nobody's", same, nil, gc.Delete, gc.Orphan, ""},
-		{"nobody's, stopped", func(in *provider.Instance) { in.State = provider.Stopped }, nil, gc.Delete, gc.Orphan, ""},
-		{"nobody's, on its way for an hour", func(in *provider.Instance) { in.State = provider.Provisioning }, nil, gc.Delete, gc.Orphan, ""},
-		{"nobody's, going already", func(in *provider.Instance) { in.State = provider.Terminating }, nil, gc.Keep, gc.Terminating, ""},
-		{"nobody's, of exactly the minimum age", func(in *provider.Instance) { in.Created = time.Now().Add(-10 * time.Minute) }, nil, gc.Delete, gc.Orphan, ""},
-		{"nobody's, younger", func(in *provider.Instance) { in.Created = time.Now().Add(-10*time.Minute + 1) }, nil, gc.Keep, gc.TooYoung, ""},
-		{"nobody's, from the future", func(in *provider.Instance) { in.Created = time.Now().Add(time.Hour) }, nil, gc.Keep, gc.TooYoung, ""},
-		{"nobody's, of unknown age", func(in *provider.Instance) { in.Created = time.Time{} }, nil, gc.Keep, gc.UnknownAge, ""},
-		{"nobody's, without an incarnation", func(in *provider.Instance) { in.Incarnation = "" }, nil, gc.Keep, gc.NoIncarnation, ""},
+		{"orphan", same, nil, gc.Delete, gc.Orphan, ""},
+		{"orphan, stopped", func(in *provider.Instance) { in.State = provider.Stopped }, nil, gc.Delete, gc.Orphan, ""},
+		{"orphan, on its way for an hour", func(in *provider.Instance) { in.State = provider.Provisioning }, nil, gc.Delete, gc.Orphan, ""},
+		{"orphan, going already", func(in *provider.Instance) { in.State = provider.Terminating }, nil, gc.Keep, gc.Terminating, ""},
+		{"orphan, of exactly the minimum age", func(in *provider.Instance) { in.Created = time.Now().Add(-10 * time.Minute) }, nil, gc.Delete, gc.Orphan, ""},
+		{"orphan, younger", func(in *provider.Instance) { in.Created = time.Now().Add(-10*time.Minute + 1) }, nil, gc.Keep, gc.TooYoung, ""},
+		{"orphan, from the future", func(in *provider.Instance) { in.Created = time.Now().Add(time.Hour) }, nil, gc.Keep, gc.TooYoung, ""},
+		{"orphan, of unknown age", func(in *provider.Instance) { in.Created = time.Time{} }, nil, gc.Keep, gc.UnknownAge, ""},
+		{"orphan, without an incarnation", func(in *provider.Instance) { in.Incarnation = "" }, nil, gc.Keep, gc.NoIncarnation, ""},
 		{"of another fleet", func(in *provider.Instance) { in.Marks.Fleet = "theirs" }, nil, gc.Keep, gc.OtherFleet, ""},
 		{"of no fleet", func(in *provider.Instance) { in.Marks = provider.Marks{} }, nil, gc.Keep, gc.OtherFleet, ""},
 		{"without a UID", func(in *provider.Instance) { in.Marks.UID = "" }, nil, gc.Keep, gc.NoUID, ""},
@@ -60,11 +60,11 @@ func TestVerdicts(t *testing.T) {
 			held(func(h *gc.Held) { h.ID, h.Incarnation = "id-y", "inc-y" }), gc.Delete, gc.Stray, "default/x"},
 		{"its record holds one of that ID elsewhere", same,
 			held(func(h *gc.Held) { h.Provider, h.Incarnation = "elsewhere", "inc-y" }), gc.Delete, gc.Stray, "default/x"},
-		{"stray, too young", func(in *provider.Instance) { in.Created = time.Now() },
+		{"duplicate, too young", func(in *provider.Instance) { in.Created = time.Now() },
 			held(func(h *gc.Held) { h.ID, h.Incarnation = "id-y", "inc-y" }), gc.Keep, gc.TooYoung, "default/x"},
-		{"stray without an incarnation", func(in *provider.Instance) { in.Incarnation = "" },
+		{"duplicate without an incarnation", func(in *provider.Instance) { in.Incarnation = "" },
 			held(func(h *gc.Held) { h.ID, h.Incarnation = "id-y", "inc-y" }), gc.Keep, gc.NoIncarnation, "default/x"},
-		{"stray that goes", func(in *provider.Instance) { in.State = provider.Terminating },
+		{"duplicate, terminating", func(in *provider.Instance) { in.State = provider.Terminating },
 			held(func(h *gc.Held) { h.ID, h.Incarnation = "id-y", "inc-y" }), gc.Keep, gc.Terminating, "default/x"},
 		{"its record has another ID and no instance seen", same,
 			held(func(h *gc.Held) { h.ID, h.Incarnation = "id-y", "" }), gc.Keep, gc.NoInstanceYet, "default/x"},

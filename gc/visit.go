@@ -14,18 +14,18 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// visit is one look at one provider.
+// visit is the part of a sweep that concerns one provider.
 type visit struct {
 	Config
 	name    string
 	backend *backend
 }
 
-// plan judges what the provider lists by the records. The list comes first: an instance is made only after its record says
-// so, and the record forgets it only when it is proven gone. So what was listed and is not in records that are read later is
-// nobody's. Each provider has a reading of its own, right after its list, so that one that is slow makes no other's old.
+// plan compares the provider's list with the records. The list must come first: a record names an instance from before its creation
+// until it is proven gone, so a listed instance that later records do not name has no owner. Each provider reads the records itself,
+// so that a slow one does not make them stale for the others.
 //
-// The error is that of the records, or of ctx. One of the provider is in the plan alone.
+// The error is that of the records or of ctx. The provider's error is only in the plan.
 func (v visit) plan(ctx context.Context, at time.Time, allowed int) (ProviderPlan, error) {
 	p := ProviderPlan{Provider: v.name, Allowed: allowed}
 	list, err := v.backend.list(ctx)
@@ -49,11 +49,11 @@ func (v visit) plan(ctx context.Context, at time.Time, allowed int) (ProviderPla
 			p.Listed++
 		}
 	}
-	p.brake()
+	p.applyDeletionLimit()
 	return p, nil
 }
 
-// live reads the records. Its error says so, or that ctx ended.
+// live reads the records. Its error is ErrRecords or that of ctx.
 func (v visit) live(ctx context.Context) (map[string]Held, error) {
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -72,7 +72,7 @@ func (v visit) sweep(ctx context.Context, at time.Time, allowed int) (ProviderPl
 	start := time.Now()
 	p, err := v.plan(ctx, at, allowed)
 	if p.Err == nil {
-		v.tellHeld(ctx, p)
+		v.reportHeld(ctx, p)
 		err = v.collect(ctx, &p)
 	}
 	result := "ok"
@@ -91,8 +91,8 @@ func (v visit) sweep(ctx context.Context, at time.Time, allowed int) (ProviderPl
 	return p, err
 }
 
-// tellHeld says what the brake holds back, in every sweep: it costs money, or was about to cost the fleet.
-func (v visit) tellHeld(ctx context.Context, p ProviderPlan) {
+// reportHeld logs the held deletions in every sweep: either the instances cost money, or the records are wrong.
+func (v visit) reportHeld(ctx context.Context, p ProviderPlan) {
 	held := p.count(Hold)
 	v.Recorder.Held(v.name, held)
 	if held == 0 {
@@ -105,12 +105,12 @@ func (v visit) tellHeld(ctx context.Context, p ProviderPlan) {
 			names = append(names, verdict.ID)
 		}
 	}
-	v.Logger.ErrorContext(ctx, "garbage collection is braked: it would delete too much of what the provider has, and deletes nothing of it",
+	v.Logger.ErrorContext(ctx, "garbage collection is braked: it exceeds the deletion limit and deletes nothing at this provider",
 		"provider", v.name, "held", held, "listed", p.Listed, "allowed", p.Allowed, "first", names)
 }
 
-// collect deletes what the plan says, one after the other. A deletion that fails does not stop the next one; its error is
-// that of the records, or of ctx, and then stands at each deletion that was not made.
+// collect runs the planned deletions in order, and continues after a failed one. An error of the records or of ctx is returned, and
+// stored in every remaining deletion.
 func (v visit) collect(ctx context.Context, p *ProviderPlan) error {
 	var ended error
 	for i := range p.Instances {
@@ -131,9 +131,8 @@ func (v visit) collect(ctx context.Context, p *ProviderPlan) error {
 	return ended
 }
 
-// confirm reads the records once more right before a deletion. Where a UID comes from the name, somebody may have declared
-// the proxy again since they were last read, and its create may have met the instance. Between this reading and the deletion
-// that can still happen; the proxy then gets a new instance, as after any other loss.
+// confirm rereads the records just before a deletion. If UIDs derive from names, the proxy may have been declared again and adopted
+// the instance. That can still happen after this read; the proxy then gets a new instance.
 func (v visit) confirm(ctx context.Context, verdict *Verdict) error {
 	records, err := v.live(ctx)
 	if err != nil {
@@ -146,9 +145,9 @@ func (v visit) confirm(ctx context.Context, verdict *Verdict) error {
 	return nil
 }
 
-// delete deletes an instance by its incarnation. It is logged before, so that no crash hides it.
+// delete deletes an instance by its incarnation. It logs first, so that a crash cannot hide the deletion.
 func (v visit) delete(ctx context.Context, verdict *Verdict) {
-	if verdict.Err = v.backend.silent(); verdict.Err != nil {
+	if verdict.Err = v.backend.checkAbandoned(); verdict.Err != nil {
 		return
 	}
 	kind := strings.ToLower(string(verdict.Reason))

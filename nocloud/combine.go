@@ -12,13 +12,12 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Combine joins two documents into one that has the effect of both, in a multipart message as cloud-init reads it:
+// Combine joins two cloud-init documents into one multipart message:
 // https://docs.cloud-init.io/en/latest/explanation/format.html#mime-multi-part-archive
 //
-// Each document is of any kind that cloud-init knows, compressed or multipart itself, and its bytes arrive as they are; one
-// that is compressed is not so any more, because cloud-init spoils letters beyond ASCII in a compressed part. An empty
-// document is left out, so that one alone is returned unchanged. Two documents of cloud-config that have the same key are not
-// merged: the second one's counts.
+// A document may have any format that cloud-init reads, including multipart, and keeps its bytes. A gzipped one is decompressed,
+// because cloud-init corrupts non-ASCII text in compressed parts. If one document is empty, the other is returned unchanged. If two
+// cloud-config documents share a key, the second wins.
 func Combine(first, second secret.Text) secret.Text {
 	switch {
 	case first.IsZero():
@@ -36,12 +35,12 @@ func Combine(first, second secret.Text) secret.Text {
 	return secret.New(message.String())
 }
 
-// boundaryOf returns a line that is in neither document, for a document that held it would hold its own digest.
+// boundaryOf returns a MIME boundary. It is a digest of both documents, so neither contains it.
 func boundaryOf(first, second secret.Text) string {
 	return fmt.Sprintf("==%x==", sha256.Sum256([]byte(first.Reveal()+"\x00"+second.Reveal())))
 }
 
-// part is a document as a part of a message, with its headers.
+// part returns a document as a MIME part with headers.
 func part(document string) string {
 	document = unzipped(document)
 	if isMessage(document) {
@@ -50,8 +49,7 @@ func part(document string) string {
 	return encoded(document)
 }
 
-// unzipped returns a document without its compression. One that cannot be read, or is larger than any cloud takes, is
-// returned as it is: cloud-init then says what is wrong with it.
+// unzipped decompresses a document. One that is not valid gzip or exceeds 16 MiB is returned unchanged, for cloud-init to judge.
 func unzipped(document string) string {
 	const most = 16 << 20
 	r, err := gzip.NewReader(strings.NewReader(document))
@@ -65,7 +63,7 @@ func unzipped(document string) string {
 	return string(plain)
 }
 
-// encoded is a document in a form that no mail system would change. Of plain text cloud-init tells the kind by its first line.
+// encoded returns a base64 text/plain part. Cloud-init detects the format from its first line.
 func encoded(document string) string {
 	const width = 76 // RFC 2045
 	var b strings.Builder
@@ -78,7 +76,7 @@ func encoded(document string) string {
 	return b.String()
 }
 
-// isMessage says whether a document is a message itself, and thus may be a part as it is.
+// isMessage reports whether a document is a multipart message, which is a valid part already.
 func isMessage(document string) bool {
 	message, err := mail.ReadMessage(strings.NewReader(document))
 	return err == nil && strings.HasPrefix(message.Header.Get("Content-Type"), "multipart/")

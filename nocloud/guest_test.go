@@ -191,7 +191,7 @@ func (b bed) serve(t *testing.T, handler http.Handler) string {
 	return server.URL
 }
 
-// until looks again and again until what it sees will do, and returns that.
+// until polls until the result is acceptable, and returns it.
 func until[T any](t *testing.T, patience time.Duration, look func() T, enough func(T) bool) T {
 	t.Helper()
 	for deadline, again := time.After(patience), time.Tick(200*time.Millisecond); ; {
@@ -215,13 +215,13 @@ type guest struct {
 	firmware  string // bios or uefi
 }
 
-// The opening of what libvirt is told of how a guest boots. The images of the tests are not signed.
+// The start of the domain XML for each firmware. The test images are not signed.
 const (
 	bios = "<os>"
 	uefi = "<os firmware='efi'><firmware><feature name='secure-boot' enabled='no'/></firmware>"
 )
 
-// domain is what libvirt is told of a guest: its name, memory, firmware and the folder with its files.
+// domain is the XML of a guest, with its name, memory, firmware and directory.
 const domain = `<domain type='qemu'>
   <name>%[1]s</name><memory unit='MiB'>%[2]d</memory><vcpu>1</vcpu>
   %[3]s<type arch='x86_64' machine='q35'>hvm</type><boot dev='hd'/></os>

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// The networks that Squid is told to refuse. It refuses a name if one of its addresses is in them, so an exception cannot be a rule of
-// its own: a name with an address in the exception would take its other addresses along. Exceptions are cut out of the networks
-// instead. No list has networks that overlap: Squid ignores all of them but the first.
+// These are the networks that Squid refuses. A rule matches a name if any of its addresses matches, so a separate rule for an allowed
+// network would also allow the name's other addresses. Allowed networks are subtracted instead. Networks in one list must not overlap,
+// because Squid ignores all but the first.
 
-// never returns the networks that no proxy leads to: unspecified, link-local, multicast and metadata addresses.
+// never returns the networks that are always refused: unspecified, link-local, multicast and metadata addresses.
 func never() []netip.Prefix {
 	return inEachForm(networks(
 		"0.0.0.0/8", "169.254.0.0/16", "224.0.0.0/4", "255.255.255.255/32",
@@ -58,7 +58,7 @@ func translated(outer, inner netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16(address), outer.Bits()+inner.Bits())
 }
 
-// without returns what is left of networks when others are taken away.
+// without subtracts others from networks.
 func without(networks, others []netip.Prefix) []netip.Prefix {
 	var left []netip.Prefix
 	for _, n := range networks {
@@ -73,7 +73,7 @@ func without(networks, others []netip.Prefix) []netip.Prefix {
 	return left
 }
 
-// disjoint returns networks of which none overlap, and which have the same addresses.
+// disjoint returns the same addresses as non-overlapping networks.
 func disjoint(networks []netip.Prefix) []netip.Prefix {
 	var all []netip.Prefix
 	for _, n := range networks {

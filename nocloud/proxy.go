@@ -16,25 +16,22 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Proxy is the forward proxy that a machine is to run: Squid from the packages of Debian or Ubuntu. It stores nothing and
-// tells targets nothing of its clients. It is never open to everybody, and never leads to link-local and metadata addresses.
+// Proxy describes the forward proxy of an instance: Squid as packaged by Debian or Ubuntu. It caches nothing and does not reveal its
+// clients to targets. It is never an open proxy, and never reaches link-local or metadata addresses.
 type Proxy struct {
-	// Name is that of the machine. The hash of the password is salted with it, so that two machines with one password do not
-	// show it. Required.
+	// Name is the instance's name. It salts the password hash, so that equal passwords have different hashes. Required.
 	Name string
 	// Port is where the proxy listens, on every address of the machine: 1 to 65535. Required.
 	Port int
-	// Username and Password are what the proxy asks its clients for. The user has at most 2,000 bytes, no colon and no control
-	// character, and does not begin with '#' or a space, which Squid could not tell from other things; the password has less
-	// than 512 bytes, no line break and no NUL. Both or neither is set. Defaults to asking for nothing.
+	// Username and Password are the required login; set both or neither. Squid limits the user to 2,000 bytes without a colon, a control
+	// character, or a leading '#' or space, and the password to 511 bytes without a line break or NUL. Defaults to no login.
 	Username, Password secret.Text
-	// AllowedClients are the networks that may use the proxy. Required where it asks for no password; then none is wider than
-	// a /8. Defaults to everybody who knows the password.
+	// AllowedClients are the networks that may use the proxy. Without a login they are required, and none may be wider than /8. Defaults
+	// to all networks.
 	AllowedClients []netip.Prefix
-	// AllowedDestinations are the loopback, private and reserved networks that the proxy may lead to. Defaults to none.
+	// AllowedDestinations are the loopback, private and reserved networks that the proxy may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix
-	// AllowMailPorts lets clients reach the ports that take mail: 25, 465 and 587. Providers of machines suspend accounts for
-	// what is sent there. Defaults to false.
+	// AllowMailPorts allows destination ports 25, 465 and 587. Clouds suspend accounts that send spam. Defaults to false.
 	AllowMailPorts bool
 }
 
@@ -45,10 +42,9 @@ var (
 	setup string
 )
 
-// VendorData returns a shell script that cloud-init runs at the end of the first boot. It is no cloud-config, because a key
-// of the user's own document, such as runcmd, would replace the whole of that key, and the proxy with it. The script holds a
-// hash of the password and not the password itself; it is the same for the same proxy. The error names everything that is
-// wrong with p.
+// VendorData returns a shell script that cloud-init runs at the end of the first boot. It is not cloud-config, because a key such as
+// runcmd in the user's document would replace the set-up. The script is deterministic and holds only a hash of the password. The error
+// lists all problems of p.
 func VendorData(p Proxy) (secret.Text, error) {
 	config, passwd, err := p.files()
 	if err != nil {
@@ -58,8 +54,8 @@ func VendorData(p Proxy) (secret.Text, error) {
 	return secret.New(script), err
 }
 
-// SquidFiles returns what Squid reads in /etc/squid, for machines that need no set-up: squid.conf, and passwd, which holds a
-// hash of the password and is empty where the proxy asks for none. The error names everything that is wrong with p.
+// SquidFiles returns the files for /etc/squid: squid.conf, and passwd, which holds a hash of the password or is empty. The error lists
+// all problems of p.
 func SquidFiles(p Proxy) (config string, passwd secret.Text, err error) {
 	config, line, err := p.files()
 	if line != "" {
@@ -79,7 +75,7 @@ func (p Proxy) files() (config, passwd string, err error) {
 	return config, passwd, err
 }
 
-// Validate returns all that is wrong with p at once. It quotes no secret.
+// Validate returns all problems of p. It quotes no secret.
 func (p Proxy) Validate() error {
 	var problems []error
 	wrong := func(format string, args ...any) { problems = append(problems, fmt.Errorf("nocloud: "+format, args...)) }
@@ -91,13 +87,13 @@ func (p Proxy) Validate() error {
 	}
 	problems = append(problems, p.credentialProblems()...)
 	if p.Username.IsZero() && len(p.AllowedClients) == 0 {
-		wrong("AllowedClients is required where no password is asked for: the proxy would be open to everybody")
+		wrong("AllowedClients is required without a password: the proxy would be open to any client")
 	}
 	problems = append(problems, p.networkProblems()...)
 	return errors.Join(problems...)
 }
 
-// credentialProblems names what Squid does not accept from its clients, or what its file of passwords cannot hold.
+// credentialProblems checks that Squid and its password file can accept the credentials.
 func (p Proxy) credentialProblems() []error {
 	var problems []error
 	user, password := p.Username.Reveal(), p.Password.Reveal()
@@ -122,7 +118,7 @@ func missing(one, other string) string {
 	return "is empty, which Squid refuses; a value that begins with '!', '&' or '#' needs quotes in YAML"
 }
 
-// networkProblems tells of networks that are none, and of clients that must not be served without a password.
+// networkProblems finds invalid networks, and client networks that are too wide without a password.
 func (p Proxy) networkProblems() []error {
 	var problems []error
 	for i, client := range p.AllowedClients {
@@ -158,7 +154,7 @@ func unusableUser(user string) string {
 	case strings.HasPrefix(user, "#"), strings.HasPrefix(user, " "):
 		return "must not begin with '#' or a space, which mark a comment in Squid's file of passwords"
 	}
-	return brokenLine(user, func(r rune) bool { return r < ' ' || r == 0x7f })
+	return controlProblem(user, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
 // unusablePassword returns why no client could log in with a password, or "". It does not quote the password.
@@ -166,11 +162,11 @@ func unusablePassword(password string) string {
 	if len(password) > maxPassword {
 		return fmt.Sprintf("must have at most %d bytes, not %d", maxPassword, len(password))
 	}
-	return brokenLine(password, func(r rune) bool { return r == 0 || r == '\n' || r == '\r' })
+	return controlProblem(password, func(r rune) bool { return r == 0 || r == '\n' || r == '\r' })
 }
 
-// brokenLine returns what is wrong with a text that has one of some control characters, or "".
-func brokenLine(text string, refused func(rune) bool) string {
+// controlProblem describes the refused control characters in text, or returns "".
+func controlProblem(text string, refused func(rune) bool) string {
 	switch {
 	case !strings.ContainsFunc(text, refused):
 		return ""
@@ -182,7 +178,7 @@ func brokenLine(text string, refused func(rune) bool) string {
 	return "must have no control character"
 }
 
-// passwd is the line of Squid's file of passwords, as crypt(3) wants it: SHA-512 with the customary 5,000 rounds.
+// passwd returns the line of Squid's password file: crypt(3) SHA-512 with the default 5,000 rounds.
 func (p Proxy) passwd() (string, error) {
 	if p.Username.IsZero() {
 		return "", nil
@@ -204,7 +200,7 @@ func (p Proxy) salt() []byte {
 	return []byte(strings.ReplaceAll(encoded, "+", "."))[:shacrypt.SaltLengthMax]
 }
 
-// config is Squid's configuration.
+// config returns squid.conf.
 func (p Proxy) config() (string, error) {
 	const perLine = 8 // Squid reads lines of a limited length
 	lines := func(networks []netip.Prefix) [][]netip.Prefix { return slices.Collect(slices.Chunk(networks, perLine)) }

@@ -87,7 +87,7 @@ func TestVendorDataProblems(t *testing.T) {
 		want  []string
 	}{
 		{"nothing", func(p *nocloud.Proxy) { *p = nocloud.Proxy{} },
-			[]string{"Name is required", "Port must be 1 to 65535, not 0", "AllowedClients is required where no password is asked for"}},
+			[]string{"Name is required", "Port must be 1 to 65535, not 0", "AllowedClients is required"}},
 		{"port", func(p *nocloud.Proxy) { p.Port = 65536 }, []string{"Port must be 1 to 65535, not 65536"}},
 		{"no password", func(p *nocloud.Proxy) { p.Password = secret.Text{} }, []string{"Password is empty"}},
 		{"no user", func(p *nocloud.Proxy) { p.Username = secret.Text{} }, []string{"Username is empty"}},

@@ -12,20 +12,20 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Seed is what the NoCloud datasource tells a machine. Its disk is an ISO 9660 image with the label cidata; see
+// Seed is the input of the NoCloud datasource, an ISO 9660 image with the label cidata; see
 // https://docs.cloud-init.io/en/latest/reference/datasources/nocloud.html
 type Seed struct {
 	// InstanceID tells cloud-init whether this is the machine's first boot: 1 to 63 letters, digits, '-', '_' and '.'.
 	// Required.
 	InstanceID string
-	// Hostname is what the machine is to call itself: a DNS label. Defaults to what the image says.
+	// Hostname is the machine's name, a DNS label. Defaults to that of the image.
 	Hostname string
 	// UserData is the user's document, byte for byte. Defaults to an empty one.
 	UserData secret.Text
-	// VendorData is the provider's document. Where both say something of the same key, the user's counts. Defaults to none.
+	// VendorData is the provider's document. Keys of UserData override it. Defaults to none.
 	VendorData secret.Text
-	// NetworkConfig is a document of network configuration version 1 or 2. Where an image has no netplan, cloud-init knows less
-	// of version 2; it then takes a match by name for a card of that name. Defaults to none, which is DHCP.
+	// NetworkConfig is a network configuration of version 1 or 2. Without netplan, cloud-init supports only part of version 2 and takes a
+	// match by name literally. Defaults to DHCP.
 	NetworkConfig string
 }
 
@@ -34,9 +34,8 @@ var (
 	hostname   = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)
 )
 
-// ISO returns the image of the disk: the same bytes for the same seed. They hold its secrets in clear. While the image is
-// built, they are also in files of a new directory below [os.TempDir] that nobody else can open. What goes wrong with these is
-// an error that names them, and nothing of what is in them; a seed that is valid can have no other.
+// ISO returns the disk image, which is deterministic and holds the seed's secrets in clear. During the call they are also in a private
+// directory under [os.TempDir]. For a valid seed the only errors are those of these files, and they quote no content.
 func (s Seed) ISO() ([]byte, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -48,7 +47,7 @@ func (s Seed) ISO() ([]byte, error) {
 	return image, nil
 }
 
-// Validate returns all that is wrong with a seed at once.
+// Validate returns all problems of s.
 func (s Seed) Validate() error {
 	var problems []error
 	if !instanceID.MatchString(s.InstanceID) {

@@ -107,7 +107,7 @@ func reach(t *testing.T, address string) {
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("nobody listens: %v", err)
+			t.Fatalf("nothing listens: %v", err)
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -362,7 +362,7 @@ func TestSquidSendsNoMail(t *testing.T) {
 	}
 }
 
-// What Validate accepts is what Squid lets in.
+// Squid accepts all credentials that Validate accepts.
 func TestSquidTakesUnusualCredentials(t *testing.T) {
 	for name, c := range map[string][2]string{
 		"one letter each":    {"u", "p"},

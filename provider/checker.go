@@ -2,40 +2,37 @@ package provider
 
 import "context"
 
-// Checker is a [Provider] that can say whether its backend can be used, without making anything there.
+// Checker is a [Provider] that can test its backend without creating anything.
 //
-// A target is one part of the backend that can be used or not by itself: a host, an API server, a project, a range of
-// addresses. Which there are follows from the configuration alone, so each Check reports the same ones, and their names tell
-// operators which part is meant. Targets are labels of metrics: there are few, and none is made from what the backend says.
+// A target is a part of the backend that can fail independently: a host, an API server, a project, an address range. Targets follow
+// from the configuration alone, so every Check reports the same ones. Their names are metric labels: keep them few, and never derive
+// them from the backend's responses.
 type Checker interface {
-	// Check returns one verdict for each target, at least one in all, and no target twice. It never fails as a whole: what
-	// keeps it from judging a target is the verdict on that target, and says nothing about the others.
+	// Check returns exactly one status per target, and at least one. It never fails as a whole: an error becomes the status of the target
+	// that it concerns.
 	//
-	// It goes the way that the calls of the provider go, and asks for no more than they do: a backend that is ready is one
-	// where they would work now. A backend that is merely full is ready. It changes nothing, neither at the backend nor for
-	// calls that are under way, and is cheap enough to be made once every ten seconds for as long as the fleet runs.
+	// Check uses the same path and no more permissions than the other methods, so that ready means that they would work now. A full
+	// backend is ready. Check must not change the backend or disturb calls in progress, and must be cheap enough to run every ten seconds.
 	//
-	// It returns soon after its context has ended, with [Timeout] for the targets that have not answered by then. A Runner
-	// may be waited for, as other calls do. It may be called concurrently with everything else, but a caller who gave it up
-	// does not call again before it has returned.
+	// It returns soon after ctx ends, with [Timeout] for targets that have not answered. Like other methods it may wait for [Runner.Run]
+	// to start. It may be called concurrently with all methods, but a caller that abandoned a Check starts no other until that one has
+	// returned.
 	Check(ctx context.Context) []TargetStatus
 }
 
-// Timeout is the reason of a target that did not answer before the check's time was over. A checker may have other reasons.
+// Timeout is the reason of a target that did not answer before the deadline. A checker may define other reasons.
 const Timeout = "Timeout"
 
-// TargetStatus is the verdict on one target. Nothing in it holds a secret: it is shown to everybody who may see the fleet,
-// each text clipped as by [Clip].
+// TargetStatus is the result of checking one target. It must hold no secret: API clients see every text, shortened by [Clip].
 type TargetStatus struct {
-	// Target is the name of the target. It is not empty, and stays.
+	// Target is the stable, non-empty name of the target.
 	Target string
 	Ready  bool
-	// Reason is a CamelCase word that says why the target is not ready. It stays the same for as long as the cause does:
-	// another one counts as news. Required unless it is Ready.
+	// Reason is a CamelCase word for why the target is not ready. It must not change while the cause lasts, because each change is logged.
+	// Required unless Ready.
 	Reason string
-	// Message tells people more. It may be empty, and may differ from check to check.
+	// Message is optional text for operators. It may differ between checks.
 	Message string
-	// Details are facts that the check came across, such as versions and free space, by lowerCamel names. They may be nil,
-	// and are the caller's once they are returned.
+	// Details are optional facts, such as versions and free space, under lowerCamel keys. The caller owns the returned map.
 	Details map[string]string
 }

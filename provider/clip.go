@@ -2,11 +2,11 @@ package provider
 
 import "strings"
 
-// maxText bounds what is passed on of a text that a backend wrote, in bytes.
+// maxText is the longest result of Clip, in bytes.
 const maxText = 1024
 
-// Clip returns what may be passed on of a text that a backend wrote: at most 1 KiB of valid UTF-8, with an ellipsis behind
-// what was longer. Backends quote whole pages in their errors; logs, answers, records and spans are no place for them.
+// Clip shortens a backend's text to at most 1 KiB of valid UTF-8, with an ellipsis if it was longer. Backends quote whole pages in
+// their errors, which must not reach logs, responses, records or spans.
 func Clip(text string) string {
 	const more = "…"
 	text = strings.ToValidUTF8(text, "?")

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// DecodeConfig decodes what a [Config] holds, strictly: a field that the struct does not have, in whatever depth, is an
-// error that names it, and so are a field that stands there twice and data after the value. The case of a field's name
-// counts, unlike in package encoding/json. Absent and null leave into as it is. After an error, into is of no use.
+// DecodeConfig strictly decodes the Config field of a [Config]. Unknown fields at any depth, duplicate fields and trailing data are
+// errors. Unlike in encoding/json, field names are case-sensitive. Empty input and null leave into unchanged. After an error its
+// content is undefined.
 func DecodeConfig(raw json.RawMessage, into any) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return nil
@@ -26,7 +26,7 @@ func DecodeConfig(raw json.RawMessage, into any) error {
 	return errors.Join(s.problems...)
 }
 
-// strict walks through JSON that decodes into a type, and collects what package encoding/json tolerates.
+// strict walks JSON along a type and collects the mistakes that encoding/json tolerates.
 type strict struct {
 	decoder  *json.Decoder
 	problems []error
@@ -69,7 +69,7 @@ func (s *strict) object(path string, t reflect.Type) {
 		key, _ := token.(string)
 		member := path + "." + key
 		if seen[key] {
-			s.problems = append(s.problems, fmt.Errorf("%s: the field stands there twice", member))
+			s.problems = append(s.problems, fmt.Errorf("%s: the field appears twice", member))
 		}
 		seen[key] = true
 		switch field, ok := fields[key]; {
@@ -90,7 +90,7 @@ func (s *strict) skip() {
 	_ = s.decoder.Decode(&ignored)
 }
 
-// decodesItself says whether a type has its own form of JSON, and its own strictness.
+// decodesItself reports whether t has its own unmarshaler.
 func decodesItself(t reflect.Type) bool {
 	for _, t := range []reflect.Type{t, reflect.PointerTo(t)} {
 		if t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {

@@ -73,7 +73,7 @@ func TestDecodeConfigRefuses(t *testing.T) {
 		{"nested in a list", `{"hosts":[{},{"port":1}]}`, []string{"config.hosts[1].port: there is no such field; the fields are address, labels"}},
 		{"nested in a map", `{"byZone":{"z":{"port":1}}}`, []string{"config.byZone.z.port: there is no such field"}},
 		{"field that JSON may not set", `{"hosts":[{"Secret":"x"}]}`, []string{"config.hosts[0].Secret: there is no such field"}},
-		{"twice", `{"project":"a","project":"b"}`, []string{"config.project: the field stands there twice"}},
+		{"twice", `{"project":"a","project":"b"}`, []string{"config.project: the field appears twice"}},
 		{"several", `{"a":1,"hosts":[{"b":{"c":2}}],"project":"x","d":[]}`, []string{"config.a:", "config.hosts[0].b:", "config.d:"}},
 		{"trailing value", `{} {}`, []string{"config: ", "after top-level value"}},
 		{"trailing brace", `{}}`, []string{"config: ", "after top-level value"}},

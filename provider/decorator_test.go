@@ -195,7 +195,7 @@ func TestWithTracing(t *testing.T) {
 	}
 }
 
-// seesSpan says whether calls come with a span in their context.
+// seesSpan reports whether calls come with a span in their context.
 type seesSpan struct {
 	answer
 	saw bool

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Class is what the fleet makes of an error. The set is closed. A class is an error itself, so that errors.Is finds it, and
-// its text is the value of the metric label.
+// Class decides how the fleet handles an error. The set is closed. A class is itself an error, for errors.Is, and its text is the
+// value of the metric label.
 type Class string
 
 // The classes.
@@ -18,10 +18,9 @@ const (
 	ErrNotFound Class = "not_found"
 	// ErrTransient: it may work soon. The fleet tries again, with exponential backoff.
 	ErrTransient Class = "transient"
-	// ErrQuotaExceeded: there is no room. The fleet waits for minutes and calls it no failure.
+	// ErrQuotaExceeded: the backend has no capacity left. The fleet waits for minutes and counts no failure.
 	ErrQuotaExceeded Class = "quota_exceeded"
-	// ErrPermanent: it will not work until somebody does something. The fleet latches it and tries again seldom, or at once
-	// when the inputs change.
+	// ErrPermanent: an operator must act. The fleet retries rarely, or at once when the inputs change.
 	ErrPermanent Class = "permanent"
 	// ErrCanceled: the caller gave up. It says nothing about the provider; the fleet neither counts nor reports it.
 	ErrCanceled Class = "canceled"
@@ -30,24 +29,24 @@ const (
 // Error returns the class as a word.
 func (c Class) Error() string { return string(c) }
 
-// The reasons that more than one provider needs. A provider may have others: CamelCase words that stay.
+// Reasons that several providers use. A provider may add its own stable CamelCase words.
 const (
-	MissingField     = "MissingField"     // the request lacks a field that this provider needs
+	MissingField     = "MissingField"     // the request omits a field that this provider needs
 	UnsupportedField = "UnsupportedField" // the request has a field that this provider cannot honour
 	NameTaken        = "NameTaken"        // an instance of that name has other marks
 	NotConfigured    = "NotConfigured"    // the place of the ID is not in the configuration
 )
 
-// Error is what went wrong in one call of a provider.
+// Error describes a failed call of a provider.
 type Error struct {
 	// Op is the method, in lower case: plan, create, get, delete or list.
 	Op    string
 	Class Class
-	// Reason is a stable word in CamelCase that says more than the class: it opens the message of the condition.
+	// Reason is a stable CamelCase word that refines the class. The condition's message begins with it.
 	Reason string
-	// RetryAfter is how long the backend asks to wait. The fleet waits at least that long. Zero: it did not say.
+	// RetryAfter is the least time that the fleet waits before it retries. It is zero if the backend named none.
 	RetryAfter time.Duration
-	// CreateFailed: a create was accepted and came to nothing. From Get only.
+	// CreateFailed reports whether the backend accepted a create that later failed. From Get only.
 	CreateFailed bool
 	// Err is the cause. It holds no secret.
 	Err error
@@ -83,8 +82,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.Err}
 }
 
-// ClassOf returns the class of an error: that of the first [Error] in its tree, [ErrCanceled] for a bare
-// [context.Canceled], and else [ErrTransient]. Of nil it is "".
+// ClassOf returns the class of the first [Error] in err's tree, [ErrCanceled] for a bare [context.Canceled], "" for nil, and otherwise
+// [ErrTransient].
 func ClassOf(err error) Class {
 	if err == nil {
 		return ""
@@ -98,18 +97,18 @@ func ClassOf(err error) Class {
 	return ErrTransient
 }
 
-// Missing is the error of a request that lacks a field of the spec.
+// Missing returns the error for a request without a required field of the spec.
 func Missing(op, field string) *Error {
 	return &Error{Op: op, Class: ErrPermanent, Reason: MissingField, Err: fmt.Errorf("%s is required by this provider", field)}
 }
 
-// Unsupported is the error of a request with a field of the spec that the provider cannot honour.
+// Unsupported returns the error for a field of the spec that the provider cannot honour.
 func Unsupported(op, field string) *Error {
 	return &Error{Op: op, Class: ErrPermanent, Reason: UnsupportedField, Err: fmt.Errorf("%s cannot be honoured by this provider; remove it", field)}
 }
 
-// Interrupted is the error of a call whose context has ended, and nil as long as it has not: [ErrCanceled] when the caller
-// gave up, and [ErrTransient] when time ran out. A provider asks before it sends, and again when a call failed.
+// Interrupted returns nil until ctx ends. Then it returns an [ErrCanceled] if ctx was canceled, or an [ErrTransient] if its deadline
+// passed. A provider calls it before each request and after a failed one.
 func Interrupted(ctx context.Context, op string) error {
 	err := ctx.Err()
 	if err == nil {

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// ListCache says how long the lists of [WithListCache] answer for instances.
+// ListCache configures [WithListCache].
 type ListCache struct {
-	// Running is how old a list may be that answers for an instance that runs. Defaults to 30s.
+	// Running is the maximum age of a list that answers for a running instance. Defaults to 30s.
 	Running time.Duration
-	// Changing is how old it may be for an instance that is provisioning or terminating. Defaults to 5s.
+	// Changing is the maximum age for a provisioning or terminating instance. Defaults to 5s.
 	Changing time.Duration
-	// Lag is by how much lists may lag behind a deletion. Defaults to Settle of the provider's [Delays].
+	// Lag is how long lists may still show a deleted instance. Defaults to Settle of the provider's [Delays].
 	Lag time.Duration
 }
 
-// WithListCache answers Get from lists, so that a backend with a limit on requests is not asked once for each proxy and minute. It is
-// for a constructor to put around its provider.
+// WithListCache answers Get from cached lists, so that a rate-limited backend is not called once per proxy and minute. A constructor
+// wraps its provider in it.
 //
-// A list only answers for an incarnation that the fleet knows and that the list shows, and never that there is none, or that one
-// stopped: this the provider is asked. So an instance may be seen to run for Running longer than it does, and nothing is taken for gone
-// that is there. An incomplete list that comes with an error is used as well, for what it shows.
+// The cache answers only if the list shows the ref's incarnation and that is not Stopped; every other Get reaches p. So an instance
+// may appear to run for up to c.Running after it ended, but an existing instance is never reported missing. A partial list that comes
+// with an error is used too.
 func WithListCache(p Provider, c ListCache) Provider {
 	delays := DefaultDelays()
 	if d, ok := As[Delayer](p); ok {
@@ -49,9 +49,9 @@ type listCached struct {
 }
 
 const (
-	// fewRequests is how many instances that change are asked for directly, before a list is cheaper.
+	// fewRequests is the number of direct requests for changing instances above which a list is cheaper.
 	fewRequests = 4
-	// listTimeout is how long a Get waits for a list. It then asks directly, and has time for that.
+	// listTimeout bounds how long Get waits for a list, to leave time for a direct request.
 	listTimeout = 20 * time.Second
 )
 
@@ -63,7 +63,7 @@ func (c *listCached) Get(ctx context.Context, ref Ref) (Instance, error) {
 	}
 	if ref.Incarnation != "" {
 		c.refresh(ctx, ref)
-		if in, ok := c.recall(ref); ok {
+		if in, ok := c.cached(ref); ok {
 			return in, nil
 		}
 	}
@@ -91,7 +91,7 @@ func (c *listCached) List(ctx context.Context) ([]Instance, error) {
 	return all, err
 }
 
-// store keeps a list, unless there is one that was asked for later.
+// store caches a list, unless the cached one was requested later.
 func (c *listCached) store(at time.Time, all []Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,9 +109,9 @@ func (c *listCached) store(at time.Time, all []Instance) {
 	}
 }
 
-// refresh reads the list anew if it is too old for a ref, and cheaper than direct requests.
+// refresh reloads the list if it is too old for ref and cheaper than direct requests.
 func (c *listCached) refresh(ctx context.Context, ref Ref) {
-	if c.young(ref) || !c.worthwhile(ref) {
+	if c.fresh(ref) || !c.shouldList(ref) {
 		return
 	}
 	select {
@@ -120,7 +120,7 @@ func (c *listCached) refresh(ctx context.Context, ref Ref) {
 	case <-ctx.Done():
 		return
 	}
-	if c.young(ref) || c.paused() { // another call has read it meanwhile, or has tried to
+	if c.fresh(ref) || c.paused() { // another call has read it meanwhile, or has tried to
 		return
 	}
 	call, cancel := context.WithTimeout(ctx, listTimeout)
@@ -130,7 +130,7 @@ func (c *listCached) refresh(ctx context.Context, ref Ref) {
 	}
 }
 
-// pause has no list read for some time, because one failed.
+// pause suspends refreshes after a failed list.
 func (c *listCached) pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,15 +143,15 @@ func (c *listCached) paused() bool {
 	return time.Now().Before(c.next)
 }
 
-// recall returns an instance as the list shows it, if the list is young enough and the instance is not to be asked for.
-func (c *listCached) recall(ref Ref) (Instance, bool) {
+// cached returns the instance of ref if the list may answer for it.
+func (c *listCached) cached(ref Ref) (Instance, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	in, ok := c.find(ref)
-	return in, ok && c.isYoung(ref) && in.State != Stopped
+	return in, ok && c.freshLocked(ref) && in.State != Stopped
 }
 
-// find returns what the list shows of an instance, unless it may be older than a deletion. The caller holds the mutex.
+// find returns the listed instance of ref, unless the entry may predate a deletion. The caller holds the mutex.
 func (c *listCached) find(ref Ref) (Instance, bool) {
 	in, ok := c.seen[ref.Incarnation]
 	if !ok || in.Marks.UID != ref.UID || in.ID != ref.ID && !Completes(in.ID, ref.ID) {
@@ -161,8 +161,8 @@ func (c *listCached) find(ref Ref) (Instance, bool) {
 	return in, !deleted || in.State == Terminating || c.at.Sub(sent) > c.Lag
 }
 
-// isYoung reports whether the list is young enough for an instance. The caller holds the mutex.
-func (c *listCached) isYoung(ref Ref) bool {
+// freshLocked reports whether the list is recent enough for ref. The caller holds the mutex.
+func (c *listCached) freshLocked(ref Ref) bool {
 	limit := c.Changing
 	if in, ok := c.find(ref); ok && in.State == Running {
 		limit = c.ListCache.Running
@@ -170,15 +170,15 @@ func (c *listCached) isYoung(ref Ref) bool {
 	return !c.at.IsZero() && time.Since(c.at) <= limit
 }
 
-func (c *listCached) young(ref Ref) bool {
+func (c *listCached) fresh(ref Ref) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.isYoung(ref)
+	return c.freshLocked(ref)
 }
 
-// worthwhile reports whether to read the list for a ref: always for an instance that runs, because the others are about to be asked for
-// as well, and for one that changes after a few direct requests. After a list that failed it is not.
-func (c *listCached) worthwhile(ref Ref) bool {
+// shouldList reports whether to reload the list for ref. For a running instance it always pays, because Gets of the others will
+// follow. For a changing one it pays after fewRequests direct requests. It reports false while refreshes are paused.
+func (c *listCached) shouldList(ref Ref) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().Before(c.next) {

@@ -96,7 +96,7 @@ func (l *listed) calls() (gets, lists int) {
 	return gets, lists
 }
 
-// sees says what a Get returns.
+// sees checks what a Get returns.
 func sees(t *testing.T, p provider.Provider, ref provider.Ref, want provider.State) {
 	t.Helper()
 	if in, err := p.Get(t.Context(), ref); err != nil || in.State != want {
@@ -162,7 +162,7 @@ func TestListCacheOfChangingInstances(t *testing.T) {
 	})
 }
 
-// Only the provider says that an instance is gone, and what a list does not show is there all the same.
+// An instance that is missing from the list is read from the provider.
 func TestListCacheNeverHides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &listed{}
@@ -232,7 +232,7 @@ func TestListCacheAfterDelete(t *testing.T) {
 	})
 }
 
-// A successor under the same ID is not told from what the list shows of its predecessor.
+// A predecessor's list entry does not answer for its successor.
 func TestListCacheOfAnotherIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &listed{}

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Name is what the instance of a proxy is called at every backend: proxy- and 16 characters of [a-z2-7], from the identity of
-// the fleet and the UID of the proxy. Two fleets never share a name, and a fleet that lost its state finds its instances.
+// Name returns the name of a proxy's instance at every backend: "proxy-" and 16 characters of [a-z2-7], derived from the fleet ID and
+// the proxy's UID. Two fleets never share a name, and a fleet that lost its state finds its instances again.
 func Name(fleet, uid string) string {
 	sum := sha256.Sum256([]byte(fleet + "\x00" + uid))
 	return "proxy-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:16])
 }
 
-// Completes reports whether full is a fuller ID of the instance that id names: it ends with '/' and id.
+// Completes reports whether full is a longer form of id: it ends with '/' and id.
 func Completes(full, id string) bool { return id != "" && strings.HasSuffix(full, "/"+id) }

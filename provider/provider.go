@@ -7,96 +7,87 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Provider makes instances.
+// Provider creates, finds and deletes instances.
 //
-// An instance is one machine, pod or listener that runs a forward proxy. Its ID says where it is and how it is called, and
-// is known before it exists; its successor under the same name has the same ID. Its incarnation is the backend's own id of
-// this very instance, which no other ever has. Its marks say whose it is, and are stored by the same call that makes it:
-// there is never an instance of ours without them. An instance without marks, or with those of another fleet or another
-// proxy, is not ours: no method changes, returns or counts it.
+// An instance is a VM, pod or listener that runs a forward proxy. Its ID holds its location and name, and is known before it exists; a
+// successor with the same name has the same ID. Its incarnation is the backend's own ID for it, and is never reused. Its marks name
+// its owner, and must be stored by the call that creates it. An instance without marks, or with those of another fleet or proxy, is
+// not ours: no method changes, returns or counts it.
 //
-// All methods may be called concurrently, also for the same ID. Every call ends soon after its context does, and nothing is
-// sent to the backend after that. No call waits for an instance to become ready or to go: the fleet polls. Longer work, such
-// as the transfer of an image, belongs to a [Runner]; while it is under way, Create makes nothing and answers an instance in
-// state Provisioning without an incarnation, and the fleet calls the same Create again. It may do so too while it cannot know
-// yet whether an earlier create made something.
+// All methods may be called concurrently, also for the same ID. Every call returns soon after its context ends, and sends nothing
+// after that. No call waits for an instance to start or disappear: the fleet polls. Longer work, such as an image transfer, belongs to
+// a [Runner]. Meanwhile Create creates nothing and returns an instance in state Provisioning without an incarnation, and the fleet
+// repeats the call. Create may answer the same way while it cannot know whether an earlier create took effect.
 //
-// Errors are of type [Error]; others count as transient. A call that its caller canceled is [ErrCanceled], and one whose
-// time ran out [ErrTransient]: see [Interrupted]. Secrets of a request are in no error, log or span.
+// Errors are of type [Error]; others count as transient. A canceled call is [ErrCanceled], and one past its deadline is
+// [ErrTransient]: see [Interrupted]. Secrets of a request must not reach errors, logs or spans.
 type Provider interface {
-	// Plan returns the ID that Create would use for a request. It is pure: no network, no clock, the same answer each time.
-	// What the request lacks, and what it asks for but this provider cannot honour, is an [ErrPermanent] that names the field
-	// (reasons MissingField and UnsupportedField). The fleet then creates nothing, and keeps what runs, until an edit.
+	// Plan returns the ID that Create would use for r. It is pure: it uses neither network nor clock. A missing or unsupported field is an
+	// [ErrPermanent] that names it, with reason MissingField or UnsupportedField. The fleet then creates nothing and keeps the current
+	// instance until the next edit.
 	Plan(r Request) (id string, err error)
 
-	// Create makes the instance, or meets it: an instance of that name with the fleet and UID of the request is returned as
-	// it is, with its own hash and whatever state, also when it is stopped or terminating; the fleet compares and decides.
-	// An instance of that name with other marks is an [ErrPermanent] with reason NameTaken. When the name is taken and its
-	// owner cannot be seen yet, the error is transient.
+	// Create creates the instance or returns the existing one. An instance with the name, fleet and UID of r is returned unchanged, with
+	// its own hash and in any state; the fleet decides whether to replace it. An instance of that name with other marks is an
+	// [ErrPermanent] with reason NameTaken. If the name is taken but its owner is not visible yet, the error is transient.
 	//
-	// The name is unique at the backend at every moment: two calls at once make one instance. After an error something may
-	// exist or come to exist; the fleet keeps the ID until Get proves otherwise. A request whose token the backend has seen
-	// may be answered by what the earlier one made.
+	// The name must be unique at the backend at all times: concurrent calls create one instance. After an error an instance may exist or
+	// appear later, so the fleet keeps the ID until Get proves otherwise. A request with a token that the backend has seen may return the
+	// earlier result.
 	Create(ctx context.Context, r Request) (Instance, error)
 
-	// Get returns the instance of an ID, or [ErrNotFound] when there is none, or none with our fleet and the ref's UID. The
-	// ref's incarnation is a hint, the one that the fleet saw last. It is not compared: the fleet does that. What Create has not
-	// made yet, because a transfer is under way, is not there. Where the backend tells that a create was accepted and came to
-	// nothing, Get returns that error, with its class and CreateFailed set, for as long as the backend remembers.
+	// Get returns the instance with ref.ID, or [ErrNotFound] if none has our fleet and ref.UID. That includes the time in which Create
+	// waits for a transfer. The incarnation in ref is a hint, the last one that the fleet saw; Get does not compare it. If an accepted
+	// create failed, Get returns that error with its class and CreateFailed, for as long as the backend remembers it.
 	//
-	// The ID of the instance may be fuller than that of the ref: it then ends with '/' and the latter, as [Completes] reports. So a
-	// provider can add to the IDs that an earlier release gave out. From then on the fleet asks for the fuller ID, until it gives the
-	// instance up.
+	// The returned ID may be a longer form of ref.ID (see [Completes]), so that a provider can extend the IDs of an earlier release. The
+	// fleet then uses the longer ID until it forgets the instance.
 	//
-	// Answers may be old, and go back and forth, within what [Delays] allows for. A place that is no longer configured is an
-	// [ErrPermanent] with reason NotConfigured, never ErrNotFound: what may still run there must not be forgotten.
+	// Results may be stale or alternate, within the bounds of [Delays]. A location that is no longer configured is an [ErrPermanent] with
+	// reason NotConfigured, never ErrNotFound, because the instance may still run there.
 	Get(ctx context.Context, ref Ref) (Instance, error)
 
-	// Delete begins the deletion of an instance with everything that was made for it. It succeeds, and changes nothing, when
-	// there is none, when it is not ours, when it is terminating already, and when the ref names another incarnation: a late
-	// delete never hits the successor. A ref without incarnation means whichever instance has the ID. A place that is no
-	// longer configured is an error as in Get.
+	// Delete starts deleting an instance and everything created for it. It succeeds without effect if the instance does not exist, is not
+	// ours, is already terminating, or has another incarnation than ref: a late delete must not hit the successor. A ref without
+	// incarnation matches any instance with the ID. A location that is no longer configured is an error as in Get.
 	//
-	// The right to delete may be there where the right to read is not. Delete then goes by the incarnation alone, which the fleet saw
-	// on an instance of ours. For a ref without one it sends nothing and returns the [ErrPermanent] of the read.
+	// A provider that may delete but not read deletes by the incarnation alone, which the fleet saw on an instance of ours. For a ref
+	// without one it sends nothing and returns the [ErrPermanent] of the read.
 	Delete(ctx context.Context, ref Ref) error
 
-	// List returns all instances of this fleet, also those that are stopped or terminating. It is complete or an error: a
-	// place that cannot be reached fails the call, so that nobody takes a part for the whole. A single instance whose marks
-	// cannot be read may be left out: what is not listed is not deleted.
+	// List returns all instances of this fleet, including stopped and terminating ones. The result is complete or an error: an unreachable
+	// location fails the call. An instance with unreadable marks may be omitted, which only protects it from garbage collection.
 	List(ctx context.Context) ([]Instance, error)
 }
 
-// Runner is a [Provider] with background work: connections, transfers of images, listeners. The fleet runs it for as long
-// as it runs itself.
+// Runner is a [Provider] with background work: connections, image transfers, listeners. The fleet runs it for its own lifetime.
 type Runner interface {
-	// Run works until ctx ends, and returns when all that it started has ended. An error says that the provider cannot work
-	// any more. Calls of the provider that come before Run or after it still end by their context.
+	// Run works until ctx ends, and returns after its goroutines have. An error means that the provider is no longer usable. Calls made
+	// before or after Run must still return when their context ends.
 	Run(ctx context.Context) error
 }
 
 // Opener is a [Runner] whose instances are served by this process. The fleet leases nothing until Opened has returned.
 type Opener interface {
-	// Opened waits until Run has opened what there was, or until ctx ends, which is its error.
+	// Opened waits until Run has reopened the existing instances. If ctx ends first, it returns ctx's error.
 	Opened(ctx context.Context) error
 }
 
-// Delayer is a [Provider] that knows how late its backend can be. Others are trusted with [DefaultDelays].
+// Delayer is a [Provider] that states the delays of its backend. Other providers get [DefaultDelays].
 type Delayer interface {
 	Delays() Delays
 }
 
-// Delays is how late effects and answers of a backend can be.
+// Delays bounds how late a backend's effects and responses can be.
 type Delays struct {
 	// Call is how long after its intent a Create may still be sent.
 	Call time.Duration
-	// Settle is how long after the intent of a create an answer of [ErrNotFound] proves nothing. It covers Call, the way to
-	// the backend, the time by which the backend's answers lag behind, and the difference between the clocks of two hosts
-	// that lead one after the other. Zero only for what has no lag and lives in this process.
+	// Settle is how long after the intent of a create [ErrNotFound] proves nothing. It must cover Call, network latency, the lag of the
+	// backend's reads, and clock skew between successive leaders. Only an in-process backend without lag may use zero.
 	Settle time.Duration
 }
 
-// DefaultDelays are right for a public cloud.
+// DefaultDelays returns delays that suit a public cloud.
 func DefaultDelays() Delays { return Delays{Call: 2 * time.Minute, Settle: 5 * time.Minute} }
 
 // Unwrapper is a decorator of a [Provider].
@@ -104,7 +95,7 @@ type Unwrapper interface {
 	Unwrap() Provider
 }
 
-// As returns the first provider in the chain of decorators of p that is a T: a [Runner], a [Delayer] or another ability.
+// As returns the first provider in p's chain of decorators that implements T, such as [Runner] or [Delayer].
 func As[T any](p Provider) (T, bool) {
 	for p != nil {
 		if t, ok := p.(T); ok {
@@ -120,16 +111,15 @@ func As[T any](p Provider) (T, bool) {
 	return none, false
 }
 
-// Request is what an instance is made from.
+// Request describes the instance to create.
 type Request struct {
-	// Name is what the instance is called at the backend: see [Name].
+	// Name is the instance's name at the backend: see [Name].
 	Name  string
 	Marks Marks
-	// Token is for backends that answer a repeated request with what the first one made. Each intent has its own; a call
-	// that is sent again by a transport keeps it.
+	// Token is an idempotency key. Each intent has its own, and a transport's retry keeps it.
 	Token     string
 	Placement Placement
-	// Port is where the proxy is to listen. A provider that listens elsewhere says so in [Instance].
+	// Port is the port to listen at. A provider that uses another one reports it in [Instance].
 	Port        int
 	CloudInit   secret.Text
 	Credentials Credentials
@@ -142,7 +132,7 @@ type Marks struct {
 	Fleet string
 	// UID is that of the proxy.
 	UID string
-	// Hash is of the inputs that the instance was made from.
+	// Hash identifies the inputs from which the instance was created.
 	Hash string
 }
 
@@ -155,26 +145,26 @@ type Placement struct {
 	DiskSizeGb  int64
 }
 
-// Credentials are what the proxy asks its clients for. The zero value asks for nothing.
+// Credentials are the login that the proxy requires. The zero value requires none.
 type Credentials struct {
 	Username secret.Text
 	Password secret.Text
 }
 
-// IsZero says whether the proxy asks for nothing.
+// IsZero reports whether c requires no login.
 func (c Credentials) IsZero() bool { return c.Username.IsZero() && c.Password.IsZero() }
 
 // Ref names an instance.
 type Ref struct {
 	ID string
-	// UID is that of the proxy that it must belong to.
+	// UID identifies the proxy that must own the instance.
 	UID string
-	// Incarnation is the only one that Delete may touch. Empty: any. For Get it is a hint.
+	// Incarnation restricts Delete to this incarnation; empty matches any. For Get it is a hint.
 	Incarnation string
 }
 
-// State is what an instance does. Backends add statuses, and leave them out: one that a provider does not know says nothing
-// against the instance. It is Running if the instance has an address, and else Provisioning, with the backend's word as the reason.
+// State is the lifecycle state of an instance. An unknown or missing backend status must map to Running if the instance has an
+// address, and otherwise to Provisioning, with the backend's word as the reason.
 type State string
 
 // The states.
@@ -183,10 +173,9 @@ const (
 	Provisioning State = "Provisioning"
 	// Running: it has an address. The fleet probes it.
 	Running State = "Running"
-	// Stopped: the backend says that it does not run, and it will not run again by itself; also paused. The fleet deletes it and
-	// makes another.
+	// Stopped: the backend reports it as stopped or paused, and it will not resume by itself. The fleet replaces it.
 	Stopped State = "Stopped"
-	// Terminating: it goes. The fleet waits.
+	// Terminating: it is shutting down or being deleted. The fleet waits.
 	Terminating State = "Terminating"
 )
 
@@ -200,10 +189,10 @@ type Instance struct {
 	// Host and Port are where the proxy listens. Host is set when it is Running; Port is zero where it is the requested one.
 	Host string
 	Port int
-	// Created is when it was made; zero where that is not known.
+	// Created is the creation time, or zero if unknown.
 	Created time.Time
-	// Reason says in a word why it is in its state, in CamelCase unless it is the backend's own word. Message tells people more,
-	// such as the progress of a transfer. Both may be empty.
+	// Reason explains the state in a CamelCase word or the backend's own word. Message adds text for operators, such as the progress of a
+	// transfer. Both may be empty.
 	Reason  string
 	Message string
 }

@@ -7,12 +7,12 @@ import (
 
 // Recorder counts the calls of providers. It is called concurrently.
 type Recorder interface {
-	// Called says that a call ended: the method in lower case, the class of its error, "" for success, and the time it
-	// took. Calls that their callers gave up say nothing about a provider and are not told.
+	// Called records a finished call: the method in lower case, the error class ("" for success) and the duration. Canceled calls are not
+	// recorded.
 	Called(provider, op string, class Class, took time.Duration)
 }
 
-// WithRecorder tells r of each call that goes to the backend. Plan goes nowhere and is not counted.
+// WithRecorder reports every call except Plan to r.
 func WithRecorder(p Provider, name string, r Recorder) Provider { return &recorded{p, name, r} }
 
 type recorded struct {

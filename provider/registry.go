@@ -19,29 +19,29 @@ var labelValue = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`
 
 // Config configures one provider of a fleet.
 type Config struct {
-	// Name is what proxies call it by: 1 to 63 letters, digits, '-', '_' and '.', the first and last of them no sign.
+	// Name is the value of spec.provider: 1 to 63 letters, digits, '-', '_' and '.', beginning and ending with a letter or digit.
 	// Required.
 	Name string `json:"name"`
-	// Type says which constructor makes it. Required.
+	// Type selects the constructor. Required.
 	Type string `json:"type"`
 	// MaxInstances is how many instances the fleet may have here at once. Defaults to 0, which is no limit.
 	MaxInstances int `json:"maxInstances,omitempty"`
-	// Config is what the type asks for, and its constructor decodes with [DecodeConfig]. Defaults to nothing.
+	// Config holds the settings of the type, which its constructor decodes with [DecodeConfig]. Defaults to none.
 	Config json.RawMessage `json:"config,omitempty"`
 }
 
-// Environment is what a provider gets from the fleet that it works for.
+// Environment holds what the fleet supplies to a provider.
 type Environment struct {
 	// Name is that of the provider in its [Config].
 	Name string
-	// Fleet is the identity of the fleet: the mark that its instances bear.
+	// Fleet is the fleet ID, with which instances are marked.
 	Fleet string
 	// StateDir is a directory of this provider's own, where it may keep files. It need not exist yet. Defaults to "", which
 	// is none: a provider that needs one refuses to open.
 	StateDir string
-	// Logger gets what operators should know. Defaults to one that discards.
+	// Logger receives messages for operators. Defaults to one that discards.
 	Logger *slog.Logger
-	// TracerProvider makes the spans of what a provider does behind a call. Defaults to one that makes none.
+	// TracerProvider traces the provider's requests to its backend. Defaults to no tracing.
 	TracerProvider trace.TracerProvider
 }
 
@@ -55,7 +55,7 @@ func (e Environment) withDefaults() Environment {
 	return e
 }
 
-// of returns the environment of one provider of a fleet, from that of all.
+// of derives the environment of the named provider.
 func (e Environment) of(name string) Environment {
 	e.Name = name
 	e.Logger = e.Logger.With("provider", name)
@@ -65,13 +65,12 @@ func (e Environment) of(name string) Environment {
 	return e
 }
 
-// Constructor makes a provider from what its [Config] holds. It starts no goroutine and goes to no network, so that a
-// configuration can be checked by opening it; what has to work in the background is for [Runner].
+// Constructor builds a provider from its settings. It must start no goroutine and use no network, because validation calls it too.
+// Background work belongs to [Runner].
 type Constructor func(env Environment, config json.RawMessage) (Provider, error)
 
-// Open makes the providers of a fleet by their names, from constructors by type. Each gets the environment with its own
-// name, a logger that says it, and a directory of that name within StateDir. Open returns all that is wrong at once, each
-// problem with the provider that has it.
+// Open builds the configured providers and returns them by name; constructors is keyed by type. Each provider gets a copy of env with
+// its name, a logger with that name, and its own subdirectory of StateDir. The error lists the problems of all providers.
 func Open(configs []Config, constructors map[string]Constructor, env Environment) (map[string]Provider, error) {
 	env = env.withDefaults()
 	providers := make(map[string]Provider, len(configs))
@@ -99,13 +98,13 @@ func open(c Config, constructors map[string]Constructor, env Environment) (Provi
 	return constructors[c.Type](env.of(c.Name), c.Config)
 }
 
-// problem is what is wrong with one provider of the configuration. Each line of it says with which.
+// problem is a configuration error whose lines are each prefixed with the provider.
 type problem struct {
 	of  string
 	err error
 }
 
-// newProblem names the provider by its name or else by its place.
+// newProblem identifies the provider by name, or by index if it has none.
 func newProblem(i int, c Config, err error) error {
 	if c.Name == "" {
 		return problem{fmt.Sprintf("providers[%d]: ", i), err}
@@ -132,11 +131,11 @@ func (c Config) validate(constructors map[string]Constructor) error {
 	return errors.Join(problems...)
 }
 
-// validateName keeps names to what a label value may be, which is also safe as the name of a directory.
+// validateName requires a valid label value, which is also a safe directory name.
 func validateName(name string) error {
 	const most = 63
 	if len(name) > most || !labelValue.MatchString(name) {
-		return fmt.Errorf("name: want 1 to %d letters, digits, '-', '_' and '.', the first and last of them no sign", most)
+		return fmt.Errorf("name: want 1 to %d letters, digits, '-', '_' and '.', beginning and ending with a letter or digit", most)
 	}
 	return nil
 }

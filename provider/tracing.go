@@ -9,9 +9,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// WithTracing makes a span of each call that goes to the backend: provider.create, provider.get, provider.delete and
-// provider.list, with the name of the provider, the ID of the instance, and class and reason of a failure. It goes
-// outermost, so that a span covers all that the others do. Plan goes nowhere and has no span.
+// WithTracing records the spans provider.create, provider.get, provider.delete and provider.list, with the provider's name, the
+// instance ID, and the class and reason of a failure. Make it the outermost decorator, so that its spans cover the others.
 func WithTracing(p Provider, name string, tracers trace.TracerProvider) Provider {
 	return &traced{p, name, tracers.Tracer("github.com/proxyfleet/fleet/provider")}
 }
@@ -63,8 +62,7 @@ func (t *traced) start(ctx context.Context, op string, attributes ...attribute.K
 	return t.tracer.Start(ctx, "provider."+op, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attributes...))
 }
 
-// end ends the span of a call. That an instance is not there is an answer, and that the caller gave up is his own doing:
-// both have their class, and neither marks the span as failed.
+// end ends the span of a call. ErrNotFound and ErrCanceled are recorded but do not mark it as failed.
 func end(span trace.Span, err error) {
 	defer span.End()
 	if err == nil {

@@ -22,11 +22,11 @@ type Host struct {
 	Dir string
 	// Address is that of its SSH server, with the port, and IP without.
 	Address, IP string
-	// Gateway is this side of the wire to it: where its guests reach the tests.
+	// Gateway is the address at which its guests reach the tests.
 	Gateway string
 	// Guests is the network of its guests.
 	Guests string
-	// Pool and Network are those that it has; User may use them, and Outsider may log in and no more.
+	// Pool and Network exist on the host. User may use libvirt; Outsider may only log in over SSH.
 	Pool, Network, User, Outsider string
 
 	leader  int
@@ -34,8 +34,7 @@ type Host struct {
 	stdin   io.Closer
 }
 
-// Start starts a host whose files go to a folder of its own below the one for temporary files. It ends with Close, or with this
-// process.
+// Start starts a host with its files in a new temporary directory. The host ends with Close or with this process.
 func Start(ctx context.Context) (*Host, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("a hypervisor needs root")
@@ -121,7 +120,7 @@ func (h *Host) Close() {
 	_ = os.RemoveAll(h.Dir)
 }
 
-// Path is that of one of the host's files.
+// Path returns the path of one of the host's files.
 func (h *Host) Path(name string) string { return filepath.Join(h.Dir, name) }
 
 // KeyFile is the key that User and Outsider log in with.

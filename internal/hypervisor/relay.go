@@ -17,17 +17,17 @@ type Verdict int
 
 // The verdicts.
 const (
-	// Pass hands the call on, and its answer back.
+	// Pass forwards the call and its reply.
 	Pass Verdict = iota
-	// Refuse answers the call with an error, without handing it on.
+	// Refuse answers with an error, without forwarding.
 	Refuse
-	// Deny answers the call as libvirtd does when the user has no right to it, without handing it on.
+	// Deny answers with "access denied", without forwarding.
 	Deny
-	// Lose hands the call on, and closes the connection instead of answering.
+	// Lose forwards the call and closes the connection instead of replying.
 	Lose
-	// Swallow does nothing with the call, ever.
+	// Swallow drops the call without a reply.
 	Swallow
-	// TakeUpload answers an upload as one that went well. It is for libvirt's test driver, which has none.
+	// TakeUpload fakes a successful upload, which libvirt's test driver does not support.
 	TakeUpload
 )
 
@@ -51,7 +51,7 @@ const (
 	DomainInterfaceAddresses = 353
 )
 
-// Relay stands between clients and a libvirtd, and can do with single calls what no libvirtd does on demand.
+// Relay is a proxy in front of libvirtd that injects faults into single calls.
 type Relay struct {
 	listener net.Listener
 	upstream string
@@ -64,7 +64,7 @@ type Relay struct {
 	group sync.WaitGroup
 }
 
-// NewRelay listens on a socket at path, which everybody may use, and hands on to the one at upstream.
+// NewRelay listens on a world-writable socket at path and forwards to upstream.
 func NewRelay(path, upstream string) (*Relay, error) {
 	listener, err := net.Listen("unix", path)
 	if err != nil {
@@ -81,7 +81,7 @@ func NewRelay(path, upstream string) (*Relay, error) {
 // Path is that of the socket.
 func (r *Relay) Path() string { return r.listener.Addr().String() }
 
-// Rule has each call judged. Nil passes all.
+// Rule sets the function that decides about each call. Nil passes all.
 func (r *Relay) Rule(rule func(procedure uint32) Verdict) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +91,7 @@ func (r *Relay) Rule(rule func(procedure uint32) Verdict) {
 // Edit changes the body of an answer to a call, in place. The body is in XDR: that of an error, if the call failed.
 type Edit func(procedure uint32, failed bool, body []byte)
 
-// Edit has each answer of libvirtd changed. Nil changes none.
+// Edit sets the function that changes libvirtd's replies. Nil changes none.
 func (r *Relay) Edit(edit Edit) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,7 +110,7 @@ func Garble(_ uint32, failed bool, body []byte) {
 	}
 }
 
-// UnknownState has domains that run be in a state that libvirt does not have.
+// UnknownState gives running domains a state that libvirt does not define.
 func UnknownState(procedure uint32, failed bool, body []byte) {
 	const running, unknown = 1, 99
 	if procedure == DomainGetState && !failed && binary.BigEndian.Uint32(body) == running {

@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Check asks for one machine of the project, whoever's it is: that takes credentials, the API and the permission to list.
+// Check lists one machine of the project, which tests the credentials, the API and the permission to list.
 func (p *machines) Check(ctx context.Context) []provider.TargetStatus {
 	status := provider.TargetStatus{Target: p.settings.Project, Ready: true}
 	page, err := p.client.instancesPage(ctx, "", 1, "")
@@ -20,7 +20,7 @@ func (p *machines) Check(ctx context.Context) []provider.TargetStatus {
 		status.Message = e.Err.Error()
 		return []provider.TargetStatus{status}
 	}
-	if missing := lacking(page); len(missing) > 0 {
+	if missing := missingScopes(page); len(missing) > 0 {
 		status.Details = map[string]string{"unreachable": strings.Join(missing, ", ")}
 	}
 	return []provider.TargetStatus{status}

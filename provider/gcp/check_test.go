@@ -29,7 +29,7 @@ func check(ctx context.Context, t *testing.T, p provider.Provider) provider.Targ
 	return all[0]
 }
 
-// A check says what it is that does not work.
+// A failed check names the cause.
 func TestCheck(t *testing.T) {
 	tests := map[string]struct {
 		fault  gcptest.Fault

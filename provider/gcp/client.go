@@ -23,21 +23,21 @@ const (
 	maxAnswer = 300 << 20
 )
 
-// errStranger says that a request was answered with something else than it asked for: that is no proof of anything.
-var errStranger = errors.New("no answer of the Compute Engine API")
+// errUnexpectedResponse means that a response is not the requested resource, and so proves nothing.
+var errUnexpectedResponse = errors.New("no answer of the Compute Engine API")
 
-// client speaks with the API. It is opened with the first request, because to look for credentials may take the network, and
-// opened again after a failure, so that credentials that are put there later are found.
+// client calls the API. It connects at the first request, because finding credentials may need the network, and again after a failure,
+// so that it finds credentials that are added later.
 type client struct {
 	settings settings
 	tracers  trace.TracerProvider
 	base     http.RoundTripper
 
-	opening chan struct{} // holds a token while somebody opens
+	opening chan struct{} // holds a token while a call connects
 	opened  *connection
 }
 
-// connection is what requests are sent with.
+// connection holds the authenticated API clients.
 type connection struct {
 	http       *http.Client
 	instances  *compute.InstancesClient
@@ -52,7 +52,7 @@ func newClient(s settings, tracers trace.TracerProvider) *client {
 	return &client{settings: s, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
 }
 
-// open returns the connection, and makes it first if there is none. That goes on when ctx ends, for the next one who asks.
+// open returns the connection, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
 func (c *client) open(ctx context.Context) (*connection, error) {
 	select {
 	case c.opening <- struct{}{}:
@@ -104,14 +104,13 @@ func (c *client) connect() (*connection, error) {
 	return conn, err
 }
 
-// traced makes a span of each request. What is global is left out of it: Google needs no trace headers, and nobody these metrics.
+// traced records a span per request. It disables the global propagator and meter, which are of no use here.
 func traced(base http.RoundTripper, tracers trace.TracerProvider) http.RoundTripper {
 	return otelhttp.NewTransport(base, otelhttp.WithTracerProvider(tracers), otelhttp.WithMeterProvider(noop.NewMeterProvider()),
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()))
 }
 
-// The library would repeat reads on its own for up to ten minutes, and lose why. Taking its call options away leaves that to
-// the fleet.
+// The library retries reads for up to ten minutes and loses the cause. Clearing its call options leaves retries to the fleet.
 
 func (c *connection) instancesOver(h *http.Client) (*compute.InstancesClient, error) {
 	all, err := compute.NewInstancesRESTClient(context.Background(), append(c.options, option.WithHTTPClient(h))...)
@@ -140,7 +139,7 @@ func (c *connection) operationsOver(h *http.Client) (*compute.ZoneOperationsClie
 	return all, nil
 }
 
-// within returns a client for requests that the library makes without their context, which is how it lists.
+// within returns an HTTP client bound to ctx, because the library's list methods drop their context.
 func (c *connection) within(ctx context.Context) *http.Client {
 	h := *c.http
 	h.Transport = contextual{ctx, c.http.Transport}
@@ -162,7 +161,7 @@ func (c *client) insert(ctx context.Context, zone, requestID string, vm *compute
 		return nil, err
 	}
 	if op.Name() == "" {
-		return nil, errStranger
+		return nil, errUnexpectedResponse
 	}
 	return op.Proto(), nil
 }
@@ -177,7 +176,7 @@ func (c *client) get(ctx context.Context, at place) (*computepb.Instance, error)
 	}
 	vm, err := conn.instances.Get(ctx, &computepb.GetInstanceRequest{Project: at.project, Zone: at.zone, Instance: at.name})
 	if err == nil && (vm.GetName() != at.name || vm.GetId() == 0) {
-		return nil, errStranger
+		return nil, errUnexpectedResponse
 	}
 	return vm, err
 }
@@ -207,7 +206,7 @@ func (c *client) operation(ctx context.Context, at place, name string) (*compute
 	}
 	op, err := conn.operations.Get(ctx, &computepb.GetZoneOperationRequest{Project: at.project, Zone: at.zone, Operation: name})
 	if err == nil && op.GetName() != name {
-		return nil, errStranger
+		return nil, errUnexpectedResponse
 	}
 	return op, err
 }
@@ -230,8 +229,7 @@ func (c *client) operationsPage(ctx context.Context, zone, token string) ([]*com
 	return it.InternalFetch(pageSize, token)
 }
 
-// instancesPage returns a page of the machines of all zones that bear a label. A zone that cannot be reached is told of in
-// the page and is no error.
+// instancesPage returns a page of the matching machines of all zones. Unreachable zones are reported in the page, not as an error.
 func (c *client) instancesPage(ctx context.Context, filter string, size uint32, token string) (*computepb.InstanceAggregatedList, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -260,7 +258,7 @@ func (c *client) instancesPage(ctx context.Context, filter string, size uint32, 
 	return page, nil
 }
 
-// disksPage returns a page of the disks of all zones that bear a label, and the token of the next page. It may lack zones.
+// disksPage returns a page of the matching disks of all reachable zones, and the next page token.
 func (c *client) disksPage(ctx context.Context, filter, token string) ([]compute.DisksScopedListPair, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -290,7 +288,7 @@ func (c *client) deleteDisk(ctx context.Context, zone, name string) error {
 	return err
 }
 
-// contextual sends requests within a context that is not their own.
+// contextual replaces the context of every request.
 type contextual struct {
 	ctx  context.Context
 	next http.RoundTripper
@@ -300,7 +298,7 @@ func (t contextual) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
-// bounded reads answers up to a bound.
+// bounded limits the size of responses.
 type bounded struct{ next http.RoundTripper }
 
 func (t bounded) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Config is what the fleet's configuration says about this provider. What costs money has no default.
+// Config holds the settings of this provider. Choices that cost money have no default.
 type Config struct {
 	// Project is the ID of the Google Cloud project in which machines are made. Those that were made in another one stay there.
 	// Required.
@@ -21,9 +21,8 @@ type Config struct {
 	// Provisioning is how machines are paid for: "onDemand", or "spot", which is cheaper and may be taken away at any moment.
 	// Required.
 	Provisioning string `json:"provisioning"`
-	// Address is what a machine is reached at, and crawls from: "ipv4" is an external address of its own; "ipv6" is an external
-	// IPv6 address instead, and "dual" one beside; "internal" is none but that of the network, behind whatever NAT it has. With
-	// "dual", clients connect over IPv4. Required.
+	// Address selects a machine's addresses: "ipv4" or "ipv6" for an external one, "dual" for both (clients connect over IPv4), or
+	// "internal" for none, behind the network's NAT. Required.
 	Address string `json:"address"`
 
 	// CredentialsFile is the path of a service account's key, or of a configuration for workload identity federation. Defaults
@@ -42,20 +41,19 @@ type Config struct {
 	// DiskType is the type of the boot disk, such as "pd-balanced". Defaults to that of Compute Engine.
 	DiskType string `json:"diskType,omitempty"`
 
-	// AllowedClients are the networks that may use the proxies. Defaults to everybody who knows the password; required for
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
 	// proxies without one.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
-	// AllowedDestinations are the private networks that proxies may lead to. Defaults to none.
+	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`
-	// AllowMailPorts lets proxies lead to the ports that take mail: 25, 465 and 587. Defaults to false.
+	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 
 	// Endpoint is the URL of the API, for Private Service Connect and for test servers. Defaults to Google's.
 	Endpoint string `json:"endpoint,omitempty"`
 	// WithoutAuthentication sends no credentials, to a test server at Endpoint. Defaults to false.
 	WithoutAuthentication bool `json:"withoutAuthentication,omitempty"`
-	// Settle is how long after a create a test server may answer that nothing is there, such as "2s"; see provider.Delays. It
-	// is for WithoutAuthentication only, because Compute Engine's own is known. Defaults to 5 minutes.
+	// Settle overrides [provider.Delays.Settle] for a test server, such as "2s". It requires WithoutAuthentication. Defaults to 5 minutes.
 	Settle string `json:"settle,omitempty"`
 }
 
@@ -80,7 +78,7 @@ var (
 	email        = regexp.MustCompile(`^[^@\s]+@[^@\s]+$`)
 )
 
-// settings are a configuration that is right.
+// settings is a validated Config.
 type settings struct {
 	Config
 	delays provider.Delays
@@ -103,7 +101,7 @@ func decode(raw json.RawMessage) (settings, error) {
 	return s, errors.Join(problems...)
 }
 
-// problem is something that may be wrong with a configuration.
+// problem is one validation rule with its result.
 type problem struct {
 	wrong bool
 	text  string
@@ -119,7 +117,7 @@ func errorsOf(all []problem) []error {
 	return problems
 }
 
-// placeProblems tells what is wrong with where and how machines are to run.
+// placeProblems validates the settings of machines.
 func (c Config) placeProblems() []error {
 	oneOf := func(value string, known ...string) bool { return slices.Contains(known, value) }
 	fits := func(value string, forms ...*regexp.Regexp) bool {
@@ -142,7 +140,7 @@ func (c Config) placeProblems() []error {
 	})
 }
 
-// endpointProblems tells what is wrong with where the API is.
+// endpointProblems validates the settings of the API endpoint.
 func (c Config) endpointProblems() []error {
 	u, err := url.Parse(c.Endpoint)
 	isURL := err == nil && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == "" && (u.Scheme == "https" || u.Scheme == "http")

@@ -56,7 +56,7 @@ func TestNewRefusesAFleetThatFitsNoLabel(t *testing.T) {
 	}
 }
 
-// To validate documents takes neither a UID nor a hash; what does not fit into a label is refused before anything else is.
+// Plan accepts an empty UID and hash, as validation sends, and refuses marks that are invalid labels.
 func TestPlanLooksAtMarks(t *testing.T) {
 	p := open(t, "f", "http://127.0.0.1:1", nil)
 	r := named("us-central1-a", "u")

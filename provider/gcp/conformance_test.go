@@ -141,7 +141,7 @@ func count(cloud *gcptest.Server) int {
 	return n
 }
 
-// plant makes an instance as somebody else would who uses the same project.
+// plant creates an instance as another user of the project would.
 func plant(cloud *gcptest.Server, r provider.Request) {
 	labels := map[string]string{"team": "another"}
 	if r.Marks != (provider.Marks{}) {

@@ -14,10 +14,10 @@ import (
 	"cloud.google.com/go/auth/httptransport"
 )
 
-// scope is all that tokens are asked for.
+// scope is the OAuth scope of tokens.
 const scope = "https://www.googleapis.com/auth/compute"
 
-// errCredentials says that there is nothing to authenticate with.
+// errCredentials means that no usable credentials were found.
 var errCredentials = errors.New("no credentials")
 
 // authorized returns an HTTP client that authenticates itself.
@@ -37,7 +37,7 @@ func (s settings) authorized(base http.RoundTripper) (*http.Client, error) {
 	})
 }
 
-// credentials returns what tokens are had with, from whoever issues them.
+// credentials loads the credentials, which fetch their tokens through issuer.
 func (s settings) credentials(issuer *http.Client) (*auth.Credentials, error) {
 	options := &credentials.DetectOptions{Scopes: []string{scope}, Client: issuer, Logger: slog.New(slog.DiscardHandler)}
 	if s.CredentialsFile == "" {
@@ -54,11 +54,11 @@ func (s settings) credentials(issuer *http.Client) (*auth.Credentials, error) {
 	return credentials.NewCredentialsFromJSON(kind, data, options)
 }
 
-// kindOf says what a file of credentials is. Those that would act for a person are not for a service.
+// kindOf returns the type of a credentials file. It refuses user credentials, which a service should not use.
 func kindOf(data []byte) (credentials.CredType, error) {
 	var file struct{ Type credentials.CredType }
 	if err := json.Unmarshal(data, &file); err != nil {
-		return "", errors.New("it is no JSON") // the cause might quote a key
+		return "", errors.New("it is not JSON") // the cause might quote a key
 	}
 	switch file.Type {
 	case credentials.ServiceAccount, credentials.ExternalAccount, credentials.ImpersonatedServiceAccount:
@@ -68,7 +68,7 @@ func kindOf(data []byte) (credentials.CredType, error) {
 		credentials.ServiceAccount, credentials.ExternalAccount, credentials.ImpersonatedServiceAccount)
 }
 
-// readSmall reads a regular file of the size that credentials have.
+// readSmall reads a regular file of at most 1 MiB.
 func readSmall(path string) ([]byte, error) {
 	const most = 1 << 20
 	info, err := os.Stat(path)

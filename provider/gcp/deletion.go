@@ -18,8 +18,8 @@ type deletion struct {
 	sent      time.Time
 }
 
-// deletions are those that this process has sent, by incarnation. A machine may show its old status for a while after its
-// deletion began, and a delete that is sent again counts among the operations that a project may have at once.
+// deletions remembers the deletes that this process sent, by incarnation. A machine may keep its old status for a while, and repeated
+// deletes count against the project's limit of concurrent operations.
 type deletions struct {
 	mu            sync.Mutex
 	byIncarnation map[string]deletion
@@ -55,7 +55,7 @@ func (d *deletions) drop(incarnation string) {
 	delete(d.byIncarnation, incarnation)
 }
 
-// deleting reports whether a deletion that this process has sent is under way. The error is that of one that came to nothing.
+// deleting reports whether a deletion sent by this process is in progress. It returns an error if that deletion failed.
 func (p *machines) deleting(ctx context.Context, op string, at place, incarnation string) (bool, error) {
 	sent, ok := p.deletions.get(incarnation)
 	if !ok {
@@ -68,20 +68,20 @@ func (p *machines) deleting(ctx context.Context, op string, at place, incarnatio
 		return true, nil
 	case err == nil && len(failures) > 0 && failures[0].GetCode() != "RESOURCE_NOT_FOUND":
 		return false, &provider.Error{Op: op, Class: provider.ErrTransient, Reason: deleteFailed,
-			Err: fmt.Errorf("%s: %s", failures[0].GetCode(), safe(failures[0].GetMessage()))}
+			Err: fmt.Errorf("%s: %s", failures[0].GetCode(), sanitize(failures[0].GetMessage()))}
 	}
 	// The operation has succeeded, and reads lag behind it, or it cannot be read.
 	return time.Since(sent.sent) < p.settings.delays.Settle, nil
 }
 
-// errUnknownIncarnation says why nothing is deleted.
+// errUnknownIncarnation explains why an unreadable machine is not deleted.
 var errUnknownIncarnation = errors.New("nothing is deleted, because it is not known which machine is meant")
 
-// Delete looks at the machine first: whose it is, which one it is, and whether it goes already. It names the machine by its numeric
-// id, which the API takes instead of the name, so that it never deletes a successor.
+// Delete first reads the machine's owner, incarnation and state. It deletes by numeric ID, which the API accepts in place of the name,
+// so it cannot hit a successor.
 func (p *machines) Delete(ctx context.Context, ref provider.Ref) error {
 	const op = "delete"
-	at, err := p.place(op, ref.ID)
+	at, err := p.parseID(op, ref.ID)
 	if err != nil {
 		return err
 	}
@@ -92,11 +92,11 @@ func (p *machines) Delete(ctx context.Context, ref provider.Ref) error {
 	if err != nil || incarnation == "" {
 		return err
 	}
-	going, err := p.deleting(ctx, op, at, incarnation)
+	inProgress, err := p.deleting(ctx, op, at, incarnation)
 	if err != nil {
 		p.deletions.drop(incarnation) // the next call sends another
 	}
-	if going || err != nil {
+	if inProgress || err != nil {
 		return err
 	}
 	defer p.view.touch(at.id(), touch{deleted: incarnation})
@@ -111,8 +111,8 @@ func (p *machines) Delete(ctx context.Context, ref provider.Ref) error {
 	return nil
 }
 
-// incarnationToDelete returns "" when there is nothing to delete. Where the machine cannot be read, as for want of the permission, it is
-// the incarnation that the ref names: an earlier Get has shown that it is ours.
+// incarnationToDelete returns "" if there is nothing to delete. If reading is permanently refused, it returns the ref's incarnation,
+// which an earlier Get showed to be ours.
 func (p *machines) incarnationToDelete(ctx context.Context, op string, at place, ref provider.Ref) (string, error) {
 	vm, err := p.client.get(ctx, at)
 	if p.gone(err, at, at.name) {

@@ -39,7 +39,7 @@ func TestADeleteIsSentOnce(t *testing.T) {
 	}
 }
 
-// A delete that was accepted and came to nothing is reported, and then sent again.
+// A delete that was accepted and then failed is reported, and then sent again.
 func TestADeleteThatFailedIsSentAgain(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)
@@ -58,7 +58,7 @@ func TestADeleteThatFailedIsSentAgain(t *testing.T) {
 	}
 }
 
-// Without the right to look at machines, a delete goes by the numeric id that an earlier look has shown. Without that id nothing is sent.
+// Without the permission to read, Delete uses the known numeric ID. Without that ID it sends nothing.
 func TestDeleteWithoutTheRightToLook(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)
@@ -89,7 +89,7 @@ func TestDeleteWithoutTheRightToLook(t *testing.T) {
 	}
 }
 
-// Between the look and the delete another instance may take the name: the API is told which one is meant.
+// A successor that takes the name between Delete's read and its request is not deleted.
 func TestDeleteIsFenced(t *testing.T) {
 	r := named("us-central1-a", "u")
 	vm := fmt.Sprintf(`{"id": "17", "name": %q, "status": "RUNNING", "labels": {"proxyfleet_fleet": "f", "proxyfleet_uid": "u"}}`, r.Name)

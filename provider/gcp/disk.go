@@ -16,8 +16,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// disk is the boot disk, which is deleted with its machine. Without a name of its own it would get that of the machine, and meet
-// the disk that an earlier machine of that name left: Compute Engine attaches such a disk as it is, or refuses the insert.
+// disk returns the boot disk, which is deleted with its machine. Its default name would be the machine's and could collide with a
+// predecessor's disk, which Compute Engine would attach unchanged or report as a conflict.
 func (s settings) disk(r provider.Request) *computepb.AttachedDisk {
 	from := &computepb.AttachedDiskInitializeParams{
 		DiskName: new(diskName(r.Name, r.Token)), Labels: labels(r.Marks), SourceImage: new(r.Placement.Image),
@@ -31,25 +31,24 @@ func (s settings) disk(r provider.Request) *computepb.AttachedDisk {
 	return &computepb.AttachedDisk{Boot: new(true), AutoDelete: new(true), InitializeParams: from}
 }
 
-// diskDigits is how many digits of a disk's name are those of its intent.
+// diskDigits is the length of the suffix that identifies the intent.
 const diskDigits = 16
 
-// diskName is the name of the disk that an intent makes: the same each time that the intent is sent, and different for each intent.
+// diskName returns a name that is unique to an intent and stable across its retries.
 func diskName(machine, token string) string {
 	const longest = 63
 	sum := sha256.Sum256([]byte(token))
 	return fmt.Sprintf("%.*s-%.*x", longest-1-diskDigits, machine, diskDigits/2, sum[:diskDigits/2])
 }
 
-// insertLabelled sends an insert. A role that was made for an earlier release may lack the right to label disks: the disk then has no
-// labels, and is not collected when its machine leaves it behind.
+// insertLabelled sends an insert. If the role may not label disks, it retries without disk labels; such a disk is never collected.
 func (p *machines) insertLabelled(ctx context.Context, r provider.Request, vm *computepb.Instance) (*computepb.Operation, error) {
 	started, err := p.client.insert(ctx, r.Placement.Zone, requestID(r.Token), vm)
-	if !lacks(err, "compute.disks.setLabels") {
+	if !denied(err, "compute.disks.setLabels") {
 		return started, err
 	}
 	p.warnLabels.Do(func() {
-		p.logger.WarnContext(ctx, "boot disks get no labels, and those that machines leave behind are not deleted: the role lacks compute.disks.setLabels")
+		p.logger.WarnContext(ctx, "boot disks get no labels, and those that machines leave behind are not deleted: the role needs compute.disks.setLabels")
 	})
 	for _, disk := range vm.GetDisks() {
 		disk.GetInitializeParams().Labels = nil
@@ -57,8 +56,8 @@ func (p *machines) insertLabelled(ctx context.Context, r provider.Request, vm *c
 	return p.client.insert(ctx, r.Placement.Zone, requestID(r.Token+" without labels"), vm) // another request needs another ID
 }
 
-// lacks reports whether a request was refused for want of a permission.
-func lacks(err error, permission string) bool {
+// denied reports whether a request failed because permission is missing.
+func denied(err error, permission string) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	return ok && answer.Code == http.StatusForbidden && strings.Contains(answer.Message, "'"+permission+"'")
 }
@@ -96,8 +95,8 @@ func (p *machines) Run(ctx context.Context) error {
 	}
 }
 
-// collectDisks deletes the disks of this fleet that no machine uses. They hold nothing but a system that a new machine sets up anew, and
-// Compute Engine refuses to delete a disk in use, so a list that is wrong harms nothing.
+// collectDisks deletes this fleet's unattached disks. A stale list is harmless: Compute Engine refuses to delete a disk in use, and
+// the disks hold no data worth keeping.
 func (p *machines) collectDisks(ctx context.Context) *provider.Error {
 	const op = "collect disks"
 	ctx, cancel := context.WithTimeout(ctx, collectionTime)
@@ -118,7 +117,7 @@ func (p *machines) collectDisks(ctx context.Context) *provider.Error {
 	return first
 }
 
-// disksLeftBehind returns as many disks as one collection deletes at most.
+// disksLeftBehind returns up to maxDisks disks to delete.
 func (p *machines) disksLeftBehind(ctx context.Context) ([]*computepb.Disk, error) {
 	var disks []*computepb.Disk
 	for token := ""; ; {
@@ -135,8 +134,8 @@ func (p *machines) disksLeftBehind(ctx context.Context) ([]*computepb.Disk, erro
 	}
 }
 
-// leftBehind reports whether a disk is one that this provider made, and has been unattached for long enough to be deleted. A copy
-// that somebody made of such a disk may bear its labels, and has another name.
+// leftBehind reports whether this provider created the disk and it has been unattached for diskAge. The name is checked too, because
+// an operator's copy may have the same labels.
 func (p *machines) leftBehind(disk *computepb.Disk) bool {
 	marks := disk.GetLabels()
 	digits, named := strings.CutPrefix(disk.GetName(), provider.Name(p.fleet, marks[uidLabel])+"-")

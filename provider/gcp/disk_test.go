@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// A disk that an earlier machine of the same name left behind is not met by the next one.
+// A new machine does not use the disk that its predecessor left behind.
 func TestADiskThatWasLeftBehindIsNotUsed(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)
@@ -91,7 +91,7 @@ func TestDisksThatWereLeftBehindAreDeleted(t *testing.T) {
 		theirs := named("us-central1-a", "u")
 		theirs.Name, theirs.Marks.Fleet, theirs.Token = provider.Name("g", "u"), "g", "another"
 		mustCreate(t, other, theirs)
-		copied := named("us-central1-b", "x") // a disk that somebody made, with copied labels
+		copied := named("us-central1-b", "x") // a disk that an operator made, with copied labels
 		copied.Name = "copy"
 		mustCreate(t, p, copied)
 		for _, name := range []string{theirs.Name, copied.Name, provider.Name("f", "u")} {

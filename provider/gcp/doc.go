@@ -1,14 +1,12 @@
-// Package gcp makes instances that are virtual machines of Google Compute Engine.
+// Package gcp is the provider for virtual machines of Google Compute Engine.
 //
-// Nothing is ever waited for: an insert and a delete are begun, and what became of them is seen by the fleet's polls. An insert
-// that was accepted and failed later, for want of capacity, quota or addresses, leaves no machine behind and tells its cause
-// only in its operation; the provider remembers that operation, asks for it once a poll, and finds it again after a restart.
+// It starts inserts and deletes without waiting for them. An accepted insert can fail later for capacity, quota or addresses, and only
+// its operation has the cause. The provider remembers that operation, reads it once per poll, and finds it again after a restart.
 //
-// A machine that runs is seen through a list of the whole fleet that is at most half a minute old, so that the number of
-// requests hardly depends on the number of machines. That a machine is gone is always asked for directly.
+// Get answers for running machines from a list that is at most 30 seconds old, so the request rate hardly depends on the fleet's size.
+// A machine's absence is always confirmed by a direct request.
 //
 // The provider is a [provider.Runner]: once an hour it deletes boot disks that machines left behind.
 //
-// Package gcptest is a Compute Engine to test against. docs/gcp-provider.md tells how to set the provider up, what each reason
-// means, and what it costs.
+// Package gcptest imitates the API for tests. docs/gcp-provider.md covers set-up, reasons and cost.
 package gcp

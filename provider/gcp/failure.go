@@ -24,38 +24,37 @@ const (
 	addressesExhausted  = "AddressesExhausted"  // the subnetwork or the region has no more addresses
 	zoneExhausted       = "ZoneExhausted"       // the zone has no room for that type of machine
 	rateLimited         = "RateLimited"         // too many requests, or too many operations at once
-	backendError        = "BackendError"        // Compute Engine is in trouble
+	backendError        = "BackendError"        // Compute Engine has an internal error
 	unreachable         = "Unreachable"         // no answer came
-	zoneUnreachable     = "ZoneUnreachable"     // a list lacks a zone
+	zoneUnreachable     = "ZoneUnreachable"     // a list omits a zone
 	permissionDenied    = "PermissionDenied"    // IAM
 	apiDisabled         = "APIDisabled"         // the Compute Engine API is not enabled, or the project does not exist
 	projectNotFound     = "ProjectNotFound"     // there is no such project or zone
 	policyViolated      = "PolicyViolated"      // an organization policy forbids it
 	invalidRequest      = "InvalidRequest"      // Compute Engine does not take such a machine
 	noCredentials       = "NoCredentials"       // there is nothing to authenticate with
-	credentialsRejected = "CredentialsRejected" // what there is, is not accepted
+	credentialsRejected = "CredentialsRejected" // the credentials are not accepted
 	notReady            = "NotReady"            // something that is needed is not ready, or in use, for the moment
-	notVisible          = "NotVisible"          // the name is taken, and it cannot be seen yet by whom
+	notVisible          = "NotVisible"          // the name is taken, and its owner is not visible yet
 	insertRunning       = "InsertRunning"       // nothing is there yet, and the insert has not ended
-	createFailed        = "CreateFailed"        // an insert came to nothing, for a reason that has no word of its own
+	createFailed        = "CreateFailed"        // an insert failed for another reason
 	noAddress           = "NoAddress"           // the machine runs and has no address yet
 	deletionBegun       = "DeletionBegun"       // the machine is being deleted, and shows its old status
-	deleteFailed        = "DeleteFailed"        // a delete was accepted and came to nothing
+	deleteFailed        = "DeleteFailed"        // a delete was accepted and then failed
 )
 
 // rateWait is how long to wait after too many requests: the quota refills every minute.
 const rateWait = time.Minute
 
-// verdict is what an error means to the fleet.
+// verdict is the classification of an error.
 type verdict struct {
 	class  provider.Class
 	reason string
 	wait   time.Duration
 }
 
-// ofWord is the verdict on a word of the API: a reason in the body of an answer, or the code of a failed operation. The same
-// thing has a name in either.
-func ofWord(word string) (v verdict, known bool) {
+// classifyCode classifies the reason in an error response or the code of a failed operation. Most causes have one of each.
+func classifyCode(word string) (v verdict, known bool) {
 	if prefix := "IP_SPACE_EXHAUSTED"; strings.HasPrefix(word, prefix) {
 		return verdict{class: provider.ErrQuotaExceeded, reason: addressesExhausted}, true
 	}
@@ -73,12 +72,12 @@ func ofWord(word string) (v verdict, known bool) {
 	case "backendError", "internalError", "INTERNAL_ERROR", "SERVICE_UNAVAILABLE", "SERVICE_UNAVAILABLE_FOR_LOCATION":
 		return verdict{class: provider.ErrTransient, reason: backendError}, true
 	}
-	reason := ofLastingWord(word)
+	reason := permanentReason(word)
 	return verdict{class: provider.ErrPermanent, reason: reason}, reason != ""
 }
 
-// ofLastingWord is the reason for a word that stands for what somebody has to change, or "".
-func ofLastingWord(word string) string {
+// permanentReason returns the reason for a code that needs an operator, or "".
+func permanentReason(word string) string {
 	switch word {
 	case "forbidden", "insufficientPermissions", "PERMISSIONS_ERROR", "PERMISSION_DENIED", "IAM_PERMISSION_DENIED":
 		return permissionDenied
@@ -97,8 +96,8 @@ func ofLastingWord(word string) string {
 	return ""
 }
 
-// ofStatus is the verdict on an answer, or a failed operation, that has no word that is known.
-func ofStatus(status int) verdict {
+// classifyStatus classifies an error without a known code by its HTTP status.
+func classifyStatus(status int) verdict {
 	switch {
 	case status == http.StatusUnauthorized:
 		return verdict{class: provider.ErrPermanent, reason: credentialsRejected}
@@ -116,13 +115,13 @@ func ofStatus(status int) verdict {
 	return verdict{class: provider.ErrTransient, reason: backendError}
 }
 
-// failure is the error of a request.
+// failure classifies the error of a request.
 func failure(ctx context.Context, op string, err error) *provider.Error {
 	if interrupted, ok := errors.AsType[*provider.Error](provider.Interrupted(ctx, op)); ok {
 		return interrupted
 	}
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
-		return refusal(op, answer)
+		return responseError(op, answer)
 	}
 	if token, ok := errors.AsType[*auth.Error](err); ok {
 		return tokenRefusal(op, token)
@@ -133,23 +132,23 @@ func failure(ctx context.Context, op string, err error) *provider.Error {
 	return &provider.Error{Op: op, Class: provider.ErrTransient, Reason: unreachable, Err: err}
 }
 
-// refusal is the error of an answer that says no.
-func refusal(op string, answer *googleapi.Error) *provider.Error {
-	words := wordsOf(answer)
-	v := ofStatus(answer.Code)
+// responseError classifies an error response.
+func responseError(op string, answer *googleapi.Error) *provider.Error {
+	words := codesOf(answer)
+	v := classifyStatus(answer.Code)
 	known := answer.Code == http.StatusUnauthorized // whatever word comes with it
 	for _, word := range words {
 		if !known {
-			if of, ok := ofWord(word); ok {
+			if of, ok := classifyCode(word); ok {
 				v, known = of, true
 			}
 		}
 	}
-	text := safe(answer.Message)
+	text := sanitize(answer.Message)
 	switch {
 	case len(words) == 0 && answer.Message == "" && answer.Code < http.StatusInternalServerError && !known:
-		// From something that stands between, such as a proxy or a wrong endpoint: it says nothing about the project.
-		v, text = verdict{class: provider.ErrTransient, reason: unreachable}, errStranger.Error()
+		// The response comes from an intermediary or a wrong endpoint, and proves nothing about the project.
+		v, text = verdict{class: provider.ErrTransient, reason: unreachable}, errUnexpectedResponse.Error()
 	case answer.Code == http.StatusNotFound && projectOrZone.MatchString(answer.Message):
 		v.reason = projectNotFound
 	case v.reason == zoneExhausted:
@@ -162,23 +161,23 @@ func refusal(op string, answer *googleapi.Error) *provider.Error {
 	return &provider.Error{Op: op, Class: v.class, Reason: v.reason, RetryAfter: wait, Err: fmt.Errorf("%d: %s", answer.Code, text)}
 }
 
-// projectOrZone matches a message about what holds instances.
+// projectOrZone matches a message about a project or a zone.
 var projectOrZone = regexp.MustCompile(`'projects/[^/']+(/zones/[^/']+)?'|^Failed to find project`)
 
-// missing reports whether an answer says that a resource of a zone does not exist. Other answers with the same status say so of the
-// project or the zone, or come from a server that knows neither: only a message that names the resource is proof.
+// missing reports whether err proves that a zonal resource does not exist. A 404 may also concern the project or zone, or come from
+// another server, so the message must name the resource.
 func missing(err error, zone, kind, name string) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	return ok && answer.Code == http.StatusNotFound && strings.Contains(answer.Message, "/zones/"+zone+"/"+kind+"/"+name+"'")
 }
 
-// gone reports whether an answer proves that a machine does not exist. It has the name, or the numeric id, that was asked for. What
-// is missing in another project than the configured one is missing for these credentials, and may exist.
+// gone reports whether err proves that the machine with that name or numeric ID does not exist. Outside the configured project a 404
+// is no proof: the credentials may just not see the machine.
 func (p *machines) gone(err error, at place, name string) bool {
 	return at.project == p.settings.Project && missing(err, at.zone, "instances", name)
 }
 
-// failure is the error of a request about a machine that may exist.
+// failure classifies the error of a request about a machine that may exist.
 func (p *machines) failure(ctx context.Context, op string, at place, err error) *provider.Error {
 	e := failure(ctx, op, err)
 	answer, ok := errors.AsType[*googleapi.Error](err)
@@ -197,14 +196,14 @@ func (p *machines) failure(ctx context.Context, op string, at place, err error) 
 // exists reports whether an answer means that the name of the machine is taken.
 func exists(err error) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
-	return ok && answer.Code == http.StatusConflict && slices.Contains(wordsOf(answer), "alreadyExists") && !ofDisk(answer.Message)
+	return ok && answer.Code == http.StatusConflict && slices.Contains(codesOf(answer), "alreadyExists") && !aboutDisk(answer.Message)
 }
 
-// ofDisk reports whether a message is about a disk.
-func ofDisk(message string) bool { return strings.Contains(message, "/disks/") }
+// aboutDisk reports whether a message is about a disk.
+func aboutDisk(message string) bool { return strings.Contains(message, "/disks/") }
 
-// wordsOf returns the words of an answer that say why. The library's own Reason is empty for this API.
-func wordsOf(answer *googleapi.Error) []string {
+// codesOf returns the error codes of a response. The library's Reason is empty for this API.
+func codesOf(answer *googleapi.Error) []string {
 	var words []string
 	for _, item := range answer.Errors {
 		if item.Reason != "" {
@@ -221,7 +220,7 @@ func wordsOf(answer *googleapi.Error) []string {
 	return words
 }
 
-// infoOf returns what an answer tells beside. It is called metadata in newer answers.
+// infoOf returns the details of an error response, under either spelling of their key.
 func infoOf(answer *googleapi.Error) map[string]string {
 	info := map[string]string{}
 	for _, detail := range answer.Details {
@@ -236,27 +235,27 @@ func infoOf(answer *googleapi.Error) map[string]string {
 	return info
 }
 
-// tokenRefusal is the error of credentials that yield no token. The answer of the token's issuer is not repeated.
+// tokenRefusal classifies a failed token request. It does not quote the issuer's response.
 func tokenRefusal(op string, err *auth.Error) *provider.Error {
-	e := &provider.Error{Op: op, Class: provider.ErrTransient, Reason: unreachable, Err: errors.New("no token could be had")}
+	e := &provider.Error{Op: op, Class: provider.ErrTransient, Reason: unreachable, Err: errors.New("no token was issued")}
 	if err.Response == nil {
 		return e
 	}
-	e.Err = fmt.Errorf("no token could be had: its issuer answered %s", err.Response.Status)
+	e.Err = fmt.Errorf("no token was issued: its issuer answered %s", err.Response.Status)
 	if s := err.Response.StatusCode; s >= 400 && s < 500 && s != http.StatusTooManyRequests && s != http.StatusRequestTimeout {
 		e.Class, e.Reason = provider.ErrPermanent, credentialsRejected
 	}
 	return e
 }
 
-// outcome is the error of an operation that has ended, or nil for one that came to something. One whose name was taken met what
-// an earlier one makes: that says nothing of a failure.
+// outcome returns the error of a failed operation, or nil. A name conflict is no failure, because an earlier insert may have created
+// the machine.
 func outcome(op *computepb.Operation) *provider.Error {
 	failures := op.GetError().GetErrors()
 	if op.GetStatus() != computepb.Operation_DONE || (len(failures) == 0 && op.GetHttpErrorStatusCode() < http.StatusBadRequest) {
 		return nil
 	}
-	v := ofStatus(int(op.GetHttpErrorStatusCode()))
+	v := classifyStatus(int(op.GetHttpErrorStatusCode()))
 	if v.class == provider.ErrTransient {
 		v.reason = createFailed
 	}
@@ -266,18 +265,18 @@ func outcome(op *computepb.Operation) *provider.Error {
 		if taken(f) {
 			return nil
 		}
-		of, ok := ofWord(f.GetCode())
+		of, ok := classifyCode(f.GetCode())
 		if ok && !known {
 			v, known = of, true
 		}
-		text := safe(f.GetMessage())
+		text := sanitize(f.GetMessage())
 		if of.reason == zoneExhausted {
 			text = exhausted(detailsOf(f, op), text)
 		}
 		texts = append(texts, fmt.Sprintf("%s: %s", f.GetCode(), text))
 	}
 	if len(texts) == 0 {
-		texts = []string{safe(op.GetHttpErrorMessage())}
+		texts = []string{sanitize(op.GetHttpErrorMessage())}
 	}
 	return &provider.Error{Class: v.class, Reason: v.reason, RetryAfter: v.wait, Err: errors.New(strings.Join(texts, "; "))}
 }
@@ -294,18 +293,18 @@ func detailsOf(f *computepb.Errors, op *computepb.Operation) map[string]string {
 	return info
 }
 
-// exhausted says which zone has no room, and which has.
+// exhausted describes which zone is out of capacity and which are not.
 func exhausted(info map[string]string, otherwise string) string {
 	zone := info["zone"]
 	if zone == "" {
 		return otherwise
 	}
-	text := "zone " + safe(zone) + " has no room now"
+	text := "zone " + sanitize(zone) + " has no room now"
 	if vm := info["vmType"]; vm != "" {
-		text += " for " + safe(vm)
+		text += " for " + sanitize(vm)
 	}
 	if others := info["zonesAvailable"]; others != "" {
-		text += "; there is room in " + safe(strings.Join(strings.Split(others, ","), ", "))
+		text += "; there is room in " + sanitize(strings.Join(strings.Split(others, ","), ", "))
 	}
 	return text
 }
@@ -313,12 +312,12 @@ func exhausted(info map[string]string, otherwise string) string {
 // lastOf returns the last part of a URL.
 func lastOf(url string) string { return url[strings.LastIndex(url, "/")+1:] }
 
-// safe is a message of the API without what it must not show: it may quote the field that it complains of, and metadata holds
-// whatever secret a cloud-init document has.
-func safe(message string) string {
+// sanitize shortens an API message to one line. It withholds messages about metadata, which may quote the secrets of a cloud-init
+// document.
+func sanitize(message string) string {
 	const most = 400
 	if strings.Contains(strings.ToLower(message), "metadata") {
-		return "(withheld: it speaks of metadata, and may quote it)"
+		return "(withheld: it mentions metadata, and may quote it)"
 	}
 	message = strings.Join(strings.Fields(message), " ")
 	if runes := []rune(message); len(runes) > most {
@@ -327,9 +326,11 @@ func safe(message string) string {
 	return message
 }
 
-// met reports whether an operation came to nothing because the name of its machine is taken.
-func met(op *computepb.Operation) bool { return slices.ContainsFunc(op.GetError().GetErrors(), taken) }
+// nameConflict reports whether an operation failed because the machine's name is taken.
+func nameConflict(op *computepb.Operation) bool {
+	return slices.ContainsFunc(op.GetError().GetErrors(), taken)
+}
 
 func taken(f *computepb.Errors) bool {
-	return f.GetCode() == "RESOURCE_ALREADY_EXISTS" && !ofDisk(f.GetMessage())
+	return f.GetCode() == "RESOURCE_ALREADY_EXISTS" && !aboutDisk(f.GetMessage())
 }

@@ -40,7 +40,7 @@ func serving(t *testing.T, handler http.HandlerFunc) string {
 	return server.URL
 }
 
-// body is an answer that says no, in the shape of the API: one error with a message and a reason, and details where there are.
+// body returns an API error response with a message, a reason and optional details.
 func body(code int, reason, message, details string) string {
 	if details != "" {
 		details = `,"details":` + details
@@ -172,7 +172,7 @@ func TestInsertRefused(t *testing.T) {
 	}
 }
 
-// An insert that is accepted and fails later leaves nothing behind but its operation. Get tells what became of it.
+// Get returns the error of an insert that was accepted and failed later.
 func TestCreateFailed(t *testing.T) {
 	const noRoom = `[{"help":{}},{"localizedMessage":{}},{"errorInfo":{"domain":"compute.googleapis.com","reason":"resource_availability",` +
 		`"metadatas":{"vmType":"e2-micro","attachment":"","zone":"us-central1-a","zonesAvailable":"us-central1-b,us-central1-f"}}}]`
@@ -200,7 +200,7 @@ func TestCreateFailed(t *testing.T) {
 		{"invalid", failed("INVALID_USAGE", "Subnetwork is IPv4 only", ""), 400, provider.Error{Class: permanent, Reason: "InvalidRequest"}, ""},
 		{"deleted while it was made (cloud-gpu-reliability#5)", failed("CONFLICTING_OPERATION", "deleted", ""), 409,
 			provider.Error{Class: transient, Reason: "CreateFailed"}, ""},
-		{"a word that nobody knows", failed("SOLAR_FLARE", "Ions", ""), 503, provider.Error{Class: transient, Reason: "CreateFailed"}, "SOLAR_FLARE: Ions"},
+		{"an unknown code", failed("SOLAR_FLARE", "Ions", ""), 503, provider.Error{Class: transient, Reason: "CreateFailed"}, "SOLAR_FLARE: Ions"},
 		{"metadata that is quoted", failed("INVALID_FIELD_VALUE", "Invalid value for field 'resource.metadata': 's3cret-of-the-suite'", ""), 400,
 			provider.Error{Class: permanent, Reason: "InvalidRequest"}, "withheld"},
 	}
@@ -250,7 +250,7 @@ func TestCreateFailed(t *testing.T) {
 	}
 }
 
-// tellsFailure says that Get tells of the failure, twice.
+// tellsFailure checks that two Gets return the failure.
 func tellsFailure(t *testing.T, p provider.Provider, r provider.Request, want provider.Error, text string) {
 	t.Helper()
 	for range 2 {

@@ -14,7 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// insert is what is known of the operation that makes an instance.
+// insert is the last known state of the operation that creates an instance.
 type insert struct {
 	operation   string // its name
 	uid         string
@@ -24,8 +24,8 @@ type insert struct {
 	failure     *provider.Error // what it ended with, or nil
 }
 
-// learn takes what an operation says of itself now.
-func (i insert) learn(op *computepb.Operation) insert {
+// update returns i with the current state of its operation.
+func (i insert) update(op *computepb.Operation) insert {
 	i.operation = op.GetName()
 	if target := op.GetTargetId(); target != 0 {
 		i.incarnation = strconv.FormatUint(target, 10)
@@ -42,7 +42,7 @@ type inserts struct {
 	byID map[string]insert
 }
 
-// keepInserts bounds how long an insert is remembered that nobody asks for any more.
+// keepInserts is how long an insert is remembered after its last update.
 const keepInserts = 24 * time.Hour
 
 func (a *inserts) get(id, uid string) (insert, bool) {
@@ -72,8 +72,7 @@ func (a *inserts) drop(id string) {
 	delete(a.byID, id)
 }
 
-// requestID is the UUID of an intent: one that is sent again by a transport is the same request. It has the form of a random
-// one, because services look at the version.
+// requestID derives the idempotency key of an intent. It has the form of a version 4 UUID, because services check the version.
 func requestID(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	sum[6] = sum[6]&0x0f | 0x40
@@ -81,15 +80,15 @@ func requestID(token string) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-// absent is the error of an instance that is not there. It is what the insert failed with, if that is known. As long as an
-// insert has not ended, or could not be asked for, nothing is known: what is not there may come.
+// absent returns Get's error for a missing machine: the insert's failure if it failed, a transient error while it runs, and otherwise
+// ErrNotFound. An unreadable insert is an error too, because the machine may still appear.
 func (p *machines) absent(ctx context.Context, op string, at place, uid string) error {
 	i, found, err := p.lastInsert(ctx, op, at, uid)
 	if err != nil {
 		return err
 	}
 	if found && !i.done {
-		if i, found, err = p.ask(ctx, op, at, i); err != nil {
+		if i, found, err = p.pollInsert(ctx, op, at, i); err != nil {
 			return err
 		}
 	}
@@ -105,7 +104,7 @@ func (p *machines) absent(ctx context.Context, op string, at place, uid string) 
 	return &failed
 }
 
-// lastInsert returns the last insert of an ID. One that this process does not know of was sent by an earlier one.
+// lastInsert returns the last insert of an ID. It searches the zone's operations for one that an earlier process sent.
 func (p *machines) lastInsert(ctx context.Context, op string, at place, uid string) (insert, bool, error) {
 	if i, ok := p.inserts.get(at.id(), uid); ok {
 		return i, true, nil
@@ -120,36 +119,35 @@ func (p *machines) lastInsert(ctx context.Context, op string, at place, uid stri
 	if found == nil {
 		return insert{}, false, nil
 	}
-	i := insert{uid: uid}.learn(found)
+	i := insert{uid: uid}.update(found)
 	p.inserts.put(at.id(), i)
 	return i, true, nil
 }
 
-// ask asks for the operation of an insert once.
-func (p *machines) ask(ctx context.Context, op string, at place, i insert) (insert, bool, error) {
+// pollInsert reads the operation of an insert once.
+func (p *machines) pollInsert(ctx context.Context, op string, at place, i insert) (insert, bool, error) {
 	now, err := p.client.operation(ctx, at, i.operation)
 	switch {
-	case missing(err, at.zone, "operations", i.operation): // it is forgotten, and with it what became of it
+	case missing(err, at.zone, "operations", i.operation): // the operation has expired
 		p.inserts.drop(at.id())
 		return i, false, nil
 	case err != nil:
 		return i, false, failure(ctx, op, err)
 	}
-	i = i.learn(now)
+	i = i.update(now)
 	p.inserts.put(at.id(), i)
 	return i, true, nil
 }
 
-// history finds operations whose names are lost. It lists those of a zone once for all who ask within a short time: after a
-// restart there may be many.
+// history finds operations whose names were lost. It caches each zone's list briefly, because many Gets need it after a restart.
 type history struct {
 	mu    sync.Mutex
 	age   time.Duration // what is older is listed again
-	zones map[string]chronicle
+	zones map[string]zoneInserts
 }
 
-// chronicle is the last insert of each name in a zone.
-type chronicle struct {
+// zoneInserts is the last insert of each name in a zone.
+type zoneInserts struct {
 	at      time.Time
 	inserts map[string]*computepb.Operation
 }
@@ -164,48 +162,47 @@ const (
 // insertOf returns the youngest insert of a name, or nil.
 func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*computepb.Operation, error) {
 	h.mu.Lock()
-	told, ok := h.zones[zone]
+	recent, ok := h.zones[zone]
 	h.mu.Unlock()
-	if !ok || time.Since(told.at) > h.age {
+	if !ok || time.Since(recent.at) > h.age {
 		var err error
-		if told, err = readChronicle(ctx, c, zone); err != nil {
+		if recent, err = listInserts(ctx, c, zone); err != nil {
 			return nil, err
 		}
 		h.mu.Lock()
 		if h.zones == nil {
-			h.zones = map[string]chronicle{}
+			h.zones = map[string]zoneInserts{}
 		}
-		h.zones[zone] = told
+		h.zones[zone] = recent
 		h.mu.Unlock()
 	}
-	return told.inserts[name], nil
+	return recent.inserts[name], nil
 }
 
-// readChronicle lists the operations of a zone from the youngest on. That order is indexed, and asks for no filter, which costs
-// quota on every field that is not; what belongs to whom is looked at here.
-func readChronicle(ctx context.Context, c *client, zone string) (chronicle, error) {
-	told := chronicle{at: time.Now(), inserts: map[string]*computepb.Operation{}}
+// listInserts lists a zone's operations, newest first. It filters on the client, because filters on unindexed fields cost quota.
+func listInserts(ctx context.Context, c *client, zone string) (zoneInserts, error) {
+	recent := zoneInserts{at: time.Now(), inserts: map[string]*computepb.Operation{}}
 	token := ""
 	for range maxPages {
 		operations, next, err := c.operationsPage(ctx, zone, token)
 		if err != nil {
-			return chronicle{}, err
+			return zoneInserts{}, err
 		}
 		old := false
 		for _, op := range operations {
-			if at, err := time.Parse(time.RFC3339, op.GetInsertTime()); err == nil && told.at.Sub(at) > pastInserts {
+			if at, err := time.Parse(time.RFC3339, op.GetInsertTime()); err == nil && recent.at.Sub(at) > pastInserts {
 				old = true
 			}
 			name := nameIn(op.GetTargetLink())
-			if _, younger := told.inserts[name]; op.GetOperationType() == "insert" && name != "" && !younger {
-				told.inserts[name] = op
+			if _, younger := recent.inserts[name]; op.GetOperationType() == "insert" && name != "" && !younger {
+				recent.inserts[name] = op
 			}
 		}
 		if token = next; token == "" || old {
 			break
 		}
 	}
-	return told, nil
+	return recent, nil
 }
 
 // nameIn returns the name of the machine that a link leads to, or "".

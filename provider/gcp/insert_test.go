@@ -33,7 +33,7 @@ func TestNothingIsKnownWhileAnInsertGoesOn(t *testing.T) {
 	}
 }
 
-// An operation that cannot be asked for says nothing.
+// An unreadable operation proves nothing.
 func TestALookUpThatFailsMeansUnknown(t *testing.T) {
 	r := named("us-central1-a", "u")
 	fails := failed("QUOTA_EXCEEDED", "Quota exceeded", "")
@@ -84,7 +84,7 @@ func awaitCreateFailed(t *testing.T, p provider.Provider, r provider.Request) er
 	return err
 }
 
-// What cannot be asked for takes nothing from a machine that is there.
+// An unreadable insert does not affect an existing machine.
 func TestAMachineThatBootsIsThereWhateverItsInsertSays(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{Insert: 20 * time.Millisecond, Boot: time.Hour})
 	p := open(t, "f", url, nil)
@@ -115,7 +115,7 @@ func TestAnInsertThatHasEndedIsNotAskedForAgain(t *testing.T) {
 	}
 }
 
-// After a restart one list of a zone serves all who miss something there, and asks for no field that has no index.
+// After a restart, one unfiltered list of a zone's operations serves all Gets there.
 func TestLostOperationsAreFoundByOneList(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, unhurried)
@@ -137,7 +137,7 @@ func TestLostOperationsAreFoundByOneList(t *testing.T) {
 	}
 }
 
-// What an earlier insert of the same name came to is past once a later one succeeded.
+// A successful insert supersedes an earlier failure for the same name.
 func TestTheLastInsertCounts(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)
@@ -156,7 +156,7 @@ func TestTheLastInsertCounts(t *testing.T) {
 	}
 }
 
-// A name that is taken is looked at.
+// After a name conflict, Create checks the owner of the machine.
 func TestTheNameIsTaken(t *testing.T) {
 	r := named("us-central1-a", "u")
 	taken := body(409, "alreadyExists", "The resource 'projects/p/zones/z/instances/i' already exists", "")
@@ -169,7 +169,7 @@ func TestTheNameIsTaken(t *testing.T) {
 	}{
 		{"by ours", gcptest.Fault{}, func(c *gcptest.Server) { plant(c, r) }, provider.Error{}},
 		{"by ours, says the operation", gcptest.Fault{Fails: op, FailStatus: 409, Vanishes: true}, func(c *gcptest.Server) { plant(c, r) }, provider.Error{}},
-		{"by somebody", gcptest.Fault{}, func(c *gcptest.Server) {
+		{"by another user", gcptest.Fault{}, func(c *gcptest.Server) {
 			other := r
 			other.Marks.UID = "v"
 			plant(c, other)
@@ -283,7 +283,7 @@ func TestTheZoneComesFromTheID(t *testing.T) {
 	}
 }
 
-// Whatever a server answers, a call ends with a transient error at most, and never with what is not there.
+// An unexpected response is at most a transient error, never ErrNotFound.
 func TestStrangeAnswers(t *testing.T) {
 	tests := map[string]http.HandlerFunc{
 		"no JSON":        func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) },
@@ -320,7 +320,7 @@ func TestStrangeAnswers(t *testing.T) {
 	}
 }
 
-// That the name was taken may be told only when the operation ends. It is no failure: whoever has the name is met.
+// A name conflict that appears only when the operation ends is no failure.
 func TestATakenNameThatIsToldLater(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{Insert: 20 * time.Millisecond})
 	p := open(t, "f", url, nil)

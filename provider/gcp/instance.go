@@ -30,8 +30,8 @@ var (
 	labelValue = regexp.MustCompile(`^[a-z0-9_-]{1,63}$`)
 )
 
-// refuse returns why nothing can be made from a request, whatever happens, or nil.
-func (s settings) refuse(op string, r provider.Request) error {
+// validateRequest returns a permanent error if r cannot be fulfilled.
+func (s settings) validateRequest(op string, r provider.Request) error {
 	var missing []string
 	for _, field := range []struct{ name, value string }{
 		{"placement.zone", r.Placement.Zone}, {"placement.machineType", r.Placement.MachineType}, {"placement.image", r.Placement.Image},
@@ -52,7 +52,7 @@ func (s settings) refuse(op string, r provider.Request) error {
 	return nil
 }
 
-// problems tells what a request has that Compute Engine could not take. An edit with a typo thus stops nothing that runs.
+// problems returns the values of r that Compute Engine would refuse.
 func (s settings) problems(r provider.Request) []error {
 	var problems []error
 	check := func(ok bool, text string) {
@@ -67,18 +67,18 @@ func (s settings) problems(r provider.Request) []error {
 		"placement.image: want a path, such as projects/debian-cloud/global/images/family/debian-12")
 	check(r.Placement.DiskSizeGb >= 0 && r.Placement.DiskSizeGb <= biggestDisk, "placement.diskSizeGb: want at most 65536")
 	check(resourceName.MatchString(r.Name), "name: want lower-case letters, digits and '-'")
-	for _, mark := range []struct{ name, value string }{{"uid", r.Marks.UID}, {"hash", r.Marks.Hash}} { // to validate documents takes neither
+	for _, mark := range []struct{ name, value string }{{"uid", r.Marks.UID}, {"hash", r.Marks.Hash}} { // both are empty during validation
 		check(mark.value == "" || labelValue.MatchString(mark.value), mark.name+": want at most 63 lower-case letters, digits, '-' and '_', as labels take them")
 	}
 	if err := s.proxy(r).Validate(); err != nil {
 		problems = append(problems, fmt.Errorf("port or credentials: %w", err))
-	} else if err := s.oversize(r); err != nil {
+	} else if err := s.checkMetadataSize(r); err != nil {
 		problems = append(problems, err)
 	}
 	return problems
 }
 
-// resource is what Insert is asked for.
+// resource returns the body of an insert.
 func (s settings) resource(r provider.Request) (*computepb.Instance, error) {
 	metadata, err := s.metadata(r)
 	if err != nil {
@@ -101,13 +101,13 @@ func (s settings) resource(r provider.Request) (*computepb.Instance, error) {
 	if s.ServiceAccount != "" {
 		vm.ServiceAccounts = []*computepb.ServiceAccount{{
 			Email:  new(s.ServiceAccount),
-			Scopes: []string{"https://www.googleapis.com/auth/cloud-platform"}, // what it may do is for IAM to say
+			Scopes: []string{"https://www.googleapis.com/auth/cloud-platform"}, // IAM restricts the account
 		}}
 	}
 	return vm, nil
 }
 
-// labels hold the marks.
+// labels encodes marks as labels.
 func labels(m provider.Marks) map[string]string {
 	return map[string]string{managedLabel: "true", fleetLabel: m.Fleet, uidLabel: m.UID, hashLabel: m.Hash}
 }
@@ -140,7 +140,7 @@ func (s settings) networkInterface(zone string) *computepb.NetworkInterface {
 	return nic
 }
 
-// scheduling stops a spot machine that is taken away, so that the fleet sees why it went, and deletes it.
+// scheduling makes a preempted spot machine stop rather than vanish, so that the fleet sees the cause before it deletes the machine.
 func (s settings) scheduling() *computepb.Scheduling {
 	if s.Provisioning == onDemand {
 		return &computepb.Scheduling{ProvisioningModel: new("STANDARD")}
@@ -153,13 +153,13 @@ func (s settings) scheduling() *computepb.Scheduling {
 	}
 }
 
-// instance is a machine as the fleet knows it.
+// instance converts a machine to an instance.
 func (s settings) instance(at place, vm *computepb.Instance) provider.Instance {
 	in := provider.Instance{
 		ID:          at.id(),
 		Incarnation: strconv.FormatUint(vm.GetId(), 10),
 		Marks:       provider.Marks{Fleet: vm.GetLabels()[fleetLabel], UID: vm.GetLabels()[uidLabel], Hash: vm.GetLabels()[hashLabel]},
-		Message:     safe(vm.GetStatusMessage()),
+		Message:     sanitize(vm.GetStatusMessage()),
 	}
 	in.Created, _ = time.Parse(time.RFC3339, vm.GetCreationTimestamp()) // zero is what stands for unknown
 	in.State, in.Reason = stateOf(vm.GetStatus()), camel(vm.GetStatus())
@@ -177,8 +177,8 @@ func (s settings) instance(at place, vm *computepb.Instance) provider.Instance {
 
 const statusRunning = "RUNNING"
 
-// stateOf returns the state that a status stands for, as long as the machine has an address. One that is not known, or missing,
-// counts as Running: the API gets new statuses, and a machine that is taken for stopped is deleted.
+// stateOf maps a status to the state of a machine with an address. An unknown or missing status is Running, because the API gains
+// statuses and the fleet deletes Stopped machines.
 func stateOf(status string) provider.State {
 	switch status {
 	case "PENDING", "PROVISIONING", "STAGING", "REPAIRING":
@@ -191,7 +191,7 @@ func stateOf(status string) provider.State {
 	return provider.Running
 }
 
-// host is where a machine is reached, or "".
+// host returns the address that clients use, or "".
 func (s settings) host(vm *computepb.Instance) string {
 	for _, nic := range vm.GetNetworkInterfaces() {
 		address := ""
@@ -214,7 +214,7 @@ func (s settings) host(vm *computepb.Instance) string {
 	return ""
 }
 
-// camel is a word of the API as the fleet writes reasons: PENDING_STOP is PendingStop.
+// camel converts PENDING_STOP to PendingStop.
 func camel(word string) string {
 	var b strings.Builder
 	for part := range strings.SplitSeq(strings.ToLower(word), "_") {

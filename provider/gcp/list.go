@@ -14,7 +14,7 @@ import (
 // pageSize is the most that the API returns at once.
 const pageSize = 500
 
-// read returns the instances of this fleet that can be seen. With an error they are not all.
+// read lists this fleet's instances. With an error the result is partial.
 func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, error) {
 	var all []provider.Instance
 	var unreached []string
@@ -23,7 +23,7 @@ func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, er
 		if err != nil {
 			return all, failure(ctx, op, err)
 		}
-		unreached = append(unreached, lacking(page)...)
+		unreached = append(unreached, missingScopes(page)...)
 		for scope, part := range page.GetItems() {
 			zone := strings.TrimPrefix(scope, "zones/")
 			for _, vm := range part.GetInstances() {
@@ -39,16 +39,16 @@ func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, er
 	if len(unreached) > 0 {
 		slices.Sort(unreached)
 		return all, &provider.Error{Op: op, Class: provider.ErrTransient, Reason: zoneUnreachable,
-			Err: fmt.Errorf("the list lacks %s", strings.Join(slices.Compact(unreached), ", "))}
+			Err: fmt.Errorf("the list omits %s", strings.Join(slices.Compact(unreached), ", "))}
 	}
 	return all, nil
 }
 
-// filter selects what bears the mark of this fleet.
+// filter returns the list filter for this fleet's resources.
 func (p *machines) filter() string { return fmt.Sprintf("labels.%s = %q", fleetLabel, p.fleet) }
 
-// lacking returns what a page says that it lacks. Whatever warning is not known counts as a part that is missing.
-func lacking(page *computepb.InstanceAggregatedList) []string {
+// missingScopes returns the zones that a page does not cover. Any unknown warning counts as one.
+func missingScopes(page *computepb.InstanceAggregatedList) []string {
 	const empty = "NO_RESULTS_ON_PAGE"
 	missing := slices.Clone(page.GetUnreachables())
 	if code := page.GetWarning().GetCode(); code != "" && code != empty {

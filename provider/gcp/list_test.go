@@ -78,12 +78,12 @@ func TestListWithAnUnreachableZone(t *testing.T) {
 		}
 	}
 	if n := cloud.Requests()["instances.get"]; n != 1 {
-		t.Errorf("%d instances were asked for directly, want only the one that the list lacks", n)
+		t.Errorf("%d instances were asked for directly, want only the one that the list omits", n)
 	}
 }
 
 // Each way in which the API says that it does not show everything.
-func TestListThatLacksSomething(t *testing.T) {
+func TestIncompleteList(t *testing.T) {
 	const vm = `{"zones/a-b-c": {"instances": [{"id": "1", "name": "proxy-x", "status": "RUNNING", "labels": {"proxyfleet_fleet": "f"}}]}`
 	tests := map[string]struct {
 		pages []string
@@ -94,7 +94,7 @@ func TestListThatLacksSomething(t *testing.T) {
 		"a zone on the second page":              {[]string{`{"items": ` + vm + `}, "nextPageToken": "1"}`, `{"items": {"zones/z": {"warning": {"code": "UNREACHABLE"}}}}`}, false},
 		"only at the top":                        {[]string{`{"items": ` + vm + `}, "unreachables": ["zones/z"]}`}, false},
 		"only at the top of a page with nothing": {[]string{`{"items": ` + vm + `}, "nextPageToken": "1"}`, `{"unreachables": ["zones/z"], "nextPageToken": "2"}`, `{}`}, false},
-		"for a reason that nobody knows":         {[]string{`{"items": ` + vm + `, "zones/z": {"warning": {"code": "TIRED"}}}}`}, false},
+		"for an unknown reason":                  {[]string{`{"items": ` + vm + `, "zones/z": {"warning": {"code": "TIRED"}}}}`}, false},
 		"a warning at the top":                   {[]string{`{"items": ` + vm + `}, "warning": {"code": "PARTIAL_SUCCESS"}}`}, false},
 	}
 	for name, tt := range tests {
@@ -187,7 +187,7 @@ func TestManyAreSeenByOneList(t *testing.T) {
 		t.Errorf("the requests are %v, want one list", n)
 	}
 	stranger := ref(all[0])
-	stranger.UID = "somebody"
+	stranger.UID = "another-uid"
 	if _, err := p.Get(t.Context(), stranger); provider.ClassOf(err) != provider.ErrNotFound {
 		t.Errorf("Get for another proxy returned %v, want NotFound", err)
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// What Compute Engine takes as metadata of one machine, in bytes.
+// Compute Engine's limits on the metadata of a machine, in bytes.
 const (
 	maxValue    = 256 << 10
 	maxMetadata = 512<<10 - 1 // "The total size of all keys and values must be less than 512 KB"
 )
 
-// proxy is what a machine is to run.
+// proxy returns the Squid settings for r.
 func (s settings) proxy(r provider.Request) nocloud.Proxy {
 	return nocloud.Proxy{
 		Name: r.Name, Port: r.Port,
@@ -25,9 +25,9 @@ func (s settings) proxy(r provider.Request) nocloud.Proxy {
 	}
 }
 
-// metadata tells a machine what to do at its first boot: to set up the proxy, and whatever the request asks for beside. Compute
-// Engine has no place for vendor-data, so both are one document of user-data. Not every image has cloud-init to read that, as
-// Google's of Debian have not: there the guest agent runs a startup script instead, which sets up the proxy.
+// metadata returns the instructions for the first boot. Compute Engine has no vendor-data, so the proxy's set-up and the request's
+// cloud-init share user-data. On images without cloud-init, such as Google's Debian, the guest agent runs the set-up as a startup
+// script.
 func (s settings) metadata(r provider.Request) (*computepb.Metadata, error) {
 	setup, err := nocloud.VendorData(s.proxy(r))
 	if err != nil {
@@ -54,9 +54,9 @@ touch /var/lib/proxyfleet.done
 // entry is one value of metadata.
 type entry struct{ key, value string }
 
-// oversize returns an error for a request whose metadata is too large. Metadata of usual size is not built for that: it has a hash of
-// the password, which takes long, and a request is judged at every pass.
-func (s settings) oversize(r provider.Request) error {
+// checkMetadataSize returns an error if the metadata of r is too large. It builds the metadata only if that is possible, because
+// hashing the password is slow and Plan runs in every pass.
+func (s settings) checkMetadataSize(r provider.Request) error {
 	const (
 		usual          = 64 << 10
 		perClient      = 80
@@ -72,7 +72,7 @@ func (s settings) oversize(r provider.Request) error {
 	return err
 }
 
-// metadataOf is metadata that Compute Engine takes, or an error that says what is too large for it.
+// metadataOf builds metadata, or returns an error if it exceeds a limit.
 func metadataOf(entries []entry) (*computepb.Metadata, error) {
 	m := &computepb.Metadata{}
 	total := 0

@@ -12,10 +12,10 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// place says where a machine is, and its name there.
+// place is the location and name of a machine.
 type place struct{ project, zone, name string }
 
-// id is the ID of the instance in this place.
+// id returns the instance ID.
 func (a place) id() string {
 	return "projects/" + a.project + "/zones/" + a.zone + "/instances/" + a.name
 }
@@ -23,12 +23,12 @@ func (a place) id() string {
 // instanceID matches an ID. The first release wrote IDs without a project.
 var instanceID = regexp.MustCompile(`^(?:projects/([a-z0-9.:-]+)/)?zones/([a-z0-9-]+)/instances/([a-z][a-z0-9-]*)$`)
 
-// place takes an ID apart. Project and zone of an instance are those of its ID: configuration and spec may name others by now.
-func (p *machines) place(op, id string) (place, error) {
+// parseID returns the place in an ID, which may differ from the current configuration and spec.
+func (p *machines) parseID(op, id string) (place, error) {
 	parts := instanceID.FindStringSubmatch(id)
 	if parts == nil {
 		return place{}, &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured,
-			Err: fmt.Errorf("%q is no instance of Compute Engine", id)}
+			Err: fmt.Errorf("%q is not an instance of Compute Engine", id)}
 	}
 	at := place{project: parts[1], zone: parts[2], name: parts[3]}
 	if at.project == "" {
@@ -37,8 +37,8 @@ func (p *machines) place(op, id string) (place, error) {
 	return at, nil
 }
 
-// projectOfOldIDs returns the project of IDs without a project. A file in the state directory has it where the release that wrote such
-// IDs made instances; elsewhere it is the configured one.
+// projectOfOldIDs returns the project for IDs without one: the project that the first release stored in the state directory, or else
+// the configured one.
 func projectOfOldIDs(stateDir, configured string) (string, error) {
 	if stateDir == "" {
 		return configured, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// machines makes instances that are virtual machines.
+// machines is the provider.
 type machines struct {
 	fleet      string
 	settings   settings
@@ -38,11 +38,11 @@ var (
 	_ provider.Constructor = New
 )
 
-// New opens the provider: it reads the configuration, a [Config], and calls nobody yet.
+// New returns the provider for a [Config]. It sends no request.
 func New(env provider.Environment, raw json.RawMessage) (provider.Provider, error) {
 	s, err := decode(raw)
 	if !labelValue.MatchString(env.Fleet) {
-		err = errors.Join(err, fmt.Errorf("fleetID: %q fits into no label: want 1 to 63 lower-case letters, digits, '-' and '_'", env.Fleet))
+		err = errors.Join(err, fmt.Errorf("fleetID: %q is not a valid label value: want 1 to 63 lower-case letters, digits, '-' and '_'", env.Fleet))
 	}
 	if err != nil {
 		return nil, err
@@ -69,27 +69,26 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	return p, nil
 }
 
-// Delays are those of a public cloud. What the list of a [view] adds is half a minute at most, and only to what is there: that
-// nothing is there is never told from it.
+// Delays returns the configured delays. The [view] adds nothing to them, because it never reports a machine as missing.
 func (p *machines) Delays() provider.Delays { return p.settings.delays }
 
-// Plan checks all that can be checked without Compute Engine, so that a bad edit harms nothing that runs.
+// Plan validates everything that needs no request, so that a bad edit replaces no running machine.
 func (p *machines) Plan(r provider.Request) (string, error) {
-	if err := p.settings.refuse("plan", r); err != nil {
+	if err := p.settings.validateRequest("plan", r); err != nil {
 		return "", err
 	}
 	return p.target(r).id(), nil
 }
 
-// target is where a request wants its machine.
+// target returns the place for the machine of r.
 func (p *machines) target(r provider.Request) place {
 	return place{p.settings.Project, r.Placement.Zone, r.Name}
 }
 
-// Create sends the insert and reads what it answers: an operation that may have failed already.
+// Create sends the insert. The returned operation may have failed already.
 func (p *machines) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
 	const op = "create"
-	if err := p.settings.refuse(op, r); err != nil {
+	if err := p.settings.validateRequest(op, r); err != nil {
 		return provider.Instance{}, err
 	}
 	if err := provider.Interrupted(ctx, op); err != nil {
@@ -107,8 +106,8 @@ func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm
 	defer func() { p.view.touch(id, changed) }()
 	started, err := p.insertLabelled(ctx, r, vm)
 	switch {
-	case exists(err) || met(started):
-		return p.meet(ctx, op, r)
+	case exists(err) || nameConflict(started):
+		return p.existing(ctx, op, r)
 	case err != nil:
 		e := failure(ctx, op, err)
 		if e.Class == provider.ErrTransient || e.Class == provider.ErrCanceled {
@@ -116,7 +115,7 @@ func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm
 		}
 		return provider.Instance{}, e
 	}
-	i := insert{uid: r.Marks.UID}.learn(started)
+	i := insert{uid: r.Marks.UID}.update(started)
 	p.inserts.put(id, i)
 	if i.failure != nil {
 		failed := *i.failure
@@ -127,8 +126,8 @@ func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm
 	return provider.Instance{ID: id, Incarnation: i.incarnation, Marks: r.Marks, State: provider.Provisioning}, nil
 }
 
-// meet looks at who has the name.
-func (p *machines) meet(ctx context.Context, op string, r provider.Request) (provider.Instance, error) {
+// existing returns the machine that already has the name of r, if it is ours.
+func (p *machines) existing(ctx context.Context, op string, r provider.Request) (provider.Instance, error) {
 	at := p.target(r)
 	vm, err := p.client.get(ctx, at)
 	if p.gone(err, at, at.name) {
@@ -141,16 +140,15 @@ func (p *machines) meet(ctx context.Context, op string, r provider.Request) (pro
 	in := p.instance(ctx, op, at, vm)
 	if in.Marks.Fleet != p.fleet || in.Marks.UID != r.Marks.UID {
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NameTaken,
-			Err: fmt.Errorf("%s belongs to somebody else: its labels are not those of this proxy", in.ID)}
+			Err: fmt.Errorf("%s has another owner: its labels are not those of this proxy", in.ID)}
 	}
 	return in, nil
 }
 
-// Get answers from the list of the fleet where that is young enough, and asks for the machine, and then for its insert, where
-// it is not.
+// Get answers from the cached list if it can. Otherwise it reads the machine, and the insert of a missing one.
 func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
 	const op = "get"
-	at, err := p.place(op, ref.ID)
+	at, err := p.parseID(op, ref.ID)
 	if err != nil {
 		return provider.Instance{}, err
 	}
@@ -158,7 +156,7 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 		return provider.Instance{}, err
 	}
 	if in, ok := p.listed(ctx, at); ok && in.Marks.UID == ref.UID {
-		p.settled(in)
+		p.forgetInsert(in)
 		return in, nil
 	}
 	vm, err := p.client.get(ctx, at)
@@ -172,46 +170,45 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 	if in.Marks.Fleet != p.fleet || in.Marks.UID != ref.UID {
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrNotFound}
 	}
-	p.settled(in)
-	return p.explained(ctx, op, at, in), nil
+	p.forgetInsert(in)
+	return p.withInsertFailure(ctx, op, at, in), nil
 }
 
-// instance is a machine as the fleet knows it. One whose deletion is under way is Terminating, whatever status it still shows.
+// instance converts a machine to an instance. During its deletion it is Terminating, whatever its status.
 func (p *machines) instance(ctx context.Context, op string, at place, vm *computepb.Instance) provider.Instance {
 	in := p.settings.instance(at, vm)
 	if in.State == provider.Terminating {
 		return in
 	}
-	if going, _ := p.deleting(ctx, op, at, in.Incarnation); going {
+	if inProgress, _ := p.deleting(ctx, op, at, in.Incarnation); inProgress {
 		in.State, in.Host, in.Reason = provider.Terminating, "", deletionBegun
 	}
 	return in
 }
 
-// listed returns an instance as the list of the fleet shows it. The list is that of the configured project.
+// listed returns an instance from the cached list, which covers only the configured project.
 func (p *machines) listed(ctx context.Context, at place) (provider.Instance, bool) {
 	if at.project != p.settings.Project {
 		return provider.Instance{}, false
 	}
-	return p.view.look(ctx, at.id())
+	return p.view.lookup(ctx, at.id())
 }
 
-// settled forgets the insert of what runs.
-func (p *machines) settled(in provider.Instance) {
+// forgetInsert drops the insert of an instance once it runs.
+func (p *machines) forgetInsert(in provider.Instance) {
 	if in.State == provider.Running {
 		p.inserts.drop(in.ID)
 	}
 }
 
-// explained adds to an instance that is not running what its insert failed with: it is about to vanish. An insert that cannot
-// be asked for takes nothing from what is there.
-func (p *machines) explained(ctx context.Context, op string, at place, in provider.Instance) provider.Instance {
+// withInsertFailure adds the failure of its insert to an instance that does not run. An unreadable insert changes nothing.
+func (p *machines) withInsertFailure(ctx context.Context, op string, at place, in provider.Instance) provider.Instance {
 	i, ok := p.inserts.get(in.ID, in.Marks.UID)
 	if in.State == provider.Running || !ok || cmp.Or(i.incarnation, in.Incarnation) != in.Incarnation {
 		return in
 	}
 	if !i.done {
-		i, _, _ = p.ask(ctx, op, at, i)
+		i, _, _ = p.pollInsert(ctx, op, at, i)
 	}
 	if i.failure != nil {
 		in.Reason, in.Message = i.failure.Reason, i.failure.Err.Error()

@@ -18,8 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// inMemory hands requests to a cloud without a network, so that hours pass at once. As a real transport does, it sends nothing
-// for who has gone.
+// inMemory is a transport without a network, for virtual time. Like a real one, it sends nothing for a canceled request.
 type inMemory struct{ cloud http.Handler }
 
 func (m inMemory) RoundTrip(r *http.Request) (answer *http.Response, err error) {
@@ -187,14 +186,14 @@ func TestHowOldAnAnswerMayBe(t *testing.T) {
 		if _, err := p.Get(t.Context(), ref(all[8])); provider.ClassOf(err) != provider.ErrNotFound {
 			t.Errorf("Get returned %v, want NotFound", err)
 		}
-		plant(cloud, all[8]) // somebody else makes it: the list is too young to have it
+		plant(cloud, all[8]) // another process creates it: the list is too young to have it
 		if in, err := p.Get(t.Context(), ref(all[8])); err != nil || in.State != provider.Running {
 			t.Errorf("Get returned %+v, %v: what a list does not have may be there", in, err)
 		}
 	})
 }
 
-// A list that fails does not keep anybody from asking directly, and is not tried at every call.
+// After a failed list, Get reads machines directly and does not retry the list at every call.
 func TestWithoutTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud, p := bubble(t, gcptest.Config{})
@@ -213,7 +212,7 @@ func TestWithoutTheList(t *testing.T) {
 	})
 }
 
-// What the library may be told by its environment to print holds everything that is sent: it is not listened to.
+// The library's debug logging would print secrets, so its environment variable has no effect.
 func TestTheLibraryPrintsNothing(t *testing.T) {
 	t.Setenv("GOOGLE_SDK_GO_LOGGING_LEVEL", "debug")
 	printed := capture(t, func() {
@@ -304,7 +303,7 @@ func TestALaggingListDoesNotRevive(t *testing.T) {
 }
 
 // While a list hangs for one caller, another's call still ends with its context.
-func TestAListThatHangsHoldsNobody(t *testing.T) {
+func TestAListThatHangsDelaysNoOtherCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud, p := bubble(t, gcptest.Config{})
 		gcp.Over(p, inMemory{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -341,7 +340,7 @@ func TestAListThatHangsHoldsNobody(t *testing.T) {
 	})
 }
 
-// What a list showed too long ago is not told, whatever keeps it from being read anew.
+// A stale list is never used, even if it cannot be reloaded.
 func TestAnOldListIsNotTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud, p := bubble(t, gcptest.Config{})

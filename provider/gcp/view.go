@@ -8,15 +8,14 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// view is the whole fleet as a list showed it. It answers for what is there, as long as it is young enough for the state that
-// it shows; what it does not show may be there all the same, and is asked for directly. One list thus stands for as many
-// requests as there are machines.
+// view caches the list of the fleet's machines, so that one request replaces one per machine. It answers only for machines in the
+// list; a missing one must be read directly.
 type view struct {
 	read         func(ctx context.Context, op string) ([]provider.Instance, error)
 	fresh, quick time.Duration // how old it may be for what runs, and for what is about to change
 	keep         time.Duration // how long lists may lag behind changes
 
-	turn chan struct{} // holds a token while somebody reads the list
+	turn chan struct{} // holds a token while a call reads the list
 
 	mu       sync.Mutex
 	at       time.Time // when the list was asked for
@@ -26,16 +25,16 @@ type view struct {
 	requests int
 }
 
-// touch is what this process did to an instance, which a list may not know yet.
+// touch is a change by this process that lists may not show yet.
 type touch struct {
 	at            time.Time
 	made, deleted string // incarnations
 }
 
-// fewRequests is how many instances that are about to change are asked for directly, before a list is cheaper.
+// fewRequests is the number of direct requests for changing instances above which a list is cheaper.
 const fewRequests = 4
 
-// readTime is how long a list may take that a caller waits for. The caller then asks directly, and has time for that.
+// readTime bounds how long Get waits for a list, to leave time for a direct request.
 const readTime = 20 * time.Second
 
 // touch notes that an instance was made or deleted just now, or may have been. Empty incarnations are not known.
@@ -46,10 +45,9 @@ func (v *view) touch(id string, t touch) {
 	v.touched[id] = t
 }
 
-// look returns an instance as the list shows it, and reads the list anew where that is worth it. Without an answer it has to be
-// asked for directly.
-func (v *view) look(ctx context.Context, id string) (provider.Instance, bool) {
-	if in, ok, decided := v.recall(id, true); decided {
+// lookup returns an instance from the list, which it reloads if that pays. If it reports false, the caller reads the machine directly.
+func (v *view) lookup(ctx context.Context, id string) (provider.Instance, bool) {
+	if in, ok, decided := v.cached(id, true); decided {
 		return in, ok
 	}
 	select {
@@ -58,49 +56,47 @@ func (v *view) look(ctx context.Context, id string) (provider.Instance, bool) {
 	case <-ctx.Done():
 		return provider.Instance{}, false
 	}
-	in, ok, decided := v.recall(id, false) // somebody else may have read it meanwhile
+	in, ok, decided := v.cached(id, false) // another call may have read it meanwhile
 	if !decided {
 		v.renew(ctx)
-		in, ok, decided = v.recall(id, false)
+		in, ok, decided = v.cached(id, false)
 	}
 	return in, ok && decided
 }
 
-// recall returns an instance as the list shows it, if it is to be believed. It is not decided when the list is too old; may says
-// that a direct request is as good then, if there are few.
-func (v *view) recall(id string, may bool) (in provider.Instance, ok, decided bool) {
+// cached returns an instance from the list if the entry is current. If the list is too old, decided is false, unless allowDirect is
+// set and a direct request is cheaper than a new list.
+func (v *view) cached(id string, allowDirect bool) (in provider.Instance, ok, decided bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	limit, moving := v.fresh, v.moving(id)
-	if moving {
+	limit, changing := v.fresh, v.changing(id)
+	if changing {
 		limit = v.quick
 	}
 	young := time.Since(v.at) <= limit && !v.at.Before(v.touched[id].at)
-	if !young && may && moving && v.spend() {
+	if !young && allowDirect && changing && v.countDirect() {
 		return provider.Instance{}, false, true
 	}
 	in, there := v.seen[id]
-	return in, there && v.believed(in), young
+	return in, there && v.current(in), young
 }
 
-// moving says whether an instance is about to change, or may just have changed. The caller holds the mutex.
-func (v *view) moving(id string) bool {
+// changing reports whether an instance is about to change, or may just have changed. The caller holds the mutex.
+func (v *view) changing(id string) bool {
 	in, there := v.seen[id]
-	return v.at.Before(v.touched[id].at) || there && (in.State != provider.Running || !v.believed(in))
+	return v.at.Before(v.touched[id].at) || there && (in.State != provider.Running || !v.current(in))
 }
 
-// believed says whether what the list shows of an instance is no older than what this process did to it. Lists may lag.
-// The caller holds the mutex.
-func (v *view) believed(in provider.Instance) bool {
+// current reports whether a list entry reflects the last change by this process. The caller holds the mutex.
+func (v *view) current(in provider.Instance) bool {
 	t := v.touched[in.ID]
 	gone := t.deleted != "" && t.deleted == in.Incarnation && in.State != provider.Terminating
 	other := t.made != "" && t.made != in.Incarnation
 	return !gone && !other && !v.at.Before(t.at)
 }
 
-// spend says whether one more direct request is within what is cheaper than a list. The caller holds the
-// mutex.
-func (v *view) spend() bool {
+// countDirect counts a direct request and reports whether those are still cheaper than a list. The caller holds the mutex.
+func (v *view) countDirect() bool {
 	if time.Since(v.window) > v.quick {
 		v.window, v.requests = time.Now(), 0
 	}
@@ -108,7 +104,7 @@ func (v *view) spend() bool {
 	return v.requests <= fewRequests
 }
 
-// renew reads the list. What could be read counts, even if it is not all.
+// renew reloads the list, and keeps a partial one too.
 func (v *view) renew(ctx context.Context) {
 	call, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()

@@ -12,8 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"
 )
 
-// Of two hosts one goes down: its machines are neither there nor gone, those of the other go on, and nobody takes a part of the
-// fleet for the whole.
+// When one of two hosts is down, its machines do not count as gone, List fails, and the other host keeps working.
 func TestTwoHosts(t *testing.T) {
 	bed.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -99,8 +98,7 @@ func TestCheckOfASilentHost(t *testing.T) {
 	}
 }
 
-// A pool that is worked on when an image is fetched, and when it has arrived, refuses to be looked at. The image is fetched all the same,
-// and not again for that.
+// A busy pool refuses refreshes. The transfer still succeeds, with one download.
 func TestImageInABusyPool(t *testing.T) {
 	d := bed.TestDriver(t)
 	p := d.Open(t, "fleet-busy")

@@ -9,21 +9,20 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 )
 
-// Config is what the fleet's configuration says about this provider. Addresses are asked for in the order "lease", "arp", "agent"
-// by default.
+// Config holds the settings of this provider. Address sources default to "lease", "arp", "agent".
 type Config struct {
 	libvirt.Config
 }
 
-// namespace is that of the marks that this provider stores with its domains.
+// namespace is the XML namespace of this provider's marks.
 const namespace = "https://crawl.example.com/proxyfleet/kvm/1"
 
-// machines makes instances that are virtual machines.
+// machines is the provider.
 type machines struct {
 	*libvirt.Provider
 
 	mu sync.Mutex
-	// left has the last check of each host that was given up before its answer, as what is closed when it has ended.
+	// left holds, per host, a channel that is closed when its last abandoned check ends.
 	left map[string]<-chan struct{}
 }
 
@@ -35,7 +34,7 @@ var (
 	_ provider.Constructor = New
 )
 
-// New opens the provider: it reads the configuration, a [Config], and calls nobody yet.
+// New returns the provider for a [Config]. It contacts no host.
 func New(env provider.Environment, raw json.RawMessage) (provider.Provider, error) {
 	var c Config
 	if err := provider.DecodeConfig(raw, &c); err != nil {
@@ -52,8 +51,8 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	return &machines{Provider: p, left: map[string]<-chan struct{}{}}, nil
 }
 
-// Check asks every host at once, over the connection that all calls share. That connection is not the check's to close: a check
-// that takes too long is left to itself, and until it has ended the host is not asked again.
+// Check checks all hosts concurrently over their shared connections. Canceling a call would close the connection, so a slow check is
+// abandoned instead, and its host is not checked again until it ends.
 func (p *machines) Check(ctx context.Context) []provider.TargetStatus {
 	return p.CheckAll(func(host string) provider.TargetStatus { return p.checkHost(ctx, host) })
 }
@@ -76,7 +75,7 @@ func (p *machines) checkHost(ctx context.Context, host string) provider.TargetSt
 	}
 }
 
-// verdict dials within ctx, and then asks without a limit: a call that is given up would take the connection along.
+// verdict dials within ctx and then queries without a deadline, which would close the shared connection.
 func (p *machines) verdict(ctx context.Context, host string) provider.TargetStatus {
 	c, err := p.Conn(ctx, host)
 	if err == nil {
@@ -94,7 +93,7 @@ func (p *machines) abandon(host string, ended <-chan struct{}) {
 	p.left[host] = ended
 }
 
-// abandoned says whether a check that was given up still waits for an answer.
+// abandoned reports whether a check that was given up still waits for an answer.
 func (p *machines) abandoned(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

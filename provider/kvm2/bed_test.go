@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 
 func TestConformance(t *testing.T) { bed.Conformance(t) }
 
-// Those that kvm does not make superfluous: what the two do alike is seen there.
+// The tests of kvm cover the behaviour that both providers share.
 func TestConformanceOverQEMU(t *testing.T) {
 	bed.ConformanceOverQEMU(t, "create-unanswered", "restart")
 }

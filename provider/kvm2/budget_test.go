@@ -139,7 +139,7 @@ func signal(t testing.TB, name string) {
 	bed.Shell(t, "kill -"+name+" $(cat "+bed.Path("libvirtd.pid")+")")
 }
 
-// An image moves over a connection of its own: one that a call takes along is not its, and it has a budget as a whole.
+// A transfer has its own connection and budget, so another call's timeout does not end it.
 func TestImageBesideCalls(t *testing.T) {
 	d := bed.TestDriver(t)
 	image := bytes.Repeat([]byte("an image"), 1<<10)

@@ -1,10 +1,9 @@
-// Package kvm2 makes instances that are virtual machines on hosts with libvirtd and QEMU, which are reached over SSH, as package
-// kvm does. It differs in what it does about trouble.
+// Package kvm2 is a provider for virtual machines on libvirt hosts with QEMU, reached over SSH. It differs from package kvm in how it
+// handles failures.
 //
-// Keys and known hosts are read at each dial, and a host that does not take the key, or shows another one than the known, is a
-// permanent failure. Every call of libvirt has a budget of its own, whatever time the fleet leaves it, and a span. A pool must have
-// room for all that a machine needs before anything is made there. A check dials a connection of its own. Its machines bear marks of
-// their own, so that neither provider touches those of the other, though they may share a host.
+// Keys and known hosts are read at each dial. A rejected key or a wrong host key is a permanent error. Every RPC has its own timeout
+// and span. A pool must have space for a whole machine before anything is created. Checks use separate connections. The marks differ
+// from those of kvm, so both providers can share a host.
 //
-// docs/libvirt-provider.md says how a host is set up, what each reason means, and which of the two providers to choose.
+// docs/libvirt-provider.md covers set-up, reasons and the choice between the two.
 package kvm2

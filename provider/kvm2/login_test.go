@@ -51,8 +51,7 @@ func read(t testing.TB, path string) []byte {
 	return content
 }
 
-// What somebody has to see to is permanent, what may come by itself is not; and whatever it was, it is over as soon as the files are
-// right, without a restart.
+// Login failures that need an operator are permanent, others transient. Correcting the files ends both without a restart.
 func TestLogin(t *testing.T) {
 	d := bed.TestDriver(t)
 	goodKey, goodKnown := read(t, bed.KeyFile()), read(t, bed.KnownHostsFile())

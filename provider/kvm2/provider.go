@@ -14,16 +14,15 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 )
 
-// Config is what the fleet's configuration says about this provider. Addresses are asked for in the order "agent", "arp", "lease"
-// by default.
+// Config holds the settings of this provider. Address sources default to "agent", "arp", "lease".
 type Config struct {
 	libvirt.Config
 }
 
-// namespace is that of the marks that this provider stores with its domains.
+// namespace is the XML namespace of this provider's marks.
 const namespace = "https://crawl.example.com/proxyfleet/kvm2/1"
 
-// machines makes instances that are virtual machines.
+// machines is the provider.
 type machines struct {
 	*libvirt.Provider
 }
@@ -36,13 +35,13 @@ var (
 	_ provider.Constructor = New
 )
 
-// New opens the provider: it reads the configuration, a [Config], and calls nobody yet. Of files that are not there it only warns,
-// because they are read when a host is dialled, and may have come until then.
+// New returns the provider for a [Config]. It contacts no host. Missing key files only cause a warning, because they may appear before
+// the first dial.
 func New(env provider.Environment, raw json.RawMessage) (provider.Provider, error) {
 	return open(env, raw, budgets())
 }
 
-// budgets bound each call, so that one host that says nothing costs no more than that.
+// budgets returns the timeouts that bound the cost of a silent host.
 func budgets() libvirt.Budgets {
 	return libvirt.Budgets{
 		Dial:  10 * time.Second,
@@ -83,18 +82,18 @@ func warnOfMissingFiles(logger *slog.Logger, hosts []libvirt.HostConfig) {
 	for _, h := range hosts {
 		for _, file := range []string{h.KeyFile, h.KnownHostsFile} {
 			if _, err := os.Stat(file); err != nil {
-				logger.Warn("a file is not there yet that a host is dialled with", "host", h.Name, "file", file, "error", err)
+				logger.Warn("an SSH file of a host does not exist yet", "host", h.Name, "file", file, "error", err)
 			}
 		}
 	}
 }
 
-// Delays leave a create the time that its budgets do.
+// Delays are long enough for the budgets of a create.
 func (p *machines) Delays() provider.Delays {
 	return provider.Delays{Call: 100 * time.Second, Settle: 130 * time.Second}
 }
 
-// Check asks every host at once, over connections that it dials for that and closes: a check that takes too long disturbs nobody.
+// Check checks all hosts concurrently over new connections, so that its timeout affects no other call.
 func (p *machines) Check(ctx context.Context) []provider.TargetStatus {
 	return p.CheckAll(func(host string) provider.TargetStatus {
 		c, err := p.Dial(ctx, host)

@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 )
 
-// spans makes one of each thing that is asked of a host.
+// spans traces the requests to hosts.
 type spans struct {
 	tracer trace.Tracer
 }
@@ -29,12 +29,12 @@ func (s spans) call(ctx context.Context, c libvirt.Call) (context.Context, func(
 	return s.start(ctx, c.RPC, attributes...)
 }
 
-// dial makes the span of the SSH handshake and all that follows it until libvirt can be asked.
+// dial starts the span of connecting to SSH and libvirtd.
 func (s spans) dial(ctx context.Context, host string) (context.Context, func(error)) {
 	return s.start(ctx, "dial", attribute.String("kvm2.host", host))
 }
 
-// download makes the span of an image's way from its server to a host.
+// download starts the span of an image transfer.
 func (s spans) download(ctx context.Context, host, image string) (context.Context, func(error)) {
 	return s.start(ctx, "download", attribute.String("kvm2.host", host), attribute.String("kvm2.image", image))
 }
@@ -44,8 +44,7 @@ func (s spans) start(ctx context.Context, name string, attributes ...attribute.K
 	return ctx, func(err error) { end(span, err) }
 }
 
-// end ends a span. That something is not there is an answer, and that the caller gave up is his own doing; neither marks the span
-// as failed.
+// end ends a span. A missing object or a canceled call does not mark it as failed.
 func end(span trace.Span, err error) {
 	defer span.End()
 	if err == nil {
@@ -60,7 +59,7 @@ func end(span trace.Span, err error) {
 	}
 }
 
-// absent says whether a number of libvirt's is of something that need not be there. A pool has to be.
+// absent reports whether a libvirt code means that an optional object is missing. A pool is not optional.
 func absent(code uint32) bool {
 	switch golibvirt.ErrorNumber(code) {
 	case golibvirt.ErrNoDomain, golibvirt.ErrNoDomainMetadata, golibvirt.ErrNoStorageVol:

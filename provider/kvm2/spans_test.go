@@ -132,7 +132,7 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// A failure has libvirt's number, and marks its span; what is not there has the number and is none.
+// Spans carry libvirt's error code. A missing object does not mark a span as failed.
 func TestSpansOfFailures(t *testing.T) {
 	s := newSeen(t)
 	libvirttest.Made(t, s.provider, driverRequest("uid-first"))

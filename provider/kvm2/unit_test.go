@@ -17,7 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 )
 
-// What docs/libvirt-provider.md says of time.
+// The budgets match docs/libvirt-provider.md.
 func TestBudgets(t *testing.T) {
 	want := libvirt.Budgets{Dial: 10 * time.Second, RPC: 30 * time.Second, Start: 90 * time.Second, Seed: time.Minute, Image: 20 * time.Minute}
 	if diff := cmp.Diff(want, budgets()); diff != "" {
@@ -35,7 +35,7 @@ func configFor(address, key, known string) []byte {
 		"machineTypes": [{"name": "m", "cpus": 1, "memoryMiB": 512}]}`)
 }
 
-// Files that are not there are a warning at the start, for they may come later, and until then a wait.
+// Missing key files cause a warning at the start and transient errors afterwards.
 func TestMissingFiles(t *testing.T) {
 	const key, known = "/nonexistent/id", "/nonexistent/known_hosts"
 	var log bytes.Buffer

@@ -16,15 +16,14 @@ import (
 // maxNamed is how many addresses a message names.
 const maxNamed = 5
 
-// block is one entry of the configuration's addresses or sourceAddresses, and a target of Check: as fine as whoever wrote
-// the configuration wanted it, and no finer.
+// block is one entry of addresses or sourceAddresses, and a target of Check.
 type block struct {
 	target    string
 	listens   bool // or else connections leave from here
 	addresses []netip.Addr
 }
 
-// blocks returns the entries of a list. What is wrong with one of them expand has said.
+// blocks parses the entries of a list. It skips invalid ones, which validation reports.
 func blocks(purpose string, list []string) []block {
 	var all []block
 	for i, text := range list {
@@ -41,11 +40,10 @@ const (
 	sourceBlock = "source"
 )
 
-// Check says of each entry of addresses whether proxies can listen there, and of each one of sourceAddresses whether this
-// host has it. An address where a proxy of ours listens is left alone. Any other is tried: bound for a moment, and at the port
-// that most proxies of this provider ask for, if it is there to listen. That all addresses have a proxy is no fault.
+// Check tests whether proxies can listen at each entry of addresses, and whether this host has each entry of sourceAddresses. It
+// briefly binds every address at which no proxy listens, listen addresses at the most common port. A fully used entry is ready.
 func (p *listeners) Check(ctx context.Context) []provider.TargetStatus {
-	served, usual, err := p.census(ctx)
+	served, usual, err := p.usageByAddress(ctx)
 	verdicts := make([]provider.TargetStatus, len(p.settings.blocks))
 	for i, b := range p.settings.blocks {
 		if err != nil {
@@ -54,7 +52,7 @@ func (p *listeners) Check(ctx context.Context) []provider.TargetStatus {
 		}
 		verdicts[i] = b.check(ctx, func(a netip.Addr) error {
 			if !b.listens {
-				return present(a)
+				return checkLocal(a)
 			}
 			return p.canListen(a, served[a], usual)
 		})
@@ -62,27 +60,26 @@ func (p *listeners) Check(ctx context.Context) []provider.TargetStatus {
 	return verdicts
 }
 
-// service is what there is at an address that has an instance.
-type service struct {
+// usage describes the instance at an address.
+type usage struct {
 	port   int
 	listen bool
 	failed bool // it listened, and stopped by itself
 }
 
-// census returns what there is at each address, and the port that most instances ask for: 0 where there are none, and the
-// lowest where several are asked for as often.
-func (p *listeners) census(ctx context.Context) (map[netip.Addr]*service, int, error) {
+// usageByAddress returns the used addresses and the most common port: the lowest in a tie, and 0 without instances.
+func (p *listeners) usageByAddress(ctx context.Context) (map[netip.Addr]*usage, int, error) {
 	if err := p.enter(ctx, "check"); err != nil {
 		return nil, 0, err
 	}
 	defer p.mu.Unlock()
-	served, count, usual := map[netip.Addr]*service{}, map[int]int{}, 0
+	served, count, usual := map[netip.Addr]*usage{}, map[int]int{}, 0
 	for _, in := range p.instances {
 		if in.Fleet != p.fleet {
 			continue
 		}
 		l := in.listener
-		served[in.Address] = &service{in.Port, l != nil, l != nil && l.failed.Load()}
+		served[in.Address] = &usage{in.Port, l != nil, l != nil && l.failed.Load()}
 		count[in.Port]++
 	}
 	for port, n := range count {
@@ -93,9 +90,8 @@ func (p *listeners) census(ctx context.Context) (map[netip.Addr]*service, int, e
 	return served, usual, nil
 }
 
-// canListen returns why a proxy cannot listen at an address. The mutex keeps this provider from listening there in the
-// moment in which the address is tried.
-func (p *listeners) canListen(a netip.Addr, s *service, usual int) error {
+// canListen returns an error if a proxy cannot listen at a. It holds the mutex so that its test socket cannot make a Create fail.
+func (p *listeners) canListen(a netip.Addr, s *usage, usual int) error {
 	switch {
 	case s != nil && s.failed:
 		return errListenerFailed
@@ -105,7 +101,7 @@ func (p *listeners) canListen(a netip.Addr, s *service, usual int) error {
 		usual = s.port
 	}
 	if usual == 0 {
-		return present(a)
+		return checkLocal(a)
 	}
 	where := netip.AddrPortFrom(a, uint16(usual))
 	p.mu.Lock()
@@ -114,13 +110,13 @@ func (p *listeners) canListen(a netip.Addr, s *service, usual int) error {
 	if err == nil {
 		return socket.Close()
 	}
-	if p.serves(where) { // since the census
+	if p.serves(where) { // created during this check
 		return nil
 	}
 	return err
 }
 
-// serves says whether a listener of ours is there. The caller holds the mutex.
+// serves reports whether a listener of ours is there. The caller holds the mutex.
 func (p *listeners) serves(where netip.AddrPort) bool {
 	for _, in := range p.instances {
 		if in.listener != nil && in.Address == where.Addr() && in.Port == int(where.Port()) {
@@ -132,9 +128,9 @@ func (p *listeners) serves(where netip.AddrPort) bool {
 
 var errListenerFailed = errors.New("the proxy there stopped accepting connections")
 
-// present returns an error unless an address is one of this host's. It takes no port where proxies listen. It
-// binds the address, because interfaces do not list all of 127.0.0.0/8.
-func present(a netip.Addr) error {
+// checkLocal returns an error unless this host has the address. It binds a UDP port, because interfaces do not list all of
+// 127.0.0.0/8.
+func checkLocal(a netip.Addr) error {
 	socket, err := net.ListenPacket("udp", netip.AddrPortFrom(a, 0).String())
 	if err != nil {
 		return err
@@ -178,7 +174,7 @@ func (b block) check(ctx context.Context, try func(netip.Addr) error) provider.T
 	return v
 }
 
-// reasonOf says why an address cannot be used.
+// reasonOf returns the reason for an error of an address.
 func reasonOf(err error) string {
 	switch {
 	case errors.Is(err, errListenerFailed):

@@ -8,13 +8,13 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Config is what this provider asks for, as JSON.
+// Config holds the settings of this provider.
 type Config struct {
-	// Addresses are where instances listen, one each, on the port that their proxy asks for: addresses, ranges such as
-	// "127.0.0.10-127.0.0.29" and prefixes such as "127.0.0.16/28", of which all addresses count. Required.
+	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes such as
+	// "127.0.0.16/28", of which every address is used. Required.
 	Addresses []string `json:"addresses"`
-	// SourceAddresses are where connections leave from, in the same form: the first belongs to the first of Addresses, and
-	// so on, so there must be as many. Defaults to what the host chooses.
+	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. Defaults
+	// to the host's choice.
 	SourceAddresses []string `json:"sourceAddresses,omitempty"`
 	// AllowNonLoopback lets Addresses be ones that other hosts can reach. Each proxy then needs credentials. Defaults to
 	// false.
@@ -22,12 +22,12 @@ type Config struct {
 	// AllowedDestinations are addresses and prefixes of loopback and private networks, and addresses of this host, that the
 	// proxies may relay to, at all ports or at one: "127.0.0.1:8080", "10.1.0.0/16:443", "[fd00::1]:443". Defaults to none.
 	AllowedDestinations []string `json:"allowedDestinations,omitempty"`
-	// AllowMailPorts lets proxies relay to the ports that take mail: 25, 465 and 587. AllowedDestinations that name such a port are
+	// AllowMailPorts allows the mail ports 25, 465 and 587. AllowedDestinations that name such a port are
 	// reached in any case. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 }
 
-// settings are a Config that has been found good.
+// settings is a validated Config.
 type settings struct {
 	pool    pool
 	blocks  []block // what Check looks at
@@ -44,7 +44,7 @@ func decode(raw json.RawMessage) (settings, error) {
 	return c.settings()
 }
 
-// settings returns what a Config means, or all that is wrong with it.
+// settings parses c. The error lists all its problems.
 func (c Config) settings() (settings, error) {
 	var s settings
 	var problems [5]error
@@ -62,7 +62,7 @@ func (c Config) settings() (settings, error) {
 		}
 		s.exposed = true
 		if !c.AllowNonLoopback {
-			problems[3] = fmt.Errorf("config.addresses: other hosts can reach %v: set allowNonLoopback, and credentials for each proxy, if they shall", a)
+			problems[3] = fmt.Errorf("config.addresses: other hosts can reach %v: set allowNonLoopback, and credentials for each proxy, to allow that", a)
 			break
 		}
 	}

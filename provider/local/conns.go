@@ -9,22 +9,20 @@ import (
 	"time"
 )
 
-// conns are the open connections of one listener: those of its clients and those to their destinations. The HTTP server
-// forgets a connection that became a tunnel; this does not.
+// conns tracks the client and destination connections of one listener, including tunnels, which the HTTP server does not track.
 type conns struct {
 	mu      sync.Mutex
 	clients int
 	open    map[*conn]bool
 	closed  bool
-	empty   chan struct{} // closed when the last one is
+	empty   chan struct{} // closed when the last connection ends
 }
 
 func newConns() *conns {
 	return &conns{open: map[*conn]bool{}, empty: make(chan struct{})}
 }
 
-// add takes charge of a connection. When there are too many of its clients, or all have been closed, it closes this one
-// too and returns nil.
+// add tracks a connection. If the client limit is reached or the set is closed, it closes the connection and returns nil.
 func (s *conns) add(raw net.Conn, isClient bool) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +66,7 @@ func (s *conns) drain() <-chan struct{} {
 	return s.empty
 }
 
-// close closes all connections. Whoever copies between two of them ends by that.
+// close closes all connections, which ends their relays.
 func (s *conns) close() {
 	s.drain()
 	s.mu.Lock()
@@ -78,22 +76,20 @@ func (s *conns) close() {
 	}
 }
 
-// conn is a connection that gives up when nothing moves for tunnelIdle: on a write that the peer does not take, and, to a
-// destination, on a read while nothing is written either. How long a client may be silent between two requests is up to
-// the HTTP server, and in a tunnel to the connection to the destination; when that has ended, and the client has been told
-// so by CloseWrite, a read from it gives up as well.
+// conn is a connection that times out after tunnelIdle without traffic. The limit applies to all writes and to reads from a
+// destination. Reads from a client are limited by the HTTP server or by the destination's side, until CloseWrite.
 type conn struct {
 	net.Conn
 	set      *conns
 	isClient bool
 	since    time.Time
-	moved    atomic.Int64 // when something last did, as a duration after since
+	moved    atomic.Int64 // time of the last traffic, relative to since
 	ending   atomic.Bool  // nothing more is written
 }
 
 func (c *conn) touch() { c.moved.Store(int64(time.Since(c.since))) }
 
-// idleAt returns when the connection will have been idle for too long, as it looks now.
+// idleAt returns when the connection times out without further traffic.
 func (c *conn) idleAt() time.Time { return c.since.Add(time.Duration(c.moved.Load()) + tunnelIdle) }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -131,7 +127,7 @@ func (c *conn) Close() error {
 	return err
 }
 
-// CloseWrite lets one direction end before the other. From now on a read gives up in time, the one that is under way too.
+// CloseWrite half-closes the connection and applies the idle limit to reads, including a pending one.
 func (c *conn) CloseWrite() error {
 	c.ending.Store(true)
 	c.touch()
@@ -144,7 +140,7 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// unwrapped returns the connection itself, between two of which the kernel can copy. Its limits are then the caller's to keep.
+// unwrapped returns the underlying connection, so that the kernel can copy. The caller must enforce the idle limit.
 func unwrapped(c net.Conn) net.Conn {
 	if guarded, ok := c.(*conn); ok {
 		return guarded.Conn

@@ -23,8 +23,8 @@ type forwarder struct {
 	relay     *httputil.ReverseProxy // of requests with absolute URLs
 }
 
-// newForwarder returns a forwarder that takes no proxy from the environment, recodes no body, and verifies TLS where a client leaves
-// that to it.
+// newForwarder returns a forwarder that ignores proxy environment variables, never recodes bodies, and verifies TLS for absolute https
+// URLs.
 func newForwarder(g *gate, dial func(ctx context.Context, network, address string) (net.Conn, error), log *slog.Logger) *forwarder {
 	transport := &http.Transport{
 		DialContext:            dial,
@@ -39,8 +39,8 @@ func newForwarder(g *gate, dial func(ctx context.Context, network, address strin
 	}
 	return &forwarder{gate: g, dial: dial, transport: transport, relay: &httputil.ReverseProxy{
 		Transport:      transport,
-		Rewrite:        passOn,
-		ModifyResponse: passBack,
+		Rewrite:        rewriteRequest,
+		ModifyResponse: rewriteResponse,
 		FlushInterval:  -1, // streams pause
 		ErrorHandler:   func(w http.ResponseWriter, _ *http.Request, err error) { refuse(w, err) },
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
@@ -83,15 +83,15 @@ func (f *forwarder) tunnel(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
 		return
 	}
-	// An impatient client sends the first bytes of the tunnel with its request.
+	// A client may send the first bytes of the tunnel together with its request.
 	if _, err := io.CopyN(destination, buffered, int64(buffered.Reader.Buffered())); err != nil {
 		return
 	}
 	relay(unwrapped(client), unwrapped(destination))
 }
 
-// limitBody gives up on a client that stops in the middle of a body. The server has one limit for all of it or none, and
-// reads on after an answer that did not wait for the end.
+// limitBody applies the idle limit to a request body. The server offers only a limit for the whole body, and keeps reading after an
+// early response.
 func limitBody(w http.ResponseWriter, r *http.Request) {
 	if r.Body == http.NoBody {
 		return
@@ -116,9 +116,9 @@ func (b timedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// passOn prepares a request for its destination. The library has dropped the headers that are for the next peer alone. It has also
-// dropped or changed what a server behind a gateway must not believe, which a forward proxy passes on.
-func passOn(r *httputil.ProxyRequest) {
+// rewriteRequest prepares a request for its destination. ReverseProxy has removed the hop-by-hop headers, but also the forwarding
+// headers and unparsable query parameters, which a forward proxy must pass on.
+func rewriteRequest(r *httputil.ProxyRequest) {
 	kept := http.Header{}
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
 		if values, ok := r.In.Header[name]; ok {
@@ -139,8 +139,8 @@ func passOn(r *httputil.ProxyRequest) {
 	}
 }
 
-// passBack prepares a response for the client.
-func passBack(r *http.Response) error {
+// rewriteResponse prepares a response for the client.
+func rewriteResponse(r *http.Response) error {
 	r.Header.Del("Proxy-Authentication-Info")
 	return nil
 }
@@ -179,7 +179,7 @@ func refuse(w http.ResponseWriter, err error) {
 	http.Error(w, text, status)
 }
 
-// dialer makes the connections to destinations.
+// dialer connects to destinations.
 type dialer struct {
 	guard  guard
 	source netip.Addr

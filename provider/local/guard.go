@@ -16,10 +16,10 @@ type guard struct {
 	allowed []destination
 	mail    bool // the ports that take mail are like all others
 	host    *host
-	isOwn   func(netip.AddrPort) bool // says whether one of our listeners is there
+	isOwn   func(netip.AddrPort) bool // reports whether one of our listeners is there
 }
 
-// destination is what a configuration allows.
+// destination is an entry of allowedDestinations.
 type destination struct {
 	prefix netip.Prefix
 	port   uint16 // 0: all
@@ -29,7 +29,7 @@ func (d destination) has(where netip.AddrPort) bool {
 	return d.prefix.Contains(where.Addr()) && (d.port == 0 || d.port == where.Port())
 }
 
-// refusal is the error of a destination that the guard keeps away from.
+// refusal is the error for a destination that the guard refuses.
 type refusal struct {
 	destination netip.Addr
 	why         string
@@ -39,8 +39,7 @@ func (r *refusal) Error() string {
 	return fmt.Sprintf("this proxy does not relay to %v: %s", r.destination, r.why)
 }
 
-// control is called by the dialer with the very address that it is about to connect to, so no name can resolve to another
-// one afterwards.
+// control is the dialer's hook. It sees the resolved address, so DNS rebinding cannot bypass it.
 func (g guard) control(_ context.Context, _, address string, _ syscall.RawConn) error {
 	destination, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -51,7 +50,7 @@ func (g guard) control(_ context.Context, _, address string, _ syscall.RawConn) 
 
 // check returns a refusal unless the destination may be relayed to.
 func (g guard) check(destination netip.AddrPort) error {
-	a := meant(destination.Addr())
+	a := embedded(destination.Addr())
 	where := netip.AddrPortFrom(a, destination.Port())
 	refuse := func(why string) error { return &refusal{destination.Addr(), why} }
 	switch kind := forbidden(a); {
@@ -59,7 +58,7 @@ func (g guard) check(destination netip.AddrPort) error {
 		return refuse("it is " + kind)
 	case g.isOwn(where):
 		return refuse("it is a proxy of the same fleet")
-	case !g.mail && isMail(where.Port()) && !g.names(where):
+	case !g.mail && isMail(where.Port()) && !g.allowsPort(where):
 		return refuse(fmt.Sprintf("port %d takes mail, and the provider's configuration does not set allowMailPorts", where.Port()))
 	case g.allows(where):
 		return nil
@@ -77,16 +76,16 @@ func (g guard) allows(where netip.AddrPort) bool {
 	return slices.ContainsFunc(g.allowed, func(d destination) bool { return d.has(where) })
 }
 
-// names reports whether the configuration allows an address with this very port.
-func (g guard) names(where netip.AddrPort) bool {
+// allowsPort reports whether an allowed destination matches and names the port explicitly.
+func (g guard) allowsPort(where netip.AddrPort) bool {
 	return slices.ContainsFunc(g.allowed, func(d destination) bool { return d.port != 0 && d.has(where) })
 }
 
-// isMail reports whether mail servers take mail at a port: SMTP, and its forms for clients.
+// isMail reports whether port is an SMTP or mail submission port.
 func isMail(port uint16) bool { return port == 25 || port == 465 || port == 587 }
 
-// meant returns the IPv4 address that an IPv6 address stands for, or the address itself.
-func meant(a netip.Addr) netip.Addr {
+// embedded returns the IPv4 address embedded in a, or a itself.
+func embedded(a netip.Addr) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if a.Is4() {
 		return a
@@ -109,7 +108,7 @@ var (
 	this      = netip.MustParsePrefix("0.0.0.0/8")
 )
 
-// metadata are the addresses where clouds tell a machine its credentials, as far as they are not link-local.
+// metadata are the clouds' metadata servers outside the link-local range.
 var metadata = [...]netip.Addr{
 	netip.MustParseAddr("fd00:ec2::254"),   // Amazon
 	netip.MustParseAddr("fd20:ce::254"),    // Google
@@ -118,7 +117,7 @@ var metadata = [...]netip.Addr{
 	netip.MustParseAddr("192.0.0.192"),     // Oracle
 }
 
-// forbidden says what an address is that no configuration may allow, or "".
+// forbidden describes a if no configuration can allow it, and otherwise returns "".
 func forbidden(a netip.Addr) string {
 	for _, m := range metadata {
 		if a == m {
@@ -136,7 +135,7 @@ func forbidden(a netip.Addr) string {
 	return ""
 }
 
-// internal are the IPv4 addresses that lead into the host or the networks behind it, or nowhere.
+// internal are the loopback, private and reserved IPv4 networks.
 var internal = [...]netip.Prefix{
 	netip.MustParsePrefix("10.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"),
@@ -148,8 +147,7 @@ var internal = [...]netip.Prefix{
 	netip.MustParsePrefix("240.0.0.0/4"),
 }
 
-// isInternal says whether an address needs to be allowed on whatever machine. Of IPv6, what is not allotted to the Internet
-// is internal.
+// isInternal reports whether a is loopback, private or reserved. In IPv6 that is Teredo and everything outside 2000::/3.
 func isInternal(a netip.Addr) bool {
 	if a.Is4() {
 		return within(a, internal[:])
@@ -204,8 +202,7 @@ func parseDestination(text string) (destination, error) {
 	return destination{prefix, port}, err
 }
 
-// cutPort cuts the port off: after the colon of IPv4, or after the brackets that IPv6 needs then. It is 0 where there is
-// none.
+// cutPort splits off an optional port, which is 0 if absent. An IPv6 address with a port needs brackets.
 func cutPort(text string) (host string, port uint16, err error) {
 	host, digits, found := strings.Cut(text, ":")
 	if inner, isBracketed := strings.CutPrefix(text, "["); isBracketed {

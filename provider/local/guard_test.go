@@ -160,7 +160,7 @@ func TestGuardOfAConfiguration(t *testing.T) {
 	}
 }
 
-// While nobody can tell the addresses of the host, nothing is relayed but to what a configuration allows.
+// While the host's addresses are unknown, only allowed destinations are reached.
 func TestGuardOfUnknownHost(t *testing.T) {
 	unknown := errors.New("planted")
 	g := guard{

@@ -9,11 +9,10 @@ import (
 	"time"
 )
 
-// hostAge is how old a look at the interfaces may be. A machine may have thousands of addresses, and each connection asks.
+// hostAge is how long interface addresses are cached. A host may have thousands, and every connection needs them.
 const hostAge = 5 * time.Second
 
-// host knows which addresses are the machine's own: those of its interfaces, and those of the pool, which a route alone may
-// have given to it.
+// host knows this host's addresses: those of its interfaces, and those of the pool, which may be local only by a route.
 type host struct {
 	pool       pool
 	interfaces func() ([]netip.Addr, error)
@@ -25,7 +24,7 @@ type host struct {
 
 func newHost(p pool) *host { return &host{pool: p, interfaces: interfaceAddresses} }
 
-// has says whether an address, in the form of meant, is the machine's own. It is an error not to know.
+// has reports whether a, as returned by embedded, belongs to this host. It fails if the interfaces cannot be read.
 func (h *host) has(a netip.Addr) (bool, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -36,7 +35,7 @@ func (h *host) has(a netip.Addr) (bool, error) {
 		}
 		h.known, h.until = map[netip.Addr]bool{}, now.Add(hostAge)
 		for _, own := range slices.Concat(h.pool.listen, h.pool.source, found) {
-			h.known[meant(own)] = true
+			h.known[embedded(own)] = true
 		}
 	}
 	return h.known[a], nil

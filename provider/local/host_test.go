@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// The addresses of a machine may change while its proxies run: a new one is known within hostAge. When they cannot be told,
-// no address is taken for a stranger's.
+// A new address of the host is known within hostAge. While interfaces are unreadable, no address counts as foreign.
 func TestHostLooksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, added := netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("203.0.113.2")

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What a peer may cost at most.
+// Limits on clients and destinations.
 const (
 	maxClients      = 1024
 	maxHeaderBytes  = 64 << 10
@@ -68,8 +68,7 @@ func (l *listener) serve(socket net.Listener, log *slog.Logger) {
 	}
 }
 
-// close stops accepting and closes all connections. The address is free when it returns: the socket is only closed when the
-// server, which may just be accepting from it, has let it go.
+// close stops accepting and closes all connections. It waits for Serve to return, because only then is the address free.
 func (l *listener) close() {
 	_ = l.server.Close()
 	<-l.ended
@@ -78,7 +77,7 @@ func (l *listener) close() {
 	l.conns.close()
 }
 
-// wait returns when all that the listener started has ended. It has been closed.
+// wait blocks until the server and all connections of a closed listener have ended.
 func (l *listener) wait() {
 	<-l.ended
 	<-l.conns.drain()

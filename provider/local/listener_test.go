@@ -58,7 +58,7 @@ func TestListenerThatFails(t *testing.T) {
 	}
 }
 
-// Whatever a file says, nobody listens for other hosts without credentials.
+// No stored record can open a non-loopback listener without credentials.
 func TestNeverAnOpenProxy(t *testing.T) {
 	exposed := netip.MustParseAddr("192.0.2.1")
 	p := &listeners{fleet: "lab", settings: settings{pool: pool{listen: []netip.Addr{exposed}}, exposed: true}}

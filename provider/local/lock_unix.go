@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// lock keeps a file to this process until it is closed, or returns an error that says that another one has it.
+// lock locks file until it is closed. It returns errInUse if another process holds the lock.
 func lock(file *os.File) error {
 	err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

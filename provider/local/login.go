@@ -14,24 +14,23 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// login is what is kept of credentials: enough to know them again, and at a cost that makes guessing slow.
+// login is the stored form of credentials: a salted, slow hash.
 type login struct {
 	Salt       []byte `json:"salt"`
 	Iterations int    `json:"iterations"`
 	Hash       []byte `json:"hash"`
 }
 
-// iterations is how slow the hash of a new login is: some tens of milliseconds. It is the second line of defence, behind
-// a file that only its owner can read and passwords that a machine draws as a rule; and it is paid for each instance made
-// and each that is found after a restart.
+// iterations makes a hash take some tens of milliseconds. That is moderate, because it is paid per instance at every start, the file
+// is readable only by its owner, and passwords are usually generated.
 const iterations = 100_000
 
-// gate lets requests with the right credentials through.
+// gate authenticates requests.
 //
-// The slow hash is paid once: when it has matched, or when the credentials themselves were at hand, the gate remembers a
-// keyed digest of them, and knows by it what is right and what is wrong. Until then requests take turns.
+// Once it knows the right credentials, from Create or from the first match, it compares a fast keyed digest. Until then requests
+// compute the slow hash one at a time.
 type gate struct {
-	login *login // nil: nobody is asked
+	login *login // nil if no login is required
 	key   [32]byte
 	known atomic.Pointer[[sha256.Size]byte]
 	turn  chan struct{}
@@ -61,7 +60,7 @@ func newGateFor(c provider.Credentials, iterations int) (*gate, error) {
 	return g, nil
 }
 
-// admits says whether a request with that Proxy-Authorization header may pass.
+// admits reports whether a request with that Proxy-Authorization header may pass.
 func (g *gate) admits(ctx context.Context, header string) bool {
 	if g.login == nil {
 		return true

@@ -84,14 +84,14 @@ func TestGateWaitsByContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if g.admits(ctx, basic("user:pass")) {
-		t.Error("a request was admitted whose credentials nobody looked at")
+		t.Error("a request was admitted without a check of its credentials")
 	}
 }
 
 func TestGateWithoutLogin(t *testing.T) {
 	g, err := newGateFor(provider.Credentials{}, 1)
 	if err != nil || g.login != nil || !g.admits(t.Context(), "") {
-		t.Errorf("a proxy without credentials has the login %v and admits nobody: %v", g.login, err)
+		t.Errorf("a proxy without credentials has the login %v and admits no client: %v", g.login, err)
 	}
 }
 

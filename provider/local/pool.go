@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// maxAddresses is how many addresses a configuration may have: more is a slip, such as a prefix of IPv6.
+// maxAddresses limits a configuration. More is a mistake, such as a whole IPv6 prefix.
 const maxAddresses = 1 << 16
 
-// pool is where instances may listen, and where each of those addresses leaves from.
+// pool holds the listen addresses and their source addresses.
 type pool struct {
 	listen []netip.Addr
 	source []netip.Addr // empty, or as many
@@ -19,7 +19,7 @@ type pool struct {
 
 func (p pool) contains(a netip.Addr) bool { return slices.Contains(p.listen, a) }
 
-// sourceOf returns where the connections of a listener leave from. It is not valid where the host chooses.
+// sourceOf returns the source address of a listener, or the zero Addr if the host chooses.
 func (p pool) sourceOf(listen netip.Addr) netip.Addr {
 	if i := slices.Index(p.listen, listen); i >= 0 && i < len(p.source) {
 		return p.source[i]

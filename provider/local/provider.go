@@ -28,16 +28,16 @@ const (
 	notRunning           = "NotRunning"           // Run has not opened the listeners yet, or has ended
 	stateUnwritable      = "StateUnwritable"      // the state directory did not take a change
 
-	// Those of checks.
+	// Reasons of checks.
 	addressMissing = "AddressMissing" // it is not an address of this host
 	portInUse      = "PortInUse"      // another program listens there
 	portForbidden  = "PortForbidden"  // this process must not listen there
 )
 
-// drainTime is how long connections may go on after Run was told to end.
+// drainTime is how long connections may continue after Run's context ends.
 const drainTime = 5 * time.Second
 
-// listeners makes instances that are listeners of this process.
+// listeners is the provider.
 type listeners struct {
 	fleet      string
 	log        *slog.Logger
@@ -56,12 +56,12 @@ type listeners struct {
 	closing sync.WaitGroup // of listeners that Delete has closed
 }
 
-// instance is one record and what serves it.
+// instance is a record with its listener.
 type instance struct {
 	record
 	gate     *gate
 	listener *listener // nil: it does not listen
-	failure  error     // why it does not, where it may
+	failure  error     // why listening failed
 }
 
 var (
@@ -73,8 +73,8 @@ var (
 	_ provider.Constructor = New
 )
 
-// New opens the provider: it reads the configuration, a [Config], and the instances that the state directory holds. It
-// changes nothing; a configuration can be checked by it while a fleet runs on it.
+// New returns the provider for a [Config], with the instances in the state directory. It changes nothing, so it can validate a
+// configuration beside a running fleet.
 func New(env provider.Environment, raw json.RawMessage) (provider.Provider, error) {
 	return open(env, raw, iterations)
 }
@@ -119,10 +119,10 @@ func (p *listeners) load() error {
 	return nil
 }
 
-// Delays says that everything here is at once.
+// Delays has no Settle, because every call takes effect before it returns.
 func (p *listeners) Delays() provider.Delays { return provider.Delays{Call: 10 * time.Second} }
 
-// Run opens the listeners and keeps them until ctx ends. It works once.
+// Run opens the listeners and serves until ctx ends. It may be called once.
 func (p *listeners) Run(ctx context.Context) error {
 	if err := p.start(); err != nil {
 		return err
@@ -192,8 +192,8 @@ func (p *listeners) stop() {
 	p.closing.Wait()
 }
 
-// serve opens the listener of an instance that may have one and does not, or notes why it cannot. The caller holds the
-// mutex, and Run is under way.
+// serve opens a missing listener if the configuration permits it, and stores any error in the instance. The caller holds the mutex
+// while Run is active.
 func (p *listeners) serve(in *instance) {
 	if in.listener != nil || in.Fleet != p.fleet || !p.permits(in.record) {
 		return
@@ -201,12 +201,12 @@ func (p *listeners) serve(in *instance) {
 	in.listener, in.failure = listen(in.record, p.settings.pool.sourceOf(in.Address), p.guard(), in.gate, p.log)
 }
 
-// guard returns what keeps the proxies from where they must not lead.
+// guard returns the destination filter of the proxies.
 func (p *listeners) guard() guard {
 	return guard{allowed: p.settings.allowed, mail: p.settings.mail, host: p.host, isOwn: p.listensAt}
 }
 
-// permits says whether the configuration still lets an instance listen where it does.
+// permits reports whether the configuration still lets an instance listen where it does.
 func (p *listeners) permits(r record) bool {
 	return p.settings.pool.contains(r.Address) && (r.Login != nil || r.Address.IsLoopback())
 }
@@ -222,16 +222,16 @@ func (p *listeners) listensAt(where netip.AddrPort) bool {
 	return false
 }
 
-// Plan refuses what a listener cannot honour.
+// Plan validates the request and returns its ID.
 func (p *listeners) Plan(r provider.Request) (string, error) {
-	if err := p.refuse("plan", r); err != nil {
+	if err := p.validateRequest("plan", r); err != nil {
 		return "", err
 	}
 	return idOf(r.Name), nil
 }
 
-// refuse returns why nothing can be made from a request, whatever happens, or nil.
-func (p *listeners) refuse(op string, r provider.Request) error {
+// validateRequest returns a permanent error if r cannot be fulfilled.
+func (p *listeners) validateRequest(op string, r provider.Request) error {
 	var unsupported []string
 	for field, set := range map[string]bool{
 		"placement.zone":        r.Placement.Zone != "",
@@ -255,11 +255,11 @@ func (p *listeners) refuse(op string, r provider.Request) error {
 	case !instanceName.MatchString(r.Name):
 		return provider.Unsupported(op, "name")
 	}
-	return p.refuseCredentials(op, r.Credentials)
+	return p.validateCredentials(op, r.Credentials)
 }
 
-// refuseCredentials returns an error unless both parts are there, or none where only this host can reach the proxies.
-func (p *listeners) refuseCredentials(op string, c provider.Credentials) error {
+// validateCredentials requires both user and password. Proxies on loopback may have neither.
+func (p *listeners) validateCredentials(op string, c provider.Credentials) error {
 	empty := "password"
 	switch {
 	case c.IsZero() && p.settings.exposed:
@@ -273,14 +273,14 @@ func (p *listeners) refuseCredentials(op string, c provider.Credentials) error {
 		Err: fmt.Errorf("credentials: the %s is empty; a value that begins with '!', '&' or '#' needs quotes in YAML", empty)}
 }
 
-// Create makes a record, binds its listener, and only then writes the file: what is in the state directory has listened.
+// Create binds the listener before it writes the file, so that a failed bind stores nothing.
 func (p *listeners) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
-	if err := p.refuse("create", r); err != nil {
+	if err := p.validateRequest("create", r); err != nil {
 		return provider.Instance{}, err
 	}
-	met, found, err := p.meet(ctx, r)
+	existing, found, err := p.existing(ctx, r)
 	if found || err != nil {
-		return met, err
+		return existing, err
 	}
 	gate, err := newGateFor(r.Credentials, p.iterations) // takes a while, and so comes before the mutex
 	if err != nil {
@@ -290,8 +290,8 @@ func (p *listeners) Create(ctx context.Context, r provider.Request) (provider.In
 		return provider.Instance{}, err
 	}
 	defer p.mu.Unlock()
-	if met, found, err := p.met(r); found || err != nil {
-		return met, err
+	if existing, found, err := p.existingLocked(r); found || err != nil {
+		return existing, err
 	}
 	in := &instance{gate: gate, record: record{
 		Version: recordVersion, Name: r.Name, Fleet: r.Marks.Fleet, UID: r.Marks.UID, Hash: r.Marks.Hash,
@@ -308,17 +308,17 @@ func (p *listeners) Create(ctx context.Context, r provider.Request) (provider.In
 	return p.view(in), nil
 }
 
-// meet returns the instance that a Create meets, and whether there is one.
-func (p *listeners) meet(ctx context.Context, r provider.Request) (provider.Instance, bool, error) {
+// existing returns the instance that already has the name of r, if any.
+func (p *listeners) existing(ctx context.Context, r provider.Request) (provider.Instance, bool, error) {
 	if err := p.enter(ctx, "create"); err != nil {
 		return provider.Instance{}, false, err
 	}
 	defer p.mu.Unlock()
-	return p.met(r)
+	return p.existingLocked(r)
 }
 
-// met is meet for who holds the mutex.
-func (p *listeners) met(r provider.Request) (provider.Instance, bool, error) {
+// existingLocked is existing for a caller that holds the mutex.
+func (p *listeners) existingLocked(r provider.Request) (provider.Instance, bool, error) {
 	in, ok := p.instances[r.Name]
 	if !ok {
 		return provider.Instance{}, false, nil
@@ -335,7 +335,7 @@ func (p *listeners) met(r provider.Request) (provider.Instance, bool, error) {
 func (p *listeners) place(in *instance) error {
 	taken := map[netip.Addr]bool{}
 	for _, other := range p.instances {
-		if other.Fleet == p.fleet { // nobody serves the others here, and their fleet may be gone for good
+		if other.Fleet == p.fleet { // other instances are not served, and their fleet may be gone for good
 			taken[other.Address] = true
 		}
 	}
@@ -405,8 +405,8 @@ func (p *listeners) List(ctx context.Context) ([]provider.Instance, error) {
 	return all, nil
 }
 
-// enter waits until Run has opened the listeners, and takes the mutex, unless ctx ends first or Run has ended. What it
-// returns then is an error and no state: that this process stops says nothing about an instance.
+// enter waits for Run to open the listeners and locks the mutex. If ctx or Run has ended, it returns an error without the mutex: a
+// shutdown must not look like a stopped instance.
 func (p *listeners) enter(ctx context.Context, op string) error {
 	select {
 	case <-p.opened:

@@ -116,7 +116,7 @@ func noSecret(t *testing.T, dir string, c provider.Credentials) {
 	}
 }
 
-// An address that is taken for a while loses nobody's instance.
+// An instance survives while another program has its address.
 func TestAddressTakenAtRestart(t *testing.T) {
 	dir := t.TempDir()
 	c := local.Config{Addresses: []string{"127.0.78.1"}}

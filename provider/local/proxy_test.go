@@ -282,15 +282,15 @@ func TestAllowedPort(t *testing.T) {
 
 func TestFailures(t *testing.T) {
 	_, in := one(t)
-	nobody := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	unused := fmt.Sprintf("127.0.0.1:%d", freePort(t))
 	for _, c := range []struct {
 		name, text string
 		want       int
 	}{
 		{"no proxy request", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", http.StatusBadRequest},
-		{"nobody there", "GET http://" + nobody + "/ HTTP/1.1\r\nHost: " + nobody + "\r\n\r\n", http.StatusBadGateway},
-		{"nobody there, CONNECT", "CONNECT " + nobody + " HTTP/1.1\r\nHost: " + nobody + "\r\n\r\n", http.StatusBadGateway},
-		{"another scheme", "GET ftp://" + nobody + "/ HTTP/1.1\r\nHost: " + nobody + "\r\n\r\n", http.StatusBadGateway},
+		{"closed port", "GET http://" + unused + "/ HTTP/1.1\r\nHost: " + unused + "\r\n\r\n", http.StatusBadGateway},
+		{"closed port, CONNECT", "CONNECT " + unused + " HTTP/1.1\r\nHost: " + unused + "\r\n\r\n", http.StatusBadGateway},
+		{"another scheme", "GET ftp://" + unused + "/ HTTP/1.1\r\nHost: " + unused + "\r\n\r\n", http.StatusBadGateway},
 		{"endless header", "GET http://x/ HTTP/1.1\r\nX: " + strings.Repeat("x", 70<<10) + "\r\n\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -514,7 +514,7 @@ func tunnel(t *testing.T, in provider.Instance) net.Conn {
 	return c
 }
 
-// ends says that a connection is closed by the other side.
+// ends checks that a connection is closed by the other side.
 func ends(t *testing.T, c net.Conn) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {

@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// record is what a file holds: all of an instance that has to last.
+// record is the stored form of an instance.
 type record struct {
 	Version     int        `json:"version"`
 	Name        string     `json:"name"`
@@ -38,7 +38,7 @@ const (
 	maxRecord     = 64 << 10
 )
 
-// instanceName is what an instance may be called, which is also safe as the name of a file.
+// instanceName matches valid names, which are also safe file names.
 var instanceName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
 func (r record) marks() provider.Marks {
@@ -48,8 +48,7 @@ func (r record) marks() provider.Marks {
 // records is the directory with one file for each instance.
 type records struct{ dir string }
 
-// prepare makes the directory, keeps others out of it, and clears away what a crash left half-written. No other process
-// can do so until the lock that it returns is closed.
+// prepare creates the directory, restricts it to its owner, locks it and removes partial files. Closing the returned file unlocks it.
 func (d records) prepare() (held *os.File, err error) {
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
 		return nil, err
@@ -82,7 +81,7 @@ func (d records) clear() error {
 
 var errInUse = errors.New("is in use by another process")
 
-// hold keeps the directory to this process until the file that it returns is closed. Locks on directories do not work over NFS.
+// hold locks the directory until the returned file is closed. It locks a file, because directory locks do not work over NFS.
 func (d records) hold() (*os.File, error) {
 	file, err := os.OpenFile(filepath.Join(d.dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -94,8 +93,7 @@ func (d records) hold() (*os.File, error) {
 	return file, nil
 }
 
-// load reads all files. One that it cannot read, or that is none of its own, is an error: an instance that is overlooked
-// would be made a second time.
+// load reads all records. An unreadable or unknown file is an error, because a skipped instance would be created twice.
 func (d records) load() ([]record, error) {
 	entries, err := os.ReadDir(d.dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -145,7 +143,7 @@ func readRecord(path string) (record, error) {
 	return r, err
 }
 
-// parseRecord reads the text of a file and refuses what this version did not write.
+// parseRecord decodes a record strictly.
 func parseRecord(text []byte) (record, error) {
 	if len(text) > maxRecord {
 		return record{}, errors.New("it is too long for a file of this provider")
@@ -175,16 +173,16 @@ func (r record) validate() error {
 	case !instanceName.MatchString(r.Name):
 		return fmt.Errorf("it has the name %q", r.Name)
 	case r.Incarnation == "" || r.Fleet == "" || r.UID == "":
-		return errors.New("it lacks incarnation, fleet or uid")
+		return errors.New("it has no incarnation, fleet or uid")
 	case !r.Address.IsValid() || r.Port < 1 || r.Port > 65535:
 		return fmt.Errorf("it has the address %v and the port %d", r.Address, r.Port)
 	case r.Login != nil && (r.Login.Iterations < 1 || len(r.Login.Hash) == 0):
-		return errors.New("it has a login that lets nobody in")
+		return errors.New("it has an incomplete login")
 	}
 	return nil
 }
 
-// save writes a file so that it is there as a whole or not at all, whenever the power fails. After an error it is not.
+// save writes a record atomically and durably. After an error the file does not exist.
 func (d records) save(r record) error {
 	if err := r.validate(); err != nil {
 		return err
@@ -216,7 +214,7 @@ func (d records) remove(name string) error {
 
 func (d records) path(name string) string { return filepath.Join(d.dir, name+recordSuffix) }
 
-// sync makes what happened to the names in the directory last.
+// sync makes changes of directory entries durable.
 func (d records) sync() error {
 	dir, err := os.Open(d.dir)
 	if err != nil {

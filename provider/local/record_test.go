@@ -110,10 +110,10 @@ func TestLoadRefuses(t *testing.T) {
 		{"unknown field", "proxy-abc.json", edit(`"port"`, `"host":"x","port"`), `unknown field "host"`},
 		{"another name", "proxy-def.json", good, "an instance of another name"},
 		{"name that is a path", "proxy-abc.json", edit("proxy-abc", "../abc"), `the name "../abc"`},
-		{"no incarnation", "proxy-abc.json", edit(`"incarnation":"i",`, ``), "lacks incarnation"},
+		{"no incarnation", "proxy-abc.json", edit(`"incarnation":"i",`, ``), "has no incarnation"},
 		{"no address", "proxy-abc.json", edit(`"address":"127.0.0.9",`, ``), "the address invalid IP"},
 		{"no port", "proxy-abc.json", edit(`3128`, `0`), "the port 0"},
-		{"login without a hash", "proxy-abc.json", edit(`"port"`, `"login":{"salt":"","iterations":1,"hash":""},"port"`), "lets nobody in"},
+		{"login without a hash", "proxy-abc.json", edit(`"port"`, `"login":{"salt":"","iterations":1,"hash":""},"port"`), "incomplete login"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := records{t.TempDir()}

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// lookEvery is how long a tunnel copies before it notes that something has moved. The kernel copies between two TCP connections, and says
-// how much only when it is interrupted.
-const lookEvery = 10 * time.Second
+// countInterval is how often a tunnel interrupts its copy to count traffic. A copy in the kernel reports its bytes only when it
+// returns.
+const countInterval = 10 * time.Second
 
 // relay copies between two connections, both ways, until both directions have ended or nothing has moved for tunnelIdle. One direction may
 // end long before the other. The caller closes the connections.
@@ -27,7 +27,7 @@ func relay(client, destination net.Conn) {
 // tunnel is what the two directions of a relay share.
 type tunnel struct {
 	since time.Time
-	moved atomic.Int64 // when something last did, as a duration after since
+	moved atomic.Int64 // time of the last traffic, relative to since
 }
 
 func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
@@ -35,14 +35,14 @@ func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
 // idle reports whether nothing has moved for tunnelIdle. It allows one more interval, because the other direction may have copied
 // bytes that it has not counted yet.
 func (t *tunnel) idle() bool {
-	return time.Since(t.since)-time.Duration(t.moved.Load()) >= tunnelIdle+lookEvery
+	return time.Since(t.since)-time.Duration(t.moved.Load()) >= tunnelIdle+countInterval
 }
 
 // copy copies in one direction. An error ends the other direction too.
 func (t *tunnel) copy(to, from net.Conn) {
 	for {
-		next := time.Now().Add(lookEvery)
-		// What was read is lost when it cannot be written in time, so that this limit is the last.
+		next := time.Now().Add(countInterval)
+		// A write timeout loses the bytes already read, so it must end the tunnel.
 		stuck := next.Add(tunnelIdle)
 		_ = from.SetReadDeadline(next) // fails only on a closed connection, which the copy reports
 		_ = to.SetWriteDeadline(stuck)

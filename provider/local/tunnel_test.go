@@ -33,7 +33,7 @@ func TestIdleTunnelEnds(t *testing.T) {
 		start := time.Now()
 		_, _, ended := tunnelled(t)
 		<-ended
-		if took := time.Since(start); took < tunnelIdle || took > tunnelIdle+lookEvery {
+		if took := time.Since(start); took < tunnelIdle || took > tunnelIdle+countInterval {
 			t.Errorf("it ended after %v, want about %v", took, tunnelIdle)
 		}
 	})
@@ -98,7 +98,7 @@ func TestStuckTunnelEnds(t *testing.T) {
 			}
 		}()
 		<-ended
-		if took := time.Since(start); took < tunnelIdle || took > tunnelIdle+lookEvery {
+		if took := time.Since(start); took < tunnelIdle || took > tunnelIdle+countInterval {
 			t.Errorf("it ended after %v, want about %v", took, tunnelIdle)
 		}
 	})

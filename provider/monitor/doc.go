@@ -1,5 +1,5 @@
-// Package monitor asks every provider, once per interval, whether its backend can be used: see [provider.Checker].
+// Package monitor periodically checks the backend of every provider: see [provider.Checker].
 //
-// The verdicts are for operators. They are logged when they turn, read from [Monitor.Results] by metrics and APIs, and handed
-// to a [Sink]. Nothing depends on them: a backend that is down makes neither the fleet nor any proxy unready.
+// The results are for operators only: a backend that is down makes neither the fleet nor a proxy unready. The monitor logs changes,
+// serves [Monitor.Results] to metrics and APIs, and reports to a [Sink].
 package monitor

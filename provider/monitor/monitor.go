@@ -17,24 +17,24 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// minInterval keeps checks from being a load.
+// minInterval limits the load that checks put on backends.
 const minInterval = 10 * time.Second
 
-// Config is what a [Monitor] is made of.
+// Config configures a [Monitor].
 type Config struct {
-	// Providers are those of the fleet, by name. A [provider.Checker] is found behind decorators and called past them, so
-	// that checks are counted and traced as no request. Defaults to none.
+	// Providers are the providers to check, by name. Checks bypass decorators, so they are not counted or traced as calls. Defaults to
+	// none.
 	Providers map[string]provider.Provider
 	// Interval is the time from the start of one round of checks to that of the next, at least 10s. Defaults to 1m.
 	Interval time.Duration
 	// Timeout is how long the checks of a round may take, and at most Interval. Defaults to 15s, or to Interval if that is
 	// shorter.
 	Timeout time.Duration
-	// Logger hears of verdicts that turned. Defaults to one that discards.
+	// Logger receives changes of status. Defaults to one that discards.
 	Logger *slog.Logger
 	// TracerProvider makes a span "providerhealth.check" of each round. Defaults to one that makes none.
 	TracerProvider trace.TracerProvider
-	// Sink is told of each result. Defaults to none.
+	// Sink receives every result. Defaults to none.
 	Sink Sink
 }
 
@@ -94,7 +94,7 @@ func New(cfg Config) (*Monitor, error) {
 	return m, nil
 }
 
-// Results returns what is known of each provider, in the order of their names. It is a copy, and never waits for a check.
+// Results returns a copy of the latest results, sorted by provider. It never waits for a check.
 func (m *Monitor) Results() []Result {
 	results := make([]Result, len(m.subjects))
 	for i, s := range m.subjects {
@@ -103,8 +103,8 @@ func (m *Monitor) Results() []Result {
 	return results
 }
 
-// Run makes a round of checks now and one after each interval, until ctx ends. It returns nil then, and an error at once if
-// the monitor is running already. It does not wait for checks that outlast their context.
+// Run checks all providers now and after every interval. When ctx ends it returns nil, without waiting for checks that ignore their
+// context. It returns an error if the monitor is already running.
 func (m *Monitor) Run(ctx context.Context) error {
 	if !m.running.TryLock() {
 		return errors.New("monitor: it is running already")
@@ -112,13 +112,13 @@ func (m *Monitor) Run(ctx context.Context) error {
 	defer m.running.Unlock()
 	var group sync.WaitGroup
 	defer group.Wait()
-	told := newReporter(m.cfg)
-	group.Go(func() { told.run(ctx) })
+	reports := newReporter(m.cfg)
+	group.Go(func() { reports.run(ctx) })
 	ticker := time.NewTicker(m.cfg.Interval)
 	defer ticker.Stop()
 	for {
-		m.round(ctx)
-		told.offer(m.Results())
+		m.checkAll(ctx)
+		reports.offer(m.Results())
 		select {
 		case <-ctx.Done():
 			return nil
@@ -127,8 +127,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-// round checks all providers at once, each until the deadline at most.
-func (m *Monitor) round(ctx context.Context) {
+// checkAll checks all providers concurrently, within the timeout.
+func (m *Monitor) checkAll(ctx context.Context) {
 	ctx, span := m.tracer.Start(ctx, "providerhealth.check")
 	defer span.End()
 	var group sync.WaitGroup

@@ -93,7 +93,7 @@ func TestResultsAreCopies(t *testing.T) {
 	})
 }
 
-// A check that hangs takes nothing from the others, is not made again while it is out, and is Timeout until it is back.
+// A hanging check delays no other, is not repeated, and is Timeout until it returns.
 func TestHungCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang, release := hangs()
@@ -251,7 +251,7 @@ func TestOddAnswers(t *testing.T) {
 				for _, target := range m.Results()[0].Targets {
 					got = append(got, target.Target+" "+target.Reason)
 					if strings.Contains(target.Message, "hunter2") {
-						t.Errorf("the message %q has what the panic said, which nobody has looked at", target.Message)
+						t.Errorf("the message %q has the panic value, which may hold a secret", target.Message)
 					}
 				}
 				if diff := cmp.Diff(c.want, got); diff != "" {
@@ -266,7 +266,7 @@ func say(verdicts ...provider.TargetStatus) func(context.Context) []provider.Tar
 	return func(context.Context) []provider.TargetStatus { return verdicts }
 }
 
-// What a backend writes is shown at everybody's terminal, and is a label of metrics.
+// Backend texts are clipped, because they reach terminals and metric labels.
 func TestTextsAreClipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := strings.Repeat("<p>\xff", 1<<20)
@@ -293,7 +293,7 @@ func TestTextsAreClipped(t *testing.T) {
 	})
 }
 
-// What turned is logged once, and nothing else is.
+// Only changes are logged, each once.
 func TestTransitions(t *testing.T) {
 	const (
 		broken  = `level=WARN msg="provider target not ready" provider=cloud target=a reason=Broken message="it is down"`

@@ -7,18 +7,18 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Result is what is known of one provider.
+// Result is the latest check of one provider.
 type Result struct {
 	Provider string
-	// CanCheck says whether the provider has checks at all.
+	// CanCheck reports whether the provider is a [provider.Checker].
 	CanCheck bool
-	// Targets are in the order of their names. There are none before the first check, and none where there are no checks.
+	// Targets are sorted by name. There are none until a check has ended.
 	Targets []Target
 	// Checked is when the last check ended. It is zero before the first one, and where there are no checks.
 	Checked time.Time
 }
 
-// Ready is how many targets are ready.
+// Ready returns the number of ready targets.
 func (r Result) Ready() int {
 	n := 0
 	for _, t := range r.Targets {
@@ -36,7 +36,7 @@ type Target struct {
 	Since time.Time
 	// Checked is when the verdict was reached.
 	Checked time.Time
-	// Took is how long the check took that reached it, or how long one has been under way that does not end.
+	// Took is the duration of the check, or the time so far of one that hangs.
 	Took time.Duration
 }
 

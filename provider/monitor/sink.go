@@ -6,17 +6,16 @@ import (
 	"time"
 )
 
-// Sink keeps results where others find them, such as in a cluster.
+// Sink publishes results, for example as objects of a cluster.
 type Sink interface {
-	// Report is told the result of one provider after each round, one call at a time. It may be slow: rounds go on
-	// meanwhile, and it is told of the newest one next. It ends with its context, which has the time of a round's
-	// checks. An error is logged, and nothing is tried again before the next round.
+	// Report receives one provider's result after each round of checks, one call at a time. It may be slow: checks go on, and it next
+	// receives the newest result. It must return when ctx ends, after Config.Timeout. An error is logged and not retried.
 	Report(ctx context.Context, r Result) error
 }
 
-// reporter tells a sink of the newest round.
+// reporter passes the newest results to a sink.
 type reporter struct {
-	sink    Sink // nil: nobody is told
+	sink    Sink // may be nil
 	timeout time.Duration
 	log     *slog.Logger
 	newest  chan []Result // of one
@@ -26,7 +25,7 @@ func newReporter(cfg Config) *reporter {
 	return &reporter{sink: cfg.Sink, timeout: cfg.Timeout, log: cfg.Logger, newest: make(chan []Result, 1)}
 }
 
-// offer puts a round where run finds it, in place of one that was not taken. Only one goroutine offers.
+// offer queues results for run, replacing any that still wait. Only one goroutine calls it.
 func (r *reporter) offer(results []Result) {
 	select {
 	case <-r.newest:
@@ -35,19 +34,19 @@ func (r *reporter) offer(results []Result) {
 	r.newest <- results
 }
 
-// run tells the sink until ctx ends.
+// run reports queued results until ctx ends.
 func (r *reporter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case results := <-r.newest:
-			r.tell(ctx, results)
+			r.report(ctx, results)
 		}
 	}
 }
 
-func (r *reporter) tell(ctx context.Context, results []Result) {
+func (r *reporter) report(ctx context.Context, results []Result) {
 	for _, result := range results {
 		if r.sink == nil || ctx.Err() != nil {
 			return

@@ -25,7 +25,7 @@ func TestSinkIsToldOfEachProviderOnceARound(t *testing.T) {
 	})
 }
 
-// A slow sink delays no check. It is told of the newest round when it is done, never of two at once.
+// A slow sink delays no check. It receives the newest results next, one call at a time.
 func TestSlowSink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

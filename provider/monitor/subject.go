@@ -23,14 +23,14 @@ const (
 // grace is how long a check may take to return after its context has ended.
 const grace = time.Second
 
-// subject is one provider and what is known of it.
+// subject is a provider with its latest result.
 type subject struct {
 	checker provider.Checker // nil: it has none
 	log     *slog.Logger
 
 	mu     sync.Mutex
 	result Result
-	out    time.Time // when the check began that has not returned; zero when none is out
+	out    time.Time // start of the running check, or zero
 }
 
 func newSubject(name string, p provider.Provider, log *slog.Logger) *subject {
@@ -38,26 +38,26 @@ func newSubject(name string, p provider.Provider, log *slog.Logger) *subject {
 	return &subject{checker: checker, log: log.With("provider", name), result: Result{Provider: name, CanCheck: ok}}
 }
 
-// last returns a copy of what is known.
+// last returns a copy of the latest result.
 func (s *subject) last() Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.result.clone()
 }
 
-// check makes one check and keeps its verdicts. Those of a check that was cut off by the end of ctx mean nothing.
+// check runs one check and stores its result, unless ctx ended meanwhile.
 func (s *subject) check(ctx context.Context, timeout time.Duration) {
-	began, verdicts := s.ask(ctx, timeout)
+	began, verdicts := s.await(ctx, timeout)
 	if ctx.Err() == nil {
-		s.keep(ctx, began, verdicts)
+		s.store(ctx, began, verdicts)
 	}
 }
 
-// ask returns the verdicts of a check and when that began. While an earlier one has not returned, no other is made.
-func (s *subject) ask(ctx context.Context, timeout time.Duration) (time.Time, []provider.TargetStatus) {
+// await runs a check and returns its start and its verdicts. It starts none while an earlier one is still running.
+func (s *subject) await(ctx context.Context, timeout time.Duration) (time.Time, []provider.TargetStatus) {
 	began, free := s.begin()
 	if !free {
-		return began, s.all(provider.Timeout, fmt.Sprintf("the check that began at %s has not returned", began.UTC().Format(time.RFC3339)))
+		return began, s.failAll(provider.Timeout, fmt.Sprintf("the check that began at %s has not returned", began.UTC().Format(time.RFC3339)))
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -79,11 +79,11 @@ func (s *subject) ask(ctx context.Context, timeout time.Duration) (time.Time, []
 	case verdicts := <-answer:
 		return began, verdicts
 	case <-time.After(grace):
-		return began, s.all(provider.Timeout, fmt.Sprintf("the check did not return within %v", timeout))
+		return began, s.failAll(provider.Timeout, fmt.Sprintf("the check did not return within %v", timeout))
 	}
 }
 
-// begin notes that a check goes out, or says since when one is out.
+// begin marks a check as running, or returns the start of the one that is.
 func (s *subject) begin() (began time.Time, free bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,8 +100,8 @@ func (s *subject) end() {
 	s.out = time.Time{}
 }
 
-// call calls the checker. A check that panics is a verdict: what only looks at the fleet must not end it. The log has the
-// value and the stack, once for as long as it goes on; the verdict, which others see, has neither.
+// call runs the checker and turns a panic into a verdict, because a check must not end the process. The panic value and stack go only
+// to the log, once per series of panics.
 func (s *subject) call(ctx context.Context) (verdicts []provider.TargetStatus) {
 	defer func() {
 		v := recover()
@@ -111,27 +111,27 @@ func (s *subject) call(ctx context.Context) (verdicts []provider.TargetStatus) {
 		if !s.has(panicked) {
 			s.log.ErrorContext(ctx, "check of a provider panicked", "panic", provider.Clip(fmt.Sprint(v)), "stack", string(debug.Stack()))
 		}
-		verdicts = s.all(panicked, "the check panicked; the log says where")
+		verdicts = s.failAll(panicked, "the check panicked; the log says where")
 	}()
 	verdicts = s.checker.Check(ctx)
 	switch {
 	case len(verdicts) > 0:
 		return verdicts
 	case ctx.Err() != nil:
-		return s.all(provider.Timeout, "the check returned no verdict before its time was over")
+		return s.failAll(provider.Timeout, "the check returned no verdict before its time was over")
 	}
-	return s.all(noVerdict, "the check returned no verdict")
+	return s.failAll(noVerdict, "the check returned no verdict")
 }
 
-// has says whether some target has that reason now.
+// has reports whether some target has that reason now.
 func (s *subject) has(reason string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.result.Targets, func(t Target) bool { return t.Reason == reason })
 }
 
-// all returns one verdict for all known targets, or for one that is called as the provider where none is known.
-func (s *subject) all(reason, message string) []provider.TargetStatus {
+// failAll returns the same failure for every known target, or for one named after the provider if none is known.
+func (s *subject) failAll(reason, message string) []provider.TargetStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.result.Targets) == 0 {
@@ -144,8 +144,8 @@ func (s *subject) all(reason, message string) []provider.TargetStatus {
 	return verdicts
 }
 
-// keep replaces what is known, and logs what turned.
-func (s *subject) keep(ctx context.Context, began time.Time, verdicts []provider.TargetStatus) {
+// store replaces the latest result and logs the changes.
+func (s *subject) store(ctx context.Context, began time.Time, verdicts []provider.TargetStatus) {
 	now := time.Now()
 	s.mu.Lock()
 	before := map[string]Target{}
@@ -155,17 +155,17 @@ func (s *subject) keep(ctx context.Context, began time.Time, verdicts []provider
 	var targets []Target
 	for _, v := range s.distinct(verdicts) {
 		t := Target{TargetStatus: v, Since: now, Checked: now, Took: now.Sub(began)}
-		if old, known := before[v.Target]; known && !turned(old.TargetStatus, v) {
+		if old, known := before[v.Target]; known && !changed(old.TargetStatus, v) {
 			t.Since = old.Since
 		}
 		targets = append(targets, t)
 	}
 	s.result.Targets, s.result.Checked = targets, now
 	s.mu.Unlock()
-	s.logTurned(ctx, before, targets)
+	s.logChanges(ctx, before, targets)
 }
 
-// distinct returns the verdicts by name, one for each: a target that is called twice is as bad as the worse of the two.
+// distinct returns one verdict per target, sorted by name. Of duplicates the worse one wins.
 func (s *subject) distinct(verdicts []provider.TargetStatus) []provider.TargetStatus {
 	byName := map[string]provider.TargetStatus{}
 	for _, v := range verdicts {
@@ -181,7 +181,7 @@ func (s *subject) distinct(verdicts []provider.TargetStatus) []provider.TargetSt
 	return slices.SortedFunc(maps.Values(byName), func(a, b provider.TargetStatus) int { return cmp.Compare(a.Target, b.Target) })
 }
 
-// clipped returns a verdict that can go anywhere: backends wrote its texts, and metrics take no label that is not UTF-8.
+// clipped applies [provider.Clip] to all texts: they come from backends, and metric labels must be valid UTF-8.
 func clipped(v provider.TargetStatus) provider.TargetStatus {
 	v.Target, v.Reason, v.Message = provider.Clip(v.Target), provider.Clip(v.Reason), provider.Clip(v.Message)
 	if v.Details != nil {
@@ -194,18 +194,18 @@ func clipped(v provider.TargetStatus) provider.TargetStatus {
 	return v
 }
 
-// turned says whether a verdict is news after another one.
-func turned(old, v provider.TargetStatus) bool {
+// changed reports whether readiness or the reason for a failure changed.
+func changed(old, v provider.TargetStatus) bool {
 	return old.Ready != v.Ready || !v.Ready && old.Reason != v.Reason
 }
 
-// logTurned tells operators what turned: a target that was never seen counts as one that was ready.
-func (s *subject) logTurned(ctx context.Context, before map[string]Target, now []Target) {
+// logChanges logs the targets whose status changed. A new target counts as previously ready.
+func (s *subject) logChanges(ctx context.Context, before map[string]Target, now []Target) {
 	for _, t := range now {
 		old, known := before[t.Target]
 		delete(before, t.Target)
 		switch {
-		case known && !turned(old.TargetStatus, t.TargetStatus):
+		case known && !changed(old.TargetStatus, t.TargetStatus):
 		case !t.Ready:
 			s.log.WarnContext(ctx, "provider target not ready", "target", t.Target, "reason", t.Reason, "message", t.Message)
 		case known:

@@ -6,7 +6,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Check asks for one pod of any fleet: that takes a cluster, credentials, and the permission that List needs.
+// Check lists one pod, which tests the connection, the credentials and the permission that List needs.
 func (p *pods) Check(ctx context.Context) []provider.TargetStatus {
 	status := provider.TargetStatus{Target: "apiserver", Ready: true}
 	if _, err := p.client.podsPage(ctx, p.settings.Namespace, managedLabel+"=true", 1, ""); err != nil {

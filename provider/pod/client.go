@@ -22,19 +22,19 @@ const (
 	requestTime = 30 * time.Second
 	// maxAnswer bounds an answer. The largest is a page of 500 pods.
 	maxAnswer = 64 << 20
-	// perSecond and burst bound the requests. The API server has its own, fairer limits, which it answers 429 for.
+	// perSecond and burst limit the request rate. They are generous, because the API server enforces its own limits with 429.
 	perSecond, burst = 100, 200
 )
 
 var (
-	// errStranger says that a request was answered with something else than it asked for: that is no proof of anything.
-	errStranger = errors.New("no answer of the Kubernetes API")
-	// errConfig says that there is nothing to reach the cluster by.
+	// errUnexpectedResponse means that a response is not the requested resource, and so proves nothing.
+	errUnexpectedResponse = errors.New("no answer of the Kubernetes API")
+	// errConfig means that no usable cluster configuration was found.
 	errConfig = errors.New("no configuration of a cluster")
 )
 
-// client speaks with the API server. It is opened with the first request, and tried again after a failure, so that a kubeconfig
-// that is put there later is found, and a configuration can be checked elsewhere than in the cluster.
+// client calls the API server. It loads its configuration at the first request and again after a failure, so that validation works
+// outside the cluster and a kubeconfig may appear later.
 type client struct {
 	settings settings
 
@@ -60,7 +60,7 @@ func (c *client) open() (rest.Interface, error) {
 	return opened, nil
 }
 
-// restConfig says where the cluster is.
+// restConfig loads the cluster configuration.
 func (s settings) restConfig() (*rest.Config, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	if s.Kubeconfig != "" {
@@ -90,8 +90,8 @@ func newREST(config *rest.Config) (rest.Interface, error) {
 	return rest.RESTClientFor(own)
 }
 
-// do sends a request and reads the answer into an object. What the API server asks to wait is for the fleet to wait: the library
-// would do so in the middle of a call.
+// do sends a request and decodes the response. It disables the library's retries, so that the fleet handles Retry-After without
+// blocking a call.
 func (c *client) do(ctx context.Context, prepare func(rest.Interface) *rest.Request, into runtime.Object) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -113,7 +113,7 @@ func (c *client) pod(ctx context.Context, name string, prepare func(rest.Interfa
 		return nil, err
 	}
 	if pod.Name != name || pod.UID == "" {
-		return nil, errStranger
+		return nil, errUnexpectedResponse
 	}
 	return pod, nil
 }
@@ -137,7 +137,7 @@ func (c *client) patchPod(ctx context.Context, namespace, name string, patch []b
 	})
 }
 
-// deletePod begins the deletion of a pod that is as the preconditions say.
+// deletePod starts deleting a pod if the preconditions hold.
 func (c *client) deletePod(ctx context.Context, namespace, name string, only metav1.Preconditions) error {
 	options := &metav1.DeleteOptions{Preconditions: &only}
 	return c.do(ctx, func(r rest.Interface) *rest.Request {
@@ -156,7 +156,7 @@ func (c *client) podsPage(ctx context.Context, namespace, selector string, size 
 		return r2
 	}, page)
 	if err == nil && page.ResourceVersion == "" {
-		return nil, errStranger
+		return nil, errUnexpectedResponse
 	}
 	return page, err
 }
@@ -167,7 +167,7 @@ func (c *client) createSecret(ctx context.Context, s *corev1.Secret) error {
 	}, nil)
 }
 
-// bounded reads answers up to a bound.
+// bounded limits the size of responses.
 type bounded struct{ next http.RoundTripper }
 
 func (t bounded) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -17,57 +17,54 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Config is what the fleet's configuration says about this provider.
+// Config holds the settings of this provider.
 type Config struct {
-	// Namespace is where pods are made, and looked for. Required.
+	// Namespace is where pods are created and listed. Required.
 	Namespace string `json:"namespace"`
-	// Kubeconfig is the path of a file that says which cluster that is. Defaults to the cluster that this process runs in; outside
-	// of one, to what kubectl would take.
+	// Kubeconfig is the path of a kubeconfig file. Defaults to the cluster in which this process runs, or else to kubectl's default.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
-	// Context is the name of one in the kubeconfig. Defaults to the current one, which anybody's kubectl may change.
+	// Context names a context of the kubeconfig. Defaults to the current one, which kubectl can change.
 	Context string `json:"context,omitempty"`
 
 	// Image has Squid as Debian and Ubuntu package it. Defaults to Canonical's, pinned.
 	Image string `json:"image,omitempty"`
-	// ImagePullSecrets are names of Secrets in the namespace that open a registry. Defaults to none.
+	// ImagePullSecrets names Secrets in the namespace with registry credentials. Defaults to none.
 	ImagePullSecrets []string `json:"imagePullSecrets,omitempty"`
-	// Resources are what a pod asks for and what it may take at most. What either names replaces the default of that name; the
-	// defaults are requests of 50m cpu and 64Mi memory, and a limit of 256Mi memory. A limit of CPU would throttle the proxy.
+	// Resources overrides requests and limits, resource by resource. Defaults to requests of 50m cpu and 64Mi memory, and a limit of 256Mi
+	// memory. A CPU limit would throttle the proxy.
 	Resources Resources `json:"resources,omitzero"`
 	// NodeSelector are labels that nodes must have. Defaults to none.
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
 	// Tolerations are for taints of nodes. Defaults to none.
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
 
-	// AllowedClients are the networks that may use the proxies. Defaults to everybody who knows the password; required for
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
 	// proxies without one.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
-	// AllowedDestinations are the private networks that proxies may lead to. Defaults to none.
+	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`
-	// AllowMailPorts lets proxies lead to the ports that take mail: 25, 465 and 587. Defaults to false.
+	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 
-	// Settle is how long after a create nothing is taken for proof that no pod comes of it, 3s to 1h, such as "90s"; see
-	// provider.Delays. A create may be sent for a third of it. Defaults to 90 seconds.
+	// Settle is [provider.Delays.Settle], from 3s to 1h; Call is a third of it. Defaults to "90s".
 	Settle string `json:"settle,omitempty"`
 }
 
 // Resources are quantities by resource, such as {"cpu": "50m"}.
 type Resources struct {
-	// Requests are what a node must have free. Defaults as said at Config.
+	// Requests are the container's requests. For defaults see [Config].
 	Requests corev1.ResourceList `json:"requests,omitempty"`
-	// Limits are the most that a pod may take. Defaults as said at Config.
+	// Limits are the container's limits. For defaults see [Config].
 	Limits corev1.ResourceList `json:"limits,omitempty"`
 }
 
-// defaultImage is pinned: what a tag stands for may change.
+// defaultImage is pinned by digest, because tags can move.
 const defaultImage = "docker.io/ubuntu/squid:6.6-24.04_beta@sha256:6a097f68bae708cedbabd6188d68c7e2e7a38cedd05a176e1cc0ba29e3bbe029"
 
-// defaultSettle covers a create that is sent in the last moment of its third, the minute that an API server may take for it, and
-// clocks that differ.
+// defaultSettle covers Call, the minute that an API server may take for a request, and clock skew.
 const defaultSettle = 90 * time.Second
 
-// settings are a configuration that is right, with its defaults.
+// settings is a validated Config with defaults.
 type settings struct {
 	Config
 	delays provider.Delays
@@ -98,13 +95,13 @@ func delaysOf(settle time.Duration) provider.Delays {
 	return provider.Delays{Call: settle / 3, Settle: settle}
 }
 
-// withDefaults adds to a list what it does not name.
+// withDefaults fills in the resources that list omits.
 func withDefaults(list, defaults corev1.ResourceList) corev1.ResourceList {
 	maps.Copy(defaults, list)
 	return defaults
 }
 
-// placeProblems tells what is wrong with where pods are to run.
+// placeProblems validates the namespace and the node selector.
 func (c Config) placeProblems() []error {
 	var problems []error
 	wrong := func(field string, texts []string) {
@@ -123,7 +120,7 @@ func (c Config) placeProblems() []error {
 	return problems
 }
 
-// podProblems tells what is wrong with what pods are to be.
+// podProblems validates the image, pull secrets and resources.
 func (c Config) podProblems() []error {
 	var problems []error
 	if c.Image == "" || strings.TrimSpace(c.Image) != c.Image {

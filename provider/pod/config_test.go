@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/pod"
 )
 
-// TestConfig says what is wrong with a configuration, all at once and by field.
+// TestConfig checks what is wrong with a configuration, all at once and by field.
 func TestConfig(t *testing.T) {
 	tests := map[string]struct {
 		config string

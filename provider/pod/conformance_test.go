@@ -159,7 +159,7 @@ func unreadable() fault {
 const denied = `{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","reason":"Forbidden","code":403,"details":{"kind":"pods"},` +
 	`"message":"pods is forbidden: User \"fleet\" cannot list resource \"pods\" in API group \"\" in the namespace \"proxies\""}`
 
-// plant makes a pod as somebody else would who uses the same namespace.
+// plant creates a pod as another user of the namespace would.
 func (s *server) plant(t testing.TB, namespace string, r provider.Request) {
 	t.Helper()
 	labels := map[string]string{"team": "another"}

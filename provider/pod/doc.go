@@ -1,9 +1,8 @@
-// Package pod makes instances that are pods of a Kubernetes cluster, each with a Squid.
+// Package pod is the provider for Squid pods in a Kubernetes cluster.
 //
-// The cluster is polled and never watched. Squid's configuration, with a hash of the password, is in a Secret that the pod owns
-// and that goes with it. A pod is made before its Secret, so that there never is a Secret without an owner, and with a
-// scheduling gate, which is removed when the Secret is there: what a crash leaves between the two is seen in the pod itself, is
-// finished by the next Create, and is deleted when none comes.
+// It polls the API server and uses no watch. Squid's configuration and password hash are in a Secret that the pod owns. Create makes
+// the pod with a scheduling gate, then the Secret, and then removes the gate, so no Secret is ever without an owner. After a crash the
+// gate shows that the pod is unfinished: the next Create finishes it, or the fleet deletes it.
 //
-// docs/pod-provider.md tells what the provider needs and makes, and what each reason means.
+// docs/pod-provider.md covers set-up and reasons.
 package pod

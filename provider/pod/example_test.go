@@ -32,5 +32,5 @@ func Example() {
 	fmt.Println(err)
 	// Output:
 	// namespaces/proxies/pods/proxy-tgffilijz47dsfzz <nil>
-	// plan: UnsupportedField: placement.image: what runs in the cluster is for the provider's configuration to say; remove it
+	// plan: UnsupportedField: placement.image: the provider's configuration sets the image; remove it
 }

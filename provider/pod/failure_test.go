@@ -32,7 +32,7 @@ func answering(t *testing.T, code int, header http.Header, body string) (url str
 	return server.URL, func() int { v := <-n; n <- v; return v }
 }
 
-// says is an answer of the API server that says no.
+// says returns an error response of the API server.
 func says(code int, reason metav1.StatusReason, message string, details *metav1.StatusDetails) string {
 	text, err := json.Marshal(metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure,
 		Code: int32(code), Reason: reason, Message: message, Details: details})
@@ -42,7 +42,7 @@ func says(code int, reason metav1.StatusReason, message string, details *metav1.
 	return string(text)
 }
 
-// TestFailures says what each answer to a create means. The messages are those of Kubernetes 1.37.
+// TestFailures checks what each answer to a create means. The messages are those of Kubernetes 1.37.
 func TestFailures(t *testing.T) {
 	const name = `pods "proxy-x" is forbidden: `
 	tests := map[string]struct {
@@ -58,7 +58,7 @@ func TestFailures(t *testing.T) {
 			want: provider.Error{Class: provider.ErrQuotaExceeded, Reason: "QuotaExceeded"}, message: "limited: pods=20"},
 		"a quota of what is not said": {code: 403, body: says(403, "Forbidden", name+"failed quota: most: must specify limits.cpu for: squid", nil),
 			want: provider.Error{Class: provider.ErrPermanent, Reason: "QuotaUnmet"}, message: "limits.cpu"},
-		"a quota that nobody has counted yet": {code: 403, body: says(403, "Forbidden", name+"status unknown for quota: most, resources: pods", nil),
+		"a quota that has no status yet": {code: 403, body: says(403, "Forbidden", name+"status unknown for quota: most, resources: pods", nil),
 			want: provider.Error{Class: provider.ErrTransient, Reason: "QuotaUnmet"}},
 		"a limit range": {code: 403, body: says(403, "Forbidden", name+"maximum memory usage per Container is 128Mi, but limit is 256Mi", nil),
 			want: provider.Error{Class: provider.ErrPermanent, Reason: "LimitRange"}, message: "128Mi"},
@@ -118,7 +118,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestNotFoundIsProven says that only the API server's own word on that pod means that it is not there.
+// TestNotFoundIsProven checks that only the API server's own word on that pod means that it is not there.
 func TestNotFoundIsProven(t *testing.T) {
 	gone := says(404, "NotFound", `pods "proxy-x" not found`, &metav1.StatusDetails{Kind: "pods", Name: "proxy-x"})
 	tests := map[string]struct {
@@ -152,7 +152,7 @@ func TestNotFoundIsProven(t *testing.T) {
 	}
 }
 
-// TestListIsCompleteOrAnError says that no part of a list, and nothing that is none, is taken for the list.
+// TestListIsCompleteOrAnError checks that no part of a list, and nothing that is none, is taken for the list.
 func TestListIsCompleteOrAnError(t *testing.T) {
 	tests := map[string]struct {
 		code int
@@ -176,7 +176,7 @@ func TestListIsCompleteOrAnError(t *testing.T) {
 	}
 }
 
-// TestNoCluster says that a fleet opens without one, and is told so by each call until there is.
+// The provider opens without a cluster, and calls fail until one is configured.
 func TestNoCluster(t *testing.T) {
 	file := t.TempDir() + "/kubeconfig"
 	p := open(t, "fleet-one", map[string]any{"kubeconfig": file})

@@ -34,7 +34,7 @@ type fault struct {
 	header       http.Header
 	first        func()            // called before; the API server is asked then if nothing else is said
 	lose         bool              // the API server is asked, and its answer lost
-	hang         bool              // nobody is asked, and nothing answered
+	hang         bool              // the request is neither forwarded nor answered
 	edit         *strings.Replacer // changes the body of the API server's answer
 }
 

@@ -14,15 +14,15 @@ import (
 
 // The reasons of states, beside those that Kubernetes gives.
 const (
-	unfinished      = "Unfinished"      // its Secret was never made, and nobody makes it any more
+	unfinished      = "Unfinished"      // its Secret has not been created
 	starting        = "Starting"        // Squid does not listen yet
 	noAddress       = "NoAddress"       // it runs and has no address yet
 	nodeLost        = "NodeLost"        // the node does not confirm that the pod has ended
-	heldByFinalizer = "HeldByFinalizer" // somebody keeps the pod from going
+	heldByFinalizer = "HeldByFinalizer" // a finalizer blocks the deletion
 	imagePull       = "ImagePullBackOff"
 )
 
-// overdue is how long after its time a pod that is terminating may still be there, before that is told.
+// overdue is how long a pod may outlive its deletion time before the reason reports it.
 const overdue = time.Minute
 
 // condition is a state with its reason.
@@ -31,7 +31,7 @@ type condition struct {
 	reason, message string
 }
 
-// instance is what the fleet makes of a pod.
+// instance converts a pod to an instance.
 func (s settings) instance(pod *corev1.Pod, now time.Time) provider.Instance {
 	c := s.conditionOf(pod, now)
 	in := provider.Instance{
@@ -60,8 +60,7 @@ func (s settings) conditionOf(pod *corev1.Pod, now time.Time) condition {
 	return unknown(pod)
 }
 
-// unknown is the condition of a pod in a phase that this release does not know, or in none. Nothing says that it has ended, so its
-// address decides, and health checks show the rest.
+// unknown returns the condition of a pod with an unknown or missing phase. Its address decides, and probes show whether it works.
 func unknown(pod *corev1.Pod) condition {
 	c := condition{provider.Running, cmp.Or(pod.Status.Reason, string(pod.Status.Phase)), pod.Status.Message}
 	if pod.Status.PodIP == "" {
@@ -70,14 +69,13 @@ func unknown(pod *corev1.Pod) condition {
 	return c
 }
 
-// gated says whether a pod waits for its Secret.
+// gated reports whether a pod waits for its Secret.
 func gated(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Spec.SchedulingGates, func(g corev1.PodSchedulingGate) bool { return g.Name == gate })
 }
 
-// gatedCondition is that of a pod that no Create has finished. As long as the one that began it may still be under way, it is on its way;
-// after that it is at rest, and to be deleted. That is well before an answer that nothing is there is believed, so that nobody
-// forgets it.
+// gatedCondition returns the condition of an unfinished pod: Provisioning while its Create may still run, then Stopped. That happens
+// well before Settle, so the fleet deletes the pod instead of forgetting it.
 func (s settings) gatedCondition(pod *corev1.Pod, now time.Time) condition {
 	const message = "the Secret of the pod has not been made"
 	if now.Sub(pod.CreationTimestamp.Time) < s.delays.Call+(s.delays.Settle-s.delays.Call)/4 {
@@ -86,8 +84,8 @@ func (s settings) gatedCondition(pod *corev1.Pod, now time.Time) condition {
 	return condition{provider.Stopped, unfinished, message}
 }
 
-// terminating tells why a pod goes, and what keeps it from going. Nobody but the cluster's operators may say that the pod of a
-// node that does not answer has ended: it may run on there, and a forced deletion would only hide that.
+// terminating returns why a pod is being deleted, or what blocks that. The provider never forces a deletion, because the pod may still
+// run on an unreachable node.
 func terminating(pod *corev1.Pod, now time.Time) condition {
 	c := condition{provider.Terminating, cmp.Or(pod.Status.Reason, disruption(pod)), pod.Status.Message}
 	due := pod.DeletionTimestamp.Time
@@ -96,7 +94,7 @@ func terminating(pod *corev1.Pod, now time.Time) condition {
 	case len(pod.Finalizers) > 0:
 		c.reason, c.message = heldByFinalizer, "the pod has finalizers: "+strings.Join(pod.Finalizers, ", ")
 	case pod.Spec.NodeName == "":
-		c.message = "the pod is on no node, and the API server has deleted it by half; its controller manager removes such pods, or delete it with --force"
+		c.message = "the pod is on no node, and the API server has not finished deleting it; its controller manager removes such pods, or delete it with --force"
 	default:
 		c.reason = nodeLost
 		c.message = fmt.Sprintf("node %q has not confirmed since %s that the pod has ended; if the node is gone for good, delete its Node, "+
@@ -105,7 +103,7 @@ func terminating(pod *corev1.Pod, now time.Time) condition {
 	return c
 }
 
-// disruption is why something in the cluster ended a pod, or "".
+// disruption returns why the cluster ended a pod, or "".
 func disruption(pod *corev1.Pod) string {
 	if c := conditionNamed(pod, corev1.DisruptionTarget); c != nil && c.Status == corev1.ConditionTrue {
 		return c.Reason
@@ -122,7 +120,7 @@ func conditionNamed(pod *corev1.Pod, name corev1.PodConditionType) *corev1.PodCo
 	return nil
 }
 
-// ended tells why a pod is over. That it was evicted is said of the pod, and that it failed by itself of its container.
+// ended returns why a pod ended. An eviction is in the pod's status, a crash in the container's.
 func ended(pod *corev1.Pod) condition {
 	c := condition{provider.Stopped, cmp.Or(pod.Status.Reason, disruption(pod)), pod.Status.Message}
 	if t := squidOf(pod).State.Terminated; t != nil && c.reason == "" {
@@ -132,7 +130,7 @@ func ended(pod *corev1.Pod) condition {
 	return c
 }
 
-// squidOf is the status of the container.
+// squidOf returns the status of the Squid container.
 func squidOf(pod *corev1.Pod) corev1.ContainerStatus {
 	for _, status := range pod.Status.ContainerStatuses {
 		if status.Name == containerName {
@@ -142,7 +140,7 @@ func squidOf(pod *corev1.Pod) corev1.ContainerStatus {
 	return corev1.ContainerStatus{}
 }
 
-// exit is how a container ended, and the last that it said.
+// exit describes a container's exit code and last output.
 func exit(t *corev1.ContainerStateTerminated) string {
 	text := fmt.Sprintf("exit code %d, %s", t.ExitCode, t.Reason)
 	if t.Message != "" {
@@ -151,7 +149,7 @@ func exit(t *corev1.ContainerStateTerminated) string {
 	return text
 }
 
-// pending tells what a pod waits for: a node, or what its container needs there.
+// pending returns the condition of a pod that waits for a node or for its container.
 func pending(pod *corev1.Pod) condition {
 	c := conditionNamed(pod, corev1.PodScheduled)
 	if c != nil && c.Reason == corev1.PodReasonSchedulingGated && len(pod.Spec.SchedulingGates) == 0 {
@@ -166,7 +164,8 @@ func pending(pod *corev1.Pod) condition {
 	return condition{provider.Provisioning, pod.Status.Reason, pod.Status.Message}
 }
 
-// waiting tells what a container waits for. What turns at each of the kubelet's attempts would be written down at each.
+// waiting returns the condition of a waiting container. It merges reasons that alternate with the kubelet's retries, to avoid a status
+// write for each.
 func waiting(pod *corev1.Pod, w *corev1.ContainerStateWaiting) condition {
 	switch last := squidOf(pod).LastTerminationState.Terminated; {
 	case w.Reason == "ErrImagePull" || w.Reason == imagePull:
@@ -181,7 +180,7 @@ func waiting(pod *corev1.Pod, w *corev1.ContainerStateWaiting) condition {
 	return condition{provider.Provisioning, w.Reason, w.Message}
 }
 
-// running tells whether Squid listens. A container that ended is started again by the kubelet, in the same pod.
+// running returns the condition of a pod in phase Running, where Squid may be starting or restarting.
 func running(pod *corev1.Pod) condition {
 	squid := squidOf(pod)
 	switch {

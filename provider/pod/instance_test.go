@@ -37,7 +37,7 @@ func disrupted(reason string) []corev1.PodCondition {
 	return []corev1.PodCondition{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: reason}}
 }
 
-// TestStates says what the fleet is told of a pod in each of its states.
+// TestStates checks the instance for each state of a pod.
 func TestStates(t *testing.T) {
 	runs := corev1.ContainerStatus{Started: new(true), Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
 	boots := corev1.ContainerStatus{Started: new(false), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
@@ -73,7 +73,7 @@ func TestStates(t *testing.T) {
 			want: provider.Instance{State: provider.Provisioning, Reason: "Unschedulable", Message: "0/3 nodes are available: 3 Insufficient memory."}},
 		"the gate was opened": {status: scheduled("SchedulingGated", "Scheduling is blocked due to non-empty scheduling gates"),
 			want: provider.Instance{State: provider.Provisioning}},
-		"the gate of somebody else": {status: scheduled("SchedulingGated", "Scheduling is blocked due to non-empty scheduling gates"),
+		"another controller's gate": {status: scheduled("SchedulingGated", "Scheduling is blocked due to non-empty scheduling gates"),
 			edit: func(p *corev1.Pod) {
 				p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "kueue.x-k8s.io/admission"}}
 			},
@@ -121,8 +121,8 @@ func TestStates(t *testing.T) {
 		"its node is known lost": {status: lost, edit: goes(0), want: provider.Instance{State: provider.Terminating, Reason: "NodeLost", Message: "Node node1 which was running pod proxy-x is unresponsive"}},
 		"its node says nothing":  {status: status(corev1.PodRunning, runs), edit: goes(time.Hour), want: provider.Instance{State: provider.Terminating, Reason: "NodeLost", Message: `node "node1" has not confirmed since 2026-03-01T11:00:00Z that the pod has ended; if the node is gone for good, delete its Node, or the pod with --force`}},
 		"deleted by half": {status: corev1.PodStatus{Phase: corev1.PodPending}, edit: func(p *corev1.Pod) { goes(time.Hour)(p); p.Spec.NodeName = "" },
-			want: provider.Instance{State: provider.Terminating, Message: "the pod is on no node, and the API server has deleted it by half; its controller manager removes such pods, or delete it with --force"}},
-		"somebody keeps it there": {status: status(corev1.PodRunning, runs), edit: func(p *corev1.Pod) { goes(time.Hour)(p); p.Finalizers = []string{"example.com/a"} }, want: provider.Instance{State: provider.Terminating, Reason: "HeldByFinalizer", Message: "the pod has finalizers: example.com/a"}},
+			want: provider.Instance{State: provider.Terminating, Message: "the pod is on no node, and the API server has not finished deleting it; its controller manager removes such pods, or delete it with --force"}},
+		"held by a finalizer": {status: status(corev1.PodRunning, runs), edit: func(p *corev1.Pod) { goes(time.Hour)(p); p.Finalizers = []string{"example.com/a"} }, want: provider.Instance{State: provider.Terminating, Reason: "HeldByFinalizer", Message: "the pod has finalizers: example.com/a"}},
 
 		"waits for its Secret": {edit: waitsForSecret(40 * time.Second), want: provider.Instance{State: provider.Provisioning, Reason: "Unfinished", Message: "the Secret of the pod has not been made"}},
 		"waits for ever":       {edit: waitsForSecret(50 * time.Second), want: provider.Instance{State: provider.Stopped, Reason: "Unfinished", Message: "the Secret of the pod has not been made"}},
@@ -149,7 +149,7 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// TestMessagesAreClipped says that no page of a kubelet reaches a status.
+// TestMessagesAreClipped checks that no page of a kubelet reaches a status.
 func TestMessagesAreClipped(t *testing.T) {
 	one := &corev1.Pod{Status: scheduled("Unschedulable", strings.Repeat("x", 5000))}
 	if got := len(pod.InstanceOf(open(t, "fleet-one", nil), one, now).Message); got > 1024 {

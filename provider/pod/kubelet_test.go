@@ -23,7 +23,7 @@ func kubelet(t testing.TB, api kubernetes.Interface, namespace string) {
 		for {
 			if list, err := api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{}); err == nil {
 				for i := range list.Items {
-					_ = step(ctx, api, &list.Items[i]) // whoever was quicker is seen in the next round
+					_ = step(ctx, api, &list.Items[i]) // a conflict is retried at the next poll
 				}
 			}
 			select {

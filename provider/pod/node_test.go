@@ -42,7 +42,7 @@ func TestNode(t *testing.T) {
 		run("restarts", testRestarts)
 		run("evicted by the kubelet", testEvicted)
 		run("evicted by the API", testEvictedByAPI)
-		run("deleted by somebody", testDeletedBySomebody)
+		run("deleted by another user", testDeletedExternally)
 	})
 }
 
@@ -104,7 +104,7 @@ func (n *onNode) gone(t *testing.T, p provider.Provider, ref provider.Ref) {
 	})
 }
 
-// testProxy says that a pod becomes a proxy that asks for its password, leads where it may, and nowhere else. It names no address but
+// testProxy checks that a pod becomes a proxy that asks for its password, leads where it may, and nowhere else. It names no address but
 // those of the test's own servers: package nocloud tries others, with a Squid that contacts none of them.
 func testProxy(t *testing.T, n *onNode) {
 	target := n.site(t)
@@ -175,7 +175,7 @@ func through(t *testing.T, proxy string, user *url.Userinfo, target string) (int
 	return answer.StatusCode, string(body)
 }
 
-// testOpen says that a proxy without a password serves the clients that it was told of.
+// testOpen checks that a proxy without a password serves the clients that it was told of.
 func testOpen(t *testing.T, n *onNode) {
 	target := n.site(t)
 	for clients, want := range map[string]int{n.Gateway() + "/16": http.StatusOK, "192.0.2.0/24": http.StatusForbidden} {
@@ -190,7 +190,7 @@ func testOpen(t *testing.T, n *onNode) {
 	}
 }
 
-// testUnwell says why pods do not come to run.
+// testUnwell checks why pods do not come to run.
 func testUnwell(t *testing.T, n *onNode) {
 	tests := map[string]struct {
 		fields  map[string]any
@@ -216,7 +216,7 @@ func testUnwell(t *testing.T, n *onNode) {
 	}
 }
 
-// testRestarts says that a Squid that ends is started again in its pod.
+// testRestarts checks that a Squid that ends is started again in its pod.
 func testRestarts(t *testing.T, n *onNode) {
 	p := n.open(t, nil)
 	r := asked("fleet-one", "uid-1")
@@ -234,7 +234,7 @@ func testRestarts(t *testing.T, n *onNode) {
 	}
 }
 
-// testEvicted says that a pod that takes more than it may of its node's disk is over, and why.
+// testEvicted checks that a pod that takes more than it may of its node's disk is over, and why.
 func testEvicted(t *testing.T, n *onNode) {
 	p := n.open(t, map[string]any{"resources": map[string]any{
 		"requests": map[string]string{"ephemeral-storage": "100"}, "limits": map[string]string{"ephemeral-storage": "100"},
@@ -251,7 +251,7 @@ func testEvicted(t *testing.T, n *onNode) {
 	n.gone(t, p, ref)
 }
 
-// testEvictedByAPI says that a pod of a node that is drained goes.
+// testEvictedByAPI checks that a pod of a node that is drained goes.
 func testEvictedByAPI(t *testing.T, n *onNode) {
 	p := n.open(t, nil)
 	r := asked("fleet-one", "uid-1")
@@ -284,8 +284,8 @@ func (n *onNode) finalizers(t *testing.T, name string, finalizers ...string) {
 	}
 }
 
-// testDeletedBySomebody says that a pod that somebody deletes is seen to be gone, with its Secret, and can be made again.
-func testDeletedBySomebody(t *testing.T, n *onNode) {
+// testDeletedExternally checks that an externally deleted pod is reported gone, loses its Secret, and can be created again.
+func testDeletedExternally(t *testing.T, n *onNode) {
 	p := n.open(t, nil)
 	r := asked("fleet-one", "uid-1")
 	in := n.made(t, p, r, runs)

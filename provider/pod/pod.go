@@ -27,29 +27,29 @@ const (
 const (
 	// gate keeps a pod from being scheduled until its Secret is there.
 	gate = "crawl.example.com/secret"
-	// containerName is that of the one container, and configVolume of the volume that shows it the Secret.
+	// containerName names the only container, and configVolume the volume of its Secret.
 	containerName = "squid"
 	configVolume  = "config"
 	// squidUser is the user and the group that Debian and Ubuntu call proxy.
 	squidUser = 13
 )
 
-var planned = regexp.MustCompile(`^namespaces/([a-z0-9-]+)/pods/([a-z0-9-]+)$`)
+var instanceID = regexp.MustCompile(`^namespaces/([a-z0-9-]+)/pods/([a-z0-9-]+)$`)
 
 func idOf(namespace, name string) string { return "namespaces/" + namespace + "/pods/" + name }
 
-// place takes an ID apart. The namespace of an instance is always that of its ID: the configuration may name another one by now.
-func place(op, id string) (namespace, name string, err error) {
-	parts := planned.FindStringSubmatch(id)
+// parseID splits an ID. Its namespace applies even if the configuration now names another.
+func parseID(op, id string) (namespace, name string, err error) {
+	parts := instanceID.FindStringSubmatch(id)
 	if parts == nil {
 		return "", "", &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured,
-			Err: fmt.Errorf("%q is no pod", id)}
+			Err: fmt.Errorf("%q is not a pod ID", id)}
 	}
 	return parts[1], parts[2], nil
 }
 
-// refuse returns why nothing can be made from a request, whatever happens, or nil.
-func (s settings) refuse(op string, r provider.Request) error {
+// validateRequest returns a permanent error if r cannot be fulfilled.
+func (s settings) validateRequest(op string, r provider.Request) error {
 	if r.Credentials.IsZero() && len(s.AllowedClients) == 0 {
 		return provider.Missing(op, "credentials (or allowedClients in the provider's configuration)")
 	}
@@ -59,7 +59,7 @@ func (s settings) refuse(op string, r provider.Request) error {
 	return nil
 }
 
-// problems tells what a request has that no pod could have. An edit with a typo thus stops nothing that runs.
+// problems returns the values of r that a pod cannot have.
 func (s settings) problems(r provider.Request) []error {
 	var problems []error
 	check := func(ok bool, text string) {
@@ -70,14 +70,14 @@ func (s settings) problems(r provider.Request) []error {
 	const firstPort = 1024
 	_, zoned := s.NodeSelector[corev1.LabelTopologyZone]
 	check(len(validation.IsValidLabelValue(r.Placement.Zone)) == 0, "placement.zone: want the value of the nodes' label "+corev1.LabelTopologyZone)
-	check(r.Placement.Zone == "" || !zoned, "placement.zone: the provider's nodeSelector says it already; remove it")
+	check(r.Placement.Zone == "" || !zoned, "placement.zone: the provider's nodeSelector already sets it; remove it")
 	check(r.Placement.MachineType == "", "placement.machineType: a pod has none; remove it")
-	check(r.Placement.Image == "", "placement.image: what runs in the cluster is for the provider's configuration to say; remove it")
+	check(r.Placement.Image == "", "placement.image: the provider's configuration sets the image; remove it")
 	check(r.Placement.DiskSizeGb == 0, "placement.diskSizeGb: a pod has no disk; remove it")
 	check(r.CloudInit.IsZero(), "cloudInit: a pod has none; remove it")
 	check(r.Port >= firstPort, "port: want at least 1024, because the proxy does not run as root")
 	check(len(validation.IsDNS1123Label(r.Name)) == 0, "name: want lower-case letters, digits and '-'")
-	for _, mark := range []struct{ name, value string }{{"uid", r.Marks.UID}, {"hash", r.Marks.Hash}} { // to validate documents takes neither
+	for _, mark := range []struct{ name, value string }{{"uid", r.Marks.UID}, {"hash", r.Marks.Hash}} { // both are empty during validation
 		check(len(validation.IsValidLabelValue(mark.value)) == 0, mark.name+": does not fit into a label")
 	}
 	if err := s.proxy(r).Validate(); err != nil {
@@ -86,7 +86,7 @@ func (s settings) problems(r provider.Request) []error {
 	return problems
 }
 
-// proxy is what a pod is to run.
+// proxy returns the Squid settings for r.
 func (s settings) proxy(r provider.Request) nocloud.Proxy {
 	return nocloud.Proxy{
 		Name: r.Name, Port: r.Port,
@@ -108,7 +108,7 @@ func marksOf(o metav1.Object) provider.Marks {
 	return provider.Marks{Fleet: labels[fleetLabel], UID: labels[uidLabel], Hash: labels[hashLabel]}
 }
 
-// pod is what a pod is made from. It passes the Pod Security Standard "restricted".
+// pod returns the pod for r. It passes the Pod Security Standard "restricted".
 func (s settings) pod(r provider.Request) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: r.Name, Labels: labelsOf(r.Marks)},
@@ -139,8 +139,7 @@ func (s settings) pod(r provider.Request) *corev1.Pod {
 	}
 }
 
-// container runs Squid and nothing of what the image would do otherwise. Nothing but the fleet judges the proxy: the probe only
-// keeps a pod from being taken for one that runs before Squid listens.
+// container runs Squid instead of the image's entrypoint. The startup probe only shows when Squid listens; health is the fleet's job.
 func (s settings) container(r provider.Request) corev1.Container {
 	return corev1.Container{
 		Name:    containerName,
@@ -184,22 +183,21 @@ func (s settings) nodeSelector(r provider.Request) map[string]string {
 	return labels
 }
 
-// secretName is another one for each attempt: the Secret of a pod is collected some time after the pod is gone, and its successor
-// must not be given that one.
+// secretName differs per attempt: a pod's Secret is collected some time after the pod, and the successor must not mount it.
 func secretName(r provider.Request) string {
 	sum := sha256.Sum256([]byte(r.Token))
 	return fmt.Sprintf("%s-%x", r.Name, sum[:5])
 }
 
-// inContainer ends Squid's configuration. There is no file that it may write, what it has to say goes to standard error, and a
-// runtime that lets it have a milliard of files must not make it set memory aside for each.
+// inContainer is appended to Squid's configuration. The file system is read-only and the log goes to standard error. Squid allocates
+// memory per possible file descriptor, and some runtimes allow a billion.
 const inContainer = `
 pid_filename none
 cache_log /dev/null
 max_filedescriptors 16384
 `
 
-// secret is what a pod reads. It goes with the pod, whose it is from its first moment.
+// secret returns the Secret for pod, which owns it.
 func (s settings) secret(r provider.Request, pod *corev1.Pod) (*corev1.Secret, error) {
 	config, passwd, err := nocloud.SquidFiles(s.proxy(r))
 	if err != nil {
@@ -219,7 +217,7 @@ func (s settings) secret(r provider.Request, pod *corev1.Pod) (*corev1.Secret, e
 	}, nil
 }
 
-// secretOf is the name of the Secret that a pod waits for.
+// secretOf returns the name of the Secret that pod mounts.
 func secretOf(pod *corev1.Pod) string {
 	for _, v := range pod.Spec.Volumes {
 		if v.Name == configVolume && v.Secret != nil {

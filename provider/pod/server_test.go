@@ -87,7 +87,7 @@ func (c *place) secrets(t *testing.T) []corev1.Secret {
 	return list.Items
 }
 
-// one says that there is one pod, finished, with the Secret that it reads, whose owner it is.
+// one checks that there is one pod, finished, with the Secret that it reads, whose owner it is.
 func (c *place) one(t *testing.T) {
 	t.Helper()
 	pods, secrets := c.pods(t), c.secrets(t)
@@ -103,7 +103,7 @@ func (c *place) one(t *testing.T) {
 	}
 }
 
-// testPod says what a pod is, as the API server keeps it.
+// testPod checks what a pod is, as the API server keeps it.
 func testPod(t *testing.T, s *server) {
 	c := s.place(t, map[string]any{
 		"image": "registry.example.com/squid:1", "imagePullSecrets": []string{"pull"}, "nodeSelector": map[string]string{"pool": "crawl"},
@@ -209,7 +209,7 @@ func testDeaths(t *testing.T, s *server) {
 			c.owned(t)
 		})
 	}
-	t.Run("and nobody comes back", func(t *testing.T) {
+	t.Run("and no process resumes", func(t *testing.T) {
 		c := s.place(t, map[string]any{"settle": "6s"})
 		r := asked("fleet-one", "uid-1")
 		die(t, c, r, points["before the Secret"])
@@ -245,7 +245,7 @@ func die(t *testing.T, c *place, r provider.Request, point fault) {
 	}
 }
 
-// owned says that every Secret has a pod, which is there or was.
+// owned checks that every Secret has a pod, which is there or was.
 func (c *place) owned(t *testing.T) {
 	t.Helper()
 	for _, secret := range c.secrets(t) {
@@ -276,7 +276,7 @@ func eventually(t *testing.T, done func() bool) {
 	}
 }
 
-// testTakenBack says that a pod whose Secret is refused for good does not stay, unless somebody has changed it meanwhile.
+// testTakenBack checks that a pod whose Secret is permanently refused is deleted, unless it has changed.
 func testTakenBack(t *testing.T, s *server) {
 	refusal := fault{method: "POST", path: "/secrets", times: 1, status: 403, header: map[string][]string{"Content-Type": {"application/json"}},
 		body: says(403, "Forbidden", `secrets is forbidden: User "fleet" cannot create resource "secrets" in API group ""`, nil)}
@@ -319,7 +319,7 @@ func testTakenBack(t *testing.T, s *server) {
 	})
 }
 
-// testDenials says what the API server's own admission means.
+// testDenials checks what the API server's own admission means.
 func testDenials(t *testing.T, s *server) {
 	tests := map[string]struct {
 		prepare func(t *testing.T, c *place)
@@ -333,7 +333,7 @@ func testDenials(t *testing.T, s *server) {
 			provider.Error{Class: provider.ErrPermanent, Reason: "QuotaUnmet"}},
 		"a limit range": {func(t *testing.T, c *place) { c.limitRange(t) },
 			provider.Error{Class: provider.ErrPermanent, Reason: "LimitRange"}},
-		"no rights": {func(t *testing.T, c *place) { c.as(t, "nobody-in-particular") },
+		"no rights": {func(t *testing.T, c *place) { c.as(t, "user-without-rights") },
 			provider.Error{Class: provider.ErrPermanent, Reason: "Forbidden"}},
 		"no namespace": {func(t *testing.T, c *place) { c.fields["namespace"] = "nowhere"; c.reopen(t) },
 			provider.Error{Class: provider.ErrPermanent, Reason: "NamespaceNotFound"}},
@@ -414,7 +414,7 @@ func (c *place) as(t *testing.T, user string) {
 	c.reopen(t)
 }
 
-// testRights says that the provider needs the rights that its page tells, and no other.
+// testRights checks that the provider needs the rights that its page tells, and no other.
 func testRights(t *testing.T, s *server) {
 	rules := documentedRules(t)
 	works := func(t *testing.T, rules []rbacv1.PolicyRule) error {
@@ -460,7 +460,7 @@ func documentedRules(t *testing.T) []rbacv1.PolicyRule {
 	return role.Rules
 }
 
-// grant lets the provider work as somebody who has these rights in the namespace.
+// grant gives the provider these rights in the namespace.
 func (c *place) grant(t *testing.T, rules []rbacv1.PolicyRule) {
 	t.Helper()
 	user := "fleet-of-" + c.namespace
@@ -476,7 +476,7 @@ func (c *place) grant(t *testing.T, rules []rbacv1.PolicyRule) {
 	}
 	c.as(t, user)
 	eventually(t, func() bool { // the API server's authorizer reads roles from a cache
-		_, getErr := c.get(t, asked("fleet-one", "uid-of-nobody"))
+		_, getErr := c.get(t, asked("fleet-one", "uid-of-no-proxy"))
 		_, listErr := c.p.List(t.Context())
 		return provider.ClassOf(getErr) != provider.ErrPermanent || listErr == nil
 	})
@@ -502,7 +502,7 @@ func (c *place) life(t *testing.T) error {
 	return c.p.Delete(t.Context(), provider.Ref{ID: in.ID, UID: r.Marks.UID, Incarnation: in.Incarnation})
 }
 
-// testAnotherNamespace says what becomes of pods when the configuration names another namespace.
+// testAnotherNamespace checks what becomes of pods when the configuration names another namespace.
 func testAnotherNamespace(t *testing.T, s *server) {
 	c := s.place(t, nil)
 	r := asked("fleet-one", "uid-1")
@@ -519,7 +519,7 @@ func testAnotherNamespace(t *testing.T, s *server) {
 		t.Errorf("List of the new namespace returns %v and %v", all, err)
 	}
 	reachable := c.gateway
-	c.as(t, "somebody-without-rights-there")
+	c.as(t, "user-without-rights-there")
 	_, getErr := c.get(t, r)
 	for op, err := range map[string]error{"get": getErr, "delete": c.p.Delete(t.Context(), c.ref(r))} {
 		if e, ok := errors.AsType[*provider.Error](err); !ok || e.Class != provider.ErrPermanent || e.Reason != provider.NotConfigured {
@@ -531,7 +531,7 @@ func testAnotherNamespace(t *testing.T, s *server) {
 	c.deleted(t, c.ref(r))
 }
 
-// testRaces says what becomes of requests that come when the world has just become another.
+// testRaces checks requests that race with a change of the pod.
 func testRaces(t *testing.T, s *server) {
 	ref := func(in provider.Instance) provider.Ref {
 		return provider.Ref{ID: in.ID, UID: in.Marks.UID, Incarnation: in.Incarnation}
@@ -615,7 +615,7 @@ func testRaces(t *testing.T, s *server) {
 	})
 }
 
-// testStuck says that the pod of a node that is lost stays, with nothing forced, and is named, and so is one that is held.
+// testStuck checks that the pod of a node that is lost stays, with nothing forced, and is named, and so is one that is held.
 func testStuck(t *testing.T, s *server) {
 	c := s.place(t, nil)
 	r := asked("fleet-one", "uid-1")
@@ -652,7 +652,7 @@ func testStuck(t *testing.T, s *server) {
 	}
 }
 
-// testDeletedUnseen says what a deletion does without the right to read pods: it hits the one that the fleet knows, or none.
+// testDeletedUnseen checks what a deletion does without the right to read pods: it hits the one that the fleet knows, or none.
 func testDeletedUnseen(t *testing.T, s *server) {
 	for name, test := range map[string]struct {
 		incarnation func(made string) string
@@ -687,7 +687,7 @@ func testDeletedUnseen(t *testing.T, s *server) {
 	}
 }
 
-// testUnknownPhase says that a pod whose phase a later release of Kubernetes has made up is used, and not replaced.
+// testUnknownPhase checks that a pod whose phase a later release of Kubernetes has made up is used, and not replaced.
 func testUnknownPhase(t *testing.T, s *server) {
 	c := s.place(t, nil)
 	kubelet(t, s.api, c.namespace)

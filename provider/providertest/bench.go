@@ -20,13 +20,13 @@ const (
 	ours   = "fleet-one"
 	theirs = "fleet-two"
 
-	// callTimeout is how long a call may take that nobody disturbs, and promptly how long one may outlast its context.
+	// callTimeout bounds a normal call, and promptly bounds how long a call may outlive its context.
 	callTimeout = 2 * time.Minute
 	promptly    = 3 * time.Second
 	pollEvery   = 10 * time.Millisecond
 )
 
-// bench is where a case works: a backend, a provider that is open on it, and calls that watch what comes back.
+// bench is the fixture of a case: a backend, an open provider, and wrappers that check every result.
 type bench struct {
 	testing.TB
 	Harness
@@ -37,7 +37,7 @@ type bench struct {
 	requests int
 
 	counting sync.Mutex
-	census   census
+	expected expected
 }
 
 // open opens the provider for a fleet, runs it if it is a Runner, and uses it from now on.
@@ -70,7 +70,7 @@ func (b *bench) openOnly(fleet string) {
 	b.Helper()
 	b.close()
 	if !b.Outlives {
-		b.note(func(c census) { c.doubtAll() })
+		b.note(func(c expected) { c.allMayVanish() })
 	}
 	b.provider = b.Open(b.TB, fleet)
 }
@@ -83,7 +83,7 @@ func (b *bench) close() {
 	}
 }
 
-// inject disturbs the backend, or skips the case.
+// inject injects a fault, or skips the case if the harness cannot.
 func (b *bench) inject(f Fault) {
 	b.Helper()
 	if !b.Inject(f) {
@@ -109,7 +109,7 @@ func (b *bench) token() string {
 	return fmt.Sprintf("token-%d", b.requests)
 }
 
-// pair returns credentials as they stand in the header of a request.
+// pair returns credentials in the encoding of Basic authentication.
 func pair(c provider.Credentials) secret.Text {
 	if c.IsZero() {
 		return secret.Text{}
@@ -139,7 +139,7 @@ func anyOf(in provider.Instance) provider.Ref {
 func (b *bench) plan(r provider.Request) (string, error) {
 	b.Helper()
 	id, err := b.provider.Plan(r)
-	b.judge("plan", err)
+	b.checkError("plan", err)
 	b.noSecret("the ID that Plan returned", id)
 	return id, err
 }
@@ -159,12 +159,12 @@ func (b *bench) create(r provider.Request) (provider.Instance, error) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
 	defer cancel()
-	b.note(func(c census) { c.allow(r.Name) })
+	b.note(func(c expected) { c.allow(r.Name) })
 	in, err := b.provider.Create(ctx, r)
-	b.judge("create", err)
-	b.watch("Create", in)
+	b.checkError("create", err)
+	b.checkInstances("Create", in)
 	if in.Incarnation != "" {
-		b.note(func(c census) { c[r.Name] = true })
+		b.note(func(c expected) { c[r.Name] = true })
 	}
 	return in, err
 }
@@ -175,8 +175,8 @@ func (b *bench) get(ref provider.Ref) (provider.Instance, error) {
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
 	defer cancel()
 	in, err := b.provider.Get(ctx, ref)
-	b.judge("get", err)
-	b.watch("Get", in)
+	b.checkError("get", err)
+	b.checkInstances("Get", in)
 	return in, err
 }
 
@@ -185,9 +185,9 @@ func (b *bench) delete(ref provider.Ref) error {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
 	defer cancel()
-	b.note(func(c census) { c.doubt(ref) })
+	b.note(func(c expected) { c.mayVanish(ref) })
 	err := b.provider.Delete(ctx, ref)
-	b.judge("delete", err)
+	b.checkError("delete", err)
 	return err
 }
 
@@ -197,13 +197,13 @@ func (b *bench) list() ([]provider.Instance, error) {
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
 	defer cancel()
 	all, err := b.provider.List(ctx)
-	b.judge("list", err)
-	b.watch("List", all...)
+	b.checkError("list", err)
+	b.checkInstances("List", all...)
 	return all, err
 }
 
-// judge looks at the form of an error.
-func (b *bench) judge(op string, err error) {
+// checkError checks the type, operation and class of an error.
+func (b *bench) checkError(op string, err error) {
 	b.Helper()
 	if err == nil {
 		return
@@ -228,8 +228,8 @@ func (b *bench) judge(op string, err error) {
 	}
 }
 
-// watch looks at instances for what none may hold.
-func (b *bench) watch(method string, all ...provider.Instance) {
+// checkInstances checks that instances hold no secret.
+func (b *bench) checkInstances(method string, all ...provider.Instance) {
 	b.Helper()
 	for _, in := range all {
 		b.noSecret("an instance that "+method+" returned", fmt.Sprintf("%+v", in))
@@ -290,7 +290,7 @@ func (b *bench) awaitRunning(ref provider.Ref) provider.Instance {
 		}
 		return err
 	})
-	b.note(func(c census) { c.expect(ref) })
+	b.note(func(c expected) { c.expect(ref) })
 	return in
 }
 
@@ -303,7 +303,7 @@ func (b *bench) mustDelete(ref provider.Ref) {
 	b.awaitGone(ref)
 }
 
-// awaitGone polls until there is no instance of an ID.
+// awaitGone polls until there is not an instance of an ID.
 func (b *bench) awaitGone(ref provider.Ref) {
 	b.Helper()
 	b.eventually("Get answers NotFound", func() error {
@@ -316,22 +316,22 @@ func (b *bench) awaitGone(ref provider.Ref) {
 		}
 		return nil
 	})
-	b.note(func(c census) { c.forget(ref) })
+	b.note(func(c expected) { c.forget(ref) })
 }
 
-// stays says that an instance is still the same.
+// stays checks that an instance still exists with the same incarnation.
 func (b *bench) stays(in provider.Instance) {
 	b.Helper()
 	now, err := b.get(refOf(in))
 	switch {
 	case err != nil:
-		b.Fatalf("Get of an instance that nobody deleted: %v", err)
+		b.Fatalf("Get of an instance that was not deleted: %v", err)
 	case now.Incarnation != in.Incarnation:
-		b.Errorf("the incarnation of an instance that nobody deleted went from %q to %q", in.Incarnation, now.Incarnation)
+		b.Errorf("the incarnation of an instance that was not deleted went from %q to %q", in.Incarnation, now.Incarnation)
 	case now.State == provider.Terminating || now.State == provider.Stopped:
-		b.Errorf("an instance that nobody deleted is %s (%s)", now.State, now.Reason)
+		b.Errorf("an instance that was not deleted is %s (%s)", now.State, now.Reason)
 	}
-	b.note(func(c census) { c.expect(refOf(in)) })
+	b.note(func(c expected) { c.expect(refOf(in)) })
 }
 
 // mustList lists and returns the instances by ID.
@@ -378,7 +378,7 @@ func (b *bench) ends(op string, call func() error) error {
 	go func() { ended <- call() }()
 	select {
 	case err := <-ended:
-		b.judge(op, err)
+		b.checkError(op, err)
 		return err
 	case <-time.After(promptly):
 		b.Fatalf("%s was still under way %v after its context had ended", op, promptly)

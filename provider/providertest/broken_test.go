@@ -63,7 +63,7 @@ func (p *broken) List(ctx context.Context) ([]provider.Instance, error) {
 	return p.list(ctx)
 }
 
-// current returns the instance of that name, whoever owns it.
+// current returns the instance of that name, of any owner.
 func (p *broken) current(name string) provider.Instance {
 	p.memory.mu.Lock()
 	defer p.memory.mu.Unlock()
@@ -711,7 +711,7 @@ var brokenChecks = []struct {
 	{"a wait that no context ends", "check-hangs", func(_ *broken, check checkFunc) checkFunc {
 		return func(ctx context.Context) []provider.TargetStatus { return check(context.WithoutCancel(ctx)) }
 	}},
-	{"ready when nobody answered", "check-hangs", eachEdited(func(v *provider.TargetStatus) { v.Ready, v.Reason = true, "" })},
+	{"ready without an answer", "check-hangs", eachEdited(func(v *provider.TargetStatus) { v.Ready, v.Reason = true, "" })},
 	{"another word for a timeout", "check-hangs", eachEdited(func(v *provider.TargetStatus) {
 		if !v.Ready {
 			v.Reason = "Slow"

@@ -4,14 +4,14 @@ package providertest
 func cases() []testCase {
 	return []testCase{
 		{"plan", "Plan is pure: it answers the same ID each time, another for each name, and it is the one that Create returns", plan},
-		{"plan-refuses", "Plan names what a request lacks or what cannot be honoured, as a permanent MissingField or UnsupportedField, and Create refuses it too", planRefuses},
+		{"plan-refuses", "Plan names a missing or unsupported field, as a permanent MissingField or UnsupportedField, and Create refuses it too", planRefuses},
 
 		{"create", "Create makes an instance with the marks and an incarnation, and Get sees it run at an address", create},
-		{"create-twice", "Create meets the instance that an earlier one made", createTwice},
+		{"create-twice", "Create returns the instance that an earlier one made", createTwice},
 		{"create-at-once", "the name is unique at every moment: creates at once make one instance", createAtOnce},
-		{"create-meets-other-hash", "Create returns the instance that it meets with that one's own hash, and leaves it alone", createMeetsOtherHash},
+		{"create-meets-other-hash", "Create returns an existing instance with its own hash, and leaves it alone", createMeetsOtherHash},
 		{"create-fails", "after a create that had no effect, Get says NotFound and the next Create makes the instance", createFails},
-		{"create-unanswered", "after half a create the next Create meets what the first one made", createUnanswered},
+		{"create-unanswered", "after an unanswered create the next Create returns what the first one made", createUnanswered},
 		{"create-foreign-fleet", "the instance of another fleet under our name is a permanent NameTaken for Create, and not there for Get, Delete and List", createForeignFleet},
 		{"create-other-uid", "the instance of another proxy under our name is a permanent NameTaken for Create, and not there for Get and Delete", createOtherUID},
 		{"create-unmarked", "an instance without marks under our name is a permanent NameTaken for Create, and not there for Get, Delete and List", createUnmarked},

@@ -40,7 +40,7 @@ func (b *bench) check(ctx context.Context) map[string]provider.TargetStatus {
 	defer stop()
 	select {
 	case verdicts := <-answer:
-		return b.judgeVerdicts(verdicts)
+		return b.checkVerdicts(verdicts)
 	case <-late:
 		b.Errorf("Check was still under way %v after its context had ended", promptly)
 		return nil
@@ -55,8 +55,8 @@ func (b *bench) checkNow() map[string]provider.TargetStatus {
 	return b.check(ctx)
 }
 
-// judgeVerdicts looks at the form of what a Check returned.
-func (b *bench) judgeVerdicts(verdicts []provider.TargetStatus) map[string]provider.TargetStatus {
+// checkVerdicts checks the form of a Check's result.
+func (b *bench) checkVerdicts(verdicts []provider.TargetStatus) map[string]provider.TargetStatus {
 	b.Helper()
 	byTarget := map[string]provider.TargetStatus{}
 	for _, v := range verdicts {
@@ -85,7 +85,7 @@ func names(verdicts map[string]provider.TargetStatus) []string {
 	return slices.Sorted(maps.Keys(verdicts))
 }
 
-// wantTargets says that a check has the same targets as one before.
+// wantTargets checks that a check has the same targets as one before.
 func (b *bench) wantTargets(before, now map[string]provider.TargetStatus) {
 	b.Helper()
 	if diff := cmp.Diff(names(before), names(now)); diff != "" {
@@ -93,7 +93,7 @@ func (b *bench) wantTargets(before, now map[string]provider.TargetStatus) {
 	}
 }
 
-// wantReady says that all targets are ready.
+// wantReady checks that all targets are ready.
 func (b *bench) wantReady(verdicts map[string]provider.TargetStatus) {
 	b.Helper()
 	for _, name := range names(verdicts) {

@@ -114,8 +114,7 @@ func lagRestart(b *bench) {
 	b.staysAlone(in)
 }
 
-// staysAlone says that in is the one instance of our fleet, also when reads no longer lag behind what was made before. A count at the
-// backend does not lag, and then says so at once.
+// staysAlone checks that in remains the fleet's only instance after reads have caught up. With Harness.Count there is no need to wait.
 func (b *bench) staysAlone(in provider.Instance) {
 	b.Helper()
 	b.listsOnly(in)

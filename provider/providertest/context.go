@@ -35,7 +35,7 @@ func deadlinePassed(b *bench) {
 	b.sendsNothing(ctx, provider.ErrTransient)
 }
 
-// sendsNothing says that calls with a context that has ended fail with that class and change nothing.
+// sendsNothing checks that calls with a context that has ended fail with that class and change nothing.
 func (b *bench) sendsNothing(ctx context.Context, class provider.Class) {
 	b.Helper()
 	in, r := b.mustCreate(b.request()), b.request()
@@ -79,12 +79,12 @@ func withoutRun(b *bench) {
 	b.endByContext(in, "before Run")
 }
 
-// endByContext says that calls end soon after their context, whatever they return.
+// endByContext checks that calls end soon after their context, whatever they return.
 func (b *bench) endByContext(in provider.Instance, when string) {
 	b.Helper()
 	b.Logf("Calls %s", when)
 	r := b.request()
-	b.note(func(c census) { c.allow(r.Name); c.doubt(refOf(in)) })
+	b.note(func(c expected) { c.allow(r.Name); c.mayVanish(refOf(in)) })
 	for _, c := range b.calls(r, in) {
 		ctx, cancel := context.WithTimeout(b.Context(), 2*pollEvery)
 		_ = b.ends(c.op, func() error { return c.do(ctx) })

@@ -20,7 +20,7 @@ func create(b *bench) {
 		b.Errorf("the instance is Running without a host")
 	}
 	if in.Port < 0 || in.Port > 65535 || (in.Port == 0 && r.Port == 0) {
-		b.Errorf("the instance has the port %d, and the request %d: nobody knows where it listens", in.Port, r.Port)
+		b.Errorf("the instance has the port %d, and the request %d: its port is unknown", in.Port, r.Port)
 	}
 	if age := time.Since(in.Created); !in.Created.IsZero() && (age < -time.Hour || age > time.Hour) {
 		b.Errorf("an instance made just now says it was made at %v", in.Created)
@@ -42,14 +42,14 @@ func createTwice(b *bench) {
 	b.onlyOne(in)
 }
 
-// onlyOne says that in is the one instance of our fleet.
+// onlyOne checks that in is the one instance of our fleet.
 func (b *bench) onlyOne(in provider.Instance) {
 	b.Helper()
 	b.stays(in)
 	b.listsOnly(in)
 }
 
-// listsOnly says that List comes to have in and nothing else.
+// listsOnly waits until List returns only in.
 func (b *bench) listsOnly(in provider.Instance) {
 	b.Helper()
 	b.eventually("List has the one instance and no other", func() error {
@@ -92,7 +92,7 @@ func createFails(b *bench) {
 	b.onlyOne(b.mustCreate(b.again(r)))
 }
 
-// retried says whether a provider got over a fault by itself, which it may. Else the error is to be transient.
+// retried reports whether the provider recovered from a fault by itself, which is allowed. Otherwise err must be transient.
 func (b *bench) retried(err error) bool {
 	b.Helper()
 	if err != nil && provider.ClassOf(err) != provider.ErrTransient {

@@ -65,12 +65,12 @@ func deleteUnread(b *bench) {
 		b.Errorf("Delete without an incarnation and without the right to read returned %v, want a permanent error", err)
 	}
 	_ = b.delete(refOf(old)) // late, and may be refused
-	b.note(func(c census) { c.expect(refOf(next)) })
+	b.note(func(c expected) { c.expect(refOf(next)) })
 	b.wantCount()
 	if err := b.delete(refOf(other)); err != nil {
 		b.Errorf("Delete of a known incarnation without the right to read returned %v, want nil", err)
 	}
-	b.note(func(c census) { c.forget(refOf(other)) })
+	b.note(func(c expected) { c.forget(refOf(other)) })
 }
 
 func deleteFails(b *bench) {

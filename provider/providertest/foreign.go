@@ -46,7 +46,7 @@ func (b *bench) plant(r provider.Request) {
 	b.Helper()
 	if b.Plant != nil {
 		b.Plant(b.TB, r)
-		b.note(func(c census) { c[r.Name] = true })
+		b.note(func(c expected) { c[r.Name] = true })
 		return
 	}
 	if !b.Outlives {
@@ -57,7 +57,7 @@ func (b *bench) plant(r provider.Request) {
 	b.open(ours)
 }
 
-// notOurs says that the instance under the name of r is not treated as ours, by any method, and stays.
+// notOurs checks that the instance under the name of r is not treated as ours, by any method, and stays.
 func (b *bench) notOurs(r provider.Request) {
 	b.Helper()
 	ref := b.planned(r)
@@ -78,7 +78,7 @@ func (b *bench) notOurs(r provider.Request) {
 	taken()
 }
 
-// notListed says that List has nothing under the ID of r.
+// notListed checks that List has nothing under the ID of r.
 func (b *bench) notListed(r provider.Request) {
 	b.Helper()
 	if in, ok := b.mustList()[b.planned(r).ID]; ok {

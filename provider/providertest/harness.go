@@ -7,43 +7,35 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Harness is one backend, made for one case, and what the suite may do with it. What a harness has to clean up it leaves
-// to t.Cleanup.
+// Harness gives the suite access to a backend that was created for one case. Register its cleanup with t.Cleanup.
 type Harness struct {
-	// Open opens the provider over this backend for the fleet of that identity. It may be called again: after a restart,
-	// and for another fleet. Only one is in use at a time: the suite ends the Run of the last one, if it is a
-	// [provider.Runner], before it opens the next. Required.
+	// Open opens the provider on this backend for a fleet ID. The suite calls it again to simulate a restart or another fleet, after it
+	// has ended the Run of the previous provider. Required.
 	Open func(t testing.TB, fleet string) provider.Provider
 
-	// Request returns what a valid instance is made from: placement, port, cloud-init and credentials, as far as the
-	// provider can honour them. It is called for each instance; name, marks and token are the suite's. Secrets are at least
-	// 12 characters long and occur in nothing else, for the suite looks for them in all that the provider returns.
-	// Required.
+	// Request returns a valid request with the placement, port, cloud-init and credentials that the provider supports. The suite calls it
+	// per instance and sets name, marks and token. Secrets must be unique and at least 12 characters long, because the suite searches all
+	// results for them. Required.
 	Request func() provider.Request
 
-	// Outlives says that instances are there when the provider is opened again. Where it is false, they must be gone.
+	// Outlives reports whether instances survive reopening the provider. If false, they must be gone.
 	Outlives bool
 
-	// Settle is how long the suite polls for what need not be true at once: until an instance runs, is gone, or is seen.
-	// Defaults to 10 seconds.
+	// Settle is how long the suite waits for an instance to appear, run or disappear. Defaults to 10 seconds.
 	Settle time.Duration
 
-	// Refused holds edits that make a valid request one that Plan must refuse, each under the name of the field, which the
-	// error must contain. Defaults to none.
+	// Refused maps field names to edits that Plan must refuse with an error that contains the name. Defaults to none.
 	Refused map[string]func(*provider.Request)
 
-	// Plant puts an instance into the backend as somebody else would, with the name and the marks of r; zero marks stand
-	// for an instance that bears none. Defaults to opening the provider for the other fleet and creating it there, which
-	// takes a backend that outlives it and cannot make one without marks.
+	// Plant creates a foreign instance with the name and marks of r; zero marks mean none. Defaults to creating it through the provider of
+	// another fleet, which requires Outlives and cannot omit marks.
 	Plant func(t testing.TB, r provider.Request)
 
-	// Inject disturbs the backend until the end of the case, and says whether it can do that. Defaults to a backend that
-	// cannot be disturbed.
+	// Inject injects a fault and reports whether the backend supports it. Defaults to supporting none.
 	Inject func(f Fault) bool
 
-	// Count returns how many instances the backend has at this moment, whatever their marks and states. It asks the backend itself,
-	// past the provider and without a lag. The suite compares it after each case with the instances that must be there, so a second
-	// instance of one name is found also where no list shows it. Defaults to nil: the suite then counts nothing.
+	// Count returns the current number of instances, with any marks and state, directly from the backend and without lag. The suite checks
+	// it after each case, which finds duplicates that no list shows. Defaults to no such check.
 	Count func(t testing.TB) int
 }
 
@@ -69,7 +61,7 @@ const (
 	CheckFails Fault = "check fails"
 	// Hangs: from now on all calls are accepted, have no effect and are never answered.
 	Hangs Fault = "hangs"
-	// Lags: from now on reads answer what was true a while ago, which is less than half of Settle.
+	// Lags: from now on reads return stale results, by less than half of Settle.
 	Lags Fault = "lags"
 	// GetRefused: from now on the provider has no right to read instances, and still has the right to delete them.
 	GetRefused Fault = "get refused"

@@ -15,8 +15,8 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Memory is a backend in memory, for tests. Its instances run at once, at an address where nothing listens, and go at
-// once, and the absence of one is settled at once. It takes all of the [Fault] values. Its zero value is empty and ready.
+// Memory is an in-memory backend for tests. Its instances start and disappear immediately, nothing listens at their address, and their
+// absence is settled at once. It supports every [Fault]. The zero value is ready to use.
 type Memory struct {
 	mu        sync.Mutex
 	instances map[string]provider.Instance // by name
@@ -30,7 +30,7 @@ type Memory struct {
 	past      []snapshot
 }
 
-// snapshot is what was true until a moment.
+// snapshot is the set of instances before a change.
 type snapshot struct {
 	until     time.Time
 	instances map[string]provider.Instance
@@ -82,14 +82,14 @@ func memoryRequest() provider.Request {
 // Open returns a provider of this backend for one fleet. Any number may be in use at once.
 func (m *Memory) Open(fleet string) provider.Provider { return memoryProvider{m, fleet} }
 
-// Plant makes an instance as somebody else would, with whatever marks.
+// Plant creates an instance with any marks, bypassing the provider.
 func (m *Memory) Plant(r provider.Request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.insert(r)
 }
 
-// Inject disturbs the backend. It always can.
+// Inject injects a fault. It always reports true.
 func (m *Memory) Inject(f Fault) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,7 +136,7 @@ func (m *Memory) remove(name string) {
 	delete(m.instances, name)
 }
 
-// remember keeps what is true until now for reads that lag. The caller holds the mutex and is about to change it.
+// remember takes a snapshot for lagging reads before a change. The caller holds the mutex.
 func (m *Memory) remember() {
 	if m.instances == nil {
 		m.instances = map[string]provider.Instance{}
@@ -172,8 +172,8 @@ func (m *Memory) readable(op string) error {
 	return &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: "Forbidden", Err: errors.New("instances cannot be read")}
 }
 
-// strikes says whether a fault hits this call. The caller holds the mutex.
-func (m *Memory) strikes(f Fault) bool {
+// takeFault reports whether a fault hits this call. The caller holds the mutex.
+func (m *Memory) takeFault(f Fault) bool {
 	hit := m.pending[f]
 	delete(m.pending, f)
 	return hit
@@ -238,7 +238,7 @@ func (p memoryProvider) Create(ctx context.Context, r provider.Request) (provide
 		return provider.Instance{}, err
 	}
 	defer p.backend.mu.Unlock()
-	if p.backend.strikes(CreateFails) {
+	if p.backend.takeFault(CreateFails) {
 		return provider.Instance{}, trouble("create")
 	}
 	in, there := p.backend.instances[r.Name]
@@ -248,10 +248,10 @@ func (p memoryProvider) Create(ctx context.Context, r provider.Request) (provide
 	case p.backend.unread:
 		return provider.Instance{}, p.backend.readable("create")
 	case in.Marks.Fleet != p.fleet || in.Marks.UID != r.Marks.UID:
-		err := fmt.Errorf("%s belongs to somebody else", in.ID)
+		err := fmt.Errorf("%s has another owner", in.ID)
 		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrPermanent, Reason: provider.NameTaken, Err: err}
 	}
-	if p.backend.strikes(CreateUnanswered) {
+	if p.backend.takeFault(CreateUnanswered) {
 		return provider.Instance{}, trouble("create")
 	}
 	return p.backend.shown(in), nil
@@ -262,7 +262,7 @@ func (p memoryProvider) Get(ctx context.Context, ref provider.Ref) (provider.Ins
 		return provider.Instance{}, err
 	}
 	defer p.backend.mu.Unlock()
-	if p.backend.strikes(GetFails) {
+	if p.backend.takeFault(GetFails) {
 		return provider.Instance{}, trouble("get")
 	}
 	if err := p.backend.readable("get"); err != nil {
@@ -280,7 +280,7 @@ func (p memoryProvider) Delete(ctx context.Context, ref provider.Ref) error {
 		return err
 	}
 	defer p.backend.mu.Unlock()
-	if p.backend.strikes(DeleteFails) {
+	if p.backend.takeFault(DeleteFails) {
 		return trouble("delete")
 	}
 	err := p.backend.readable("delete")
@@ -291,7 +291,7 @@ func (p memoryProvider) Delete(ctx context.Context, ref provider.Ref) error {
 	if there && (err != nil || p.owns(in, ref)) && (ref.Incarnation == "" || ref.Incarnation == in.Incarnation) {
 		p.backend.remove(nameOf(ref))
 	}
-	if p.backend.strikes(DeleteUnanswered) {
+	if p.backend.takeFault(DeleteUnanswered) {
 		return trouble("delete")
 	}
 	return nil
@@ -302,7 +302,7 @@ func (p memoryProvider) List(ctx context.Context) ([]provider.Instance, error) {
 		return nil, err
 	}
 	defer p.backend.mu.Unlock()
-	if p.backend.strikes(ListFails) {
+	if p.backend.takeFault(ListFails) {
 		return nil, trouble("list")
 	}
 	if err := p.backend.readable("list"); err != nil {

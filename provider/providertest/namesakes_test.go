@@ -102,13 +102,13 @@ func (p *namesakes) Create(ctx context.Context, r provider.Request) (provider.In
 	return named(in, id), err
 }
 
-// find returns all instances of a name, whoever owns them, the oldest first.
+// find returns all instances of a name, of any owner, the oldest first.
 func (p *namesakes) find(ctx context.Context, op string, ref provider.Ref) ([]provider.Instance, error) {
 	if err := p.backend.enter(ctx, op); err != nil {
 		return nil, err
 	}
 	defer p.backend.mu.Unlock()
-	if op == "get" && p.backend.strikes(GetFails) {
+	if op == "get" && p.backend.takeFault(GetFails) {
 		return nil, trouble(op)
 	}
 	if err := p.backend.readable(op); err != nil {

@@ -18,7 +18,7 @@ type testCase struct {
 }
 
 func (c testCase) run(t testing.TB, h Harness) {
-	b := &bench{TB: t, Harness: h.withDefaults(), census: census{}}
+	b := &bench{TB: t, Harness: h.withDefaults(), expected: expected{}}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("What was expected: %s.", c.explanation)

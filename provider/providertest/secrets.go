@@ -37,6 +37,6 @@ func secrets(b *bench) {
 	ctx, cancel := context.WithCancel(b.Context())
 	cancel()
 	for _, c := range b.calls(b.request(), in) {
-		b.judge(c.op, c.do(ctx))
+		b.checkError(c.op, c.do(ctx))
 	}
 }

@@ -56,7 +56,7 @@ func (s *Server) handle(pattern, method string, answer func(call) (proto.Message
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		c := call{Request: r, method: method, body: body, fault: s.strike(method), now: time.Now()}
+		c := call{Request: r, method: method, body: body, fault: s.takeFault(method), now: time.Now()}
 		switch {
 		case c.fault.Hang:
 			hangs(r.Context(), 0)
@@ -121,7 +121,7 @@ func permissionFor(method string) string {
 	return "compute." + strings.NewReplacer("aggregatedList", "list", "insert", "create").Replace(method)
 }
 
-// refuse returns the answer to a request that lacks a permission, or nil.
+// refuse returns the error response if the permission is denied, or nil.
 func (s *Server) refuse(c call, permission string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +142,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) token(w http.ResponseWriter, r *http.Request) {
-	fault := s.strike("token")
+	fault := s.takeFault("token")
 	if fault.Status != 0 {
 		writeBody(w, fault.Status, []byte(fault.Body))
 		return
@@ -179,7 +179,7 @@ func (s *Server) get(c call) (proto.Message, error) {
 	return m.show(s, at), nil
 }
 
-// delete begins a deletion. It never lags: what changes is the truth.
+// delete begins a deletion. Unlike reads, it never lags.
 func (s *Server) delete(c call) (proto.Message, error) {
 	zone := c.PathValue("zone")
 	s.mu.Lock()
@@ -201,7 +201,7 @@ func (s *Server) delete(c call) (proto.Message, error) {
 
 var uuid = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[1-5][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 
-// insert begins the making of a machine.
+// insert begins to create a machine.
 func (s *Server) insert(c call) (proto.Message, error) {
 	if c.fault.Late > 0 {
 		hangs(context.WithoutCancel(c.Context()), c.fault.Late) // it takes effect although its caller has gone
@@ -239,7 +239,7 @@ func (s *Server) insert(c call) (proto.Message, error) {
 
 // begin makes the machine and its operation. The caller holds the mutex.
 func (s *Server) begin(c call, zone, requestID string, vm *computepb.Instance, now time.Time) *operation {
-	s.dress(vm)
+	s.assignAddresses(vm)
 	m := &Machine{Zone: zone, Name: vm.GetName(), ID: s.nextID(), Resource: vm, Created: now,
 		Seen: now.Add(c.fault.Hidden), Runs: now.Add(s.config.Boot)}
 	op := &operation{id: s.nextID(), kind: "insert", zone: zone, target: m.Name, targetID: m.ID, requestID: requestID,
@@ -267,7 +267,7 @@ func (s *Server) read(c call, zone string) (*computepb.Instance, error) {
 	if err := protojson.Unmarshal(c.body, vm); err != nil {
 		return nil, badRequest("Invalid JSON payload received. %v", err)
 	}
-	if err := judge(vm, zone); err != nil {
+	if err := validate(vm, zone); err != nil {
 		return nil, err
 	}
 	if len(vm.GetDisks()[0].GetInitializeParams().GetLabels()) > 0 {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// disk is a boot disk in all of its life.
+// disk is a boot disk with its history.
 type disk struct {
 	zone, name string
 	id         uint64

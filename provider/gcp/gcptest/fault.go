@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// Fault is something that goes wrong with one request.
+// Fault describes a failure to inject into requests.
 type Fault struct {
 	// Method is which requests it hits, such as "instances.insert". Defaults to all.
 	Method string
@@ -44,7 +44,7 @@ type Fault struct {
 	LeavesDisk bool
 }
 
-// Inject lets something go wrong.
+// Inject adds a fault.
 func (s *Server) Inject(f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,15 +54,15 @@ func (s *Server) Inject(f Fault) {
 	s.faults = append(s.faults, &f)
 }
 
-// Heal takes all faults back, the lag, the status that is shown instead of RUNNING, and denied permissions.
+// Heal removes all faults, the lag, the status override and denied permissions.
 func (s *Server) Heal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.faults, s.lag, s.unreached, s.denied, s.status = nil, 0, map[string]bool{}, map[string]bool{}, ""
 }
 
-// strike returns the fault that hits this request, or one that does nothing.
-func (s *Server) strike(method string) Fault {
+// takeFault returns the fault that hits this request, or one that does nothing.
+func (s *Server) takeFault(method string) Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[method]++
@@ -114,7 +114,7 @@ func (f Fault) failStatus() int32 {
 	return int32(f.FailStatus)
 }
 
-// problem is an answer that says no.
+// problem is an error response.
 type problem struct {
 	status  int
 	reason  string

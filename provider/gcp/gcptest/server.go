@@ -13,14 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Config says what the cloud is like. Its zero value is ready.
+// Config configures a [Server]. The zero value is ready to use.
 type Config struct {
 	// Project is the only one. Defaults to "test-project".
 	Project string
 	// Zones are those that exist. Defaults to us-central1-a, -b and europe-west1-b.
 	Zones []string
-	// Boot is how long a machine takes to run, Insert how long the operation that makes it goes on, and Stop how long a machine
-	// takes to go. They default to nothing.
+	// Boot, Insert and Stop are the durations of a machine's start, its insert operation and its deletion. They default to zero.
 	Boot, Insert, Stop time.Duration
 	// Linger is how long a machine that is being deleted still shows the status that it had. Defaults to nothing.
 	Linger time.Duration
@@ -62,7 +61,7 @@ func New(c Config) *Server {
 	return s
 }
 
-// Machine is a virtual machine in all of its life. A moment that has not come is zero.
+// Machine is a virtual machine with its history. The time of an event that has not happened is zero.
 type Machine struct {
 	Zone, Name string
 	ID         uint64
@@ -76,7 +75,7 @@ type Machine struct {
 	Gone       time.Time
 }
 
-// there says whether a machine is there at a moment.
+// there reports whether a machine is there at a moment.
 func (m *Machine) there(at time.Time) bool {
 	return !m.Created.After(at) && (m.Gone.IsZero() || m.Gone.After(at))
 }
@@ -86,7 +85,7 @@ func (m *Machine) leave(deleted, stopping, gone time.Time) {
 	m.Deleted, m.Stopping, m.Gone = deleted, stopping, gone
 }
 
-// seen says whether reads see a machine at a moment.
+// seen reports whether reads see a machine at a moment.
 func (m *Machine) seen(at time.Time) bool { return m.there(at) && !m.Seen.After(at) }
 
 // Status is the machine's at a moment, "" when it is not there.
@@ -129,7 +128,7 @@ func (m *Machine) show(s *Server, at time.Time) *computepb.Instance {
 	return vm
 }
 
-// operation is what becomes of an insert or a delete.
+// operation is the progress of an insert or a delete.
 type operation struct {
 	id        uint64
 	kind      string // insert or delete
@@ -192,7 +191,7 @@ func (s *Server) find(zone, name string, wanted func(*Machine, time.Time) bool, 
 	return nil
 }
 
-// History returns all machines that there ever were, in the order of their making.
+// History returns all machines, including deleted ones, in order of creation.
 func (s *Server) History() []Machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,17 +209,17 @@ func (s *Server) Requests() map[string]int {
 	return maps.Clone(s.counts)
 }
 
-// Plant makes a machine as somebody else would, which runs at once.
+// Plant creates a running machine, bypassing the API.
 func (s *Server) Plant(zone string, vm *computepb.Instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	vm = proto.CloneOf(vm)
-	s.dress(vm)
+	s.assignAddresses(vm)
 	s.machines = append(s.machines, &Machine{Zone: zone, Name: vm.GetName(), ID: cmp.Or(vm.GetId(), s.nextID()), Resource: vm, Created: now, Runs: now})
 }
 
-// Preempt takes a spot machine away: it is TERMINATED from now on. It says whether the machine was there.
+// Preempt takes a spot machine away: it is TERMINATED from now on. It reports whether the machine was there.
 func (s *Server) Preempt(zone, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,7 +230,7 @@ func (s *Server) Preempt(zone, name string) bool {
 	return m != nil
 }
 
-// Vanish lets a machine be gone at once, as if somebody had deleted it elsewhere. It says whether the machine was there.
+// Vanish removes a machine immediately, as if an operator had deleted it. It reports whether the machine existed.
 func (s *Server) Vanish(zone, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,14 +241,14 @@ func (s *Server) Vanish(zone, name string) bool {
 	return m != nil
 }
 
-// Lag lets reads answer from now on what was true that long ago.
+// Lag makes reads return the state of d ago.
 func (s *Server) Lag(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lag = d
 }
 
-// Unreachable lets lists lack these zones from now on, and no others.
+// Unreachable sets the zones that lists omit.
 func (s *Server) Unreachable(zones ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -275,8 +274,8 @@ func (s *Server) ShowStatus(status string) {
 	s.status = status
 }
 
-// dress gives a machine the addresses that it will show when it runs. The caller holds the mutex.
-func (s *Server) dress(vm *computepb.Instance) {
+// assignAddresses gives a machine the addresses that it will show when it runs. The caller holds the mutex.
+func (s *Server) assignAddresses(vm *computepb.Instance) {
 	n := s.ids + 1
 	octets := strconv.FormatUint(n/250%250, 10) + "." + strconv.FormatUint(n%250+1, 10)
 	external := "198.18." + octets

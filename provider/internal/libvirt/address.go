@@ -16,7 +16,7 @@ const (
 	ARP   = "arp"   // what the host's neighbour table has
 )
 
-// sources are libvirt's numbers of them.
+// sourceNumber returns libvirt's constant for an address source.
 func sourceNumber(name string) (golibvirt.DomainInterfaceAddressesSource, bool) {
 	switch name {
 	case Lease:
@@ -29,9 +29,9 @@ func sourceNumber(name string) (golibvirt.DomainInterfaceAddressesSource, bool) 
 	return 0, false
 }
 
-// Address asks the sources in their order for an address of a domain that runs. A source that fails is none that knows; what they
-// all said is in the text when none knew one. The error is that of the connection.
-func (c *Conn) Address(ctx context.Context, d Domain, sources []string) (_ netip.Addr, silence string, _ error) {
+// Address returns the first address that the sources report for a running domain. If none has one, the string holds each source's
+// answer. Only a connection failure is an error.
+func (c *Conn) Address(ctx context.Context, d Domain, sources []string) (_ netip.Addr, answers string, _ error) {
 	var said []string
 	for _, name := range sources {
 		number, _ := sourceNumber(name)

@@ -26,7 +26,7 @@ func TestAppArmorProfile(t *testing.T) {
 	image := shell(t, host, "ls "+pool+" | grep "+imagePrefix+" | grep -v "+complete)
 	for name, as := range map[string]string{
 		"reads images":        "",
-		"reads no image file": "setpriv --reuid=nobody --clear-groups ",
+		"reads no image file": "setpriv --reuid=65534 --clear-groups ",
 	} {
 		t.Run(name, func(t *testing.T) {
 			profile := shell(t, host, fmt.Sprintf("virsh dumpxml --inactive --security-info %s | %s%s --create --dryrun --uuid libvirt-$(virsh domuuid %[1]s) 2>&1",

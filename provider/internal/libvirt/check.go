@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// CheckAll has all hosts judged at once.
+// CheckAll checks all hosts concurrently.
 func (p *Provider) CheckAll(judge func(host string) provider.TargetStatus) []provider.TargetStatus {
 	all := make([]provider.TargetStatus, len(p.config.Hosts))
 	var group sync.WaitGroup
@@ -22,7 +22,7 @@ func (p *Provider) CheckAll(judge func(host string) provider.TargetStatus) []pro
 	return all
 }
 
-// CheckHost says over a connection to a host whether machines could be made there.
+// CheckHost checks over c whether machines can be created on a host.
 func (p *Provider) CheckHost(ctx context.Context, c *Conn, host string) provider.TargetStatus {
 	h := p.hosts[host]
 	hostname, err := c.Hostname(ctx)
@@ -48,7 +48,7 @@ func (p *Provider) CheckHost(ctx context.Context, c *Conn, host string) provider
 	return status
 }
 
-// Unready is the verdict on a host that could not be asked.
+// Unready returns the status of a host whose check failed with err.
 func (p *Provider) Unready(ctx context.Context, host string, err error) provider.TargetStatus {
 	status := provider.TargetStatus{Target: host, Reason: provider.Timeout, Message: "the host did not answer in time"}
 	if ctx.Err() != nil {

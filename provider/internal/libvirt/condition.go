@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Condition is what a domain does, and libvirt's number for why, whose meaning depends on it.
+// Condition is a domain's state with libvirt's reason code, whose meaning depends on the state.
 type Condition struct {
 	State  golibvirt.DomainState
 	Reason int32
@@ -26,14 +26,14 @@ const (
 	NoAddress  = "NoAddress" // it runs, and no address of it is known yet
 )
 
-// halfMade says whether a domain was defined and never ran, because whoever defined it did not come to start it, or could not.
-func (c Condition) halfMade() bool {
+// neverStarted reports whether a domain is defined but its start failed or was not attempted.
+func (c Condition) neverStarted() bool {
 	reason := golibvirt.DomainShutoffReason(c.Reason)
 	return c.State == golibvirt.DomainShutoff && (reason == golibvirt.DomainShutoffUnknown || reason == golibvirt.DomainShutoffFailed)
 }
 
-// describe puts a condition into an instance. Running is still without an address. A state that does not say whether the domain runs is
-// Running with a reason: an address decides.
+// describe sets the state, reason and message of in. An unknown state is Running with a reason; the caller changes Running to
+// Provisioning if there is no address.
 func (c Condition) describe(in *provider.Instance) {
 	set := func(state provider.State, reason, message string) {
 		in.State, in.Reason, in.Message = state, reason, message
@@ -49,8 +49,8 @@ func (c Condition) describe(in *provider.Instance) {
 		set(provider.Stopped, Crashed, "the machine has crashed")
 	case golibvirt.DomainShutoff, golibvirt.DomainShutdown:
 		switch {
-		case c.halfMade():
-			set(provider.Stopped, NotStarted, "the machine was not started, or the host was started anew")
+		case c.neverStarted():
+			set(provider.Stopped, NotStarted, "the machine was not started, or the host was restarted")
 		case golibvirt.DomainShutoffReason(c.Reason) == golibvirt.DomainShutoffCrashed && c.State == golibvirt.DomainShutoff:
 			set(provider.Stopped, Crashed, "the machine has crashed")
 		default:
@@ -71,7 +71,7 @@ func (c Condition) describePaused(set func(provider.State, string, string)) {
 		// Libvirt resumes these itself. Stopped would make the fleet delete a machine during its backup.
 		set(provider.Running, Paused, "libvirt has paused the machine for a snapshot, a dump or a migration")
 	case golibvirt.DomainPausedIoerror:
-		set(provider.Stopped, DiskFull, "the machine was paused when its disk could not be written to: look at the free space of the host's pool")
+		set(provider.Stopped, DiskFull, "the machine was paused when its disk could not be written to: check the free space of the host's pool")
 	default:
 		set(provider.Stopped, Paused, "the machine is paused")
 	}

@@ -14,71 +14,70 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Config is what the fleet's configuration says about a provider of virtual machines.
+// Config holds the settings of a libvirt provider.
 type Config struct {
 	// Hosts are the hypervisors. At least one is required.
 	Hosts []HostConfig `json:"hosts"`
-	// Images are the disks that machines begin with. At least one is required.
+	// Images are the base disks of machines. At least one is required.
 	Images []Image `json:"images"`
 	// MachineTypes are the sizes of machines. At least one is required.
 	MachineTypes []MachineType `json:"machineTypes"`
-	// DomainTypes are the ways to run a machine, the best one first: the first that a host offers is taken. "kvm" is hardware
-	// virtualisation, "qemu" is emulation, which is slow. Defaults to "kvm" alone.
+	// DomainTypes lists domain types in order of preference: "kvm" for hardware virtualisation, "qemu" for slow emulation. Defaults to
+	// "kvm" alone.
 	DomainTypes []string `json:"domainTypes,omitempty"`
-	// AddressSources say who is asked for a machine's address, in this order: "lease" is the DHCP server of a libvirt network,
-	// "agent" the guest agent, "arp" the host's neighbour table. Defaults to the provider's own order.
+	// AddressSources lists where to find a machine's address, in order: "lease" is the DHCP server of a libvirt network, "agent" the guest
+	// agent, "arp" the host's neighbour table. Defaults to the provider's own order.
 	AddressSources []string `json:"addressSources,omitempty"`
-	// Proxy says who sets up the proxy in a machine: "squid" is this provider, through vendor-data; "none" is the image, or the
-	// user's cloud-init, and then credentials are theirs to set up as well. Defaults to "squid".
+	// Proxy is "squid" to set up the proxy through vendor-data, or "none" if the image or the user's cloud-init sets it up, including its
+	// credentials. Defaults to "squid".
 	Proxy string `json:"proxy,omitempty"`
-	// AllowedClients are the networks that may use the proxies. Defaults to everybody who knows the password; required for
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
 	// proxies without one.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
-	// AllowedDestinations are the private networks that proxies may lead to. Defaults to none.
+	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`
-	// AllowMailPorts lets proxies lead to the ports that take mail: 25, 465 and 587. Defaults to false.
+	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 }
 
 // HostConfig is one hypervisor.
 type HostConfig struct {
-	// Name is what proxies call it by, as their placement.zone: letters, digits, '-' and '_'. It is part of the IDs of instances
-	// and must stay. Required.
+	// Name is the value of placement.zone: letters, digits, '.', '-' and '_'. It is part of instance IDs and must not change. Required.
 	Name string `json:"name"`
 	// Address is that of its SSH server. The port defaults to 22. Required.
 	Address string `json:"address"`
-	// User is who logs in there. Required.
+	// User is the SSH user. Required.
 	User string `json:"user"`
 	// KeyFile is the path of the user's private key, which has no passphrase. Required.
 	KeyFile string `json:"keyFile"`
-	// KnownHostsFile is the path of a file with the host's keys, as OpenSSH has it. Required.
+	// KnownHostsFile is the path of an OpenSSH known_hosts file. Required.
 	KnownHostsFile string `json:"knownHostsFile"`
-	// Pool is the storage pool for images, disks and seeds of machines that are yet to be made. Defaults to "default".
+	// Pool is the storage pool for the images, disks and seeds of new machines. Defaults to "default".
 	Pool string `json:"pool,omitempty"`
 	// Network is the libvirt network that machines are connected to. Defaults to "default".
 	Network string `json:"network,omitempty"`
 	// Socket is the path of libvirtd's socket. Defaults to "/var/run/libvirt/libvirt-sock".
 	Socket string `json:"socket,omitempty"`
-	// URI is what libvirtd is asked for. Defaults to "qemu:///system".
+	// URI is the libvirt connection URI. Defaults to "qemu:///system".
 	URI string `json:"uri,omitempty"`
 }
 
-// Image is a disk that machines begin with: qcow2 or raw, of a system with cloud-init.
+// Image is a base disk, qcow2 or raw, of a system with cloud-init.
 type Image struct {
-	// Name is what proxies call it by, as their placement.image. Required.
+	// Name is the value of placement.image. Required.
 	Name string `json:"name"`
-	// URL is where the fleet gets it from: http or https. Of what it asks for, a token in its query say, nothing is ever shown, and
-	// nothing of where its server leads but the host. Required.
+	// URL is the http or https source of the image. It may hold a token: messages show only its host, and only the host of a redirect.
+	// Required.
 	URL string `json:"url"`
 	// SHA256 is that of the file, in hexadecimal. Required.
 	SHA256 string `json:"sha256"`
-	// Firmware is what boots it: "efi", without secure boot, or "bios". Defaults to "efi".
+	// Firmware is "efi" (without secure boot) or "bios". Defaults to "efi".
 	Firmware string `json:"firmware,omitempty"`
 }
 
 // MachineType is a size of machines.
 type MachineType struct {
-	// Name is what proxies call it by, as their placement.machineType. Required.
+	// Name is the value of placement.machineType. Required.
 	Name string `json:"name"`
 	// CPUs is how many a machine has, 1 to 256. Required.
 	CPUs uint `json:"cpus"`
@@ -98,7 +97,7 @@ var (
 	sha256 = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
-// withDefaults returns the configuration with what it leaves out.
+// withDefaults returns a copy of c with defaults filled in.
 func (c Config) withDefaults(sources []string) Config {
 	c.DomainTypes = orElse(c.DomainTypes, "kvm")
 	c.AddressSources = orElse(c.AddressSources, sources...)
@@ -127,12 +126,12 @@ func orElse(values []string, otherwise ...string) []string {
 	return values
 }
 
-// validate returns all that is wrong at once.
+// validate returns all problems of c.
 func (c Config) validate() error {
 	problems := slices.Concat(
-		namesOf("hosts", c.Hosts, func(h HostConfig) string { return h.Name }),
-		namesOf("images", c.Images, func(i Image) string { return i.Name }),
-		namesOf("machineTypes", c.MachineTypes, func(m MachineType) string { return m.Name }),
+		nameProblems("hosts", c.Hosts, func(h HostConfig) string { return h.Name }),
+		nameProblems("images", c.Images, func(i Image) string { return i.Name }),
+		nameProblems("machineTypes", c.MachineTypes, func(m MachineType) string { return m.Name }),
 		oneOf("domainTypes", c.DomainTypes, "kvm", "qemu", "test"),
 		oneOf("addressSources", c.AddressSources, Lease, Agent, ARP),
 		oneOf("proxy", []string{c.Proxy}, squid, none),
@@ -182,8 +181,8 @@ func (i Image) problems(at string) []error {
 	return append(problems, oneOf(at+".firmware", []string{i.Firmware}, efi, bios)...)
 }
 
-// namesOf tells of names that are none, and of those that are there twice.
-func namesOf[T any](at string, all []T, name func(T) string) []error {
+// nameProblems finds invalid and duplicate names.
+func nameProblems[T any](at string, all []T, name func(T) string) []error {
 	var problems []error
 	if len(all) == 0 {
 		problems = append(problems, fmt.Errorf("%s: want at least one", at))
@@ -212,8 +211,8 @@ func oneOf(at string, values []string, known ...string) []error {
 	return problems
 }
 
-// chosen returns the one that a proxy names; where there is one alone, nobody needs to name it.
-func chosen[T any](op, field, name string, all []T, nameOf func(T) string) (T, error) {
+// choose returns the entry with that name. The name may be empty if there is only one entry.
+func choose[T any](op, field, name string, all []T, nameOf func(T) string) (T, error) {
 	if name == "" && len(all) == 1 {
 		return all[0], nil
 	}

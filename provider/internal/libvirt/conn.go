@@ -12,9 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Conn is a connection to the libvirtd of one host. Its methods are single calls, and may be made at once. One whose context ends
-// before the answer closes the connection, so that others on it fail as well, with [ConnectionLost]: there is no other way to
-// take a call back.
+// Conn is a connection to one host's libvirtd. Its methods may be called concurrently. The protocol cannot cancel a call, so a context
+// that ends during one closes the connection, and other calls fail with [ConnectionLost].
 type Conn struct {
 	host    Host
 	raw     net.Conn
@@ -28,15 +27,14 @@ type Conn struct {
 	closed chan struct{}
 }
 
-// Call is one call of libvirt: the name that it has in go-libvirt, and what it is about.
+// Call identifies an RPC by its name in go-libvirt and its objects.
 type Call struct {
 	RPC, Host, Domain, Pool, Volume string
-	// budget bounds it where that of its RPC does not.
+	// budget is the timeout of an upload.
 	budget time.Duration
 }
 
-// Budgets bound what is asked of a host, whatever time a context leaves. What outlives its budget is a context's end: the connection
-// goes with it.
+// Budgets are timeouts that apply in addition to a call's context. Exceeding one closes the connection.
 type Budgets struct {
 	// Dial bounds a dial: the connection, the handshake and libvirtd's first answers together. Defaults to 10 seconds.
 	Dial time.Duration
@@ -50,7 +48,7 @@ type Budgets struct {
 	Image time.Duration
 }
 
-// of is the budget of a call.
+// of returns the timeout of a call.
 func (b Budgets) of(what Call) time.Duration {
 	switch what.RPC {
 	case "DomainCreate":
@@ -61,16 +59,16 @@ func (b Budgets) of(what Call) time.Duration {
 	return b.RPC
 }
 
-// Watch is told of each call before it is sent. The call is made with the context that it returns, and done is told how it ended.
+// Watch is called before each RPC. The RPC uses the returned context, and done receives its error.
 type Watch func(ctx context.Context, c Call) (_ context.Context, done func(error))
 
-// Version is that of libvirt on the host.
+// Version returns the host's libvirt version.
 func (c *Conn) Version() string { return c.version }
 
-// Closed is closed when the connection is.
+// Closed returns a channel that is closed with the connection.
 func (c *Conn) Closed() <-chan struct{} { return c.closed }
 
-// Close closes the connection at once. It asks libvirtd for nothing: one that hangs would never answer.
+// Close closes the connection without a request to libvirtd, which may hang.
 func (c *Conn) Close() {
 	c.once.Do(func() {
 		_ = c.raw.Close()
@@ -100,7 +98,7 @@ func call[T any](ctx context.Context, c *Conn, what Call, send func(*golibvirt.L
 	return answer, err
 }
 
-// within makes a call that may take no longer than a budget, if there is one.
+// within makes a call with a timeout, unless budget is zero.
 func within[T any](ctx context.Context, c *Conn, budget time.Duration, send func(*golibvirt.Libvirt) (T, error)) (T, error) {
 	if budget <= 0 {
 		return await(ctx, c, send)
@@ -130,15 +128,15 @@ func await[T any](ctx context.Context, c *Conn, send func(*golibvirt.Libvirt) (T
 	}()
 	select {
 	case r := <-results:
-		return r.answer, c.judge(r.err)
+		return r.answer, c.closeIfBroken(r.err)
 	case <-ctx.Done():
 		c.Close()
 		return none, ctx.Err()
 	}
 }
 
-// judge closes a connection on which a call got no answer.
-func (c *Conn) judge(err error) error {
+// closeIfBroken closes the connection if err is a transport error.
+func (c *Conn) closeIfBroken(err error) error {
 	if err == nil || answered(err) {
 		return err
 	}
@@ -146,13 +144,13 @@ func (c *Conn) judge(err error) error {
 	return dialError(ConnectionLost, "the connection to libvirtd broke: %w", err)
 }
 
-// answered says whether an error is libvirtd's.
+// answered reports whether an error is libvirtd's.
 func answered(err error) bool {
 	_, ok := errors.AsType[golibvirt.Error](err)
 	return ok || errors.Is(err, golibvirt.ErrUnsupported)
 }
 
-// act is a call that answers nothing.
+// act makes a call that has no result.
 func act(ctx context.Context, c *Conn, what Call, send func(*golibvirt.Libvirt) error) error {
 	_, err := call(ctx, c, what, func(l *golibvirt.Libvirt) (struct{}, error) { return struct{}{}, send(l) })
 	return err

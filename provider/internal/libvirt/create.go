@@ -13,8 +13,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Create defines the domain first: that takes the name and stores the marks in one call. Its disk and its seed are made anew
-// before each start, so that whatever an earlier attempt left of them does not matter.
+// Create defines the domain first, which claims the name and stores the marks in one call. It recreates the disk and the seed before
+// each start, so leftovers of an earlier attempt do not matter.
 func (p *Provider) Create(ctx context.Context, r provider.Request) (in provider.Instance, _ error) {
 	const op = "create"
 	m, err := p.config.machine(op, r)
@@ -26,9 +26,9 @@ func (p *Provider) Create(ctx context.Context, r provider.Request) (in provider.
 		return in, p.failure(ctx, op, err)
 	}
 	defer unlock()
-	err = p.on(ctx, op, m.host.Name, func(c *Conn) error {
+	err = p.onHost(ctx, op, m.host.Name, func(c *Conn) error {
 		in, err = p.create(ctx, c, m)
-		return c.explained(ctx, m, err)
+		return c.diagnose(ctx, m, err)
 	})
 	if err != nil {
 		return provider.Instance{}, err
@@ -39,18 +39,18 @@ func (p *Provider) Create(ctx context.Context, r provider.Request) (in provider.
 func (p *Provider) create(ctx context.Context, c *Conn, m machine) (provider.Instance, error) {
 	d, has, err := p.named(ctx, c, m.request.Name)
 	switch {
-	case code(err, golibvirt.ErrNoDomain):
+	case hasCode(err, golibvirt.ErrNoDomain):
 		return p.build(ctx, c, m, nil)
 	case err != nil:
 		return provider.Instance{}, err
 	case has.Fleet != m.request.Marks.Fleet || has.UID != m.request.Marks.UID:
-		return provider.Instance{}, wrong(provider.ErrPermanent, provider.NameTaken, "the domain %s is somebody else's: its marks are not those of this proxy", d.Name)
+		return provider.Instance{}, errorf(provider.ErrPermanent, provider.NameTaken, "the domain %s has another owner: its marks are not those of this proxy", d.Name)
 	}
 	condition, err := c.State(ctx, d)
 	if err != nil {
 		return provider.Instance{}, err
 	}
-	if condition.halfMade() && has.Hash == m.request.Marks.Hash {
+	if condition.neverStarted() && has.Hash == m.request.Marks.Hash {
 		return p.resume(ctx, c, m, &built{d, has})
 	}
 	return p.observe(ctx, c, d, has)
@@ -62,8 +62,8 @@ type built struct {
 	marks  marks
 }
 
-// resume goes on with a domain that never ran. It is made anew if its marks do not name the pool that is configured: its volumes would be in
-// another pool, where there may be no image any more, or it is defined as an earlier release did, which AppArmor does not let start.
+// resume continues with a domain that never ran. It redefines the domain unless its marks name the configured pool: another pool may
+// no longer have the image, and AppArmor blocks the definitions of the first release, which name none.
 func (p *Provider) resume(ctx context.Context, c *Conn, m machine, b *built) (provider.Instance, error) {
 	if b.marks.Pool == m.host.Pool {
 		return p.build(ctx, c, m, b)
@@ -74,7 +74,7 @@ func (p *Provider) resume(ctx context.Context, c *Conn, m machine, b *built) (pr
 	return p.build(ctx, c, m, nil)
 }
 
-// build makes what is lacking for a machine to run, and starts it.
+// build creates the missing parts of a machine and starts it.
 func (p *Provider) build(ctx context.Context, c *Conn, m machine, b *built) (provider.Instance, error) {
 	pool, err := p.pool(ctx, c, m.host.Pool)
 	if err != nil {
@@ -93,7 +93,7 @@ func (p *Provider) build(ctx context.Context, c *Conn, m machine, b *built) (pro
 		return provider.Instance{}, err
 	}
 	if !ok {
-		return p.onItsWay(m, room)
+		return p.requestImage(m, room)
 	}
 	fresh := b == nil
 	if fresh {
@@ -101,7 +101,7 @@ func (p *Provider) build(ctx context.Context, c *Conn, m machine, b *built) (pro
 			return provider.Instance{}, err
 		}
 	}
-	if err = p.fill(ctx, c, m, pool, b, overlay(m.disk(), size, image)); err == nil {
+	if err = p.createVolumes(ctx, c, m, pool, b, overlay(m.disk(), size, image)); err == nil {
 		err = c.Start(ctx, b.domain)
 	}
 	if err != nil && fresh {
@@ -113,8 +113,8 @@ func (p *Provider) build(ctx context.Context, c *Conn, m machine, b *built) (pro
 	return provider.Instance{ID: m.id(), Incarnation: incarnation(b.domain), Marks: b.marks.Marks, Created: b.marks.Created, State: provider.Provisioning}, nil
 }
 
-// undo removes what a create has made that failed, if the host still answers: else the fleet would take it for a machine that was
-// stopped, and replace it. What stays is seen by the next call, and so is a machine that another leader has started meanwhile.
+// undo removes the domain of a failed create, which the fleet would otherwise replace as Stopped. It leaves the domain to the next
+// call if the host no longer answers or another leader has started it.
 func (p *Provider) undo(ctx context.Context, c *Conn, b *built) {
 	select {
 	case <-c.Closed():
@@ -122,24 +122,25 @@ func (p *Provider) undo(ctx context.Context, c *Conn, b *built) {
 	default:
 	}
 	condition, err := c.State(ctx, b.domain)
-	if err == nil && condition.halfMade() {
+	if err == nil && condition.neverStarted() {
 		err = p.delete(ctx, c, b.domain, b.marks.Pool)
 	}
 	if err != nil {
-		p.logger.WarnContext(ctx, "what is left of a create that failed is not removed", "host", c.host.Name, "domain", b.domain.Name, "error", err)
+		p.logger.WarnContext(ctx, "leftovers of a failed create not removed", "host", c.host.Name, "domain", b.domain.Name, "error", err)
 	}
 }
 
-// onItsWay says that an image is being fetched, for as long as it is. So much room must be left when it is there.
-func (p *Provider) onItsWay(m machine, room uint64) (provider.Instance, error) {
-	progress, err := p.images.ask(m.host, m.image, room)
+// requestImage starts or continues the image's transfer, and returns its progress as an instance. The pool must have room bytes left
+// afterwards.
+func (p *Provider) requestImage(m machine, room uint64) (provider.Instance, error) {
+	progress, err := p.images.request(m.host, m.image, room)
 	if err != nil {
 		return provider.Instance{}, err
 	}
 	return provider.Instance{ID: m.id(), Marks: m.request.Marks, State: provider.Provisioning, Reason: ImageTransfer, Message: progress}, nil
 }
 
-// pool returns a pool that can be used, and how much room it has, if that matters. The room of a pool that is worked on is known well enough.
+// pool returns a running pool, with refreshed free space if the policy checks it. For a busy pool the last known value suffices.
 func (p *Provider) pool(ctx context.Context, c *Conn, name string) (Pool, error) {
 	pool, err := c.runningPool(ctx, name)
 	if err == nil && p.policy.CheckRoom {
@@ -148,34 +149,34 @@ func (p *Provider) pool(ctx context.Context, c *Conn, name string) (Pool, error)
 	return pool, err
 }
 
-// seedRoom is more than a seed takes.
+// seedRoom is an upper bound on the size of a seed.
 const seedRoom = 16 << 20
 
-// room is what a disk of some size and a seed take in a pool, if that matters. It is an error where that is more than there is.
+// room returns the space for a disk and a seed, or an error if the pool has less. It returns 0 unless the policy checks space.
 func (p *Provider) room(pool Pool, m machine, disk uint64) (uint64, error) {
 	if !p.policy.CheckRoom {
 		return 0, nil
 	}
 	need := disk + seedRoom
 	if need > pool.Available {
-		return 0, wrong(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left, and %d are needed", m.host.Pool, pool.Available>>20, need>>20)
+		return 0, errorf(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left, and %d are needed", m.host.Pool, pool.Available>>20, need>>20)
 	}
 	return need, nil
 }
 
-// diskSize is that of the request, or else of the image, once it is there.
+// diskSize returns the requested size, or else the image's if that is known.
 func (m machine) diskSize(image libvirtxml.StorageVolume) (uint64, error) {
 	size := uint64(m.request.Placement.DiskSizeGb) << 30
 	if image.Capacity == nil {
 		return size, nil
 	}
 	if size > 0 && size < image.Capacity.Value {
-		return 0, wrong(provider.ErrPermanent, provider.UnsupportedField, "placement.diskSizeGb: image %s needs a disk of %d bytes", m.image.Name, image.Capacity.Value)
+		return 0, errorf(provider.ErrPermanent, provider.UnsupportedField, "placement.diskSizeGb: image %s needs a disk of %d bytes", m.image.Name, image.Capacity.Value)
 	}
 	return max(size, image.Capacity.Value), nil
 }
 
-// define takes the name. If somebody else was faster, the next Create meets what they made.
+// define defines the domain. If another process was faster, the next Create finds its domain.
 func (p *Provider) define(ctx context.Context, c *Conn, m machine, image libvirtxml.StorageVolume) (*built, error) {
 	guest, err := c.Guests(ctx)
 	if err != nil {
@@ -193,7 +194,7 @@ func (p *Provider) define(ctx context.Context, c *Conn, m machine, image libvirt
 	return &built{d, has}, nil
 }
 
-// domainType is the first of those that are configured that the host offers.
+// domainType returns the first configured type that the host offers.
 func (p *Provider) domainType(guest libvirtxml.CapsGuestArch) (string, error) {
 	var offered []string
 	for _, d := range guest.Domains {
@@ -204,12 +205,12 @@ func (p *Provider) domainType(guest libvirtxml.CapsGuestArch) (string, error) {
 			return wanted, nil
 		}
 	}
-	return "", wrong(provider.ErrPermanent, NoDomainType, "the host offers the domain types %s, and the configuration wants %s",
+	return "", errorf(provider.ErrPermanent, NoDomainType, "the host offers the domain types %s, and the configuration wants %s",
 		strings.Join(offered, ", "), strings.Join(p.config.DomainTypes, ", "))
 }
 
-// fill makes the disk and the seed, whatever was there under their names.
-func (p *Provider) fill(ctx context.Context, c *Conn, m machine, pool Pool, b *built, disk libvirtxml.StorageVolume) error {
+// createVolumes creates the disk and the seed, replacing volumes with their names.
+func (p *Provider) createVolumes(ctx context.Context, c *Conn, m machine, pool Pool, b *built, disk libvirtxml.StorageVolume) error {
 	iso, err := p.config.seedISO(m.request, incarnation(b.domain))
 	if err != nil {
 		return err

@@ -15,14 +15,14 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// Host says where a libvirtd is and how it is reached.
+// Host describes how to reach a libvirtd.
 type Host struct {
-	// Name is what proxies call the host by.
+	// Name is the value of placement.zone.
 	Name string
 	// Address of its SSH server, with a port.
 	Address string
 	User    string
-	// Socket is the path of libvirtd's socket on the host, and URI what it is asked for.
+	// Socket is the path of libvirtd's socket on the host, and URI the connection URI.
 	Socket string
 	URI    string
 }
@@ -37,7 +37,7 @@ type DialError struct {
 	Err    error
 }
 
-// The reasons of a DialError. [NoRights] is one as well: libvirtd does not let the user in.
+// The reasons of a DialError. [NoRights] is another: libvirtd refuses the user's login.
 const (
 	KeyUnreadable        = "KeyUnreadable"        // the key file cannot be read, or holds no key
 	KeyEncrypted         = "KeyEncrypted"         // the key needs a passphrase
@@ -62,8 +62,8 @@ func dialError(reason, format string, args ...any) *DialError {
 	return &DialError{Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// Dial connects to the libvirtd of a host. It gives up when ctx ends, and leaves nothing behind then. The error is a [DialError]
-// or that of ctx. The budgets and the watch are of the calls of the connection; watch may be nil.
+// Dial connects to a host's libvirtd. If ctx ends first, it closes what it opened. The error is a [DialError] or that of ctx. The
+// budgets and watch, which may be nil, apply to the connection's calls.
 func Dial(ctx context.Context, h Host, login *Login, budgets Budgets, watch Watch) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(budgets.Dial, dialTime))
 	defer cancel()
@@ -91,7 +91,7 @@ func Dial(ctx context.Context, h Host, login *Login, budgets Budgets, watch Watc
 	return c, nil
 }
 
-// timedOut says of an error that came of a context's end what did not answer in time.
+// timedOut replaces err, if ctx has ended, by an error that names the server that did not answer.
 func timedOut(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
@@ -107,45 +107,45 @@ func timedOut(ctx context.Context, err error) error {
 func (c *Conn) handshake(ctx context.Context, config *ssh.ClientConfig) error {
 	sshConn, channels, requests, err := ssh.NewClientConn(c.raw, c.host.Address, config)
 	if err != nil {
-		return refusal(err)
+		return handshakeError(err)
 	}
 	c.client = ssh.NewClient(sshConn, channels, requests)
 	forwarded, err := c.client.DialContext(ctx, "unix", c.host.Socket)
 	if err != nil {
 		_ = c.client.Close()
-		return dialError(SocketRefused, "%s is not reachable for user %s: look whether libvirtd runs, whether the user may use that "+
+		return dialError(SocketRefused, "%s is not reachable for user %s: check whether libvirtd runs, whether the user may use that "+
 			"socket (group libvirt), and whether sshd has AllowStreamLocalForwarding: %w", c.host.Socket, c.host.User, err)
 	}
 	c.libvirt = golibvirt.NewWithDialer(dialers.NewAlreadyConnected(&framedConn{Conn: forwarded}))
 	if err := c.libvirt.ConnectToURI(golibvirt.ConnectURI(c.host.URI)); err != nil {
 		_ = c.client.Close()
-		return c.opening(err)
+		return c.openError(err)
 	}
 	go c.closeWithLibvirt()
-	// The version is asked for at once: this also orders what go-libvirt wrote while it connected before what its reader reads
-	// when it ends.
+	// This first call also orders go-libvirt's writes during connect before the reads of its reader at shutdown, which would otherwise
+	// race.
 	version, err := call(ctx, c, Call{RPC: "ConnectGetLibVersion"}, func(l *golibvirt.Libvirt) (uint64, error) { return l.ConnectGetLibVersion() })
 	if err != nil {
 		c.Close()
-		return c.opening(err)
+		return c.openError(err)
 	}
 	c.version = fmt.Sprintf("%d.%d.%d", version/1_000_000, version/1_000%1_000, version%1_000)
 	return nil
 }
 
-// opening is why libvirtd did not open what the URI says.
-func (c *Conn) opening(err error) *DialError {
+// openError classifies a failure to open the URI.
+func (c *Conn) openError(err error) *DialError {
 	if e, ok := errors.AsType[golibvirt.Error](err); ok {
-		if verdictOn(e).reason == NoRights {
-			return dialError(NoRights, "libvirtd does not let user %s in: look whether the user is in the group libvirt: %w", c.host.User, err)
+		if classify(e).reason == NoRights {
+			return dialError(NoRights, "libvirtd does not let user %s in: check whether the user is in the group libvirt: %w", c.host.User, err)
 		}
 		return &DialError{Reason: LibvirtRefused, Err: err}
 	}
 	return dialError(ConnectionLost, "libvirtd closed the connection: %w", err)
 }
 
-// refusal is why a handshake failed. The library has no type for a login that was refused.
-func refusal(err error) *DialError {
+// handshakeError classifies a failed SSH handshake. The library has no error type for a refused login.
+func handshakeError(err error) *DialError {
 	if unknown, ok := errors.AsType[*knownhosts.KeyError](err); ok {
 		if len(unknown.Want) == 0 {
 			return dialError(HostKeyUnknown, "the file of known hosts has no key of this host: %w", err)

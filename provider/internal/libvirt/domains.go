@@ -14,7 +14,7 @@ import (
 // Domain is a virtual machine as libvirt refers to it.
 type Domain = golibvirt.Domain
 
-// incarnation is the UUID of a domain as text. Libvirt draws it when the domain is defined.
+// incarnation returns the UUID that libvirt assigned to a domain.
 func incarnation(d Domain) string {
 	u := d.UUID
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
@@ -37,7 +37,7 @@ func (c *Conn) Domain(ctx context.Context, name string) (Domain, error) {
 	})
 }
 
-// Domains returns all domains of the host, whoever's they are.
+// Domains returns all domains of the host, of any owner.
 func (c *Conn) Domains(ctx context.Context) ([]Domain, error) {
 	return call(ctx, c, Call{RPC: "ConnectListAllDomains"}, func(l *golibvirt.Libvirt) ([]Domain, error) {
 		all, _, err := l.ConnectListAllDomains(1, golibvirt.ConnectListDomainsActive|golibvirt.ConnectListDomainsInactive)
@@ -52,7 +52,7 @@ func (c *Conn) Metadata(ctx context.Context, d Domain, namespace string) (string
 	})
 }
 
-// State returns what a domain does, and why.
+// State returns a domain's state and reason.
 func (c *Conn) State(ctx context.Context, d Domain) (Condition, error) {
 	return call(ctx, c, Call{RPC: "DomainGetState", Domain: d.Name}, func(l *golibvirt.Libvirt) (Condition, error) {
 		state, reason, err := l.DomainGetState(d, 0)
@@ -60,7 +60,7 @@ func (c *Conn) State(ctx context.Context, d Domain) (Condition, error) {
 	})
 }
 
-// Definition returns how a domain is defined, whether it runs or not.
+// Definition returns a domain's persistent definition.
 func (c *Conn) Definition(ctx context.Context, d Domain) (libvirtxml.Domain, error) {
 	var definition libvirtxml.Domain
 	document, err := call(ctx, c, Call{RPC: "DomainGetXMLDesc", Domain: d.Name}, func(l *golibvirt.Libvirt) (string, error) {
@@ -101,7 +101,7 @@ func (c *Conn) Start(ctx context.Context, d Domain) error {
 // Destroy stops a domain at once, as if its power failed. One that does not run is left alone.
 func (c *Conn) Destroy(ctx context.Context, d Domain) error {
 	err := act(ctx, c, Call{RPC: "DomainDestroy", Domain: d.Name}, func(l *golibvirt.Libvirt) error { return l.DomainDestroy(d) })
-	if code(err, golibvirt.ErrOperationInvalid) {
+	if hasCode(err, golibvirt.ErrOperationInvalid) {
 		return nil
 	}
 	return err
@@ -118,16 +118,16 @@ func (c *Conn) Undefine(ctx context.Context, d Domain) error {
 		})
 	}
 	err := undefine(all)
-	if code(err, golibvirt.ErrInvalidArg) {
+	if hasCode(err, golibvirt.ErrInvalidArg) {
 		err = undefine(old)
 	}
-	if code(err, golibvirt.ErrInvalidArg) {
+	if hasCode(err, golibvirt.ErrInvalidArg) {
 		err = undefine(0)
 	}
 	return err
 }
 
-// Hostname is what the host calls itself.
+// Hostname returns the host's own name.
 func (c *Conn) Hostname(ctx context.Context) (string, error) {
 	return call(ctx, c, Call{RPC: "ConnectGetHostname"}, func(l *golibvirt.Libvirt) (string, error) { return l.ConnectGetHostname() })
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// The reasons of what libvirt itself complains of, and of a seed. Those of connections are with [DialError], and those of images
-// with [transfers].
+// The reasons for errors of libvirt and of seeds. See [DialError] for connections and [transfer] for images.
 const (
 	NoRights        = "NoRights"        // the user may not do that, or not use libvirtd at all
 	Unsupported     = "Unsupported"     // the host's libvirt cannot do that
@@ -29,28 +28,28 @@ const (
 	LibvirtError    = "LibvirtError" // anything else that libvirt says
 	StartFailed     = "StartFailed"  // the machine was defined, and does not start
 	SeedFailed      = "SeedFailed"   // the seed cannot be written on the fleet's side, which needs files for it
-	HostMisread     = "HostMisread"  // the host answers what is not understood
+	HostMisread     = "HostMisread"  // the host's response cannot be parsed
 )
 
-// code says whether an error is libvirt's of that number.
-func code(err error, number golibvirt.ErrorNumber) bool {
+// hasCode reports whether err is a libvirt error with that number.
+func hasCode(err error, number golibvirt.ErrorNumber) bool {
 	return err != nil && Code(err) == uint32(number)
 }
 
-// refused reports whether an error is libvirt's refusal of a call, which stays until an administrator changes something.
+// refused reports whether err is a permanent libvirt error.
 func refused(err error) bool {
 	e, ok := errors.AsType[golibvirt.Error](err)
-	return ok && verdictOn(e).class == provider.ErrPermanent
+	return ok && classify(e).class == provider.ErrPermanent
 }
 
-// verdict is what an error means.
+// verdict is the classification of an error.
 type verdict struct {
 	class  provider.Class
 	reason string
 }
 
-// verdictOn is that on an error of libvirt, by its code alone: the text is in the language of the host.
-func verdictOn(e golibvirt.Error) verdict {
+// classify classifies a libvirt error by its code alone, because its text is in the host's language.
+func classify(e golibvirt.Error) verdict {
 	switch golibvirt.ErrorNumber(e.Code) {
 	case golibvirt.ErrNoNetwork:
 		return verdict{provider.ErrPermanent, NetworkMissing}
@@ -67,7 +66,7 @@ func verdictOn(e golibvirt.Error) verdict {
 	return verdict{provider.ErrTransient, LibvirtError}
 }
 
-// failure is the error of an operation, by what it came from. A reason that an error has already stays.
+// failure converts err to a [provider.Error] of op. An existing class and reason are kept.
 func (p *Provider) failure(ctx context.Context, op string, err error) error {
 	if err == nil {
 		return nil
@@ -80,22 +79,22 @@ func (p *Provider) failure(ctx context.Context, op string, err error) error {
 	if interrupted := provider.Interrupted(ctx, op); interrupted != nil {
 		return interrupted
 	}
-	v := p.policy.verdictOn(err)
+	v := p.policy.classify(err)
 	return &provider.Error{Op: op, Class: v.class, Reason: v.reason, Err: err}
 }
 
-func (p Policy) verdictOn(err error) verdict {
+func (p Policy) classify(err error) verdict {
 	if e, ok := errors.AsType[golibvirt.Error](err); ok {
 		if dial, ok := errors.AsType[*DialError](err); ok {
-			return p.verdictOnDial(dial)
+			return p.classifyDial(dial)
 		}
-		return verdictOn(e)
+		return classify(e)
 	}
 	if errors.Is(err, golibvirt.ErrUnsupported) {
 		return verdict{provider.ErrPermanent, Unsupported}
 	}
 	if dial, ok := errors.AsType[*DialError](err); ok {
-		return p.verdictOnDial(dial)
+		return p.classifyDial(dial)
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return verdict{provider.ErrTransient, provider.Timeout} // of one call, not of the operation
@@ -103,14 +102,14 @@ func (p Policy) verdictOn(err error) verdict {
 	return verdict{provider.ErrTransient, HostMisread}
 }
 
-func (p Policy) verdictOnDial(e *DialError) verdict {
+func (p Policy) classifyDial(e *DialError) verdict {
 	if slices.Contains(p.PermanentDials, e.Reason) {
 		return verdict{provider.ErrPermanent, e.Reason}
 	}
 	return verdict{provider.ErrTransient, e.Reason}
 }
 
-// wrong is an error that is known for what it is. Whoever calls puts in the operation.
-func wrong(class provider.Class, reason, format string, args ...any) *provider.Error {
+// errorf returns a classified error. [Provider.failure] sets its operation.
+func errorf(class provider.Class, reason, format string, args ...any) *provider.Error {
 	return &provider.Error{Op: "make", Class: class, Reason: reason, Err: fmt.Errorf(format, args...)}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Why a host cannot be reached is told by a stable reason, and what needs an administrator is not tried for ever.
+// Each connection failure has a stable reason, and those that need an administrator are permanent.
 func TestHostsThatCannotBeReached(t *testing.T) {
 	host := realHost(t)
 	file := func(content string) string {
@@ -65,7 +65,7 @@ func TestHostsThatCannotBeReached(t *testing.T) {
 			provider.ErrTransient, SocketRefused, "AllowStreamLocalForwarding"},
 		{"not let in by polkit", func(h *HostConfig) { h.User = host.Outsider }, provider.ErrPermanent, NoRights, "group libvirt"},
 		{"no rights on the socket", func(h *HostConfig) { h.User, h.Socket = host.Outsider, closed }, provider.ErrTransient, SocketRefused, "group libvirt"},
-		{"no libvirtd", func(h *HostConfig) { h.Socket = "/run/nobody" }, provider.ErrTransient, SocketRefused, "libvirtd runs"},
+		{"no libvirtd", func(h *HostConfig) { h.Socket = "/run/missing" }, provider.ErrTransient, SocketRefused, "libvirtd runs"},
 		{"another driver", func(h *HostConfig) { h.URI = "xyz:///system" }, provider.ErrTransient, LibvirtRefused, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -158,7 +158,7 @@ func settled(t *testing.T, p *Provider, r provider.Request) (provider.Instance, 
 	return in, err
 }
 
-// Whatever goes wrong with an image is told by the Create that asks for it again, and leaves nothing behind.
+// A failed transfer leaves no volume, and the next Create returns its error.
 func TestImagesThatDoNotArrive(t *testing.T) {
 	host := realHost(t)
 	send := func(w http.ResponseWriter, announced int, content []byte) {
@@ -281,7 +281,7 @@ func withImage(t *testing.T, host *hypervisor.Host, edits ...func(*Config)) *Pro
 	return open(t, config, policy())
 }
 
-// Two images that are on their way to one pool do not fail each other, and the slow one holds nobody up.
+// Two transfers to one pool neither fail nor delay each other.
 func TestTransfersAtOnce(t *testing.T) {
 	host := realHost(t)
 	release := make(chan struct{})
@@ -427,8 +427,8 @@ func TestConnectionsThatBreak(t *testing.T) {
 	}
 }
 
-// What a host lacks is told by a reason of its own, whatever the language of the host is.
-func TestHostsThatLackSomething(t *testing.T) {
+// Each missing resource has its own reason, in any language of the host.
+func TestHostsWithMissingResources(t *testing.T) {
 	host := realHost(t)
 	relay := relayOf(t, host)
 	relay.Edit(hypervisor.Garble)
@@ -597,8 +597,7 @@ func TestPoolThatIsEdited(t *testing.T) {
 	}
 }
 
-// A fleet that has no room for files, of which a seed is built, is no fault of the request: it says which file, and nothing of what
-// was to be in it, and the next Create goes on.
+// A failure to write the seed's temporary files is transient. The error names the file but not its content.
 func TestSeedThatCannotBeWritten(t *testing.T) {
 	host := realHost(t)
 	p := withImage(t, host)
@@ -622,8 +621,7 @@ func TestSeedThatCannotBeWritten(t *testing.T) {
 	remove(t, p, r)
 }
 
-// A pool that is full is a wait, whether it is noticed when a volume is written or, where the policy says so, before any is made, and
-// whatever the language of the host is.
+// A full pool is a quota error, whether a write or the policy's check finds it, in any language of the host.
 func TestFullPool(t *testing.T) {
 	host := realHost(t)
 	relay := relayOf(t, host)
@@ -673,7 +671,7 @@ func TestPoolThatFillsUp(t *testing.T) {
 	}
 }
 
-// A pool that libvirt failed to look at is inactive from then on. It is started when it is needed again, and so is one that was never started.
+// An inactive pool is started when needed, also after a failed refresh.
 func TestPoolThatIsInactive(t *testing.T) {
 	host := realHost(t)
 	const folder = "/var/lib/libvirt/images/second"
@@ -703,13 +701,12 @@ func TestPoolThatIsInactive(t *testing.T) {
 	}
 }
 
-// Room that was made since libvirt last looked at a pool is room for an image, whoever made it: somebody on the host, or the transfer
-// itself, by deleting what an earlier one left.
+// Space that was freed since the last refresh counts, whether an operator or the transfer's own cleanup freed it.
 func TestRoomThatWasMade(t *testing.T) {
 	host := realHost(t)
 	leftover := newVolume(Image{SHA256: sumOf(disk)}, open(t, configOf(host, "http://127.0.0.1/", sumOf(disk)), policy()).owner)
 	for name, c := range map[string]struct{ file, made string }{
-		"by somebody":     {"ballast", "rm /var/lib/libvirt/images/fleet/ballast"},
+		"by another user": {"ballast", "rm /var/lib/libvirt/images/fleet/ballast"},
 		"by the transfer": {leftover, "true"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -726,7 +723,7 @@ func TestRoomThatWasMade(t *testing.T) {
 }
 
 const (
-	// cutConnections ends the processes of the SSH server that serve somebody. Those that end meanwhile need no end.
+	// cutConnections ends the processes of the SSH server that serve a client.
 	cutConnections = "for p in $(ps -o pid= --ppid $(cat DIR/sshd.pid)); do kill -KILL $(ps -o pid= --ppid $p) $p || true; done"
 	// restartLibvirtd ends libvirtd and starts it again.
 	restartLibvirtd = `pid=$(cat DIR/libvirtd.pid); kill $pid; while [ -e DIR/libvirtd.pid ]; do sleep 0.05; done

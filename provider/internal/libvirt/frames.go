@@ -8,12 +8,12 @@ import (
 
 // The sizes of a message of libvirt's protocol, its length included; see VIR_NET_MESSAGE_MAX in libvirt's sources.
 const (
-	leastFrame = 28
-	mostFrame  = 32<<20 + leastFrame
+	minFrame = 28
+	maxFrame = 32<<20 + minFrame
 )
 
-// framedConn ends a connection on which a message has an impossible length. Go-libvirt makes room for whatever length it is
-// told, and would end the process over one that is too short or too long.
+// framedConn closes the connection when a message has an invalid length. Go-libvirt allocates any announced length, and would crash
+// the process.
 type framedConn struct {
 	net.Conn
 	length [4]byte
@@ -38,7 +38,7 @@ func (c *framedConn) Read(b []byte) (int, error) {
 		}
 		c.seen = 0
 		size := binary.BigEndian.Uint32(c.length[:])
-		if size < leastFrame || size > mostFrame {
+		if size < minFrame || size > maxFrame {
 			_ = c.Close()
 			return 0, fmt.Errorf("a message of %d bytes", size)
 		}

@@ -13,8 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Libvirtd freezes at each call that a machine's life takes, one after the other. The operation ends with its context, and when
-// libvirtd goes on, so does the life; nothing is left of it.
+// Libvirtd freezes at each RPC of a machine's life in turn. The operation ends with its context and succeeds later, without leftovers.
 func TestFrozenAtEachCall(t *testing.T) {
 	host := realHost(t)
 	relay := relayOf(t, host)
@@ -81,8 +80,7 @@ func TestFrozenAtEachCall(t *testing.T) {
 	}
 }
 
-// A leader that stands still in the middle of a call, and does not know that it is none any more when it goes on, leaves alone what
-// the next one has made under the same name meanwhile: it neither takes the disk of a machine nor stops it.
+// A former leader that resumes in the middle of a call neither stops the new leader's machine nor deletes its disk.
 func TestLeaderThatWakesUp(t *testing.T) {
 	host := realHost(t)
 	relay := relayOf(t, host)

@@ -9,17 +9,17 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// An image lies in a pool under a name of its own for each transfer, and a second, empty volume says that it is complete. So two
-// transfers never write into one volume, and what a dead one left is told from what is complete.
+// Each transfer writes to a volume with a unique name, and then creates an empty marker volume. So transfers never share a volume, and
+// a partial image is never used.
 const (
 	imagePrefix = "proxyfleet-image-"
 	complete    = ".complete"
 )
 
-// imageStem is how the volumes of an image begin: of all transfers.
+// imageStem returns the common prefix of an image's volumes.
 func imageStem(i Image) string { return imagePrefix + i.SHA256[:24] + "-" }
 
-// newVolume is the name of a volume for one transfer of an image by an owner.
+// newVolume returns a unique volume name for one transfer.
 func newVolume(i Image, owner string) string {
 	return imageStem(i) + owner + "-" + strings.ToLower(rand.Text()[:8])
 }

@@ -6,16 +6,15 @@ import (
 	"time"
 )
 
-// link keeps one connection to a host, for all calls. It is made when it is needed, and anew when it broke. A dial that failed is
-// not tried again for as long as it took: calls of a host that is silent then fail at once, most of the time, and do not take up
-// those who are to look after other hosts.
+// link keeps the shared connection to a host, and dials on demand. After a failed dial it returns that error for as long as the dial
+// took, so that a silent host does not occupy the workers of other hosts.
 type link struct {
 	dial func(context.Context) (*Conn, error)
-	// slot holds the token of whoever looks at the fields below.
+	// slot is a cancelable lock for the fields below.
 	slot chan struct{}
 	conn *Conn
 	over bool
-	// failed is why the last dial failed, and holds until then.
+	// failed is the error of the last dial, which get returns up to until.
 	failed error
 	until  time.Time
 }
@@ -24,7 +23,7 @@ func newLink(dial func(context.Context) (*Conn, error)) *link {
 	return &link{dial: dial, slot: make(chan struct{}, 1)}
 }
 
-// get returns the connection. Whoever waits for another's dial waits no longer than ctx.
+// get returns the connection. It waits for another caller's dial until ctx ends.
 func (l *link) get(ctx context.Context) (*Conn, error) {
 	select {
 	case l.slot <- struct{}{}:
@@ -48,7 +47,7 @@ func (l *link) get(ctx context.Context) (*Conn, error) {
 	}
 	c, err := l.dial(ctx)
 	if err != nil {
-		if ctx.Err() == nil { // else it says more about the caller than about the host
+		if ctx.Err() == nil { // a caller's timeout is not the host's failure
 			now := time.Now()
 			l.failed, l.until = err, now.Add(now.Sub(began))
 		}

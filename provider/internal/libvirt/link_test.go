@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// However many calls there are of a host that is silent, they wait for one dial, and then for none until it has had a rest. One that
-// refuses at once is asked each time, and so is one whose caller has no time left.
+// Calls to a silent host share one dial and then fail fast for a while. An immediate refusal or a caller's own timeout is not cached.
 func TestLinkToASilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dials, takes, silent := 0, 10*time.Second, errors.New("silent")

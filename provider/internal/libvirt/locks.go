@@ -16,7 +16,7 @@ type nameLock struct {
 	holders int // and those who wait
 }
 
-// lock waits until nobody else holds the name, or ctx ends.
+// lock waits until the name is free or ctx ends.
 func (l *locks) lock(ctx context.Context, name string) (unlock func(), _ error) {
 	l.mu.Lock()
 	if l.byName == nil {

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// Login is how the fleet proves who it is, and who the host is.
+// Login holds the SSH credentials and the trusted host keys.
 type Login struct {
 	// KeyFile holds a private key without a passphrase, and KnownHostsFile the keys of hosts, both as OpenSSH has them.
 	KeyFile, KnownHostsFile string
-	// Keep reads each file once. Without it they are read at each dial, so that new ones count at once.
+	// Keep caches the files. Otherwise every dial reads them, so changes apply at once.
 	Keep bool
 
 	mu     sync.Mutex
@@ -24,7 +24,7 @@ type Login struct {
 	known  ssh.HostKeyCallback
 }
 
-// config is how one host is logged in to.
+// config returns the SSH configuration for a host.
 func (l *Login) config(h Host) (*ssh.ClientConfig, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,8 +63,8 @@ func (l *Login) read() (ssh.Signer, ssh.HostKeyCallback, error) {
 	return signer, known, nil
 }
 
-// algorithms returns those of the keys by which a host is known. Else a host that has several keys would show one that is not
-// known, and seem to be another host. It returns nil, for all, where no key is known.
+// algorithms returns the algorithms of the host's known keys, or nil (any) if it has none. Otherwise a host with several keys could
+// present an unknown one and be rejected.
 func algorithms(known ssh.HostKeyCallback, address string) []string {
 	probe, err := ssh.NewPublicKey(ed25519.PublicKey(make([]byte, ed25519.PublicKeySize)))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// machine is what a request asks for, with what the configuration says about it.
+// machine is a request with the configuration entries that it names.
 type machine struct {
 	request provider.Request
 	host    HostConfig
@@ -21,21 +21,21 @@ type machine struct {
 	size    MachineType
 }
 
-// machine looks a request up in the configuration. It asks no host.
+// machine resolves and validates a request without contacting a host.
 func (c Config) machine(op string, r provider.Request) (machine, error) {
-	host, err := chosen(op, "placement.zone", r.Placement.Zone, c.Hosts, func(h HostConfig) string { return h.Name })
+	host, err := choose(op, "placement.zone", r.Placement.Zone, c.Hosts, func(h HostConfig) string { return h.Name })
 	if err != nil {
 		return machine{}, err
 	}
-	size, err := chosen(op, "placement.machineType", r.Placement.MachineType, c.MachineTypes, func(m MachineType) string { return m.Name })
+	size, err := choose(op, "placement.machineType", r.Placement.MachineType, c.MachineTypes, func(m MachineType) string { return m.Name })
 	if err != nil {
 		return machine{}, err
 	}
-	image, err := chosen(op, "placement.image", r.Placement.Image, c.Images, func(i Image) string { return i.Name })
+	image, err := choose(op, "placement.image", r.Placement.Image, c.Images, func(i Image) string { return i.Name })
 	if err != nil {
 		return machine{}, err
 	}
-	if gib := r.Placement.DiskSizeGb; gib < 0 || gib > mostDisk {
+	if gib := r.Placement.DiskSizeGb; gib < 0 || gib > maxDisk {
 		return machine{}, provider.Unsupported(op, "placement.diskSizeGb")
 	}
 	m := machine{request: r, host: host, image: image, size: size}
@@ -48,8 +48,8 @@ func (c Config) machine(op string, r provider.Request) (machine, error) {
 	return m, nil
 }
 
-// mostDisk is the largest disk in GiB.
-const mostDisk = 64 << 10
+// maxDisk is the largest disk in GiB.
+const maxDisk = 64 << 10
 
 func (m machine) id() string      { return idOf(m.host.Name, m.request.Name) }
 func (m machine) disk() string    { return diskOf(m.request.Name) }
@@ -58,7 +58,7 @@ func idOf(host, n string) string  { return "hosts/" + host + "/domains/" + n }
 func diskOf(domain string) string { return domain + ".qcow2" }
 func seedOf(domain string) string { return domain + "-seed.iso" }
 
-// squid is the proxy that a machine is to run.
+// squid returns the Squid settings for r.
 func (c Config) squid(r provider.Request) nocloud.Proxy {
 	return nocloud.Proxy{
 		Name: r.Name, Port: r.Port,
@@ -67,8 +67,8 @@ func (c Config) squid(r provider.Request) nocloud.Proxy {
 	}
 }
 
-// seedISO is the disk that tells a machine what to be. Its instance ID is new for each incarnation. What cannot be said to a machine
-// never can; a disk that cannot be written here, for which files are needed, may be written later.
+// seedISO builds the cloud-init disk, with the incarnation as its instance ID. Invalid input is a permanent error; a failure of the
+// temporary files is transient.
 func (c Config) seedISO(r provider.Request, incarnation string) ([]byte, error) {
 	seed := nocloud.Seed{InstanceID: incarnation, Hostname: r.Name, UserData: r.CloudInit}
 	var err error
@@ -76,16 +76,16 @@ func (c Config) seedISO(r provider.Request, incarnation string) ([]byte, error) 
 		seed.VendorData, err = nocloud.VendorData(c.squid(r))
 	}
 	if err = errors.Join(err, seed.Validate()); err != nil {
-		return nil, wrong(provider.ErrPermanent, provider.UnsupportedField, "cloudInit: %w", err)
+		return nil, errorf(provider.ErrPermanent, provider.UnsupportedField, "cloudInit: %w", err)
 	}
 	iso, err := seed.ISO()
 	if err != nil {
-		return nil, wrong(provider.ErrTransient, SeedFailed, "%w", err)
+		return nil, errorf(provider.ErrTransient, SeedFailed, "%w", err)
 	}
 	return iso, nil
 }
 
-// definition is a machine as libvirt defines it, on a host that runs such guests and has the image in its pool.
+// definition returns the machine's domain XML for a host with that guest architecture and image volume.
 func (m machine) definition(domainType string, guest libvirtxml.CapsGuestArch, image libvirtxml.StorageVolume, metadata string) libvirtxml.Domain {
 	d := libvirtxml.Domain{
 		Type:       domainType,
@@ -125,7 +125,7 @@ func (m machine) bootFrom(guest libvirtxml.CapsGuestArch) *libvirtxml.DomainOS {
 	return os
 }
 
-// machineOf is the board, by the name that stands for its newest version. A host that has neither takes its default.
+// machineOf returns the unversioned machine type, or "" for the host's default.
 func machineOf(guest libvirtxml.CapsGuestArch) string {
 	for _, board := range []string{"q35", "virt"} {
 		if slices.ContainsFunc(guest.Machines, func(m libvirtxml.CapsGuestMachine) bool { return m.Name == board }) {
@@ -135,7 +135,7 @@ func machineOf(guest libvirtxml.CapsGuestArch) string {
 	return ""
 }
 
-// devices are what a machine has. The seed is on virtio-scsi, because the kernels of cloud images may know no other CD-ROM.
+// devices returns the machine's devices. The seed is on virtio-scsi, because cloud kernels may have no other CD-ROM driver.
 func (m machine) devices(image libvirtxml.StorageVolume) *libvirtxml.DomainDeviceList {
 	return &libvirtxml.DomainDeviceList{
 		Controllers: []libvirtxml.DomainController{{Type: "scsi", Model: "virtio-scsi"}},
@@ -169,9 +169,8 @@ func (m machine) devices(image libvirtxml.StorageVolume) *libvirtxml.DomainDevic
 	}
 }
 
-// volume is the source of a disk: a volume in the pool that has the image. Libvirt writes the AppArmor profile of a machine before it
-// looks up the paths of volumes, so a volume that is a file or a block device is named by its path. The volumes of such a pool are all
-// in one folder.
+// volume returns the disk source for a volume in the image's pool. Libvirt writes the AppArmor profile before it resolves volumes, so
+// files and block devices are named by path. All volumes of such a pool share one directory.
 func (m machine) volume(image libvirtxml.StorageVolume, name string) *libvirtxml.DomainDiskSource {
 	at := path.Join(path.Dir(image.Target.Path), name)
 	switch image.Type {
@@ -183,8 +182,8 @@ func (m machine) volume(image libvirtxml.StorageVolume, name string) *libvirtxml
 	return &libvirtxml.DomainDiskSource{Volume: &libvirtxml.DomainDiskSourceVolume{Pool: m.host.Pool, Volume: name}}
 }
 
-// backing says that a disk is an overlay over an image. Without it, the program that writes AppArmor profiles reads both files, which its
-// own profile forbids in most folders; it then leaves out the image.
+// backing declares the image under an overlay. Otherwise virt-aa-helper must read both files, which its own profile forbids in most
+// directories, and it omits the image.
 func backing(image libvirtxml.StorageVolume) *libvirtxml.DomainDiskBackingStore {
 	if image.Type != "file" {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// marks are what is stored with a domain: the marks of the fleet, when the domain was made, which libvirt does not keep, and the pool of
-// its volumes. Pool is empty for domains of releases that did not store it: their definitions name the pool.
+// marks is the metadata of a domain: the fleet's marks, the creation time, which libvirt does not keep, and the pool of its volumes.
+// Pool is empty for domains of the first release, whose definitions name it.
 type marks struct {
 	provider.Marks
 	Created time.Time
@@ -30,10 +30,10 @@ type element struct {
 
 const elementName = "instance"
 
-// errUnreadable is metadata under our namespace that is not what we write.
+// errUnreadable means that metadata in our namespace is malformed.
 var errUnreadable = errors.New("the marks cannot be read")
 
-// document is the element with the prefix that libvirt asks for.
+// document returns the XML element, with the namespace prefix that libvirt requires.
 func (m marks) document(namespace string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<proxyfleet:%s xmlns:proxyfleet=%q>", elementName, namespace)
@@ -49,7 +49,7 @@ func (m marks) document(namespace string) string {
 	return b.String()
 }
 
-// readMarks reads what libvirt returns of the element.
+// readMarks parses the XML element.
 func readMarks(document string) (marks, error) {
 	var e element
 	if err := xml.Unmarshal([]byte(document), &e); err != nil {

@@ -17,7 +17,7 @@ type Pool struct {
 	Available uint64
 }
 
-// Running says whether volumes can be made in the pool.
+// Running reports whether volumes can be made in the pool.
 func (p Pool) Running() bool { return p.State == golibvirt.StoragePoolRunning }
 
 // Pool looks a pool up.
@@ -31,7 +31,7 @@ func (c *Conn) Pool(ctx context.Context, name string) (Pool, error) {
 	return c.poolInfo(ctx, handle)
 }
 
-// poolInfo says how full a pool is, as libvirt knew when it last looked.
+// poolInfo returns a pool's state, and its usage as of the last refresh.
 func (c *Conn) poolInfo(ctx context.Context, handle golibvirt.StoragePool) (Pool, error) {
 	return call(ctx, c, Call{RPC: "StoragePoolGetInfo", Pool: handle.Name}, func(l *golibvirt.Libvirt) (Pool, error) {
 		state, capacity, _, available, err := l.StoragePoolGetInfo(handle)
@@ -48,8 +48,7 @@ func (c *Conn) runningPool(ctx context.Context, name string) (Pool, error) {
 	return c.startPool(ctx, pool)
 }
 
-// startPool starts a pool that does not run. Libvirt leaves a pool inactive when it failed to look at it, also after a failure that
-// has passed. Another caller may start the pool at the same time.
+// startPool starts an inactive pool. Libvirt deactivates a pool after any failed refresh. Another caller may start it concurrently.
 func (c *Conn) startPool(ctx context.Context, pool Pool) (Pool, error) {
 	refused := act(ctx, c, Call{RPC: "StoragePoolCreate", Pool: pool.handle.Name}, func(l *golibvirt.Libvirt) error {
 		return l.StoragePoolCreate(pool.handle, 0)
@@ -62,13 +61,13 @@ func (c *Conn) startPool(ctx context.Context, pool Pool) (Pool, error) {
 	case err != nil || now.Running():
 		return now, err
 	case refused != nil:
-		return now, wrong(provider.ErrTransient, PoolInactive, "pool %s does not start: %w", pool.handle.Name, refused)
+		return now, errorf(provider.ErrTransient, PoolInactive, "pool %s does not start: %w", pool.handle.Name, refused)
 	}
-	return now, wrong(provider.ErrTransient, PoolInactive, "pool %s is %s", pool.handle.Name, poolState(now.State))
+	return now, errorf(provider.ErrTransient, PoolInactive, "pool %s is %s", pool.handle.Name, poolState(now.State))
 }
 
-// Refresh has libvirt look at what is in a pool and how much room there is: else it knows what it saw when it last looked. Libvirt does not
-// look while something else works on the pool; busy reports that. A pool that libvirt fails to look at becomes inactive; it is started again.
+// Refresh makes libvirt rescan a pool's volumes and free space. Libvirt refuses while another job uses the pool, which busy reports. A
+// pool that a failed refresh deactivated is started again.
 func (c *Conn) Refresh(ctx context.Context, pool Pool) (_ Pool, busy bool, _ error) {
 	refused := act(ctx, c, Call{RPC: "StoragePoolRefresh", Pool: pool.handle.Name}, func(l *golibvirt.Libvirt) error {
 		return l.StoragePoolRefresh(pool.handle, 0)
@@ -83,13 +82,13 @@ func (c *Conn) Refresh(ctx context.Context, pool Pool) (_ Pool, busy bool, _ err
 	case !now.Running():
 		now, err = c.startPool(ctx, now)
 		return now, false, err
-	case code(refused, golibvirt.ErrInternalError):
+	case hasCode(refused, golibvirt.ErrInternalError):
 		return now, true, nil
 	}
 	return now, false, refused
 }
 
-// refreshIdle has libvirt look at what is in a pool as soon as nothing else works on it.
+// refreshIdle refreshes a pool, and retries while it is busy.
 func (c *Conn) refreshIdle(ctx context.Context, pool Pool) error {
 	const attempts = 10
 	for i := 1; ; i++ {
@@ -98,7 +97,7 @@ func (c *Conn) refreshIdle(ctx context.Context, pool Pool) error {
 		case err != nil || !busy:
 			return err
 		case i == attempts:
-			return wrong(provider.ErrTransient, PoolBusy, "something else works on pool %s", pool.handle.Name)
+			return errorf(provider.ErrTransient, PoolBusy, "another job is using pool %s", pool.handle.Name)
 		}
 		select {
 		case <-time.After(time.Second):

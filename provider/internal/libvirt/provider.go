@@ -19,31 +19,30 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Policy is in what the providers differ.
+// Policy holds the differences between kvm and kvm2.
 type Policy struct {
-	// Namespace is that of the marks in the metadata of domains. What has no marks of this namespace is not ours.
+	// Namespace is the XML namespace of the marks. A domain without marks in it is not ours.
 	Namespace string
-	// AddressSources is the order in which they are asked by default.
+	// AddressSources is the default order of address sources.
 	AddressSources []string
 	// KeepLogin reads keys and known hosts once, and not at each dial.
 	KeepLogin bool
-	// PermanentDials are the reasons of a [DialError] that somebody has to see to, and that therefore are permanent.
+	// PermanentDials are the reasons of a [DialError] that count as permanent.
 	PermanentDials []string
-	// CheckRoom asks before any volume is made whether the pool has room for the image, if it is not there yet, the disk and the
-	// seed together.
+	// CheckRoom requires space for the disk, the seed and a missing image before any volume is created.
 	CheckRoom bool
-	// Budgets bound what is asked of a host.
+	// Budgets are the timeouts of calls.
 	Budgets Budgets
-	// Watch is told of each call of libvirt. May be nil.
+	// Watch observes each call of libvirt. May be nil.
 	Watch Watch
-	// WatchDial is told of each dial. May be nil.
+	// WatchDial observes each dial. May be nil.
 	WatchDial func(ctx context.Context, host string) (_ context.Context, done func(error))
-	// WatchImage is told of each transfer of an image. May be nil.
+	// WatchImage observes each transfer of an image. May be nil.
 	WatchImage func(ctx context.Context, host, image string) (_ context.Context, done func(error))
 }
 
-// Provider makes virtual machines. It is a provider.Provider, a provider.Runner and a provider.Delayer; checks are the policy of
-// whoever holds it.
+// Provider runs virtual machines. It implements provider.Provider, provider.Runner and provider.Delayer; kvm and kvm2 each add a
+// Check.
 type Provider struct {
 	fleet  string
 	owner  string
@@ -64,7 +63,7 @@ var (
 	_ provider.Delayer  = (*Provider)(nil)
 )
 
-// New makes a provider of what a configuration says. It calls nobody and reads no file.
+// New returns a provider. It contacts no host and reads no file.
 func New(env provider.Environment, config Config, policy Policy) (*Provider, error) {
 	config = config.withDefaults(policy.AddressSources)
 	if err := config.validate(); err != nil {
@@ -90,7 +89,7 @@ func New(env provider.Environment, config Config, policy Policy) (*Provider, err
 // Hosts returns the hosts in the order of the configuration.
 func (p *Provider) Hosts() []HostConfig { return p.config.Hosts }
 
-// Dial opens a connection to a host that is the caller's own.
+// Dial opens a new connection to a host. The caller closes it.
 func (p *Provider) Dial(ctx context.Context, host string) (*Conn, error) {
 	h := p.hosts[host]
 	done := func(error) {}
@@ -108,7 +107,7 @@ func (p *Provider) Conn(ctx context.Context, host string) (*Conn, error) {
 	return p.links[host].get(ctx)
 }
 
-// Run moves images until ctx ends, and then closes all connections.
+// Run transfers images until ctx ends, and then closes all connections.
 func (p *Provider) Run(ctx context.Context) error {
 	p.images.run(ctx)
 	for _, l := range p.links {
@@ -118,12 +117,12 @@ func (p *Provider) Run(ctx context.Context) error {
 	return nil
 }
 
-// Delays are short: libvirt reads what it wrote, so that Settle is for clocks that differ.
+// Delays are short: libvirt's reads do not lag, so Settle only adds clock skew to Call.
 func (p *Provider) Delays() provider.Delays {
 	return provider.Delays{Call: 30 * time.Second, Settle: time.Minute}
 }
 
-// transfer is one of an image, after which so much room must be left.
+// transfer prepares the transfer of an image, which must leave room bytes free.
 func (p *Provider) transfer(h HostConfig, i Image, room uint64) *transfer {
 	return &transfer{
 		image: i, host: h, room: room, owner: p.owner, http: p.http, most: cmp.Or(p.policy.Budgets.Image, imageTime), watch: p.policy.WatchImage,
@@ -140,14 +139,14 @@ func (p *Provider) Plan(r provider.Request) (string, error) {
 	return m.id(), nil
 }
 
-// planned is an ID as Plan returns it.
-var planned = regexp.MustCompile(`^hosts/([^/]+)/domains/([^/]+)$`)
+// instanceID matches an ID.
+var instanceID = regexp.MustCompile(`^hosts/([^/]+)/domains/([^/]+)$`)
 
-// place takes an ID apart.
-func (p *Provider) place(op, id string) (host, name string, _ error) {
-	parts := planned.FindStringSubmatch(id)
+// parseID splits an ID and checks that its host is configured.
+func (p *Provider) parseID(op, id string) (host, name string, _ error) {
+	parts := instanceID.FindStringSubmatch(id)
 	if parts == nil {
-		return "", "", &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured, Err: fmt.Errorf("%s is no ID of a machine", id)}
+		return "", "", &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured, Err: fmt.Errorf("%s is not a machine ID", id)}
 	}
 	if _, ok := p.links[parts[1]]; !ok {
 		return "", "", &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured,
@@ -156,8 +155,8 @@ func (p *Provider) place(op, id string) (host, name string, _ error) {
 	return parts[1], parts[2], nil
 }
 
-// on runs an operation over the connection to a host, and makes its error one of the provider.
-func (p *Provider) on(ctx context.Context, op, host string, do func(*Conn) error) error {
+// onHost runs do over the host's shared connection and classifies its error.
+func (p *Provider) onHost(ctx context.Context, op, host string, do func(*Conn) error) error {
 	if err := provider.Interrupted(ctx, op); err != nil {
 		return err
 	}
@@ -177,16 +176,16 @@ func (p *Provider) on(ctx context.Context, op, host string, do func(*Conn) error
 // Get asks the host for the domain, its marks, its state, and, while it runs, its address.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (in provider.Instance, _ error) {
 	const op = "get"
-	host, name, err := p.place(op, ref.ID)
+	host, name, err := p.parseID(op, ref.ID)
 	if err != nil {
 		return in, err
 	}
-	err = p.on(ctx, op, host, func(c *Conn) error {
+	err = p.onHost(ctx, op, host, func(c *Conn) error {
 		d, m, err := p.find(ctx, c, name, ref.UID)
 		if err == nil {
 			in, err = p.observe(ctx, c, d, m)
 		}
-		if code(err, golibvirt.ErrNoDomain) {
+		if hasCode(err, golibvirt.ErrNoDomain) {
 			return &provider.Error{Class: provider.ErrNotFound}
 		}
 		return err
@@ -194,7 +193,7 @@ func (p *Provider) Get(ctx context.Context, ref provider.Ref) (in provider.Insta
 	return in, err
 }
 
-// find returns the domain of a name with its marks. One that is not ours is not there.
+// find returns the named domain and its marks. A domain that is not ours is ErrNoDomain.
 func (p *Provider) find(ctx context.Context, c *Conn, name, uid string) (Domain, marks, error) {
 	d, err := c.Domain(ctx, name)
 	if err != nil {
@@ -205,7 +204,7 @@ func (p *Provider) find(ctx context.Context, c *Conn, name, uid string) (Domain,
 		return d, m, err
 	}
 	if m.Fleet != p.fleet || m.UID != uid {
-		return d, m, golibvirt.Error{Code: uint32(golibvirt.ErrNoDomain), Message: "the domain is somebody else's"}
+		return d, m, golibvirt.Error{Code: uint32(golibvirt.ErrNoDomain), Message: "the domain has another owner"}
 	}
 	return d, m, nil
 }
@@ -213,7 +212,7 @@ func (p *Provider) find(ctx context.Context, c *Conn, name, uid string) (Domain,
 // marksOf returns the marks of a domain, which are empty where it has none.
 func (p *Provider) marksOf(ctx context.Context, c *Conn, d Domain) (marks, error) {
 	document, err := c.Metadata(ctx, d, p.policy.Namespace)
-	if code(err, golibvirt.ErrNoDomainMetadata) {
+	if hasCode(err, golibvirt.ErrNoDomainMetadata) {
 		return marks{}, nil
 	}
 	if err != nil {
@@ -222,7 +221,7 @@ func (p *Provider) marksOf(ctx context.Context, c *Conn, d Domain) (marks, error
 	return readMarks(document)
 }
 
-// observe says what a domain of ours does.
+// observe reads a domain's state and address.
 func (p *Provider) observe(ctx context.Context, c *Conn, d Domain, m marks) (provider.Instance, error) {
 	in := provider.Instance{ID: idOf(c.host.Name, d.Name), Incarnation: incarnation(d), Marks: m.Marks, Created: m.Created}
 	condition, err := c.State(ctx, d)
@@ -233,14 +232,14 @@ func (p *Provider) observe(ctx context.Context, c *Conn, d Domain, m marks) (pro
 	if in.State != provider.Running {
 		return in, nil
 	}
-	address, silence, err := c.Address(ctx, d, p.config.AddressSources)
+	address, answers, err := c.Address(ctx, d, p.config.AddressSources)
 	if err != nil {
 		return provider.Instance{}, err
 	}
 	if !address.IsValid() {
 		in.State = provider.Provisioning
 		if in.Reason == "" {
-			in.Reason, in.Message = NoAddress, "no address is known yet: "+silence
+			in.Reason, in.Message = NoAddress, "no address is known yet: "+answers
 		}
 		return in, nil
 	}
@@ -248,14 +247,14 @@ func (p *Provider) observe(ctx context.Context, c *Conn, d Domain, m marks) (pro
 	return in, nil
 }
 
-// List asks all hosts at once. One that does not answer fails it.
+// List queries all hosts concurrently, and fails if any of them does.
 func (p *Provider) List(ctx context.Context) ([]provider.Instance, error) {
 	const op = "list"
 	perHost, errs := make([][]provider.Instance, len(p.config.Hosts)), make([]error, len(p.config.Hosts))
 	var group sync.WaitGroup
 	for i, h := range p.config.Hosts {
 		group.Go(func() {
-			errs[i] = p.on(ctx, op, h.Name, func(c *Conn) (err error) {
+			errs[i] = p.onHost(ctx, op, h.Name, func(c *Conn) (err error) {
 				perHost[i], err = p.listHost(ctx, c)
 				return err
 			})
@@ -282,7 +281,7 @@ func (p *Provider) listHost(ctx context.Context, c *Conn) ([]provider.Instance, 
 	for _, d := range domains {
 		in, ours, err := p.listDomain(ctx, c, d)
 		switch {
-		case code(err, golibvirt.ErrNoDomain): // it has gone meanwhile
+		case hasCode(err, golibvirt.ErrNoDomain): // it has gone meanwhile
 		case err != nil && (answered(err) || errors.Is(err, errUnreadable)):
 			p.logger.WarnContext(ctx, "a domain is left out, because it cannot be read", "host", c.host.Name, "domain", d.Name, "error", err)
 		case err != nil:
@@ -303,10 +302,10 @@ func (p *Provider) listDomain(ctx context.Context, c *Conn, d Domain) (_ provide
 	return in, err == nil, err
 }
 
-// Delete stops the domain, removes its volumes, and undefines it last, so that what is interrupted is still seen.
+// Delete stops the domain and removes its volumes. It undefines the domain last, so that Get still finds an interrupted deletion.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	const op = "delete"
-	host, name, err := p.place(op, ref.ID)
+	host, name, err := p.parseID(op, ref.ID)
 	if err != nil {
 		return err
 	}
@@ -315,11 +314,11 @@ func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 		return p.failure(ctx, op, err)
 	}
 	defer unlock()
-	return p.on(ctx, op, host, func(c *Conn) error {
+	return p.onHost(ctx, op, host, func(c *Conn) error {
 		d, m, err := p.named(ctx, c, name)
 		ours := m.Fleet == p.fleet && m.UID == ref.UID
 		switch {
-		case code(err, golibvirt.ErrNoDomain):
+		case hasCode(err, golibvirt.ErrNoDomain):
 			return p.deleteVolumes(ctx, c, p.hosts[host].Pool, name)
 		case refused(err):
 			return p.deleteUnseen(ctx, c, name, ref.Incarnation, err)
@@ -330,8 +329,7 @@ func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	})
 }
 
-// deleteUnseen removes a domain that the account has no right to read: the one with that UUID, whose marks were read when it was made, or
-// else nothing.
+// deleteUnseen deletes a domain that the account may not read, by its known UUID. Without one it deletes nothing.
 func (p *Provider) deleteUnseen(ctx context.Context, c *Conn, name, uuid string, refusal error) error {
 	id, err := parseIncarnation(uuid)
 	if err != nil {
@@ -341,7 +339,7 @@ func (p *Provider) deleteUnseen(ctx context.Context, c *Conn, name, uuid string,
 	return p.delete(ctx, c, Domain{Name: name, UUID: id, ID: -1}, "")
 }
 
-// named returns the domain of a name, whoever's it is.
+// named returns the named domain and its marks, whatever its owner.
 func (p *Provider) named(ctx context.Context, c *Conn, name string) (Domain, marks, error) {
 	d, err := c.Domain(ctx, name)
 	if err != nil {
@@ -351,9 +349,8 @@ func (p *Provider) named(ctx context.Context, c *Conn, name string) (Domain, mar
 	return d, m, err
 }
 
-// delete removes a domain and its volumes. Libvirt knows volumes by name only: a call that stalls after it found the domain can remove the volumes
-// of a successor. These are in the pool that its marks name, or else its definition, or else the configuration,
-// which may say otherwise by now.
+// delete removes a domain and its volumes. Their pool comes from the marks, else the definition, else the configuration. Libvirt
+// identifies volumes only by name, so a call that stalls midway can remove a successor's volumes.
 func (p *Provider) delete(ctx context.Context, c *Conn, d Domain, pool string) error {
 	var definition libvirtxml.Domain
 	err := c.Destroy(ctx, d)
@@ -364,8 +361,8 @@ func (p *Provider) delete(ctx context.Context, c *Conn, d Domain, pool string) e
 		}
 	}
 	pool = cmp.Or(pool, volumePool(definition), p.hosts[c.host.Name].Pool)
-	if code(err, golibvirt.ErrNoDomain) {
-		return p.deleteLeft(ctx, c, pool, d.Name)
+	if hasCode(err, golibvirt.ErrNoDomain) {
+		return p.deleteLeftVolumes(ctx, c, pool, d.Name)
 	}
 	if err != nil {
 		return err
@@ -373,18 +370,17 @@ func (p *Provider) delete(ctx context.Context, c *Conn, d Domain, pool string) e
 	if err := p.deleteVolumes(ctx, c, pool, d.Name); err != nil {
 		return err
 	}
-	if err := c.Undefine(ctx, d); err != nil && !code(err, golibvirt.ErrNoDomain) {
+	if err := c.Undefine(ctx, d); err != nil && !hasCode(err, golibvirt.ErrNoDomain) {
 		return err
 	}
 	return nil
 }
 
-// deleteLeft removes the volumes of a domain that went while it was being deleted, unless its name has another one by now, or may have
-// one that cannot be seen: then they are that one's.
-func (p *Provider) deleteLeft(ctx context.Context, c *Conn, pool, name string) error {
+// deleteLeftVolumes removes the volumes of a domain that vanished during its deletion, unless a successor has, or may have, its name.
+func (p *Provider) deleteLeftVolumes(ctx context.Context, c *Conn, pool, name string) error {
 	_, err := c.Domain(ctx, name)
 	switch {
-	case code(err, golibvirt.ErrNoDomain):
+	case hasCode(err, golibvirt.ErrNoDomain):
 		return p.deleteVolumes(ctx, c, pool, name)
 	case refused(err):
 		return nil

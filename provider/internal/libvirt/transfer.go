@@ -21,16 +21,16 @@ import (
 // The reasons of images.
 const (
 	ImageTransfer    = "ImageTransfer"    // it is on its way: no failure
-	ImageUnavailable = "ImageUnavailable" // its server does not answer, or answers with trouble
+	ImageUnavailable = "ImageUnavailable" // its server does not answer, or answers 429 or 5xx
 	ImageMissing     = "ImageMissing"     // its server says that it is not there
 	ImageTruncated   = "ImageTruncated"   // it ended too soon
 	ImageStalled     = "ImageStalled"     // nothing came for a while
-	ImageChecksum    = "ImageChecksum"    // it is another than the configuration says
+	ImageChecksum    = "ImageChecksum"    // its checksum differs from the configured one
 	ImageUnusable    = "ImageUnusable"    // it is too large, of unknown size, or leads to other files
 )
 
 const (
-	mostImage = 64 << 30
+	maxImage  = 64 << 30
 	stallTime = time.Minute
 	imageTime = time.Hour
 )
@@ -40,18 +40,18 @@ type transfer struct {
 	image Image
 	host  HostConfig
 	owner string
-	// room is what must be left in the pool when it has arrived.
+	// room is the space that must remain free after the transfer.
 	room uint64
 	dial func(context.Context) (*Conn, error)
 	http *http.Client
-	// most bounds the whole of it, and watch is told of it; see [Budgets] and [Policy].
+	// most is the timeout of the whole transfer, and watch observes it; see [Budgets] and [Policy].
 	most  time.Duration
 	watch func(ctx context.Context, host, image string) (_ context.Context, done func(error))
 
 	moved, size atomic.Uint64
 }
 
-// progress says how far it is.
+// progress describes how far the transfer has come.
 func (t *transfer) progress() string {
 	moved, size := t.moved.Load(), t.size.Load()
 	if size == 0 {
@@ -60,10 +60,10 @@ func (t *transfer) progress() string {
 	return fmt.Sprintf("image %s: %d of %d MiB", t.image.Name, moved>>20, size>>20)
 }
 
-// run moves the image in time.
+// run transfers the image within the timeout.
 func (t *transfer) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, t.most,
-		wrong(provider.ErrTransient, ImageStalled, "image %s did not arrive within %v", t.image.Name, t.most))
+		errorf(provider.ErrTransient, ImageStalled, "image %s did not arrive within %v", t.image.Name, t.most))
 	defer cancel()
 	if t.watch == nil {
 		return t.move(ctx)
@@ -74,7 +74,7 @@ func (t *transfer) run(ctx context.Context) error {
 	return err
 }
 
-// move moves the image, unless it is there already. It leaves nothing unfinished behind if the host lets it.
+// move transfers the image unless the pool has it. After a failure it tries to remove the partial volume.
 func (t *transfer) move(ctx context.Context) error {
 	c, err := t.dial(ctx)
 	if err != nil {
@@ -99,15 +99,15 @@ func (t *transfer) move(ctx context.Context) error {
 	}
 	name := newVolume(t.image, t.owner)
 	if err := t.fetch(ctx, c, p, name); err != nil {
-		err = c.explainedByPool(ctx, err) // before there is room again
+		err = c.diagnosePool(ctx, err) // before there is room again
 		t.remove(ctx, name)
 		return err
 	}
 	return nil
 }
 
-// remove deletes what a transfer leaves that failed. Its connection may be gone, and its context over. What cannot be removed now
-// is removed by the next transfer.
+// remove deletes the volume of a failed transfer, whose connection and context may have ended. If that fails, the next transfer
+// removes it.
 func (t *transfer) remove(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTime)
 	defer cancel()
@@ -121,7 +121,7 @@ func (t *transfer) remove(ctx context.Context, name string) {
 	}
 }
 
-// fetch moves the bytes, looks at what has arrived, and says that it is complete.
+// fetch downloads the image into a volume, verifies it and marks it complete.
 func (t *transfer) fetch(ctx context.Context, c *Conn, p Pool, name string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -131,7 +131,7 @@ func (t *transfer) fetch(ctx context.Context, c *Conn, p Pool, name string) erro
 	}
 	defer func() { _ = body.Close() }()
 	if need := size + t.room; need > p.Available {
-		return wrong(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left, and %d are needed: %d of them for image %s",
+		return errorf(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left, and %d are needed: %d of them for image %s",
 			t.host.Pool, p.Available>>20, need>>20, size>>20, t.image.Name)
 	}
 	if err := c.CreateVolume(ctx, p, blankVolume(name, size)); err != nil {
@@ -144,19 +144,19 @@ func (t *transfer) fetch(ctx context.Context, c *Conn, p Pool, name string) erro
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case source.err != nil:
-		return wrong(provider.ErrTransient, ImageTruncated, "image %s broke off after %d of %d bytes: %w", t.image.Name, t.moved.Load(), size, source.err)
+		return errorf(provider.ErrTransient, ImageTruncated, "image %s broke off after %d of %d bytes: %w", t.image.Name, t.moved.Load(), size, source.err)
 	case err != nil:
 		return err
 	case t.moved.Load() != size:
-		return wrong(provider.ErrTransient, ImageTruncated, "image %s has %d bytes, and %d were announced", t.image.Name, t.moved.Load(), size)
+		return errorf(provider.ErrTransient, ImageTruncated, "image %s has %d bytes, and %d were announced", t.image.Name, t.moved.Load(), size)
 	}
 	if sum := hex.EncodeToString(source.sum.Sum(nil)); sum != t.image.SHA256 {
-		return wrong(provider.ErrPermanent, ImageChecksum, "image %s has the SHA-256 %s, and the configuration says %s", t.image.Name, sum, t.image.SHA256)
+		return errorf(provider.ErrPermanent, ImageChecksum, "image %s has the SHA-256 %s, and the configuration says %s", t.image.Name, sum, t.image.SHA256)
 	}
 	return t.finish(ctx, c, p, name, size)
 }
 
-// finish has the host look at what it has, and then says that it is complete.
+// finish checks the volume on the host and creates its marker.
 func (t *transfer) finish(ctx context.Context, c *Conn, p Pool, name string, size uint64) error {
 	if err := c.refreshIdle(ctx, p); err != nil {
 		return err
@@ -166,23 +166,23 @@ func (t *transfer) finish(ctx context.Context, c *Conn, p Pool, name string, siz
 		return err
 	}
 	if v.BackingStore != nil && v.BackingStore.Path != "" { // the host would open that file by its path, whichever it is
-		return wrong(provider.ErrPermanent, ImageUnusable, "image %s is only what differs from another file, %s", t.image.Name, v.BackingStore.Path)
+		return errorf(provider.ErrPermanent, ImageUnusable, "image %s is an overlay on another file, %s", t.image.Name, v.BackingStore.Path)
 	}
 	if v.Physical != nil && v.Physical.Value != size {
-		return wrong(provider.ErrTransient, ImageTruncated, "of image %s %d bytes arrived at the host, of %d", t.image.Name, v.Physical.Value, size)
+		return errorf(provider.ErrTransient, ImageTruncated, "of image %s %d bytes arrived at the host, of %d", t.image.Name, v.Physical.Value, size)
 	}
 	return c.CreateVolume(ctx, p, blankVolume(name+complete, 0))
 }
 
-// get asks for the image.
+// get starts the download and returns its body and size.
 func (t *transfer) get(ctx context.Context) (io.ReadCloser, uint64, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.image.URL, nil)
 	if err != nil {
-		return nil, 0, wrong(provider.ErrPermanent, ImageUnusable, "image %s: %w", t.image.Name, withoutURL(err))
+		return nil, 0, errorf(provider.ErrPermanent, ImageUnusable, "image %s: %w", t.image.Name, withoutURL(err))
 	}
 	response, err := t.http.Do(request)
 	if err != nil {
-		return nil, 0, wrong(provider.ErrTransient, ImageUnavailable, "image %s: %w", t.image.Name, withoutURL(err))
+		return nil, 0, errorf(provider.ErrTransient, ImageUnavailable, "image %s: %w", t.image.Name, withoutURL(err))
 	}
 	if err := t.usable(response); err != nil {
 		_ = response.Body.Close()
@@ -192,8 +192,7 @@ func (t *transfer) get(ctx context.Context) (io.ReadCloser, uint64, error) {
 	return response.Body, uint64(response.ContentLength), nil
 }
 
-// withoutURL says of a request's failure which host it was about, and why, and nothing more of the URL: what that asks for may be a
-// secret, also where a server has led to it.
+// withoutURL reduces the URL in an error to its host. Path and query may hold a secret, also after a redirect.
 func withoutURL(err error) error {
 	failed, ok := errors.AsType[*url.Error](err)
 	if !ok {
@@ -201,7 +200,7 @@ func withoutURL(err error) error {
 	}
 	cause := failed.Err
 	if strings.Contains(cause.Error(), "Location") { // which net/http quotes
-		cause = errors.New("it leads to what is no URL")
+		cause = errors.New("it redirects to an invalid URL")
 	}
 	u, err := url.Parse(failed.URL)
 	if err != nil || u.Host == "" {
@@ -214,33 +213,33 @@ func (t *transfer) usable(response *http.Response) error {
 	switch code := response.StatusCode; {
 	case code == http.StatusOK:
 	case code == http.StatusTooManyRequests, code >= 500:
-		return wrong(provider.ErrTransient, ImageUnavailable, "image %s: its server answers %s", t.image.Name, response.Status)
+		return errorf(provider.ErrTransient, ImageUnavailable, "image %s: its server answers %s", t.image.Name, response.Status)
 	default:
-		return wrong(provider.ErrPermanent, ImageMissing, "image %s: its server answers %s", t.image.Name, response.Status)
+		return errorf(provider.ErrPermanent, ImageMissing, "image %s: its server answers %s", t.image.Name, response.Status)
 	}
 	switch size := response.ContentLength; {
 	case size <= 0:
-		return wrong(provider.ErrPermanent, ImageUnusable, "image %s: its server does not say how large it is", t.image.Name)
-	case size > mostImage:
-		return wrong(provider.ErrPermanent, ImageUnusable, "image %s has %d bytes, and at most %d are taken", t.image.Name, size, int64(mostImage))
+		return errorf(provider.ErrPermanent, ImageUnusable, "image %s: its server does not say how large it is", t.image.Name)
+	case size > maxImage:
+		return errorf(provider.ErrPermanent, ImageUnusable, "image %s has %d bytes, and at most %d are taken", t.image.Name, size, int64(maxImage))
 	}
 	return nil
 }
 
-// source reads an image, and keeps what went wrong: libvirt's library does not always say.
+// source reads an image and records the read error, which go-libvirt does not always return.
 type source struct {
 	r     io.Reader
 	sum   hash.Hash
 	moved *atomic.Uint64
-	// stalled goes off when nothing came for a while. After the last byte it is the host that takes its time.
+	// stalled fires after stallTime without data. It stops at the end, when only the host has work left.
 	stalled *time.Timer
 	err     error
 }
 
-// source is the body of an answer. When nothing comes of it for a while, it is at an end.
+// source wraps a response body, and calls end if it stalls.
 func (t *transfer) source(body io.Reader, end context.CancelCauseFunc) *source {
 	return &source{r: body, sum: sha.New(), moved: &t.moved, stalled: time.AfterFunc(stallTime, func() {
-		end(wrong(provider.ErrTransient, ImageStalled, "image %s: nothing came for %v", t.image.Name, stallTime))
+		end(errorf(provider.ErrTransient, ImageStalled, "image %s: nothing came for %v", t.image.Name, stallTime))
 	})}
 }
 
@@ -259,7 +258,7 @@ func (s *source) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// newHTTPClient is one whose connections end when nothing is said on them for long.
+// newHTTPClient returns a client with timeouts for everything but the body.
 func newHTTPClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// transfers are the images that are on their way. What asks for one does not wait for it.
+// transfers runs image transfers in the background.
 type transfers struct {
 	logger *slog.Logger
 	begin  func(_ HostConfig, _ Image, room uint64) *transfer
-	// wake has a token when there may be a transfer that nobody runs.
+	// wake signals that a transfer may be waiting to start.
 	wake chan struct{}
 
 	mu    sync.Mutex
@@ -24,27 +24,25 @@ type job struct {
 	transfer *transfer
 	running  bool
 	ended    bool
-	// err is why it failed. Somebody is told in any case, and others until then.
-	err   error
-	told  bool
-	until time.Time
+	// err is the failure. It is returned at least once, and to every caller up to until.
+	err      error
+	reported bool
+	until    time.Time
 }
 
-// mostTold is how long a failure is told at most. Whoever waits for an image asks more often, and who asks later may know that it has
-// been mended.
-const mostTold = time.Minute
+// maxFailureAge bounds how long a failure is cached. Waiting proxies poll more often, and a later caller may follow a repair.
+const maxFailureAge = time.Minute
 
 func newTransfers(logger *slog.Logger, begin func(HostConfig, Image, uint64) *transfer) *transfers {
 	return &transfers{logger: logger, begin: begin, wake: make(chan struct{}, 1), byKey: map[transferKey]*job{}}
 }
 
-// ask says how far a transfer is, and has it begin if need be, for somebody who needs so much room when it has arrived.
+// request returns the progress of a transfer, and starts one if necessary. The caller needs room bytes free afterwards.
 //
-// That the last one is complete is told once, for who asks has looked before it was, and will look again. That it failed is told with
-// its error: to the first who asks, and to all who ask until as much time has passed as it took, at most a minute; a hundred who wait
-// for one image do not have it fetched a hundred times, and what fails at once is tried each time. Whoever asks after that has another
-// one begin, and so has at any time who asks for less room than one that failed: for whom it may not fail.
-func (t *transfers) ask(h HostConfig, i Image, room uint64) (progress string, _ error) {
+// A finished transfer is reported once more, because the caller listed the pool before it ended. A failure is returned to the first
+// caller, and to all others for as long as the transfer took, up to maxFailureAge; so a hundred waiting proxies do not cause a hundred
+// downloads. After that, or for a caller that needs less room, a new transfer starts.
+func (t *transfers) request(h HostConfig, i Image, room uint64) (progress string, _ error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	key := transferKey{h.Name, i.SHA256}
@@ -54,8 +52,8 @@ func (t *transfers) ask(h HostConfig, i Image, room uint64) (progress string, _ 
 		case j.err == nil:
 			delete(t.byKey, key)
 			return j.transfer.progress(), nil
-		case room >= j.transfer.room && (!j.told || time.Now().Before(j.until)):
-			j.told = true
+		case room >= j.transfer.room && (!j.reported || time.Now().Before(j.until)):
+			j.reported = true
 			return "", j.err
 		}
 		ok = false
@@ -87,7 +85,7 @@ func (t *transfers) run(ctx context.Context) {
 	}
 }
 
-// waiting takes the transfers that nobody runs.
+// waiting returns the transfers that have not started, and marks them as running.
 func (t *transfers) waiting() []*job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,5 +112,5 @@ func (t *transfers) do(ctx context.Context, j *job) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	j.running, j.ended, j.err, j.until = false, true, err, now.Add(min(now.Sub(began), mostTold))
+	j.running, j.ended, j.err, j.until = false, true, err, now.Add(min(now.Sub(began), maxFailureAge))
 }

@@ -100,7 +100,7 @@ func TestVerdicts(t *testing.T) {
 		golibvirt.ErrSystemError:     {provider.ErrTransient, LibvirtError},
 		golibvirt.ErrInternalError:   {provider.ErrTransient, LibvirtError},
 	} {
-		if got := verdictOn(golibvirt.Error{Code: uint32(code)}); got != want {
+		if got := classify(golibvirt.Error{Code: uint32(code)}); got != want {
 			t.Errorf("%d is %v, want %v", code, got, want)
 		}
 	}
@@ -153,7 +153,7 @@ func TestImagesInAPool(t *testing.T) {
 	}
 }
 
-// Why an image's server does not answer is told with its host, and with no more of a URL, whosever that is: it may hold a token.
+// A download error shows only the host of a URL, because the rest may hold a token.
 func TestImageThatIsUnavailable(t *testing.T) {
 	const nowhere = "127.0.0.1:1"
 	leads := func(to string) string {
@@ -165,7 +165,7 @@ func TestImageThatIsUnavailable(t *testing.T) {
 	for _, c := range []struct{ name, server, want string }{
 		{"server is down", "http://" + nowhere, "image disk: " + nowhere + ": dial tcp"},
 		{"leads to one that is down", leads("http://" + nowhere + "/hunter2?token=hunter2"), "image disk: " + nowhere + ": dial tcp"},
-		{"leads to no URL", leads("http://[/hunter2?token=hunter2"), "it leads to what is no URL"},
+		{"leads to no URL", leads("http://[/hunter2?token=hunter2"), "it redirects to an invalid URL"},
 		{"leads to no host", leads("http:///hunter2?token=hunter2"), "no Host"},
 		{"leads in a circle", leads("/hunter2?token=hunter2"), "10 redirects"},
 	} {
@@ -180,8 +180,7 @@ func TestImageThatIsUnavailable(t *testing.T) {
 	}
 }
 
-// An image of which nothing comes for a minute is given up. One that is there is not, however long the host then takes to write it down
-// and to look at it.
+// A download fails after a minute without data. The host's time after the last byte does not count.
 func TestStalledImage(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -223,15 +222,14 @@ func TestStalledImage(t *testing.T) {
 	}
 }
 
-// A transfer that failed has failed for all who wait for it: none of them has it begun anew, until as much time has passed as it took, or
-// a minute. One that failed for want of room failed for those who need as much; for who needs less, another one begins.
+// A failed transfer is not repeated for as long as it took, up to a minute, except for a caller that needs less room.
 func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
-	full := wrong(provider.ErrQuotaExceeded, PoolFull, "full")
+	full := errorf(provider.ErrQuotaExceeded, PoolFull, "full")
 	type asked struct {
-		after time.Duration
-		room  uint64
-		told  bool
-		begun int
+		after    time.Duration
+		room     uint64
+		reported bool
+		begun    int
 	}
 	for _, c := range []struct {
 		name  string
@@ -239,7 +237,7 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 		asked []asked
 	}{
 		{"in a while", 20 * time.Second, []asked{
-			{0, 10, false, 1}, // nobody has failed yet
+			{0, 10, false, 1}, // nothing has failed yet
 			{19 * time.Second, 10, false, 1},
 			{2 * time.Second, 9, false, 2}, // what failed was for 10
 			{21 * time.Second, 9, true, 2},
@@ -251,7 +249,7 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 		}},
 		{"at once", 0, []asked{
 			{0, 10, false, 1},
-			{time.Hour, 10, true, 1}, // somebody is told in any case
+			{time.Hour, 10, true, 1}, // the failure is returned at least once
 			{0, 10, false, 2},
 			{0, 10, true, 2},
 			{0, 9, false, 3},
@@ -277,9 +275,9 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 				for i, a := range c.asked {
 					<-time.After(a.after)
 					synctest.Wait()
-					_, err := all.ask(HostConfig{}, Image{}, a.room)
-					if told := errors.Is(err, full); told != a.told || begun != a.begun {
-						t.Errorf("%d: who needs %d is told %v, and %d transfers have begun, want %v, %d", i, a.room, err, begun, a.told, a.begun)
+					_, err := all.request(HostConfig{}, Image{}, a.room)
+					if reported := errors.Is(err, full); reported != a.reported || begun != a.begun {
+						t.Errorf("%d: who needs %d is told %v, and %d transfers have begun, want %v, %d", i, a.room, err, begun, a.reported, a.begun)
 					}
 					synctest.Wait()
 				}
@@ -289,7 +287,7 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 	}
 }
 
-// Who asks when a transfer is complete has looked before it was. Another one begins for who has looked since, and asks again.
+// The first request after a finished transfer starts no new one; the second does.
 func TestTransferThatIsComplete(t *testing.T) {
 	begun := 0
 	all := newTransfers(slog.New(slog.DiscardHandler), func(HostConfig, Image, uint64) *transfer {
@@ -298,13 +296,13 @@ func TestTransferThatIsComplete(t *testing.T) {
 	})
 	all.byKey[transferKey{}] = &job{transfer: &transfer{}, ended: true}
 	for want := range 2 {
-		if _, err := all.ask(HostConfig{}, Image{}, 0); err != nil || begun != want {
+		if _, err := all.request(HostConfig{}, Image{}, 0); err != nil || begun != want {
 			t.Errorf("%d transfers have begun, want %d: %v", begun, want, err)
 		}
 	}
 }
 
-// What cannot be said to a machine is the request's fault, and is not tried again.
+// Invalid seed input is a permanent error.
 func TestSeedThatSaysTheImpossible(t *testing.T) {
 	for name, c := range map[string]struct {
 		config  Config

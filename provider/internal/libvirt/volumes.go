@@ -23,7 +23,7 @@ func (c *Conn) Volumes(ctx context.Context, p Pool) ([]string, error) {
 	})
 }
 
-// Volume returns what is known of a volume.
+// Volume returns a volume's definition.
 func (c *Conn) Volume(ctx context.Context, p Pool, name string) (libvirtxml.StorageVolume, error) {
 	var v libvirtxml.StorageVolume
 	handle, err := c.volume(ctx, p, name)
@@ -60,7 +60,7 @@ func (c *Conn) CreateVolume(ctx context.Context, p Pool, v libvirtxml.StorageVol
 	})
 }
 
-// DeleteVolume removes a volume. One that is not there is gone.
+// DeleteVolume removes a volume. A missing one is no error.
 func (c *Conn) DeleteVolume(ctx context.Context, p Pool, name string) error {
 	handle, err := c.volume(ctx, p, name)
 	if err == nil {
@@ -68,14 +68,14 @@ func (c *Conn) DeleteVolume(ctx context.Context, p Pool, name string) error {
 			return l.StorageVolDelete(handle, 0)
 		})
 	}
-	if code(err, golibvirt.ErrNoStorageVol) {
+	if hasCode(err, golibvirt.ErrNoStorageVol) {
 		return nil
 	}
 	return err
 }
 
-// Upload writes size bytes from r into a volume, within a budget if it has one. Libvirt takes fewer, or more than fit, without a
-// word; so both are errors here. A reader that blocks must end with ctx.
+// Upload writes size bytes from r to a volume, within budget unless that is zero. Any other length is an error, because libvirt would
+// accept it silently. A blocked r must return when ctx ends.
 func (c *Conn) Upload(ctx context.Context, p Pool, name string, r io.Reader, size uint64, budget time.Duration) error {
 	handle, err := c.volume(ctx, p, name)
 	if err != nil {
@@ -106,8 +106,8 @@ func (e *exactReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// blankVolume is a raw volume of some bytes, to be written to. It has all its room from the beginning: an upload to a pool that is full may
-// lose bytes without an error.
+// blankVolume returns a raw volume for an upload. It is preallocated, because an upload to a full pool may lose bytes without an
+// error.
 func blankVolume(name string, size uint64) libvirtxml.StorageVolume {
 	return libvirtxml.StorageVolume{
 		Name:       name,
@@ -117,7 +117,7 @@ func blankVolume(name string, size uint64) libvirtxml.StorageVolume {
 	}
 }
 
-// overlay is a volume that holds what differs from an image.
+// overlay returns a copy-on-write volume on top of image.
 func overlay(name string, size uint64, image libvirtxml.StorageVolume) libvirtxml.StorageVolume {
 	return libvirtxml.StorageVolume{
 		Name:       name,
@@ -131,7 +131,7 @@ func overlay(name string, size uint64, image libvirtxml.StorageVolume) libvirtxm
 	}
 }
 
-// formatOf returns what libvirt found a volume to be.
+// formatOf returns the format that libvirt detected.
 func formatOf(v libvirtxml.StorageVolume) string {
 	if v.Target == nil || v.Target.Format == nil || v.Target.Format.Type == "" {
 		return "raw"

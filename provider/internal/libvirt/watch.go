@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// logged returns a watch that writes each call to the log when it has ended, at level debug, and tells next, which may be nil.
+// logged returns a Watch that logs each finished call at level debug and calls next, which may be nil.
 func logged(logger *slog.Logger, next Watch) Watch {
 	return func(ctx context.Context, what Call) (context.Context, func(error)) {
 		done := func(error) {}

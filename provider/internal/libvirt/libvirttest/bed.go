@@ -137,7 +137,7 @@ func (b *Bed) Clear(t testing.TB) {
 		rm -f /var/lib/libvirt/images/fleet/proxy-*; virsh --quiet pool-refresh fleet`)
 }
 
-// WantNothingOf says that the host has no domain, volume or NVRAM of a machine.
+// WantNothingOf checks that the host has no domain, volume or NVRAM of a machine.
 func (b *Bed) WantNothingOf(t testing.TB, name string) {
 	t.Helper()
 	for _, line := range []string{
@@ -149,7 +149,7 @@ func (b *Bed) WantNothingOf(t testing.TB, name string) {
 	}
 }
 
-// WantNothingLeft says at the end of a test that it has left no goroutine here and no connection to the host.
+// WantNothingLeft checks at the end of a test that it has left no goroutine here and no connection to the host.
 func (b *Bed) WantNothingLeft(t testing.TB) {
 	t.Helper()
 	b.Start(t)

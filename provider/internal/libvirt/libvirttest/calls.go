@@ -33,7 +33,7 @@ func Request(fleet, uid string) provider.Request {
 	return Marked(provider.Request{Port: 3128, CloudInit: secret.New(cloudInit)}, fleet, uid)
 }
 
-// Marked is a request with whose it is.
+// Marked returns r with the name and marks of a proxy.
 func Marked(r provider.Request, fleet, uid string) provider.Request {
 	r.Name, r.Marks, r.Token = provider.Name(fleet, uid), provider.Marks{Fleet: fleet, UID: uid, Hash: "v1-1"}, uid
 	return r

@@ -17,17 +17,15 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Driver is a libvirtd behind a relay, which can do with single calls what no libvirtd does on demand: libvirt's test driver, with
-// nothing in it but what a test makes, or QEMU.
+// Driver is libvirt's empty test driver, or QEMU, behind a relay that injects faults.
 type Driver struct {
 	Relay *hypervisor.Relay
-	// Conn is one to the test driver that is held open, because what that knows is gone with its last connection. It does not go through
-	// the relay.
+	// Conn bypasses the relay and stays open, because the test driver loses its state with its last connection.
 	Conn *libvirt.Conn
 
 	bed *Bed
 	url string // of the image
-	// uploads says that the relay takes them, because libvirtd's test driver has none.
+	// uploads reports whether the relay fakes uploads, which the test driver does not support.
 	uploads bool
 }
 
@@ -84,7 +82,7 @@ func (d *Driver) Open(t testing.TB, fleet string) provider.Provider {
 	return d.bed.Open(t, fleet, d.Config(t))
 }
 
-// Fetch has the image arrive, and ends whoever fetched it: the calls that follow are those of who makes them.
+// Fetch transfers the image with a temporary provider, so that later calls are the test's own.
 func (d *Driver) Fetch(t *testing.T) {
 	t.Run("the image arrives", func(t *testing.T) {
 		p := d.Open(t, "fleet-image")
@@ -187,7 +185,7 @@ func (d *Driver) Count(t testing.TB) int {
 	return len(slices.DeleteFunc(domains, func(domain libvirt.Domain) bool { return domain.Name == "test" }))
 }
 
-// plant makes a machine as another fleet would, or as somebody with virsh.
+// plant creates a machine as another fleet or virsh would.
 func (d *Driver) plant(t testing.TB, r provider.Request) {
 	if r.Marks == (provider.Marks{}) {
 		_, err := d.Conn.Define(t.Context(), libvirtxml.Domain{

@@ -127,7 +127,7 @@ func (b *Bed) CallLog(t *testing.T) {
 					Took      time.Duration
 				}
 				if err := json.Unmarshal([]byte(line), &has); err != nil || has.RPC == "" || has.Host != "one" || has.Took <= 0 {
-					t.Errorf("a line lacks the call, the host or the duration: %s", line)
+					t.Errorf("a line omits the call, the host or the duration: %s", line)
 				}
 			}
 		})

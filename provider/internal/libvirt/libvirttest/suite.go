@@ -17,8 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Conformance runs the suite of providers over libvirt's test driver. What that driver lacks, uploads, and what no libvirtd does on
-// demand, is done by the relay.
+// Conformance runs the conformance suite on libvirt's test driver. The relay supplies uploads and faults.
 func (b *Bed) Conformance(t *testing.T) {
 	b.Start(t)
 	providertest.Run(t, func(t testing.TB) providertest.Harness {

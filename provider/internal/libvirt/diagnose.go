@@ -12,44 +12,44 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Libvirt has a few codes for most failures of storage and of starts, and a text in the language of the host. So what a host lacks is
-// asked for when a call has failed under such a code. Where the host does not say, the error stays as it is.
+// Libvirt reports most storage and start failures under a few generic codes, with localised text. These functions find the cause by
+// querying the host. If they find none, the error is unchanged.
 
-// vague returns the call that failed under a code that stands for many things.
-func vague(err error) (Call, bool) {
+// genericFailure returns the failed call if err has a generic code.
+func genericFailure(err error) (Call, bool) {
 	failed, isCall := errors.AsType[*CallError](err)
 	e, isLibvirt := errors.AsType[golibvirt.Error](err)
-	if _, known := errors.AsType[*provider.Error](err); known || !isCall || !isLibvirt || verdictOn(e).reason != LibvirtError {
+	if _, known := errors.AsType[*provider.Error](err); known || !isCall || !isLibvirt || classify(e).reason != LibvirtError {
 		return Call{}, false
 	}
 	return failed.Call, true
 }
 
-// explained says of the failure of a create what the host lacks for the machine.
-func (c *Conn) explained(ctx context.Context, m machine, err error) error {
-	what, ok := vague(err)
+// diagnose classifies a failed create by the resource that is missing on the host.
+func (c *Conn) diagnose(ctx context.Context, m machine, err error) error {
+	what, ok := genericFailure(err)
 	switch {
 	case !ok:
 		return err
 	case what.Pool != "":
-		return c.explainedByPool(ctx, err)
+		return c.diagnosePool(ctx, err)
 	case what.RPC != "DomainDefineXML" && what.RPC != "DomainCreate":
 		return err
-	case m.image.Firmware == efi && code(err, golibvirt.ErrOperationFailed) && c.lacksUEFI(ctx):
-		return wrong(provider.ErrPermanent, FirmwareMissing, "the host has no UEFI for machines: %w", err)
+	case m.image.Firmware == efi && hasCode(err, golibvirt.ErrOperationFailed) && c.uefiMissing(ctx):
+		return errorf(provider.ErrPermanent, FirmwareMissing, "the host has no UEFI for machines: %w", err)
 	case what.RPC == "DomainDefineXML":
 		return err
 	case c.networkIsDown(ctx, m.host.Network):
-		return wrong(provider.ErrTransient, NetworkDown, "network %s is not active: %w", m.host.Network, err)
-	case c.lacksMemory(ctx, uint64(m.size.MemoryMiB)<<10):
-		return wrong(provider.ErrQuotaExceeded, HostFull, "the host has less than %d MiB of memory left: %w", m.size.MemoryMiB, err)
+		return errorf(provider.ErrTransient, NetworkDown, "network %s is not active: %w", m.host.Network, err)
+	case c.memoryBelow(ctx, uint64(m.size.MemoryMiB)<<10):
+		return errorf(provider.ErrQuotaExceeded, HostFull, "the host has less than %d MiB of memory left: %w", m.size.MemoryMiB, err)
 	}
-	return wrong(provider.ErrTransient, StartFailed, "the machine does not start: %w", err)
+	return errorf(provider.ErrTransient, StartFailed, "the machine does not start: %w", err)
 }
 
-// explainedByPool says of the failure of a call about storage whether the pool is full.
-func (c *Conn) explainedByPool(ctx context.Context, err error) error {
-	what, ok := vague(err)
+// diagnosePool classifies a failed storage call as PoolFull if the pool is full.
+func (c *Conn) diagnosePool(ctx context.Context, err error) error {
+	what, ok := genericFailure(err)
 	if !ok {
 		return err
 	}
@@ -60,11 +60,11 @@ func (c *Conn) explainedByPool(ctx context.Context, err error) error {
 	if unknown != nil || pool.Available >= seedRoom {
 		return err
 	}
-	return wrong(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left: %w", what.Pool, pool.Available>>20, err)
+	return errorf(provider.ErrQuotaExceeded, PoolFull, "pool %s has %d MiB left: %w", what.Pool, pool.Available>>20, err)
 }
 
-// lacksUEFI reports whether the host says that it has no UEFI.
-func (c *Conn) lacksUEFI(ctx context.Context) bool {
+// uefiMissing reports whether the host is known to have no UEFI.
+func (c *Conn) uefiMissing(ctx context.Context) bool {
 	guest, err := c.Guests(ctx)
 	if err != nil {
 		return false
@@ -81,7 +81,7 @@ func (c *Conn) lacksUEFI(ctx context.Context) bool {
 	})
 }
 
-// optional is a text as libvirt's protocol has it, which may be left out.
+// optional converts text to the protocol's optional string.
 func optional(text string) golibvirt.OptString {
 	if text == "" {
 		return nil
@@ -89,7 +89,7 @@ func optional(text string) golibvirt.OptString {
 	return golibvirt.OptString{text}
 }
 
-// networkIsDown reports whether the host says that a network is not active.
+// networkIsDown reports whether a network is known to be inactive.
 func (c *Conn) networkIsDown(ctx context.Context, name string) bool {
 	active, err := call(ctx, c, Call{RPC: "NetworkIsActive"}, func(l *golibvirt.Libvirt) (int32, error) {
 		network, err := l.NetworkLookupByName(name)
@@ -101,8 +101,8 @@ func (c *Conn) networkIsDown(ctx context.Context, name string) bool {
 	return err == nil && active == 0
 }
 
-// lacksMemory reports whether the host says that it has less memory than so many KiB, with what it can free at once.
-func (c *Conn) lacksMemory(ctx context.Context, need uint64) bool {
+// memoryBelow reports whether the host is known to have less than need KiB of free and reclaimable memory.
+func (c *Conn) memoryBelow(ctx context.Context, need uint64) bool {
 	const wholeHost = -1
 	stats, err := call(ctx, c, Call{RPC: "NodeGetMemoryStats"}, func(l *golibvirt.Libvirt) ([]golibvirt.NodeGetMemoryStats, error) {
 		_, count, err := l.NodeGetMemoryStats(0, wholeHost, 0)

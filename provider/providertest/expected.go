@@ -7,11 +7,11 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// census has the names under which the backend may have an instance, and whether it must have one.
-type census map[string]bool
+// expected maps each name that may have an instance to whether it must have one.
+type expected map[string]bool
 
 // at calls do with the names that an ID contains.
-func (c census) at(ref provider.Ref, do func(name string)) {
+func (c expected) at(ref provider.Ref, do func(name string)) {
 	for name := range c {
 		if strings.Contains(ref.ID, name) {
 			do(name)
@@ -20,43 +20,43 @@ func (c census) at(ref provider.Ref, do func(name string)) {
 }
 
 // allow notes that there may be an instance of a name.
-func (c census) allow(name string) {
+func (c expected) allow(name string) {
 	if _, known := c[name]; !known {
 		c[name] = false
 	}
 }
 
 // expect notes that there is an instance.
-func (c census) expect(ref provider.Ref) { c.at(ref, func(name string) { c[name] = true }) }
+func (c expected) expect(ref provider.Ref) { c.at(ref, func(name string) { c[name] = true }) }
 
-// doubt notes that an instance may go.
-func (c census) doubt(ref provider.Ref) { c.at(ref, func(name string) { c[name] = false }) }
+// mayVanish notes that an instance may go.
+func (c expected) mayVanish(ref provider.Ref) { c.at(ref, func(name string) { c[name] = false }) }
 
-// doubtAll notes that all instances may go.
-func (c census) doubtAll() {
+// allMayVanish notes that all instances may go.
+func (c expected) allMayVanish() {
 	for name := range c {
 		c[name] = false
 	}
 }
 
 // forget notes that an instance is gone.
-func (c census) forget(ref provider.Ref) { c.at(ref, func(name string) { delete(c, name) }) }
+func (c expected) forget(ref provider.Ref) { c.at(ref, func(name string) { delete(c, name) }) }
 
-// note changes the census.
-func (b *bench) note(change func(census)) {
+// note changes the expected instances.
+func (b *bench) note(change func(expected)) {
 	b.counting.Lock()
 	defer b.counting.Unlock()
-	change(b.census)
+	change(b.expected)
 }
 
-// wantCount says that the backend comes to have one instance for each name that must have one, and no second one for any name.
+// wantCount waits until the backend has every required instance and no more than one per name.
 func (b *bench) wantCount() {
 	b.Helper()
 	if b.Count == nil {
 		return
 	}
 	least, most := 0, 0
-	b.note(func(c census) {
+	b.note(func(c expected) {
 		for _, sure := range c {
 			if most++; sure {
 				least++

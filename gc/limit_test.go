@@ -12,8 +12,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// TestBrake says how much may go at once: three, or a fifth of what the provider has.
-func TestBrake(t *testing.T) {
+// A sweep may delete three instances, or a fifth of those of a provider.
+func TestDeletionLimit(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		live, orphans int
@@ -25,11 +25,11 @@ func TestBrake(t *testing.T) {
 		{name: "a fifth", live: 16, orphans: 4, left: 16},
 		{name: "a little more than a fifth", live: 15, orphans: 4, left: 19},
 		{name: "twice as many as yesterday", live: 10, orphans: 10, left: 20},
-		{name: "strays count", live: 10, orphans: 2, left: 14, also: func(b *backend, r *records) {
+		{name: "duplicates count", live: 10, orphans: 2, left: 14, also: func(b *backend, r *records) {
 			for _, uid := range []string{"live00", "live01"} {
-				stray := old(uid)
-				stray.ID, stray.Incarnation = "stray-"+uid, "stray-"+uid
-				b.add(stray)
+				extra := old(uid)
+				extra.ID, extra.Incarnation = "extra-"+uid, "extra-"+uid
+				b.add(extra)
 			}
 		}},
 		{name: "what goes already does not count", orphans: 3, left: 5, also: func(b *backend, _ *records) {
@@ -75,8 +75,7 @@ func TestBrake(t *testing.T) {
 	}
 }
 
-// A store that assigns new UIDs under the same identity, as a restored backup may, does not cost the fleet, however often it
-// is swept; what is held is said each time. The other provider is swept as ever.
+// A restored store with new UIDs loses no instance, and every sweep logs the held deletions. Other providers are swept normally.
 func TestNewUIDsCostNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, sound, r, told := &backend{}, &backend{}, &records{}, &ledger{}
@@ -97,19 +96,19 @@ func TestNewUIDsCostNothing(t *testing.T) {
 		diff(t, "left", 24, len(b.left()))
 		var loud int
 		for _, line := range text.lines() {
-			if line == `level=ERROR msg="garbage collection is braked: it would delete too much of what the provider has, and deletes nothing of it" `+
+			if line == `level=ERROR msg="garbage collection is braked: it exceeds the deletion limit and deletes nothing at this provider" `+
 				`provider=cloud held=12 listed=24 allowed=0 first="[id-before00 id-before01 id-before02 id-before03 id-before04 id-before05 `+
 				`id-before06 id-before07 id-before08 id-before09]"` {
 				loud++
 			}
 		}
 		if loud != 6 {
-			t.Errorf("the brake was told %d times in 6 sweeps:\n%s", loud, strings.Join(text.lines(), "\n"))
+			t.Errorf("the deletion limit was logged %d times in 6 sweeps:\n%s", loud, strings.Join(text.lines(), "\n"))
 		}
 	})
 }
 
-// What an operator allows holds for one sweep and for so many deletions.
+// An allowance applies to one sweep and to the given number of deletions.
 func TestAllow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, told := &backend{}, &ledger{}
@@ -135,7 +134,7 @@ func TestAllow(t *testing.T) {
 			}
 		}
 		b.add(olds("x", 6)...)
-		sweep("nobody has allowed anything", 6, true, 0)
+		sweep("no allowance", 6, true, 0)
 		allow(5)
 		sweep("fewer than there are", 6, true, 5)
 		sweep("what was allowed is used up", 6, true, 0)
@@ -167,7 +166,7 @@ func TestAllow(t *testing.T) {
 	})
 }
 
-// What is allowed at one provider is allowed at no other.
+// An allowance applies to one provider only.
 func TestAllowIsForOneProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := &backend{}, &backend{}
@@ -191,7 +190,7 @@ func TestAllowIsForOneProvider(t *testing.T) {
 	})
 }
 
-// Allow is for the next sweep that begins, whoever makes it, and may be called at any moment.
+// Allow may be called at any time, and applies to the next sweep that starts.
 func TestAllowDuringASweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &backend{}
@@ -205,8 +204,8 @@ func TestAllowDuringASweep(t *testing.T) {
 	})
 }
 
-// A provider that lists instances more than once has no more of them: the brake holds, and nothing is deleted twice.
-func TestRepetitionsDoNotLoosenTheBrake(t *testing.T) {
+// Repeated list entries do not raise the deletion limit, and nothing is deleted twice.
+func TestRepetitionsDoNotRaiseTheDeletionLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r := &backend{}, &records{}
 		for _, in := range olds("live", 15) {
@@ -222,7 +221,7 @@ func TestRepetitionsDoNotLoosenTheBrake(t *testing.T) {
 	})
 }
 
-// What is listed twice is deleted once, and not at all if one of the entries speaks for it.
+// An instance that is listed twice is deleted once, or kept if either entry is to be kept.
 func TestRepetitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &backend{}

@@ -18,12 +18,12 @@ var (
 	network      = regexp.MustCompile(`^(projects/[^/]+/)?global/networks/[a-z0-9-]+$`)
 )
 
-// judge says what the API would not take about a machine, in its words.
-func judge(vm *computepb.Instance, zone string) error {
-	for _, judge := range []func(*computepb.Instance, string) error{
-		judgeNames, judgeOutput, judgeDisks, judgeNetwork, judgeMetadata, judgeScheduling,
+// validate returns the API's objection to a machine, in the API's words.
+func validate(vm *computepb.Instance, zone string) error {
+	for _, validate := range []func(*computepb.Instance, string) error{
+		validateNames, validateOutput, validateDisks, validateNetwork, validateMetadata, validateScheduling,
 	} {
-		if err := judge(vm, zone); err != nil {
+		if err := validate(vm, zone); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,7 @@ func wrong(field, value, why string) error {
 	return invalid("Invalid value for field 'resource.%s': '%s'. %s", field, value, why)
 }
 
-func judgeNames(vm *computepb.Instance, zone string) error {
+func validateNames(vm *computepb.Instance, zone string) error {
 	if !resourceName.MatchString(vm.GetName()) {
 		return wrong("name", vm.GetName(), "Must be a match of regex '(?:[a-z](?:[-a-z0-9]{0,61}[a-z0-9])?)'")
 	}
@@ -60,15 +60,15 @@ func judgeNames(vm *computepb.Instance, zone string) error {
 	return nil
 }
 
-// judgeOutput refuses what only the API may say.
-func judgeOutput(vm *computepb.Instance, _ string) error {
+// validateOutput refuses output-only fields.
+func validateOutput(vm *computepb.Instance, _ string) error {
 	if vm.Id != nil || vm.Status != nil || vm.CreationTimestamp != nil || vm.SelfLink != nil {
 		return wrong("id", "", "The field is output only.")
 	}
 	return nil
 }
 
-func judgeDisks(vm *computepb.Instance, zone string) error {
+func validateDisks(vm *computepb.Instance, zone string) error {
 	if len(vm.GetDisks()) != 1 || !vm.GetDisks()[0].GetBoot() {
 		return wrong("disks", "", "At least one boot disk is required.")
 	}
@@ -93,7 +93,7 @@ func judgeDisks(vm *computepb.Instance, zone string) error {
 	return nil
 }
 
-func judgeNetwork(vm *computepb.Instance, zone string) error {
+func validateNetwork(vm *computepb.Instance, zone string) error {
 	if len(vm.GetNetworkInterfaces()) == 0 {
 		return wrong("networkInterfaces", "", "At least one network interface is required.")
 	}
@@ -104,10 +104,10 @@ func judgeNetwork(vm *computepb.Instance, zone string) error {
 	case nic.Subnetwork == nil && !network.MatchString(nic.GetNetwork()):
 		return wrong("networkInterfaces[0].network", nic.GetNetwork(), "The URL is malformed.")
 	}
-	return judgeAddresses(nic)
+	return validateAddresses(nic)
 }
 
-func judgeAddresses(nic *computepb.NetworkInterface) error {
+func validateAddresses(nic *computepb.NetworkInterface) error {
 	for _, c := range nic.GetAccessConfigs() {
 		if c.GetType() != "ONE_TO_ONE_NAT" {
 			return wrong("networkInterfaces[0].accessConfigs[0].type", c.GetType(), "")
@@ -125,7 +125,7 @@ func judgeAddresses(nic *computepb.NetworkInterface) error {
 	return nil
 }
 
-func judgeMetadata(vm *computepb.Instance, _ string) error {
+func validateMetadata(vm *computepb.Instance, _ string) error {
 	total := 0
 	for i, item := range vm.GetMetadata().GetItems() {
 		total += len(item.GetKey()) + len(item.GetValue())
@@ -143,7 +143,7 @@ func judgeMetadata(vm *computepb.Instance, _ string) error {
 	return nil
 }
 
-func judgeScheduling(vm *computepb.Instance, _ string) error {
+func validateScheduling(vm *computepb.Instance, _ string) error {
 	s := vm.GetScheduling()
 	switch s.GetProvisioningModel() {
 	case "", "STANDARD":
