@@ -264,9 +264,12 @@ func TestListCacheWithoutLists(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				backend := &listed{listErr: c.err, listTakes: c.takes}
 				p, start := provider.WithListCache(backend, provider.ListCache{}), time.Now()
-				var group sync.WaitGroup
+				var refs []provider.Ref
 				for n := range 100 {
-					ref := backend.put(n, provider.Running)
+					refs = append(refs, backend.put(n, provider.Running))
+				}
+				var group sync.WaitGroup
+				for _, ref := range refs {
 					group.Go(func() { sees(t, p, ref, provider.Running) })
 				}
 				group.Wait()
