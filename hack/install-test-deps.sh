@@ -32,6 +32,10 @@ need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need strace strace
 need libvirtd libvirt-daemon-system
+need /usr/lib/libvirt/virt-aa-helper libvirt-daemon-system
+need /usr/lib/polkit-1/polkitd polkitd
+need dbus-daemon dbus
+need dbus-send dbus
 need virsh libvirt-clients
 need qemu-system-x86_64 qemu-system-x86
 need qemu-img qemu-utils
