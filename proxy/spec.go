@@ -66,6 +66,7 @@ type Spec struct {
 	//
 	// +kubebuilder:default=10
 	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxLeases int32 `json:"maxLeases,omitempty"`
 	// HealthCheck says how the proxy is probed. Its fields default to the fleet's.
 	HealthCheck HealthCheck `json:"healthCheck,omitzero"`
@@ -189,6 +190,7 @@ type TLS struct {
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !self.url.matches(r'[\pZ\p{Cc}]')`,message="must hold no blanks and no control characters: write a blank as %20",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`self.?url.orValue('') == '' || isURL(self.url.split('#')[0]) && self.url.matches('^(?i:https?)://[^#]*(#([^%]|%[0-9A-Fa-f]{2})*)?$') && url(self.url.split('#')[0]).getHostname() != ''`,message="must be an absolute http or https URL, such as https://www.gstatic.com/generate_204",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !self.url.matches('^[^/?#]*//[^/?#]*@')`,message="must not hold a user or password",fieldPath=".url"
+// +kubebuilder:validation:XValidation:rule=`!has(self.url) || !self.url.matches(r'^[^/?#]*//([^/?#]+\[|\[[^:]*\])')`,message="must have brackets in its host only around an IPv6 address",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !isURL(self.url.split('#')[0]) || [url(self.url.split('#')[0]).getHostname()].all(h, h == '' || size(h) <= 253 && (h.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$') || h.matches('^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$') && isIP(h.split('%')[0].lowerAscii().replace(':ffff:', ':fffe:'))))`,message="must have as its host an IP address or a name in ASCII of at most 253 bytes: write others in their xn-- form",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule=`!has(self.url) || !isURL(self.url.split('#')[0]) || [url(self.url.split('#')[0]).getPort()].all(p, p == '' || p.matches('^0*[1-9][0-9]{0,4}$') && int(p) <= 65535)`,message="must have a port from 1 to 65535, or none for that of its scheme",fieldPath=".url"
 // +kubebuilder:validation:XValidation:rule="self.?url.orValue('') == '' || !has(self.urls) || size(self.urls) == 0",message="must not be set beside url: list all URLs here",fieldPath=".urls"
@@ -196,6 +198,7 @@ type TLS struct {
 // +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !u.matches(r'[\pZ\p{Cc}]'))`,message="must hold no blanks and no control characters: write a blank as %20",fieldPath=".urls"
 // +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, isURL(u.split('#')[0]) && u.matches('^(?i:https?)://[^#]*(#([^%]|%[0-9A-Fa-f]{2})*)?$') && url(u.split('#')[0]).getHostname() != '')`,message="must be an absolute http or https URL, such as https://www.gstatic.com/generate_204",fieldPath=".urls"
 // +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !u.matches('^[^/?#]*//[^/?#]*@'))`,message="must not hold a user or password",fieldPath=".urls"
+// +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !u.matches(r'^[^/?#]*//([^/?#]+\[|\[[^:]*\])'))`,message="must have brackets in its host only around an IPv6 address",fieldPath=".urls"
 // +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !isURL(u.split('#')[0]) || [url(u.split('#')[0]).getHostname()].all(h, h == '' || size(h) <= 253 && (h.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$') || h.matches('^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$') && isIP(h.split('%')[0].lowerAscii().replace(':ffff:', ':fffe:')))))`,message="must have as its host an IP address or a name in ASCII of at most 253 bytes: write others in their xn-- form",fieldPath=".urls"
 // +kubebuilder:validation:XValidation:rule=`!has(self.urls) || self.urls.all(u, !isURL(u.split('#')[0]) || [url(u.split('#')[0]).getPort()].all(p, p == '' || p.matches('^0*[1-9][0-9]{0,4}$') && int(p) <= 65535))`,message="must have a port from 1 to 65535, or none for that of its scheme",fieldPath=".urls"
 
@@ -221,10 +224,12 @@ type HealthCheck struct {
 	// SuccessThreshold is how many successes in a row make a proxy healthy. Defaults to 1.
 	//
 	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	SuccessThreshold int32 `json:"successThreshold,omitempty"`
 	// FailureThreshold is how many failures in a row make it unhealthy. Defaults to 3.
 	//
 	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	FailureThreshold int32 `json:"failureThreshold,omitempty"`
 	// ExpectedStatus are the status codes that count as success. Defaults to 204.
 	//

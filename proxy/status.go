@@ -32,6 +32,9 @@ const (
 // Status is what the fleet knows of a proxy. Only the reconciler writes it.
 type Status struct {
 	// Format is the version of the format that this status is written in.
+	//
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	Format int32 `json:"format,omitempty"`
 	Phase  Phase `json:"phase,omitempty"`
 	// Conditions are sorted by type; there is at most one of each.
@@ -62,7 +65,9 @@ type Instance struct {
 	Incarnation string `json:"incarnation,omitempty"`
 	// Host and Port are where its proxy listens.
 	Host string `json:"host,omitempty"`
-	Port int32  `json:"port,omitempty"`
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
+	Port int32 `json:"port,omitempty"`
 
 	// Retiring is the incarnation that is replaced. It stays until the successor is Ready, so that others wait their turn.
 	Retiring string `json:"retiring,omitempty"`
@@ -70,6 +75,9 @@ type Instance struct {
 	// Hash is of the inputs of the last attempt. The next five outlive the instance.
 	Hash string `json:"hash,omitempty"`
 	// Attempt counts the creates from these inputs since an instance of them ran long enough.
+	//
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	Attempt int32 `json:"attempt,omitempty"`
 	// Planned is when the last attempt was written down: for some time after it, a provider that knows nothing of the
 	// instance proves nothing.

@@ -165,6 +165,12 @@ invalid:
 - name: urls beside url
   spec: {provider: lab, healthCheck: {url: "http://a.example", urls: ["http://b.example"]}}
   fields: [spec.healthCheck.urls]
+- name: a bracket in the middle of the host of url
+  spec: {provider: lab, healthCheck: {url: "http://a[::1]"}}
+  fields: [spec.healthCheck.url]
+- name: a bracket in the middle of a host of urls
+  spec: {provider: lab, healthCheck: {urls: ["http://a[::1]"]}}
+  fields: [spec.healthCheck.urls]
 - name: five urls
   spec: {provider: lab, healthCheck: {urls: ["http://a", "http://b", "http://c", "http://d", "http://e"]}}
   fields: [spec.healthCheck.urls]

@@ -80,8 +80,8 @@ spec:
                 description: CloudInit is the user data of the instance. Managed only.
                 properties:
                   inline:
-                    description: Inline is the user data itself. Everybody who may
-                      read the proxy may read it.
+                    description: Inline is the user data itself. It is visible to
+                      every reader of the proxy.
                     type: string
                   secretRef:
                     description: 'SecretRef names a Secret in the proxy''s namespace
@@ -214,6 +214,7 @@ spec:
                     description: FailureThreshold is how many failures in a row make
                       it unhealthy. Defaults to 3.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   interval:
@@ -228,10 +229,12 @@ spec:
                     description: SuccessThreshold is how many successes in a row make
                       a proxy healthy. Defaults to 1.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   timeout:
-                    description: Timeout bounds the whole probe. Defaults to 10s.
+                    description: Timeout bounds the whole request for one URL. Defaults
+                      to 10s.
                     type: string
                     x-kubernetes-validations:
                     - message: must be a positive duration, such as 10s
@@ -263,6 +266,14 @@ spec:
                     description: URL is http or https. Defaults to https://www.gstatic.com/generate_204.
                     maxLength: 2048
                     type: string
+                  urls:
+                    description: URLs replaces URL by up to 4 alternatives. A probe
+                      tries them in order until one succeeds. Defaults to none.
+                    items:
+                      maxLength: 2048
+                      type: string
+                    maxItems: 4
+                    type: array
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .url
@@ -278,6 +289,9 @@ spec:
                   message: must not hold a user or password
                   rule: '!has(self.url) || !self.url.matches(''^[^/?#]*//[^/?#]*@'')'
                 - fieldPath: .url
+                  message: must have brackets in its host only around an IPv6 address
+                  rule: '!has(self.url) || !self.url.matches(r''^[^/?#]*//([^/?#]+\[|\[[^:]*\])'')'
+                - fieldPath: .url
                   message: 'must have as its host an IP address or a name in ASCII
                     of at most 253 bytes: write others in their xn-- form'
                   rule: '!has(self.url) || !isURL(self.url.split(''#'')[0]) || [url(self.url.split(''#'')[0]).getHostname()].all(h,
@@ -289,11 +303,49 @@ spec:
                     scheme
                   rule: '!has(self.url) || !isURL(self.url.split(''#'')[0]) || [url(self.url.split(''#'')[0]).getPort()].all(p,
                     p == '''' || p.matches(''^0*[1-9][0-9]{0,4}$'') && int(p) <= 65535)'
+                - fieldPath: .urls
+                  message: 'must not be set beside url: list all URLs here'
+                  rule: self.?url.orValue('') == '' || !has(self.urls) || size(self.urls)
+                    == 0
+                - fieldPath: .urls
+                  message: must not list a URL twice
+                  rule: '!has(self.urls) || self.urls.all(u, self.urls.exists_one(v,
+                    u == v))'
+                - fieldPath: .urls
+                  message: 'must hold no blanks and no control characters: write a
+                    blank as %20'
+                  rule: '!has(self.urls) || self.urls.all(u, !u.matches(r''[\pZ\p{Cc}]''))'
+                - fieldPath: .urls
+                  message: must be an absolute http or https URL, such as https://www.gstatic.com/generate_204
+                  rule: '!has(self.urls) || self.urls.all(u, isURL(u.split(''#'')[0])
+                    && u.matches(''^(?i:https?)://[^#]*(#([^%]|%[0-9A-Fa-f]{2})*)?$'')
+                    && url(u.split(''#'')[0]).getHostname() != '''')'
+                - fieldPath: .urls
+                  message: must not hold a user or password
+                  rule: '!has(self.urls) || self.urls.all(u, !u.matches(''^[^/?#]*//[^/?#]*@''))'
+                - fieldPath: .urls
+                  message: must have brackets in its host only around an IPv6 address
+                  rule: '!has(self.urls) || self.urls.all(u, !u.matches(r''^[^/?#]*//([^/?#]+\[|\[[^:]*\])''))'
+                - fieldPath: .urls
+                  message: 'must have as its host an IP address or a name in ASCII
+                    of at most 253 bytes: write others in their xn-- form'
+                  rule: '!has(self.urls) || self.urls.all(u, !isURL(u.split(''#'')[0])
+                    || [url(u.split(''#'')[0]).getHostname()].all(h, h == '''' ||
+                    size(h) <= 253 && (h.matches(''^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_.])?$'')
+                    || h.matches(''^[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%[A-Za-z0-9._-]+)?$'')
+                    && isIP(h.split(''%'')[0].lowerAscii().replace('':ffff:'', '':fffe:'')))))'
+                - fieldPath: .urls
+                  message: must have a port from 1 to 65535, or none for that of its
+                    scheme
+                  rule: '!has(self.urls) || self.urls.all(u, !isURL(u.split(''#'')[0])
+                    || [url(u.split(''#'')[0]).getPort()].all(p, p == '''' || p.matches(''^0*[1-9][0-9]{0,4}$'')
+                    && int(p) <= 65535))'
               maxLeases:
                 default: 10
                 description: MaxLeases is how many leases may be open at once. Defaults
                   to 10.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               mode:
@@ -415,6 +467,8 @@ spec:
                 description: Format is the version of the format that this status
                   is written in.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               instance:
                 description: |-
@@ -429,6 +483,8 @@ spec:
                     description: Attempt counts the creates from these inputs since
                       an instance of them ran long enough.
                     format: int32
+                    maximum: 2147483647
+                    minimum: 0
                     type: integer
                   hash:
                     description: Hash is of the inputs of the last attempt. The next
@@ -454,6 +510,8 @@ spec:
                     type: string
                   port:
                     format: int32
+                    maximum: 2147483647
+                    minimum: 0
                     type: integer
                   provider:
                     description: Provider is the name of the provider that has it,
