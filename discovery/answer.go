@@ -17,11 +17,10 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// notReadyRetry is how long a caller waits before it asks again a process that does not serve leases. Whoever takes over
-// does so within seconds.
+// notReadyRetry is the Retry-After of a server that does not serve leases. A takeover needs a few seconds.
 const notReadyRetry = 5 * time.Second
 
-// problem is an error that knows its answer.
+// problem is an error with its HTTP status and code.
 type problem struct {
 	status  int
 	code    string
@@ -30,13 +29,13 @@ type problem struct {
 
 func (p *problem) Error() string { return p.message }
 
-// invalid is the problem of a request that cannot be understood.
+// invalid returns the error for a malformed request.
 func invalid(format string, args ...any) error {
 	return &problem{http.StatusBadRequest, wire.InvalidRequest, fmt.Sprintf(format, args...)}
 }
 
-// NotOffered returns an error for a Backup or a Sweeper of what this fleet does not do: the request is answered with 501, and
-// the message says what to do instead.
+// NotOffered returns the error with which a Backup or a Sweeper declines an unsupported operation. The answer is 501; the
+// message should name an alternative.
 func NotOffered(message string) error {
 	return &problem{http.StatusNotImplemented, wire.NotSupported, message}
 }
@@ -55,8 +54,7 @@ func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, p.status, wire.Error{Code: p.code, Message: p.message})
 }
 
-// problem finds the answer to an error, and tells the log of one that is not shown. What fails in a process that is not ready
-// fails for that.
+// problem maps an error to its answer, and logs internal errors. While the server is not ready, it reports that instead.
 func (a *api) problem(r *http.Request, err error) *problem {
 	p := problemOf(err)
 	if p.status == http.StatusInternalServerError {
@@ -91,8 +89,7 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 	}
 }
 
-// problemOf finds the answer to an error. What it does not know is an internal error, and not shown: nobody can tell what
-// it quotes.
+// problemOf maps an error to its answer. It hides the text of unknown errors, which may hold secrets.
 func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
@@ -122,13 +119,13 @@ func problemOf(err error) *problem {
 	return &problem{http.StatusInternalServerError, wire.Internal, "the server failed; its log says why"}
 }
 
-// sentence returns what an error says without the name of its package, which means nothing to whoever calls an API.
+// sentence returns the text of an error without the package prefix.
 func sentence(err error) string { return strings.TrimPrefix(err.Error(), "lease: ") }
 
-// maxMessage bounds what an answer quotes of what others wrote, in characters.
+// maxMessage bounds a message of a provider or proxy in an answer, in characters.
 const maxMessage = 1024
 
-// textOf returns what an error that is part of an answer says. It quotes no secret: providers promise that.
+// textOf returns the bounded text of an error, or "" for nil. The provider contract keeps secrets out of it.
 func textOf(err error) string {
 	if err == nil {
 		return ""
@@ -136,10 +133,10 @@ func textOf(err error) string {
 	return clip(err.Error(), maxMessage)
 }
 
-// instant returns a moment as answers have it: in UTC, exact to the millisecond. None stays none.
+// instant returns t in UTC, truncated to milliseconds.
 func instant(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
 
-// showEach returns what answers have of each of all. It is never null.
+// showEach converts each element. The result is never nil, so it encodes as a list.
 func showEach[T, S any](all []T, show func(T) S) []S {
 	shown := make([]S, 0, len(all))
 	for _, one := range all {
@@ -150,17 +147,17 @@ func showEach[T, S any](all []T, show func(T) S) []S {
 
 func firstN[T any](all []T, n int) []T { return all[:min(len(all), n)] }
 
-// setRetryAfter says when to try again, in whole seconds and never too early. 0 is not known.
+// setRetryAfter sets Retry-After, rounded up to seconds, unless d is 0.
 func setRetryAfter(w http.ResponseWriter, d time.Duration) {
 	if d > 0 {
 		w.Header().Set("Retry-After", strconv.FormatInt(wire.Seconds(d), 10))
 	}
 }
 
-// writeJSON answers with a document. URLs in it stay readable: it is no part of a web page.
+// writeJSON encodes and sends v.
 func writeJSON(w http.ResponseWriter, status int, v any) { sendJSON(w, status, encode(v)) }
 
-// encode returns a document as it is sent.
+// encode returns v as JSON, without HTML escapes so that URLs stay readable.
 func encode(v any) []byte {
 	var body bytes.Buffer
 	enc := json.NewEncoder(&body)
@@ -171,7 +168,7 @@ func encode(v any) []byte {
 	return safejson.Escape(body.Bytes())
 }
 
-// sendJSON answers with a document that is encoded.
+// sendJSON sends an encoded body.
 func sendJSON(w http.ResponseWriter, status int, body []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "application/json")

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// stallTimeout is how long the reader of a backup may take none of it.
+// stallTimeout is how long a client may pause in reading a backup.
 const stallTimeout = 30 * time.Second
 
-// backup streams the fleet's state. A failure after the first byte cuts the connection, for the status was sent already.
+// backup streams the fleet's state. A failure after the first byte cuts the connection, because the status was sent already.
 func (a *api) backup(w http.ResponseWriter, r *http.Request) error {
 	if a.Backup == nil {
 		return NotOffered("this fleet keeps no state that could be backed up here")
@@ -22,7 +22,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// stream is an answer that may take longer than the server allows others, as long as it moves on.
+// stream is a response writer that extends its deadline with each write.
 type stream struct {
 	w       http.ResponseWriter
 	conn    *http.ResponseController
@@ -34,7 +34,7 @@ func (s *stream) Write(b []byte) (int, error) {
 		s.w.Header().Set("Content-Type", "application/octet-stream")
 		s.started = true
 	}
-	// Where the connection has no deadlines, as in tests, none needs to be moved.
+	// An error means that the connection has no deadline to extend.
 	_ = s.conn.SetWriteDeadline(time.Now().Add(stallTimeout))
 	return s.w.Write(b)
 }

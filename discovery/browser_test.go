@@ -36,7 +36,7 @@ func TestPagesInABrowser(t *testing.T) {
 	}
 
 	t.Log("with it there is the whole fleet, whatever is wrong first")
-	b.open(strings.Replace(server.URL, "http://", "http://anybody:"+demoToken+"@", 1))
+	b.open(strings.Replace(server.URL, "http://", "http://user:"+demoToken+"@", 1))
 	b.reads("h1", "13 of 16 proxies are ready")
 	b.reads("#list tbody tr:first-child", "rack-2")
 	b.reads("#list tbody tr:last-child", "residential")
@@ -104,13 +104,13 @@ func TestLongTextsFitInABrowser(t *testing.T) {
 	}
 }
 
-// shownAgain does to a page what its tab does when somebody comes back to it: it asks for news at once.
+// shownAgain does to a page what its tab does when a user comes back to it: it asks for news at once.
 func (b *browser) shownAgain() {
 	b.t.Helper()
 	b.holds(`document.dispatchEvent(new Event('visibilitychange'))`)
 }
 
-// reads makes sure that somebody who looks at an element finds a text there.
+// reads makes sure that a user who looks at an element finds a text there.
 func (b *browser) reads(selector, want string) {
 	b.t.Helper()
 	if got := b.text(selector); !strings.Contains(got, want) {
@@ -169,7 +169,7 @@ func (b *browser) looksWell(name string) {
 	}
 }
 
-// quiet makes sure that the browser had nothing to complain of, and asked nobody but a host.
+// quiet makes sure that the browser had nothing to complain of, and contacted only one host.
 func (b *browser) quiet(host string) {
 	b.t.Helper()
 	for _, message := range b.logged("browser") {
@@ -193,7 +193,7 @@ func (b *browser) quiet(host string) {
 		}
 		requests++
 		if u, err := url.Parse(asked); err != nil || u.Host != host {
-			b.t.Errorf("the browser asked somebody else: %s", asked)
+			b.t.Errorf("the browser asked another host: %s", asked)
 		}
 	}
 	if requests == 0 {

@@ -16,46 +16,45 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Config is what a handler is made of. Its functions are called by many goroutines at once.
+// Config configures the handler. Its functions must be safe for concurrent use.
 type Config struct {
-	// Proxies are what the API shows, and where skip-cleanup and retry leave their annotations. Required.
+	// Proxies holds the records that the API shows and annotates. Required.
 	Proxies proxy.Store
-	// Leases are what the API hands out. Required, unless another replica leads.
+	// Leases grants the leases. Required without Leader.
 	Leases lease.Store
-	// ActiveLeases returns the number of open leases of each proxy that has any, by namespace/name. Defaults to none, or, if
-	// another replica leads, to not known: the API and the pages then leave the numbers out.
+	// ActiveLeases returns the number of open leases by namespace/name. Defaults to none; with Leader, the API and the pages then
+	// omit the numbers.
 	ActiveLeases func() map[string]int
-	// Leader returns the URL of the API of the replica that leads, such as https://192.0.2.7:8090, or "" while nobody is known
-	// to lead. The handler is then that of a replica which does not. It answers for the proxies, and has the leader answer what
-	// only that one knows: all below /v1/leases and /v1/gc, /v1/providers, and explanations, for which it needs nothing itself.
-	// Pages are the leader's too, while it answers. A request that was forwarded is not forwarded again. Defaults to none: this
-	// process leads.
+	// Leader makes this the handler of a replica that does not lead. It returns the URL of the leader's API, such as
+	// https://192.0.2.7:8090, or "" if no leader is known. The handler serves the proxies itself, and forwards /v1/leases, /v1/gc,
+	// /v1/providers and explanations, at most once. It forwards pages while the leader answers. Defaults to none: this process
+	// leads.
 	Leader func() string
-	// Transport carries what is forwarded, with the caller's token: it must make sure that it speaks to a replica, and not
-	// wait for long until it has a connection. Required with Leader.
+	// Transport sends forwarded requests, which hold the client's token. It must verify that the peer is a replica, and have a
+	// short dial timeout. Required with Leader.
 	Transport http.RoundTripper
-	// Ready returns why the process cannot serve yet, or nil. No lease is granted, renewed or reported on before: a process
-	// that does not know its proxies would say that there are none, and that those of open leases are gone. Everybody can
-	// read the answer of /readyz, so it holds no secrets. Defaults to always ready.
+	// Ready returns why the server cannot serve yet, or nil. Until then the handler refuses grants, renewals and reports, because
+	// the lease store does not know the proxies. /readyz shows the error without a token, so it must hold no secrets. Defaults to
+	// always ready.
 	Ready func(context.Context) error
 	// Backup writes a consistent copy of the fleet's state. It may return what [NotOffered] does. Defaults to none: /v1/backup
 	// then answers 501.
 	Backup func(io.Writer) error
-	// Providers returns what the checks of each provider found the last time. Defaults to none: /v1/providers then answers 501.
+	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
-	// Explain tells why a proxy is as it is, within a few seconds; the error of one that there is not is proxy.ErrNotFound.
-	// Defaults to none: explain then answers 501.
+	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then
+	// answers 501.
 	Explain func(context.Context, proxy.Key) (Explanation, error)
 	// Sweeper plans and makes sweeps. Defaults to none: all below /v1/gc then answers 501.
 	Sweeper Sweeper
-	// Ending is closed when the process is about to end: what would take minutes is then answered with 503. Defaults to never.
+	// Ending is closed when shutdown begins. Waits, plans and sweeps then end with 503. Defaults to never.
 	Ending <-chan struct{}
 	// Name is what the status page calls the fleet. Defaults to none.
 	Name string
-	// Cooldowns returns how many cooldowns there are, for the status page. Defaults to none: the page does not speak of them.
+	// Cooldowns returns the number of cooldowns for the status page. Defaults to none: the page omits it.
 	Cooldowns func() int
-	// Held returns how many instances the brake of the sweeper held back the last time, by provider, for the status page.
-	// Defaults to none.
+	// Held returns, by provider, how many instances the deletion limit held in the last sweep, for the status page. Defaults to
+	// none.
 	Held func() map[string]int
 	// Warnings returns a sentence for each problem that needs an operator but does not stop leasing, such as a refused edit.
 	// The status page, the list of proxies and /readyz show them, so it must be quick and return no secrets. Defaults to none.
@@ -64,18 +63,16 @@ type Config struct {
 	// except releases, renewals, reports, /healthz and /readyz. Keep it below the server's connection limit. Defaults to no
 	// limit.
 	MaxRequests int
-	// Token is what callers must know. Defaults to none: everybody who reaches the handler may do everything, except that
-	// a request which changes something, a backup and a plan must be addressed to a loopback host, so that no web page
-	// which a browser on this machine shows can send it.
+	// Token authenticates clients. Defaults to none: any client may do everything, but changes, backups and plans must be
+	// addressed to a loopback host, which prevents DNS rebinding.
 	Token secret.Text
-	// AnyHost serves everybody who reaches the handler even without a token, whatever host they address. It is for a network
-	// whose every member may do everything. Defaults to false.
+	// AnyHost lifts the loopback restriction of a handler without a token. It is for trusted networks. Defaults to false.
 	AnyHost bool
 	// Logger gets a line for each request at Debug, and failures of the server at Error. Defaults to none.
 	Logger *slog.Logger
 	// TracerProvider makes a span for each request but those of /healthz and /readyz. Defaults to none.
 	TracerProvider trace.TracerProvider
-	// Recorder hears of every request. Defaults to none.
+	// Recorder records each request. Defaults to none.
 	Recorder Recorder
 }
 

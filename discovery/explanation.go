@@ -15,21 +15,21 @@ const explainTimeout = 15 * time.Second
 // maxExplained is how many leases, and how many cooldowns, an explanation lists.
 const maxExplained = 1000
 
-// Explanation is why a proxy is as it is. It holds no credential and no ID of a lease.
+// Explanation describes why a proxy is in its phase. It holds no credentials and no lease IDs.
 type Explanation struct {
 	// At is when it was made. Defaults to now.
 	At time.Time
 	// Proxy is the record. Required.
 	Proxy *proxy.Proxy
-	// Problem is what keeps that which is declared from being made, whatever runs meanwhile. Its text is shown.
+	// Problem is why the spec cannot be fulfilled. Clients see its text.
 	Problem error
-	// Outdated says that the instance was made from other inputs than are declared now, and so is to be replaced.
+	// Outdated reports whether the instance differs from the spec and will be replaced.
 	Outdated bool
-	// Backoff is until when the next attempt to make an instance is put off. Zero where none is.
+	// Backoff is the time until which the next create is delayed, or zero.
 	Backoff time.Time
-	// Observed is what the provider says of the instance now. Nil where there is nobody to ask or nothing to ask about.
+	// Observed is the provider's view of the instance. It is nil without a provider or an instance.
 	Observed *Observation
-	// Verdict is what the probes add up to: healthy or unhealthy. Empty while they have not decided.
+	// Verdict is healthy or unhealthy, or empty while the probes have not decided.
 	Verdict string
 	// Probes are the last ones, newest first.
 	Probes []Probe
@@ -44,18 +44,18 @@ type Explanation struct {
 // StateNotFound is the state of an instance that its provider does not know.
 const StateNotFound = "NotFound"
 
-// Observation is what a provider says of an instance.
+// Observation is a provider's view of an instance.
 type Observation struct {
 	// State is one of the provider's states or [StateNotFound]. Empty if Err is set.
 	State string
 	// Incarnation is the backend's own id of the instance.
 	Incarnation string
-	// Host and Port are where its proxy listens. Port is 0 where it is the one that was asked for.
+	// Host and Port are the address of the proxy. Port 0 means the requested port.
 	Host string
 	Port int
-	// Reason is a word and Message a sentence on why it is in its state. Both may be empty.
+	// Reason and Message explain the state. Both may be empty.
 	Reason, Message string
-	// Err is why the provider could not say. Its text is shown.
+	// Err is why the call to the provider failed. Clients see its text.
 	Err error
 }
 
@@ -63,7 +63,7 @@ type Observation struct {
 type Probe struct {
 	// At is when it ended.
 	At time.Time
-	// OK says that it succeeded. Party is who failed otherwise, in a word, and Message how.
+	// OK reports whether it succeeded. Otherwise Party names the failing side and Message the cause.
 	OK             bool
 	Party, Message string
 	// Latency is how long it took.
@@ -80,13 +80,13 @@ type OpenLease struct {
 	Granted, Expires time.Time
 }
 
-// Cooldown is a target that a proxy is kept from.
+// Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
 	// Target is empty for all of them.
 	Target string
-	// Until is when the window ends, or ended.
+	// Until is when the cooldown ends or ended.
 	Until time.Time
-	// HalfOpen says that the window has ended: one lease at a time may try the target until one is reported ok.
+	// HalfOpen reports whether Until has passed: one lease at a time may try the target until one reports ok.
 	HalfOpen bool
 }
 
@@ -98,7 +98,7 @@ type Pass struct {
 	Took time.Duration
 	// Err is why it failed, or nil. Its text is shown.
 	Err error
-	// Next is when the next one is due unless something happens before. Zero if only an event brings it.
+	// Next is when the next pass is due, or zero if none is scheduled.
 	Next time.Time
 }
 
@@ -134,8 +134,8 @@ func (a *api) explain(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// showInstance returns nil for a proxy that never had one. It leaves out the digest of the inputs, which is of use to nobody
-// else, and the address, which the proxy has.
+// showInstance returns nil for a proxy that never had an instance. It omits the internal hash, and the address, which the
+// proxy shows.
 func showInstance(i proxy.Instance) *wire.Instance {
 	shown := wire.Instance{
 		Provider:    i.Provider,

@@ -109,7 +109,7 @@ func TestExplain(t *testing.T) {
 				`,"outdated":false,"observed":{"error":"get: the project is gone"},"probes":[],"leases":[],"cooldowns":[],"leaseCount":0,"cooldownCount":0,"lastPass":{"at":"2026-01-02T02:04:05.678Z","tookMillis":0}}`,
 		},
 		{
-			name: "an endpoint that nobody has to make", proxy: "default/gateway", status: 200,
+			name: "an External proxy", proxy: "default/gateway", status: 200,
 			want: `{"at":"2000-01-01T00:00:00Z","proxy":` + gateway + `,"outdated":false,"probes":[],"leases":[],"cooldowns":[],"leaseCount":0,"cooldownCount":0}`,
 		},
 		{name: "unknown", proxy: "default/paris", status: 404, want: failure("unknown_proxy", "default/paris: proxy not found")},

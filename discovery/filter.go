@@ -17,10 +17,10 @@ const (
 	maxLimit     = 1000
 )
 
-// attrPrefix stands before the name of an attribute in a query.
+// attrPrefix marks an attribute in a query.
 const attrPrefix = "attr."
 
-// filter says which proxies a list shows.
+// filter selects the proxies of a list.
 type filter struct {
 	namespace  string // "" is all
 	attributes map[string]string
@@ -29,8 +29,8 @@ type filter struct {
 	limit      int
 }
 
-// readFilter reads the query of a list. A parameter that is there but empty is refused: more often than not it is a shell
-// variable that was not set, and must not match everything.
+// readFilter parses the query of a list. It refuses an empty parameter, which is usually an unset shell variable and must not
+// match everything.
 func readFilter(r *http.Request) (filter, error) {
 	query, err := readQuery(r, func(name string) bool {
 		return strings.HasPrefix(name, attrPrefix) && name != attrPrefix ||
@@ -75,7 +75,7 @@ func (f *filter) set(name, value string) error {
 	return nil
 }
 
-// matches says whether the filter wants a proxy.
+// matches reports whether the filter selects p.
 func (f *filter) matches(p *proxy.Proxy) bool {
 	if f.namespace != "" && p.Namespace != f.namespace {
 		return false
@@ -91,10 +91,10 @@ func (f *filter) matches(p *proxy.Proxy) bool {
 	return true
 }
 
-// leasable says whether a proxy is one that leases are granted of, unless its probes have failed just now.
+// leasable reports whether the record of p allows leases.
 func leasable(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Ready && !p.Deleting }
 
-// page takes from the proxies that match those that belong on this page, and says how to ask for the next one.
+// page returns the requested page and the token of the next one.
 func (f *filter) page(matching []*proxy.Proxy) (page []*proxy.Proxy, next string) {
 	first, found := slices.BinarySearchFunc(matching, f.after, func(p *proxy.Proxy, k proxy.Key) int { return p.Key.Compare(k) })
 	if found {
@@ -108,8 +108,8 @@ func (f *filter) page(matching []*proxy.Proxy) (page []*proxy.Proxy, next string
 	return page, writeContinue(page[len(page)-1].Key)
 }
 
-// writeContinue makes the token that asks for what comes after a key. It names the last proxy that was shown, not a
-// position, so that no proxy is shown twice or passed over when others come and go meanwhile.
+// writeContinue returns the token for the page after k. It holds a key and not an offset, so that changes between pages
+// neither repeat nor skip proxies.
 func writeContinue(k proxy.Key) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(k.String()))
 }

@@ -84,7 +84,7 @@ func (contestedStore) UpdateMeta(context.Context, *proxy.Proxy) (*proxy.Proxy, e
 	return nil, proxy.ErrConflict
 }
 
-// store holds a managed proxy that is Ready, an external one that is not, one of another namespace that nobody has looked
+// store holds a managed proxy that is Ready, an external one that is not, one of another namespace that no pass has looked
 // at, and one that is Ready and on its way out.
 func store(t testing.TB) *proxy.Memory {
 	t.Helper()

@@ -12,16 +12,16 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// urgency is the order in which somebody wants to hear of proxies in these phases.
+// urgency lists the phases, most urgent first.
 var urgency = [...]proxy.Phase{
 	proxy.Failed, proxy.Unhealthy, proxy.Deleting, proxy.Replacing, proxy.Provisioning, proxy.Probing, proxy.Pending, proxy.Ready,
 }
 
-// fleetPage is the fleet at a glance.
+// fleetPage is the data of the fleet's page.
 type fleetPage struct {
 	frame
 	Headline string
-	// Lede is why the process does not serve, or not all, if so.
+	// Lede explains why the server is not ready or the page is incomplete.
 	Lede      string
 	Warnings  []string
 	Tallies   []tally
@@ -49,7 +49,7 @@ func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	page, err := inTurn(a.lists, w, r, func() ([]byte, error) { return a.fleetNow(r, q) })
+	page, err := withSlot(a.lists, w, r, func() ([]byte, error) { return a.renderFleet(r, q) })
 	if err != nil {
 		return err
 	}
@@ -57,15 +57,15 @@ func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// fleetNow returns the page of the fleet.
-func (a *api) fleetNow(r *http.Request, q fleetQuery) ([]byte, error) {
+// renderFleet renders the fleet's page.
+func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 	all, err := a.Proxies.List(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	shown := mostUrgent(all, a.active())
 	view := &fleetPage{
-		frame:     frame{Root: way(r), Refresh: 5},
+		frame:     frame{Root: rootPath(r), Refresh: 5},
 		Warnings:  a.warnings(),
 		Tallies:   q.tallies(shown),
 		Figures:   a.figures(shown),
@@ -76,7 +76,7 @@ func (a *api) fleetNow(r *http.Request, q fleetQuery) ([]byte, error) {
 	view.Headline = headline(ready, len(shown))
 	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(len(shown)))
 	if a.Leader != nil {
-		view.Lede = "The replica that leads does not answer: leases and checks are not shown."
+		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}
 	if err := a.Ready(r.Context()); err != nil {
 		view.Headline, view.Title, view.Lede = "Not ready", "Not ready", clip(err.Error(), 300)
@@ -95,7 +95,7 @@ func mostUrgent(all []*proxy.Proxy, active map[string]int) []wire.Proxy {
 	return shown
 }
 
-// phaseOf is the phase of a proxy as people see it: one that is on its way out shows as that, whatever its status still says.
+// phaseOf returns the displayed phase: Deleting for a deleted proxy, whatever its status.
 func phaseOf(p *proxy.Proxy) string {
 	if p.Deleting {
 		return string(proxy.Deleting)
@@ -103,7 +103,7 @@ func phaseOf(p *proxy.Proxy) string {
 	return clip(string(cmp.Or(p.Status.Phase, proxy.Pending)), maxWord)
 }
 
-// rank is the place of a phase in the order of urgency. One that this release does not know is looked at first.
+// rank returns the position of a phase in urgency. Unknown phases sort first.
 func rank(phase string) int { return slices.Index(urgency[:], proxy.Phase(phase)) }
 
 func countPhase(shown []wire.Proxy, phase proxy.Phase) int {
@@ -134,7 +134,7 @@ func headline(ready, total int) string {
 	return grouped(ready) + " of " + grouped(total) + " proxies are ready"
 }
 
-// tone says how a phase is marked: by colour, and by shape for those who do not see it.
+// tone returns the CSS class that gives a phase its colour and shape.
 func tone(phase string) string {
 	switch proxy.Phase(phase) {
 	case proxy.Ready:
@@ -147,7 +147,7 @@ func tone(phase string) string {
 	return "busy"
 }
 
-// figures are what the fleet does at the moment.
+// figures returns the headline numbers.
 func (a *api) figures(shown []wire.Proxy) []figure {
 	var open, room int
 	var latencies []int64
@@ -178,7 +178,7 @@ func (a *api) figures(shown []wire.Proxy) []figure {
 	return figures
 }
 
-// tallies count the proxies of each phase that has any, the best news first.
+// tallies counts the proxies by phase, least urgent first.
 func (q fleetQuery) tallies(shown []wire.Proxy) []tally {
 	var all []tally
 	var parts []float64
@@ -198,7 +198,7 @@ func (q fleetQuery) tallies(shown []wire.Proxy) []tally {
 	return all
 }
 
-// layOut gives each tally its part of the bar. One of 10,000 can still be seen.
+// layOut divides the bar among the tallies, with a minimum width so that each is visible.
 func layOut(all []tally, parts []float64) {
 	var sum float64
 	for _, n := range parts {

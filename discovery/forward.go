@@ -20,31 +20,31 @@ import (
 )
 
 const (
-	// leaderPatience is how long the leader may take for what it answers at once, and pagePatience for a page, of which this
-	// replica has one too. What waits or asks providers may take so much longer.
-	leaderPatience = 15 * time.Second
-	pagePatience   = 3 * time.Second
-	// leaderRetry is how long a caller waits for whom there was no leader.
+	// leaderTimeout bounds a forwarded request, not counting waits and provider calls. leaderPageTimeout is shorter, because this
+	// replica can render a page itself.
+	leaderTimeout     = 15 * time.Second
+	leaderPageTimeout = 3 * time.Second
+	// leaderRetry is the Retry-After while no leader answers.
 	leaderRetry = 2 * time.Second
-	// forwardedHeader marks a request that comes from another replica, and says of which fleet.
+	// forwardedHeader marks a forwarded request and names its fleet.
 	forwardedHeader = "Proxyfleet-Forwarded"
 )
 
-// led serves what only the process that leads knows: by itself, or else by asking the one that does.
-func (a *api) led(longer time.Duration, serve endpoint) endpoint {
+// onLeader serves a route on the leader, and forwards it on other replicas.
+func (a *api) onLeader(longer time.Duration, serve endpoint) endpoint {
 	if a.Leader == nil {
-		return a.meant(serve)
+		return a.sameFleet(serve)
 	}
-	return func(w http.ResponseWriter, r *http.Request) error { return a.forward(w, r, leaderPatience+longer) }
+	return func(w http.ResponseWriter, r *http.Request) error { return a.forward(w, r, leaderTimeout+longer) }
 }
 
-// ledPage shows a page as the leader has it, who knows more. Where it does not answer, this replica shows what it knows.
-func (a *api) ledPage(serve endpoint) endpoint {
+// pageOnLeader forwards a page to the leader, and renders it locally if that fails.
+func (a *api) pageOnLeader(serve endpoint) endpoint {
 	if a.Leader == nil {
-		return a.meant(serve)
+		return a.sameFleet(serve)
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if a.forward(w, r, pagePatience) == nil {
+		if a.forward(w, r, leaderPageTimeout) == nil {
 			return nil
 		}
 		w.Header().Del("Retry-After") // there is an answer
@@ -52,22 +52,22 @@ func (a *api) ledPage(serve endpoint) endpoint {
 	}
 }
 
-// meant refuses what a replica of another fleet forwards, which takes this one for its leader: their Leases have the same name, or
-// this one has the address that its leader had.
-func (a *api) meant(serve endpoint) endpoint {
+// sameFleet refuses requests that a replica of another fleet forwards. That happens if both use one Lease name, or if this
+// process has the address of the other's former leader.
+func (a *api) sameFleet(serve endpoint) endpoint {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if from := r.Header.Get(forwardedHeader); from != "" && from != a.sender() {
+		if from := r.Header.Get(forwardedHeader); from != "" && from != a.fleetHeader() {
 			return noLeader(w, errors.New("the replica that this was forwarded to keeps another fleet"))
 		}
 		return serve(w, r)
 	}
 }
 
-// sender is the fleet as a header can carry it.
-func (a *api) sender() string { return strconv.QuoteToASCII(a.Name) }
+// fleetHeader returns the value of forwardedHeader.
+func (a *api) fleetHeader() string { return strconv.QuoteToASCII(a.Name) }
 
 // forward has the leader answer a request. If it returns an error, nothing was written.
-func (a *api) forward(w http.ResponseWriter, r *http.Request, patience time.Duration) error {
+func (a *api) forward(w http.ResponseWriter, r *http.Request, timeout time.Duration) error {
 	leader, err := a.leaderFor(r)
 	if err != nil {
 		return noLeader(w, err)
@@ -76,14 +76,14 @@ func (a *api) forward(w http.ResponseWriter, r *http.Request, patience time.Dura
 	if err != nil {
 		return err
 	}
-	patience += waitOf(body)
-	// Where the connection has no deadlines, as in tests, none needs to be moved.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + answerTimeout))
+	timeout += waitOf(body)
+	// An error means that the connection has no deadline to extend.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + answerTimeout))
 	running, stop := a.whileRunning(r.Context())
 	defer stop()
-	ctx, cancel := context.WithTimeout(running, patience)
+	ctx, cancel := context.WithTimeout(running, timeout)
 	defer cancel()
-	err = a.carry(w, r.Clone(ctx), leader, body)
+	err = a.relay(w, r.Clone(ctx), leader, body)
 	switch {
 	case err == nil, r.Context().Err() != nil:
 		return err
@@ -92,10 +92,10 @@ func (a *api) forward(w http.ResponseWriter, r *http.Request, patience time.Dura
 		return errEnding
 	}
 	a.Logger.DebugContext(ctx, "the leader has not answered", "leader", leader.Host, "route", routeName(r.Pattern), "err", err)
-	return noLeader(w, errors.New("the replica that leads has not answered, and may have done what it was asked for"))
+	return noLeader(w, errors.New("the leader has not answered, and may have executed the request"))
 }
 
-// leaderFor returns where the leader is whom a request is forwarded to, or why it is not.
+// leaderFor returns the URL to which r is forwarded.
 func (a *api) leaderFor(r *http.Request) (*url.URL, error) {
 	if r.Header.Get(forwardedHeader) != "" {
 		return nil, errors.New("the replica that this was forwarded to does not lead")
@@ -106,18 +106,18 @@ func (a *api) leaderFor(r *http.Request) (*url.URL, error) {
 	}
 	leader, err := url.Parse(text)
 	if err != nil || leader.Host == "" {
-		return nil, errors.New("the replica that leads does not say where it is")
+		return nil, errors.New("the leader has published no valid address")
 	}
 	return leader, nil
 }
 
-// noLeader is the answer to a request that nobody answers at the moment. The next leader may.
+// noLeader returns the error for a request that no leader answers.
 func noLeader(w http.ResponseWriter, why error) error {
 	setRetryAfter(w, leaderRetry)
 	return &problem{http.StatusServiceUnavailable, wire.NotReady, why.Error()}
 }
 
-// waitOf returns how long a request for a lease is ready to wait.
+// waitOf returns the waiting time of a lease request.
 func waitOf(body []byte) time.Duration {
 	var asked struct {
 		WaitSeconds int64 `json:"waitSeconds"`
@@ -126,9 +126,9 @@ func waitOf(body []byte) time.Duration {
 	return time.Duration(min(max(asked.WaitSeconds, 0), maxWait)) * time.Second
 }
 
-// carry takes a request to the leader and the answer back. Host and Authorization stay as they came, for the leader judges
-// by them. An error is from before the first byte of the answer.
-func (a *api) carry(w http.ResponseWriter, r *http.Request, leader *url.URL, body []byte) error {
+// relay sends a request to the leader and copies the answer. It keeps Host and Authorization, which the leader checks. If it
+// returns an error, nothing was written.
+func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, body []byte) error {
 	r.Body, r.ContentLength, r.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
 	var failure error
 	proxy := httputil.ReverseProxy{
@@ -139,7 +139,7 @@ func (a *api) carry(w http.ResponseWriter, r *http.Request, leader *url.URL, bod
 			p.Out.Host, p.Out.URL.RawQuery = p.In.Host, p.In.URL.RawQuery
 			p.Out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 			p.Out.Header.Del("Expect")
-			p.Out.Header.Set(forwardedHeader, a.sender())
+			p.Out.Header.Set(forwardedHeader, a.fleetHeader())
 			propagation.TraceContext{}.Inject(p.Out.Context(), propagation.HeaderCarrier(p.Out.Header))
 		},
 		ModifyResponse: func(answer *http.Response) error {

@@ -22,7 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// transport takes requests to somebody who is not reached by a network.
+// transport takes requests to a handler without a network.
 type transport func(*http.Request) (*http.Response, error)
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t(r) }
@@ -78,7 +78,7 @@ func TestForwarding(t *testing.T) {
 		{"POST /v1/gc/sweep", ``},
 		{"POST /v1/gc/allow", `{"provider":"gcp","max":2}`},
 		{"GET /v1/proxies/default/berlin/explain", ``},
-		{"GET /v1/proxies/default/nobody/explain", ``},
+		{"GET /v1/proxies/default/missing/explain", ``},
 		{"GET /v1/providers?a;b", ``},
 	} {
 		t.Run(test.target+" "+test.body, func(t *testing.T) {
@@ -153,12 +153,12 @@ func TestForwardedRequest(t *testing.T) {
 	}
 }
 
-// While nobody leads, or nobody answers, callers are told when to come again.
+// Without a leader that answers, clients get Retry-After.
 func TestNoLeader(t *testing.T) {
 	lost := following(t, transport(func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") }))
-	nobody := following(t, nil)
-	nobody.Leader, nobody.Transport = func() string { return "" }, to(http.NotFoundHandler())
-	nameless := nobody
+	leaderless := following(t, nil)
+	leaderless.Leader, leaderless.Transport = func() string { return "" }, to(http.NotFoundHandler())
+	nameless := leaderless
 	nameless.Leader = func() string { return "http://" }
 	circle := following(t, nil)
 	var asked int
@@ -176,9 +176,9 @@ func TestNoLeader(t *testing.T) {
 		message string
 	}{
 		{"the leader is that of another fleet", misled, "the replica that this was forwarded to keeps another fleet"},
-		{"nobody leads", nobody, "no replica leads at the moment"},
-		{"the leader has no address", nameless, "the replica that leads does not say where it is"},
-		{"the leader is down", lost, "the replica that leads has not answered, and may have done what it was asked for"},
+		{"no leader", leaderless, "no replica leads at the moment"},
+		{"the leader has no address", nameless, "the leader has published no valid address"},
+		{"the leader is down", lost, "the leader has not answered, and may have executed the request"},
 		{"replicas that take each other for the leader", circle, "the replica that this was forwarded to does not lead"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -211,7 +211,7 @@ func TestFollowerAnswers(t *testing.T) {
 		}
 	}
 	fleet := serve(t, follower, request(t, "GET /", "")).Body.String()
-	if !strings.Contains(fleet, "The replica that leads does not answer") || !strings.Contains(fleet, "–/10") || strings.Contains(fleet, "Open leases") {
+	if !strings.Contains(fleet, "The leader does not answer") || !strings.Contains(fleet, "–/10") || strings.Contains(fleet, "Open leases") {
 		t.Errorf("the page:\n%s", fleet)
 	}
 	if got := serve(t, follower, request(t, "GET /v1/backup", "")); !strings.Contains(got.Body.String(), "back up the cluster") {

@@ -13,10 +13,10 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// gate lets in who knows the token.
+// gate authenticates requests.
 type gate struct {
 	open    bool              // there is no token
-	anyHost bool              // and everybody is meant to be served
+	anyHost bool              // Config.AnyHost
 	want    [sha256.Size]byte // digest of the token
 	origins http.CrossOriginProtection
 }
@@ -29,7 +29,7 @@ func newGate(token secret.Text, anyHost bool) (*gate, error) {
 	return &gate{open: text == "", anyHost: anyHost, want: sha256.Sum256([]byte(text))}, nil
 }
 
-// guarded lets pass what comes from somebody who may ask for it.
+// guarded refuses unauthorized requests.
 func (g *gate) guarded(next layer) layer {
 	return func(w *response, r *http.Request) {
 		if p := g.refusal(r); p != nil {
@@ -43,33 +43,32 @@ func (g *gate) guarded(next layer) layer {
 	}
 }
 
-// refusal says why a request must not pass, or returns nil.
+// refusal returns why a request is refused, or nil.
 func (g *gate) refusal(r *http.Request) *problem {
 	switch {
 	case public(r.Pattern):
 		return nil
 	case !g.open && credential(r) == "":
-		return &problem{http.StatusUnauthorized, wire.Unauthorized, "this needs the token of the fleet: Authorization: Bearer TOKEN"}
-	case !g.open && !g.knows(r):
+		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is missing from the header Authorization: Bearer TOKEN"}
+	case !g.open && !g.hasToken(r):
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
-	case g.foreign(r):
+	case g.crossOrigin(r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
-	case g.open && !g.anyHost && delicate(r) && !loopback(r.Host):
+	case g.open && !g.anyHost && sensitive(r) && !loopback(r.Host):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
 	}
 	return nil
 }
 
-// knows says whether a request bears the token. Digests are compared, so that the time it takes tells nothing of the
-// token, not even its length.
-func (g *gate) knows(r *http.Request) bool {
+// hasToken reports whether r has the right token. It compares digests, so timing reveals nothing, not even the length.
+func (g *gate) hasToken(r *http.Request) bool {
 	got := sha256.Sum256([]byte(credential(r)))
 	return subtle.ConstantTimeCompare(got[:], g.want[:]) == 1
 }
 
-// credential returns what a request gives as the token. The password of Basic counts where nothing is changed, so that a
-// browser can show a page; a browser sends it unasked, which is why it does not count elsewhere.
+// credential returns the token of a request. A Basic password lets browsers show pages, and counts only for reading, because
+// browsers send it automatically.
 func credential(r *http.Request) string {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if strings.EqualFold(scheme, "Bearer") {
@@ -81,7 +80,7 @@ func credential(r *http.Request) string {
 	return ""
 }
 
-// challenge says how to give the token.
+// challenge sets WWW-Authenticate.
 func challenge(w http.ResponseWriter, r *http.Request) {
 	w.Header().Add("WWW-Authenticate", `Bearer realm="proxyfleet"`)
 	if readOnly(r) {
@@ -91,23 +90,22 @@ func challenge(w http.ResponseWriter, r *http.Request) {
 
 func readOnly(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-// foreign says whether a request was sent by a web page of another origin and is delicate. Package net/http lets pass all
-// that only reads.
-func (g *gate) foreign(r *http.Request) bool {
-	if readOnly(r) && delicate(r) {
+// crossOrigin reports whether a web page of another origin sent a sensitive request. net/http alone allows every GET.
+func (g *gate) crossOrigin(r *http.Request) bool {
+	if readOnly(r) && sensitive(r) {
 		r = r.WithContext(r.Context()) // a copy
 		r.Method = http.MethodPost
 	}
 	return g.origins.Check(r) != nil
 }
 
-// delicate says whether a request changes something, reads everything there is, or has all providers asked for theirs.
-func delicate(r *http.Request) bool {
+// sensitive reports whether a request changes something, reads the whole state or lists all instances.
+func sensitive(r *http.Request) bool {
 	return !readOnly(r) || r.Pattern == backupRoute || r.Pattern == planRoute
 }
 
-// loopback says whether the host of a request means this machine. A name that somebody else's server resolves may lead
-// here too, and a browser then takes this process for a part of that somebody's site.
+// loopback reports whether hostport is localhost or a loopback address. It resolves no names: a foreign site can point its own
+// name at this machine.
 func loopback(hostport string) bool {
 	host := hostport
 	if h, _, err := net.SplitHostPort(hostport); err == nil {

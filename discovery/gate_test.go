@@ -42,10 +42,10 @@ func TestToken(t *testing.T) {
 		{"empty", "GET /v1/proxies", bearer("Bearer "), 401},
 		{"without a scheme", "GET /v1/proxies", bearer(token), 401},
 		{"another scheme", "GET /v1/proxies", bearer("Token " + token), 401},
-		{"password of Basic", "GET /v1/proxies", basic("anybody", token), 200},
-		{"password of Basic, to change something", "POST /v1/leases", basic("anybody", token), 401},
+		{"password of Basic", "GET /v1/proxies", basic("user", token), 200},
+		{"password of Basic, to change something", "POST /v1/leases", basic("user", token), 401},
 		{"user of Basic", "GET /v1/proxies", basic(token, ""), 401},
-		{"wrong password of Basic", "GET /v1/proxies", basic("anybody", "wrong"), 401},
+		{"wrong password of Basic", "GET /v1/proxies", basic("user", "wrong"), 401},
 		{"two", "GET /v1/proxies", func(r *http.Request) {
 			r.Header["Authorization"] = []string{"Bearer wrong", "Bearer " + token}
 		}, 401},
@@ -95,7 +95,7 @@ func TestWithoutToken(t *testing.T) {
 		{name: "IPv6", target: "POST /v1/leases", host: "[::1]:8090", status: 201},
 		{name: "IPv6 without a port", target: "POST /v1/leases", host: "[::1]", status: 201},
 		{name: "IPv4 in IPv6", target: "POST /v1/leases", host: "[::ffff:127.0.0.1]:8090", status: 201},
-		{name: "a name that somebody resolves to here", target: "POST /v1/leases", host: "evil.example.com:8090", status: 403, code: "host_not_allowed"},
+		{name: "a foreign name that resolves to here", target: "POST /v1/leases", host: "evil.example.com:8090", status: 403, code: "host_not_allowed"},
 		{name: "a name that begins well", target: "POST /v1/leases", host: "localhost.example.com", status: 403, code: "host_not_allowed"},
 		{name: "a name that begins like an address", target: "POST /v1/leases", host: "127.0.0.1.example.com", status: 403, code: "host_not_allowed"},
 		{name: "another address", target: "POST /v1/leases", host: "192.0.2.1:8090", status: 403, code: "host_not_allowed"},
@@ -115,7 +115,7 @@ func TestWithoutToken(t *testing.T) {
 			header: [2]string{"Sec-Fetch-Site", "cross-site"}, status: 403, code: "cross_origin"},
 		{name: "a page of another site that reads the whole state", target: "GET /v1/backup", host: "localhost:8090",
 			header: [2]string{"Origin", "https://evil.example.com"}, status: 403, code: "cross_origin"},
-		{name: "an address that somebody types in", target: "GET /v1/gc/plan", host: "localhost:8090",
+		{name: "an address that a user types in", target: "GET /v1/gc/plan", host: "localhost:8090",
 			header: [2]string{"Sec-Fetch-Site", "none"}, status: 501},
 		{name: "a link on another site", target: "GET /v1/proxies", host: "localhost:8090", header: [2]string{"Sec-Fetch-Site", "cross-site"}, status: 200},
 	}

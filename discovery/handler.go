@@ -22,10 +22,10 @@ const (
 	planRoute    = "GET /v1/gc/plan"
 )
 
-// public says whether a route is for probes of the process: they know no token and would drown all other traces.
+// public reports whether a route is a health endpoint. These need no token and make no span.
 func public(route string) bool { return route == healthzRoute || route == readyzRoute }
 
-// routeName is the name of a route in logs, metrics and traces: its pattern, without what tells the mux to match no more.
+// routeName returns the name of a route in logs, metrics and traces.
 func routeName(route string) string { return cmp.Or(strings.TrimSuffix(route, "{$}"), "unmatched") }
 
 // api is the handler.
@@ -34,10 +34,10 @@ type api struct {
 	mux          *http.ServeMux
 	pages        *pages
 	admission    *admission
-	lists, plans turns
+	lists, plans semaphore
 }
 
-// New makes a handler of the API. Its error names all that is wrong with the configuration.
+// New returns the handler of the API. Its error lists all problems of the configuration.
 func New(c Config) (http.Handler, error) {
 	gate, gateErr := newGate(c.Token, c.AnyHost)
 	if err := errors.Join(c.validate(), gateErr); err != nil {
@@ -45,27 +45,27 @@ func New(c Config) (http.Handler, error) {
 	}
 	a := &api{
 		Config: c.withDefaults(), mux: http.NewServeMux(), pages: newPages(c.Name),
-		lists: make(turns, listTurns), plans: make(turns, planTurns),
+		lists: make(semaphore, maxLists), plans: make(semaphore, maxPlans),
 	}
 	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
 	a.mux.HandleFunc(healthzRoute, healthz)
 	a.mux.HandleFunc(readyzRoute, a.answering(a.readyz))
-	a.mux.HandleFunc("GET /{$}", a.showing(a.ledPage(a.fleetPage)))
-	a.mux.HandleFunc("GET /proxies/{namespace}/{name}", a.showing(a.ledPage(withoutQuery(a.proxyPage))))
+	a.mux.HandleFunc("GET /{$}", a.showing(a.pageOnLeader(a.fleetPage)))
+	a.mux.HandleFunc("GET /proxies/{namespace}/{name}", a.showing(a.pageOnLeader(withoutQuery(a.proxyPage))))
 	for pattern, serve := range map[string]endpoint{
 		"GET /v1/proxies":                                  a.listProxies,
 		"GET /v1/proxies/{namespace}/{name}":               withoutQuery(a.getProxy),
 		"POST /v1/proxies/{namespace}/{name}/skip-cleanup": withoutQuery(a.skipCleanup),
 		"POST /v1/proxies/{namespace}/{name}/retry":        withoutQuery(a.retry),
-		"GET /v1/proxies/{namespace}/{name}/explain":       a.led(explainTimeout, withoutQuery(a.explain)),
-		"POST /v1/leases":                                  a.led(0, withoutQuery(a.acquire)),
-		renewRoute:                                         a.led(0, withoutQuery(a.renew)),
-		reportRoute:                                        a.led(0, withoutQuery(a.report)),
-		releaseRoute:                                       a.led(0, withoutQuery(a.release)),
-		"GET /v1/providers":                                a.led(0, withoutQuery(a.listProviders)),
-		planRoute:                                          a.led(sweepTimeout, withoutQuery(a.planSweep)),
-		"POST /v1/gc/sweep":                                a.led(sweepTimeout, withoutQuery(a.sweep)),
-		"POST /v1/gc/allow":                                a.led(0, withoutQuery(a.allowSweep)),
+		"GET /v1/proxies/{namespace}/{name}/explain":       a.onLeader(explainTimeout, withoutQuery(a.explain)),
+		"POST /v1/leases":                                  a.onLeader(0, withoutQuery(a.acquire)),
+		renewRoute:                                         a.onLeader(0, withoutQuery(a.renew)),
+		reportRoute:                                        a.onLeader(0, withoutQuery(a.report)),
+		releaseRoute:                                       a.onLeader(0, withoutQuery(a.release)),
+		"GET /v1/providers":                                a.onLeader(0, withoutQuery(a.listProviders)),
+		planRoute:                                          a.onLeader(sweepTimeout, withoutQuery(a.planSweep)),
+		"POST /v1/gc/sweep":                                a.onLeader(sweepTimeout, withoutQuery(a.sweep)),
+		"POST /v1/gc/allow":                                a.onLeader(0, withoutQuery(a.allowSweep)),
 		backupRoute:                                        withoutQuery(a.backup),
 	} {
 		a.mux.HandleFunc(pattern, a.answering(serve))
@@ -85,7 +85,7 @@ func (a *api) answering(serve endpoint) http.HandlerFunc {
 	}
 }
 
-// withoutQuery refuses every query parameter: one that has no effect is a misunderstanding.
+// withoutQuery refuses all query parameters, so that none is silently ignored.
 func withoutQuery(serve endpoint) endpoint {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if _, err := readQuery(r, func(string) bool { return false }); err != nil {
@@ -95,7 +95,7 @@ func withoutQuery(serve endpoint) endpoint {
 	}
 }
 
-// routed serves what the patterns match. What they do not match is told in JSON, which the mux does not do by itself.
+// routed dispatches a request. Unlike the mux, it answers 404 and 405 in JSON.
 func (a *api) routed(w *response, r *http.Request) {
 	if r.Pattern != "" {
 		a.mux.ServeHTTP(w, r)
@@ -112,24 +112,24 @@ func (a *api) routed(w *response, r *http.Request) {
 	a.fail(w, r, &problem{http.StatusNotFound, wire.NotFound, "the API has no such path"})
 }
 
-// headersOnly takes an answer and keeps its headers.
+// headersOnly is a response writer that discards all but the headers.
 type headersOnly http.Header
 
 func (h headersOnly) Header() http.Header         { return http.Header(h) }
 func (h headersOnly) Write(b []byte) (int, error) { return len(b), nil }
 func (h headersOnly) WriteHeader(int)             {}
 
-// healthz says that the process runs.
+// healthz is the liveness endpoint.
 func healthz(w http.ResponseWriter, _ *http.Request) { writeOK(w) }
 
-// readyz says whether it serves.
+// readyz is the readiness endpoint.
 func (a *api) readyz(w http.ResponseWriter, r *http.Request) error {
 	if err := a.ready(w, r); err != nil {
 		return err
 	}
 	writeOK(w)
 	for _, warning := range a.warnings() {
-		_, _ = w.Write(harmless([]byte("warning: " + warning + "\n")))
+		_, _ = w.Write(withoutControls([]byte("warning: " + warning + "\n")))
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (a *api) warnings() []string {
 	return showEach(a.Warnings(), func(text string) string { return strings.Join(strings.Fields(clip(text, maxMessage)), " ") })
 }
 
-// ready returns the answer of a process that cannot serve yet, and nil if it can.
+// ready returns the error for a server that is not ready, or nil.
 func (a *api) ready(w http.ResponseWriter, r *http.Request) error {
 	err := a.Ready(r.Context())
 	if err == nil {

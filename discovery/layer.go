@@ -17,11 +17,10 @@ const (
 	maxHeader = 68 << 10 // with the URL
 )
 
-// layer serves a request that the tracing layer has seen, so that r.Pattern is the route, or empty for none. A layer is
-// made by a function that takes the next one.
+// layer is a middleware handler. r.Pattern is already set to the route, or is empty if none matches.
 type layer func(w *response, r *http.Request)
 
-// response notes what is answered.
+// response records the status of an answer.
 type response struct {
 	http.ResponseWriter
 	code int // 0: nothing was sent yet
@@ -40,14 +39,13 @@ func (w *response) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// status is what the caller sees: 200 where a handler did not say.
+// status returns the status that the client sees.
 func (w *response) status() int { return cmp.Or(w.code, http.StatusOK) }
 
 // Unwrap lets http.ResponseController find the connection.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// recovered turns a panic into an answer. Where part of an answer was sent already, the connection is cut, so that nobody
-// takes the part for the whole.
+// recovered answers a panic with 500. If the answer has begun, it cuts the connection, so that the client notices.
 func (a *api) recovered(next layer) layer {
 	return func(w *response, r *http.Request) {
 		defer func() {
@@ -68,8 +66,7 @@ func (a *api) recovered(next layer) layer {
 	}
 }
 
-// logged tells the log and the recorder of each request. It names the route, not the path: that may hold the ID of a lease,
-// and whoever knows that may end it.
+// logged logs and records each request. It names the route, because the path may hold a lease ID.
 func (a *api) logged(next layer) layer {
 	return func(w *response, r *http.Request) {
 		start := time.Now()
@@ -87,7 +84,7 @@ func (a *api) logged(next layer) layer {
 	}
 }
 
-// bounded limits what is read of a body, and keeps answers out of caches: some hold credentials.
+// bounded limits the size of a request, and forbids caching, because some answers hold credentials.
 func bounded(next layer) layer {
 	return func(w *response, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")

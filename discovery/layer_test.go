@@ -64,7 +64,7 @@ func TestAbortIsNoDefect(t *testing.T) {
 	serve(t, handler(t, c), request(t, "DELETE /v1/leases/x", ""))
 }
 
-// TestBrokenBackupBreaksTheConnection makes sure that nobody takes the first half of a backup for the whole.
+// TestBrokenBackupBreaksTheConnection makes sure that no client takes the first half of a backup for the whole.
 func TestBrokenBackupBreaksTheConnection(t *testing.T) {
 	failures := map[string]func(){
 		"error": func() {},
@@ -373,7 +373,7 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// TestMiddlewareOrder holds two things that only the order of the layers can bring about: a body that nobody may send is
+// TestMiddlewareOrder holds two things that only the order of the layers can bring about: an unauthorized body is
 // not read, and a request that is refused is told to log and recorder.
 func TestMiddlewareOrder(t *testing.T) {
 	var got requests

@@ -75,18 +75,18 @@ func (a *api) await(w http.ResponseWriter, r *http.Request, request lease.Reques
 	return grant, err
 }
 
-// The limits of what the fleet remembers of a request. Those of a selector are those of a proxy's attributes.
+// The limits of a lease request. Those of a selector equal those of a proxy's attributes.
 const (
 	maxText          = 256 // bytes
 	maxSelector      = 64
 	maxSelectorKey   = 63  // characters
 	maxSelectorValue = 256 // characters
 
-	// maxWait is how long a request may wait, in seconds: connections that say nothing for longer are cut by many a gateway.
+	// maxWait is the longest wait in seconds. Many gateways cut connections that are silent for longer.
 	maxWait = 60
 )
 
-// checkLeaseRequest returns what is wrong with a request, as far as that is not for the lease store to say.
+// checkLeaseRequest enforces the API's limits. The lease store checks the rest.
 func checkLeaseRequest(r wire.LeaseRequest) error {
 	for _, field := range []struct{ name, value string }{{"target", r.Target}, {"requestID", r.RequestID}, {"session", r.Session}} {
 		if err := checkText(field.name, field.value); err != nil {
@@ -121,7 +121,7 @@ func checkSelector(s wire.Selector) error {
 	return nil
 }
 
-// notSupported names what a request asks for beyond one lease at once, where the lease store cannot do all of it.
+// notSupported names the optional features in a request that the lease store has declined.
 func notSupported(r wire.LeaseRequest, err error) error {
 	var asked []string
 	if r.Session != "" {
@@ -199,7 +199,7 @@ func showGrant(g lease.Grant) (wire.Grant, error) {
 	return shown, nil
 }
 
-// showLease returns a lease with the credentials of its proxy, for the one who holds it. Nothing else of the API has them.
+// showLease converts a lease for its holder. No other answer has credentials.
 func showLease(l lease.Lease) wire.Lease {
 	p := l.Proxy
 	if p.Attributes == nil {

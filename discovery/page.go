@@ -15,14 +15,13 @@ import (
 	"unicode/utf8"
 )
 
-// maxWord bounds what stands in one line, in characters.
+// maxWord bounds a status word, in characters.
 const maxWord = 24
 
 //go:embed page
 var pageFiles embed.FS
 
-// pages renders what people look at in a browser. A page is one document: its style and its script are in it, it asks no
-// other host for anything, and everything on it can be read without the script.
+// pages renders the HTML pages. Each has its style and script inline, and is readable without the script.
 type pages struct {
 	fleet     string // its name
 	templates *template.Template
@@ -31,17 +30,17 @@ type pages struct {
 	policy    string // Content-Security-Policy: nothing runs or loads but what is ours
 }
 
-// frame is what all pages have around what they show.
+// frame is the data that all pages share.
 type frame struct {
 	// Title is for the tab of the browser.
 	Title string
-	// Root is the way to the page of the fleet. Links are relative, so that a page works below the path of a reverse proxy.
+	// Root is the relative path to the fleet's page, so that links work behind a reverse proxy.
 	Root string
-	// Name is the fleet's. The renderer sets it, and what follows Refresh.
+	// Name is the fleet's name. render sets it, and AsOf, Style and Script.
 	Name string
-	// Refresh is after how many seconds the page asks for its next state.
+	// Refresh is the refresh interval in seconds.
 	Refresh int
-	// AsOf is when the page was true.
+	// AsOf is the time of rendering.
 	AsOf   moment
 	Style  template.CSS
 	Script template.JS
@@ -96,7 +95,7 @@ func (p *pages) render(name string, view framed) ([]byte, error) {
 	if err := p.templates.ExecuteTemplate(&body, name, view); err != nil {
 		return nil, fmt.Errorf("page %s: %w", name, err)
 	}
-	return harmless(body.Bytes()), nil
+	return withoutControls(body.Bytes()), nil
 }
 
 // send answers with a page that is rendered.
@@ -110,9 +109,8 @@ func (p *pages) send(w http.ResponseWriter, status int, text []byte) {
 	_, _ = w.Write(text)
 }
 
-// harmless replaces what has no place in a text: control characters, and marks that nobody sees and that may turn the order
-// of what is read around. Messages quote what proxies and clouds answer.
-func harmless(text []byte) []byte {
+// withoutControls replaces control characters and invisible marks, which messages of proxies and backends may hold.
+func withoutControls(text []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r != '\n' && unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) {
 			return utf8.RuneError
@@ -129,21 +127,21 @@ func (a *api) showing(serve endpoint) http.HandlerFunc {
 			return
 		}
 		p := a.problem(r, err)
-		view := &problemPage{frame: frame{Title: http.StatusText(p.status), Root: way(r), Refresh: 10}, Message: p.message}
+		view := &problemPage{frame: frame{Title: http.StatusText(p.status), Root: rootPath(r), Refresh: 10}, Message: p.message}
 		if err := a.pages.write(w, p.status, "problem.html", view); err != nil {
 			panic(err)
 		}
 	}
 }
 
-// problemPage says why there is no other page.
+// problemPage shows an error.
 type problemPage struct {
 	frame
 	Message string
 }
 
-// way is the relative path from a page to that of the fleet.
-func way(r *http.Request) string {
+// rootPath returns the relative path from a page to the fleet's page.
+func rootPath(r *http.Request) string {
 	return "./" + strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
 }
 
@@ -156,7 +154,7 @@ type moment struct {
 	When    string // 3 min ago, or in 3 min
 }
 
-// at makes a moment of a time. Nothing comes of one that is not known.
+// at formats a time. The zero time gives empty fields.
 func at(t time.Time) moment {
 	if t.IsZero() {
 		return moment{}
@@ -175,7 +173,7 @@ func at(t time.Time) moment {
 	return m
 }
 
-// span is a duration in one word and its unit, as exact as anybody wants to read it.
+// span formats a duration in its largest unit.
 func span(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -190,7 +188,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// millis is a latency. 0 is not known.
+// millis formats a latency, or returns "" for 0.
 func millis(ms int64) string {
 	switch {
 	case ms <= 0:
@@ -201,7 +199,7 @@ func millis(ms int64) string {
 	return fmt.Sprintf("%.1f s", float64(ms)/1000)
 }
 
-// grouped writes a number with its thousands apart.
+// grouped formats a number with thousands separators.
 func grouped[N ~int | ~int32 | ~int64](n N) string {
 	digits := strconv.FormatInt(int64(n), 10)
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
@@ -210,7 +208,7 @@ func grouped[N ~int | ~int32 | ~int64](n N) string {
 	return digits
 }
 
-// plural is a number of things.
+// plural formats a count with its noun.
 func plural(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing
@@ -218,7 +216,7 @@ func plural(n int, thing string) string {
 	return grouped(n) + " " + thing + "s"
 }
 
-// clip bounds a text that somebody else wrote.
+// clip shortens text to at most that many runes.
 func clip(text string, runes int) string {
 	end := 0 // of what stays where the text is too long
 	for i := range text {

@@ -49,7 +49,7 @@ func (r records) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 func look(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := request(t, "GET "+path, "")
-	r.SetBasicAuth("anybody", demoToken)
+	r.SetBasicAuth("user", demoToken)
 	got := serve(t, h, r)
 	if kind := got.Header().Get("Content-Type"); kind != "text/html; charset=utf-8" {
 		t.Errorf("GET %s is %s: %s", path, kind, got.Body)
@@ -57,7 +57,7 @@ func look(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder 
 	return got
 }
 
-// read returns the text of an element as somebody reads it, in one line; blanks stand between elements.
+// read returns the text of an element as a user reads it, in one line; blanks stand between elements.
 func read(t testing.TB, got *httptest.ResponseRecorder, pattern string) string {
 	t.Helper()
 	element := regexp.MustCompile(`(?s)<` + pattern).FindString(got.Body.String())
@@ -79,7 +79,7 @@ func TestFleetPage(t *testing.T) {
 		text := read(t, got, mainElement)
 		for _, want := range []string{
 			"13 of 16 proxies are ready Ready 13 Provisioning 1 Unhealthy 1 Failed 1 " +
-				"The sweeper’s brake holds back 4 instances of rack. proxyfleet gc --dry-run says which and why. " +
+				"The deletion limit holds back 4 instances of rack. proxyfleet gc --dry-run says which and why. " +
 				"Open leases 45 of 130 Median latency 146 ms Cooldowns 17 " +
 				"Providers Provider Check Ready Trouble " +
 				"rack 1 of 3 targets not ready 0/2 kvm-2: Unreachable for 4 min ssh: no route to host 192.0.2.2 " +
@@ -279,7 +279,7 @@ func TestPageProblems(t *testing.T) {
 		status int
 		want   string
 	}{
-		{name: "an unknown proxy", path: "/proxies/default/nobody", status: 404, want: "Not Found default/nobody: proxy not found"},
+		{name: "an unknown proxy", path: "/proxies/default/missing", status: 404, want: "Not Found default/missing: proxy not found"},
 		{name: "an unknown phase", path: "/?phase=Happy", status: 400, want: `there is no phase "Happy"`},
 		{name: "no page", path: "/?page=0", status: 400, want: `page must be a whole number from 1, not "0"`},
 		{name: "half a page", path: "/?page=1.5", status: 400, want: `not "1.5"`},
@@ -291,7 +291,7 @@ func TestPageProblems(t *testing.T) {
 			status: 500, want: "Internal Server Error the server failed; its log says why",
 		},
 		{
-			name: "an unknown proxy to explain", path: "/proxies/default/nobody", status: 404, want: "proxy not found",
+			name: "an unknown proxy to explain", path: "/proxies/default/missing", status: 404, want: "proxy not found",
 			with: func(c *discovery.Config) {
 				c.Explain = func(context.Context, proxy.Key) (discovery.Explanation, error) {
 					return discovery.Explanation{}, proxy.ErrNotFound
@@ -322,7 +322,7 @@ func TestPagesWantTheToken(t *testing.T) {
 	c := config(t)
 	c.Token = secret.New(demoToken)
 	h := handler(t, c)
-	for _, path := range []string{"/", "/proxies/default/berlin", "/proxies/default/nobody"} {
+	for _, path := range []string{"/", "/proxies/default/berlin", "/proxies/default/missing"} {
 		r := request(t, "GET "+path, "")
 		got := serve(t, h, r)
 		if got.Code != http.StatusUnauthorized || !strings.Contains(strings.Join(got.Header().Values("WWW-Authenticate"), ", "), "Basic realm=") {
@@ -331,7 +331,7 @@ func TestPagesWantTheToken(t *testing.T) {
 		if strings.Contains(got.Body.String(), "berlin") {
 			t.Errorf("GET %s tells of a proxy:\n%s", path, got.Body)
 		}
-		r.SetBasicAuth("anybody", demoToken)
+		r.SetBasicAuth("user", demoToken)
 		if got := serve(t, h, r); got.Code == http.StatusUnauthorized {
 			t.Errorf("GET %s with the token: status %d", path, got.Code)
 		}
@@ -341,7 +341,7 @@ func TestPagesWantTheToken(t *testing.T) {
 // TestPagesAreConfined makes sure that a browser runs and loads nothing for a page but what is ours.
 func TestPagesAreConfined(t *testing.T) {
 	h := handler(t, newDemo(t).config)
-	for _, path := range []string{"/", "/proxies/crawl/rack-1", "/proxies/crawl/nobody"} {
+	for _, path := range []string{"/", "/proxies/crawl/rack-1", "/proxies/crawl/missing"} {
 		got := look(t, h, path)
 		body := got.Body.String()
 		digest := func(element string) string {
@@ -377,7 +377,7 @@ func TestPagesAreConfined(t *testing.T) {
 // TestPagesCanBeHeard holds what a screen reader goes by, and what a browser without scripts needs.
 func TestPagesCanBeHeard(t *testing.T) {
 	h := handler(t, newDemo(t).config)
-	for path, every := range map[string]int{"/": 5, "/proxies/crawl/rack-1": 15, "/proxies/crawl/nobody": 10} {
+	for path, every := range map[string]int{"/": 5, "/proxies/crawl/rack-1": 15, "/proxies/crawl/missing": 10} {
 		body := look(t, h, path).Body.String()
 		for _, once := range []string{
 			`<html lang="en">`, `<header`, `<main>`, `<h1>`, `<title>`, `name="viewport" content="width=device-width, initial-scale=1"`,

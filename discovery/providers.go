@@ -28,7 +28,7 @@ func showProvider(r monitor.Result) wire.Provider {
 	}
 }
 
-// readiness says of a provider whether all of its targets are ready, as the conditions of a proxy do.
+// readiness summarizes the targets of a provider as a condition status.
 func readiness(r monitor.Result) proxy.ConditionStatus {
 	switch {
 	case len(r.Targets) == 0:

@@ -23,12 +23,12 @@ type providerRow struct {
 	Name, Href     string
 	Tone, Verdict  string
 	Ready, Proxies string
-	Held           string // instances that the brake of the sweeper holds back
+	Held           string // instances held by the deletion limit
 	Troubles       []why  // targets that are not ready
 	More           int    // others that are not
 }
 
-// providerTable has the providers that are configured, and those that a proxy names: one may be a mistake, or gone.
+// providerTable lists the configured providers, and those that only a proxy names.
 func (a *api) providerTable(shown []wire.Proxy) []providerRow {
 	results := map[string]monitor.Result{}
 	if a.Providers != nil {
@@ -63,15 +63,15 @@ func (a *api) providerTable(shown []wire.Proxy) []providerRow {
 			row.Held = plural(n, "instance")
 		}
 		result, configured := results[name]
-		row.judge(result, configured || a.Providers == nil)
+		row.setCheck(result, configured || a.Providers == nil)
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b providerRow) int { return cmp.Compare(len(b.Troubles), len(a.Troubles)) })
 	return firstN(rows, providerRows)
 }
 
-// judge says what the last check found.
-func (p *providerRow) judge(r monitor.Result, configured bool) {
+// setCheck fills in the result of the last check.
+func (p *providerRow) setCheck(r monitor.Result, configured bool) {
 	for _, t := range r.Targets {
 		switch {
 		case t.Ready:

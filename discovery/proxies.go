@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// annotateTimeout bounds the writing of an annotation, which is tried again while others write the same record.
+// annotateTimeout bounds the write of an annotation, with its retries after conflicts.
 const annotateTimeout = 10 * time.Second
 
 func (a *api) listProxies(w http.ResponseWriter, r *http.Request) error {
@@ -19,7 +19,7 @@ func (a *api) listProxies(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list, err := inTurn(a.lists, w, r, func() ([]byte, error) { return a.list(r.Context(), f) })
+	list, err := withSlot(a.lists, w, r, func() ([]byte, error) { return a.list(r.Context(), f) })
 	if err != nil {
 		return err
 	}
@@ -52,12 +52,12 @@ func (a *api) getProxy(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// skipCleanup lets go of a proxy without its instance. It may be said before the proxy is deleted, as the annotation may.
+// skipCleanup marks a proxy to be forgotten without deleting its instance. It may precede the deletion.
 func (a *api) skipCleanup(w http.ResponseWriter, r *http.Request) error {
 	return a.annotate(w, r, proxy.SkipCleanupAnnotation, "true")
 }
 
-// retry asks for an attempt at once. The time is a value that was not there before.
+// retry requests an immediate attempt. The timestamp makes each request a new annotation value.
 func (a *api) retry(w http.ResponseWriter, r *http.Request) error {
 	return a.annotate(w, r, proxy.RetryAnnotation, time.Now().UTC().Format(time.RFC3339Nano))
 }
@@ -83,7 +83,7 @@ func keyOf(r *http.Request) proxy.Key {
 	return proxy.Key{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")}
 }
 
-// active returns how many leases are open of each proxy that has any, or nil where another replica knows.
+// active returns the number of open leases by proxy, or nil if only the leader has them.
 func (a *api) active() map[string]int {
 	if a.ActiveLeases == nil {
 		return nil
@@ -94,8 +94,7 @@ func (a *api) active() map[string]int {
 	return map[string]int{}
 }
 
-// show returns what the API shows of a proxy: nothing that is a secret, and of the spec only what a crawler or an operator
-// chooses by.
+// show converts a record for the API, without secrets, user data and annotations.
 func show(p *proxy.Proxy, active map[string]int) wire.Proxy {
 	spec, status := p.Spec.Canonical(), p.Status
 	if spec.Attributes == nil {

@@ -17,7 +17,7 @@ import (
 // detailRows bounds each table of the page of a proxy.
 const detailRows = 50
 
-// proxyPage is why a proxy is as it is.
+// proxyPage is the data of a proxy's page.
 type proxyPage struct {
 	frame
 	Namespace, Proxy string
@@ -25,7 +25,7 @@ type proxyPage struct {
 	Why              why
 	Facts            []fact
 	Conditions       []conditionRow
-	// The rest is there if the handler was given somebody who explains.
+	// The remaining fields need Config.Explain.
 	Explained     bool
 	Observed      []fact
 	ObservedError string
@@ -38,7 +38,7 @@ type proxyPage struct {
 	MoreCooldowns int
 }
 
-// fact is a name and what is known under it. At is a time that belongs to it.
+// fact is a named value with an optional time.
 type fact struct {
 	Name, Value string
 	At          moment
@@ -68,7 +68,7 @@ type cooldownRow struct {
 }
 
 func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
-	view := &proxyPage{frame: frame{Root: way(r), Refresh: 15}, Explained: a.Explain != nil}
+	view := &proxyPage{frame: frame{Root: rootPath(r), Refresh: 15}, Explained: a.Explain != nil}
 	e, err := a.explanation(r)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
 		view.Conditions = append(view.Conditions, conditionRowOf(c))
 	}
 	view.observe(e.Observed)
-	view.tellPass(e.LastPass)
+	view.setPass(e.LastPass)
 	for _, p := range firstN(e.Probes, detailRows) {
 		view.Probes = append(view.Probes, probeRowOf(p))
 	}
@@ -96,7 +96,7 @@ func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
 	return a.pages.write(w, http.StatusOK, "proxy.html", view)
 }
 
-// explanation is what is known of a proxy: where nobody explains, its record.
+// explanation calls Config.Explain, or returns only the record if that is nil.
 func (a *api) explanation(r *http.Request) (Explanation, error) {
 	if a.Explain == nil {
 		p, err := a.Proxies.Get(r.Context(), keyOf(r))
@@ -107,7 +107,7 @@ func (a *api) explanation(r *http.Request) (Explanation, error) {
 	return a.Explain(ctx, keyOf(r))
 }
 
-// factsOf are what is known of a proxy and the same at every look.
+// factsOf lists the fields of the record.
 func factsOf(p wire.Proxy, i proxy.Instance) []fact {
 	facts := []fact{
 		{Name: "Address", Value: address(p)},
@@ -140,7 +140,7 @@ func attributes(all map[string]string) string {
 	return strings.Join(texts, ", ")
 }
 
-// known leaves out what has no value.
+// known drops the facts without a value.
 func known(facts []fact) []fact {
 	return slices.DeleteFunc(facts, func(f fact) bool { return f.Value == "" })
 }
@@ -159,7 +159,7 @@ func conditionRowOf(c wire.Condition) conditionRow {
 	return row
 }
 
-// observe shows what the provider says.
+// observe fills in the provider's answer.
 func (v *proxyPage) observe(o *Observation) {
 	if o == nil {
 		return
@@ -178,8 +178,8 @@ func (v *proxyPage) observe(o *Observation) {
 	v.Observed = known(facts)
 }
 
-// tellPass shows what the reconciler did last and when it comes again.
-func (v *proxyPage) tellPass(p *Pass) {
+// setPass fills in the last and the next pass.
+func (v *proxyPage) setPass(p *Pass) {
 	if p == nil {
 		return
 	}
@@ -212,5 +212,5 @@ func cooldownRowOf(c Cooldown) cooldownRow {
 	return row
 }
 
-// targetOf is a target, or what none stands for.
+// targetOf formats a target.
 func targetOf(target string) string { return clip(cmp.Or(target, "any target"), 256) }

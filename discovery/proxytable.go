@@ -38,20 +38,20 @@ type proxyRow struct {
 	Why                   why
 }
 
-// why is what keeps a proxy from being Ready, or else what is to be said of one that is.
+// why is the condition that best explains a proxy's phase.
 type why struct {
 	Reason, Message string
 	Since           moment
 }
 
-// fleetQuery is what somebody wants to see.
+// fleetQuery is the filter of the fleet's page.
 type fleetQuery struct {
 	phase string // "" is all
 	text  string
 	page  int // from 1
 }
 
-// readFleetQuery reads the query of the page. A form sends fields that are empty, so these are as good as left out.
+// readFleetQuery parses the query. It ignores empty parameters, which forms send.
 func readFleetQuery(r *http.Request) (fleetQuery, error) {
 	query, err := readQuery(r, func(name string) bool { return slices.Contains([]string{"page", "phase", "q"}, name) })
 	if err != nil {
@@ -94,7 +94,7 @@ func (q fleetQuery) href() string {
 	return "./?" + values.Encode() + "#proxies"
 }
 
-// table is the page of the proxies that the query asks for. One behind the last is the last: proxies go.
+// table returns the requested page, or the last one if there are fewer.
 func (q fleetQuery) table(shown []wire.Proxy) proxyTable {
 	matching := slices.Collect(func(yield func(wire.Proxy) bool) {
 		words := strings.Fields(strings.ToLower(q.text))
@@ -130,7 +130,7 @@ func rangeOf(first, last, count int) string {
 	return fmt.Sprintf("%s–%s of %s proxies", grouped(first+1), grouped(last), grouped(count))
 }
 
-// containsAll says whether each of some words is in what is known of a proxy.
+// containsAll reports whether each word occurs in a searchable field of p.
 func containsAll(p wire.Proxy, words []string) bool {
 	if len(words) == 0 {
 		return true
@@ -162,7 +162,7 @@ func openLeases(p wire.Proxy) string {
 	return grouped(*p.ActiveLeases)
 }
 
-// providerOf is who has the instance of a proxy; an External one has none.
+// providerOf returns the provider of a proxy, or its mode if it has none.
 func providerOf(p wire.Proxy) string { return clip(cmp.Or(p.Provider, p.Mode), 63) }
 
 func address(p wire.Proxy) string {
@@ -172,7 +172,7 @@ func address(p wire.Proxy) string {
 	return net.JoinHostPort(clip(p.Host, 253), strconv.Itoa(int(p.Port)))
 }
 
-// whyOf finds the condition that says most. References come before what is made of them, and that before its health.
+// whyOf returns the first condition that is not true or has a message, causes before effects.
 func whyOf(p wire.Proxy) why {
 	for _, aspect := range [...]proxy.ConditionType{proxy.Resolved, proxy.Provisioned, proxy.Healthy} {
 		for _, c := range p.Conditions {

@@ -2,15 +2,14 @@ package discovery
 
 import "time"
 
-// Recorder hears of every request, so that somebody may count it. What leases are granted and refused is told to the
-// recorder of the lease store.
+// Recorder records requests for metrics. The lease store has its own recorder for grants and refusals.
 type Recorder interface {
-	// Requested is called when a request was answered, by many goroutines at once. The route is a pattern such as
-	// "GET /v1/proxies", or "unmatched" for what is no route of the API: there are few of them, whatever strangers ask for.
+	// Requested is called after each answer, concurrently. The route is a pattern such as "GET /v1/proxies", or "unmatched", so
+	// the number of values is bounded.
 	Requested(route string, code int, took time.Duration)
 }
 
-// ignore is the recorder of a handler that has none.
+// ignore is the default Recorder.
 type ignore struct{}
 
 func (ignore) Requested(string, int, time.Duration) {}

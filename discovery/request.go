@@ -19,8 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
-// readBody reads the one JSON object that a body must be. It knows every field, or names the one that it does not, and
-// takes none twice.
+// readBody decodes a body of exactly one JSON object, and refuses unknown and repeated fields.
 func readBody(r *http.Request, into any) error {
 	body, err := bodyOf(r)
 	if err != nil {
@@ -31,7 +30,7 @@ func readBody(r *http.Request, into any) error {
 	}
 	body = bytes.TrimSpace(body)
 	if !bytes.HasPrefix(body, []byte("{")) {
-		return invalid("the body must be a JSON object; where nothing is to be said it is {}")
+		return invalid("the body must be a JSON object, at least {}")
 	}
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.DisallowUnknownFields()
@@ -39,7 +38,7 @@ func readBody(r *http.Request, into any) error {
 		return unreadable(err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return invalid("the body must be one JSON object, with nothing behind it")
+		return invalid("the body must be one JSON object, with nothing after it")
 	}
 	return checkNames(body, reflect.TypeOf(into).Elem())
 }
@@ -72,7 +71,7 @@ func escapedRune(text []byte) rune {
 	return rune(value)
 }
 
-// bodyOf reads the body of a request to its end, or says why it cannot be taken.
+// bodyOf reads the whole body of a request.
 func bodyOf(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(r.Body)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -85,8 +84,7 @@ func bodyOf(r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// checkNames finds what package encoding/json tolerates in an object that it has read into a struct: the name of a field in
-// another case, and a field that is there twice.
+// checkNames refuses what encoding/json tolerates: field names in another case, and repeated fields.
 func checkNames(object []byte, t reflect.Type) error {
 	seen := map[string]bool{}
 	for field := range t.Fields() {
@@ -106,21 +104,21 @@ func checkNames(object []byte, t reflect.Type) error {
 	return nil
 }
 
-// unreadable says what is wrong with a body.
+// unreadable describes a decoding error.
 func unreadable(err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return invalid("the body is no JSON: %v, at byte %d", syntax, syntax.Offset)
+		return invalid("the body is not valid JSON: %v, at byte %d", syntax, syntax.Offset)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return invalid("%s must be %s, not %s", wrong.Field, kind(wrong.Type), wrong.Value)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return invalid("the body is no JSON: it ends too early")
+		return invalid("the body is not valid JSON: it ends too early")
 	}
 	return invalid("%s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-// kind names a type as people who write JSON do.
+// kind names a type in JSON terms.
 func kind(t reflect.Type) string {
 	if t.Kind() == reflect.String {
 		return "a string"
@@ -128,7 +126,7 @@ func kind(t reflect.Type) string {
 	return "a whole number"
 }
 
-// readQuery returns the parameters of a request, each of which is known and there once.
+// readQuery returns the query parameters, and refuses unknown and repeated ones.
 func readQuery(r *http.Request, known func(name string) bool) (map[string]string, error) {
 	if r.URL.RawQuery == "" {
 		return nil, nil //nolint:nilnil // there are none

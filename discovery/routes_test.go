@@ -140,7 +140,7 @@ func TestRoutes(t *testing.T) {
 			headers: map[string]string{"Retry-After": "2"},
 		},
 		{
-			name: "no match, and nobody knows until when", target: "POST /v1/leases", body: `{}`, refuse: &lease.NoMatch{}, status: 409,
+			name: "no match without a time to retry", target: "POST /v1/leases", body: `{}`, refuse: &lease.NoMatch{}, status: 409,
 			want:    `{"error":"no_match","message":"no proxy matches the selector","considered":0,"atCapacity":0,"inCooldown":0,"unhealthy":0,"eligible":0}`,
 			headers: map[string]string{"Retry-After": ""},
 		},

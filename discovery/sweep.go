@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// sweepTimeout bounds a plan and a sweep: providers are asked for all that they have, and deletions take their time.
+	// sweepTimeout bounds a plan or a sweep.
 	sweepTimeout = 5 * time.Minute
 	// answerTimeout is how long the answer may then take.
 	answerTimeout = 30 * time.Second
@@ -22,21 +22,19 @@ const (
 // ErrUnknownProvider says that no provider of a name is configured.
 var ErrUnknownProvider = errors.New("no such provider")
 
-// Sweeper deletes the instances of this fleet that no record knows.
+// Sweeper deletes orphans: instances of this fleet without a record. The deletion limit stops all deletions at a provider with
+// too many orphans until an operator allows them.
 //
-// A plan says of each instance that a provider lists whether it is kept or deleted, and why. The brake holds back all
-// deletions at a provider where too many would go at once, until somebody allows them. All methods may be called at once; sweeps
-// are made one after the other, and each waits for its turn for as long as its context lasts. An error that is not said to be
-// shown goes to the log alone.
+// All methods are safe for concurrent use. Sweeps run one at a time; a call waits until its context ends. Errors are only
+// logged, unless stated otherwise.
 type Sweeper interface {
 	// Plan returns what a sweep would do now, and changes nothing.
 	Plan(context.Context) (SweepPlan, error)
-	// Sweep deletes what may go and returns what it did, deletions that failed included. The error is for a sweep that could
-	// not be made at all.
+	// Sweep deletes orphans and returns the executed plan, including failed deletions. An error means that the sweep could not
+	// run.
 	Sweep(context.Context) (SweepPlan, error)
-	// Allow lifts the brake of a provider for the next sweep and no other, if that would delete at most max instances, which is
-	// at least 1; else all stay held back. The error is [ErrUnknownProvider] if there is no such provider; its text is shown
-	// and names those that there are.
+	// Allow lifts a provider's deletion limit for the next sweep only, if that deletes at most max instances; max is at least 1.
+	// For an unknown provider it returns [ErrUnknownProvider] with the known names, and clients see that text.
 	Allow(provider string, max int) error
 }
 
@@ -44,7 +42,7 @@ type Sweeper interface {
 type SweepPlan struct {
 	// At is when the instances were listed.
 	At time.Time
-	// Providers are sorted by name. A provider that has nothing is there too.
+	// Providers are sorted by name, and include those without instances.
 	Providers []ProviderSweep
 }
 
@@ -56,9 +54,9 @@ type ProviderSweep struct {
 	Err error
 	// Listed is how many instances it has.
 	Listed int
-	// Braked says that too many of them would go at once, so that none does.
+	// Braked reports whether the deletion limit stops all deletions.
 	Braked bool
-	// Allowed is how many somebody has allowed to go in spite of the brake. 0 is nobody.
+	// Allowed is how many deletions an operator has allowed despite the limit.
 	Allowed int
 	// Instances are all that were listed.
 	Instances []InstanceSweep
@@ -69,11 +67,11 @@ type SweepAction string
 
 // The actions.
 const (
-	// SweepKeep keeps what has a place in the fleet, or may have one.
+	// SweepKeep keeps an instance that has or may have a record.
 	SweepKeep SweepAction = wire.Keep
-	// SweepDelete deletes what has none.
+	// SweepDelete deletes an orphan.
 	SweepDelete SweepAction = wire.Delete
-	// SweepHold keeps what would be deleted but for the brake.
+	// SweepHold keeps an orphan because of the deletion limit.
 	SweepHold SweepAction = wire.Hold
 )
 
@@ -96,10 +94,10 @@ type InstanceSweep struct {
 
 func (a *api) planSweep(w http.ResponseWriter, r *http.Request) error {
 	plan := func(s Sweeper, ctx context.Context) (SweepPlan, error) {
-		return inTurn(a.plans, w, r.WithContext(ctx), func() (SweepPlan, error) { return s.Plan(ctx) })
+		return withSlot(a.plans, w, r.WithContext(ctx), func() (SweepPlan, error) { return s.Plan(ctx) })
 	}
 	return a.sweepBy(w, r, plan,
-		"no plan within "+sweepTimeout.String()+": a provider does not say what it has, and GET /v1/providers may say why")
+		"no plan within "+sweepTimeout.String()+": a provider does not list its instances, and GET /v1/providers may say why")
 }
 
 func (a *api) sweep(w http.ResponseWriter, r *http.Request) error {
@@ -107,8 +105,8 @@ func (a *api) sweep(w http.ResponseWriter, r *http.Request) error {
 		"no end within "+sweepTimeout.String()+" of the sweep, or of one that it waited for: it was stopped; the log says what it deleted, and the next one goes on from there")
 }
 
-// sweepBy answers with a plan when it has been made or carried out, which may take longer than the server allows others. It
-// ends with its caller: a sweep may stop between any two deletions.
+// sweepBy runs a plan or sweep with an extended deadline. It stops when the client disconnects, which is safe between any two
+// deletions.
 func (a *api) sweepBy(w http.ResponseWriter, r *http.Request, how func(Sweeper, context.Context) (SweepPlan, error), tooLong string) error {
 	if a.Sweeper == nil {
 		return errNoSweeper()
@@ -117,7 +115,7 @@ func (a *api) sweepBy(w http.ResponseWriter, r *http.Request, how func(Sweeper, 
 	defer stop()
 	ctx, cancel := context.WithTimeout(running, sweepTimeout)
 	defer cancel()
-	// Where the connection has no deadlines, as in tests, none needs to be moved.
+	// An error means that the connection has no deadline to extend.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sweepTimeout + answerTimeout))
 	plan, err := how(a.Sweeper, ctx)
 	if err != nil && errors.Is(context.Cause(running), errEnding) {
@@ -134,10 +132,10 @@ func (a *api) sweepBy(w http.ResponseWriter, r *http.Request, how func(Sweeper, 
 	return nil
 }
 
-// errEnding is the answer to what is cut short by the end of the process.
-var errEnding error = &problem{http.StatusServiceUnavailable, wire.NotReady, "this process is ending, and has stopped what it was asked for"}
+// errEnding is the error for a request that shutdown interrupts.
+var errEnding error = &problem{http.StatusServiceUnavailable, wire.NotReady, "the server is shutting down and has stopped the request"}
 
-// whileRunning returns a context that also ends when the process is about to end, with errEnding as its cause.
+// whileRunning returns a context that also ends at shutdown, with the cause errEnding.
 func (a *api) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, end := context.WithCancelCause(ctx)
 	go func() {
@@ -152,7 +150,7 @@ func (a *api) whileRunning(ctx context.Context) (context.Context, context.Cancel
 
 func errNoSweeper() error { return NotOffered("this fleet does not sweep here") }
 
-// allowSweep lifts the brake of a provider once.
+// allowSweep lifts a provider's deletion limit once.
 func (a *api) allowSweep(w http.ResponseWriter, r *http.Request) error {
 	if a.Sweeper == nil {
 		return errNoSweeper()
@@ -162,7 +160,7 @@ func (a *api) allowSweep(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if body.Provider == "" {
-		return invalid("provider must name the provider whose brake is to be lifted")
+		return invalid("provider must name the provider whose deletion limit is to be lifted")
 	}
 	if body.Max < 1 {
 		return invalid("max must be at least 1: how many instances may be deleted at most")

@@ -82,12 +82,12 @@ func TestSweepRoutes(t *testing.T) {
 		},
 		{
 			name: "a plan does not end", target: "GET /v1/gc/plan", takes: time.Hour, status: 503, asked: []string{"plan"},
-			want: failure("timeout", "no plan within 5m0s: a provider does not say what it has, and GET /v1/providers may say why"),
+			want: failure("timeout", "no plan within 5m0s: a provider does not list its instances, and GET /v1/providers may say why"),
 		},
 		{name: "allow", target: "POST /v1/gc/allow", body: `{"provider":"gcp","max":12}`, status: 204, asked: []string{"allow gcp 12"}},
 		{
-			name: "allow at nobody", target: "POST /v1/gc/allow", body: `{"max":12}`, status: 400,
-			want: failure("invalid_request", "provider must name the provider whose brake is to be lifted"),
+			name: "allow without a provider", target: "POST /v1/gc/allow", body: `{"max":12}`, status: 400,
+			want: failure("invalid_request", "provider must name the provider whose deletion limit is to be lifted"),
 		},
 		{
 			name: "allow nothing", target: "POST /v1/gc/allow", body: `{"provider":"gcp","max":0}`, status: 400,
@@ -169,7 +169,7 @@ func TestSweepTakesItsTime(t *testing.T) {
 			t.Error(err)
 		}
 		if took := time.Since(start); took > 2*time.Minute {
-			t.Errorf("a sweep that nobody waits for ended after %v", took)
+			t.Errorf("a sweep that no client waits for ended after %v", took)
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestSweepsEndWithTheProcess(t *testing.T) {
 			time.AfterFunc(time.Second, func() { close(ending) })
 			start := time.Now()
 			got := serve(t, handler(t, c), request(t, target, ""))
-			want := failure("not_ready", "this process is ending, and has stopped what it was asked for")
+			want := failure("not_ready", "the server is shutting down and has stopped the request")
 			if diff := cmp.Diff(want, plain(t, got.Body.String())); got.Code != 503 || got.Header().Get("Retry-After") != "5" || diff != "" {
 				t.Errorf("%s: status %d, Retry-After %s (-want +got):\n%s", target, got.Code, got.Header().Get("Retry-After"), diff)
 			}
@@ -195,7 +195,7 @@ func TestSweepsEndWithTheProcess(t *testing.T) {
 	}
 }
 
-// What this fleet was not given is told apart from what nobody has.
+// An unconfigured feature is distinguished from an unknown one.
 func TestNotOffered(t *testing.T) {
 	tests := map[string]string{
 		"GET /v1/providers":                      "this fleet does not check its providers",

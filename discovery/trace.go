@@ -29,8 +29,7 @@ func (a *api) traced(next layer) http.Handler {
 	})
 }
 
-// route returns the pattern that a request matches, or none. The mux also matches what it would redirect to another path:
-// the API has one path for each thing, and redirects nobody.
+// route returns the pattern that r matches, or "". An unclean path, which the mux would redirect, matches none.
 func (a *api) route(r *http.Request) string {
 	if r.URL.EscapedPath() != path.Clean("/"+r.URL.EscapedPath()) {
 		return ""

@@ -130,7 +130,7 @@ func (b *browser) typeInto(selector, text string) {
 	b.do("POST", b.find(selector)+"/value", map[string]any{"text": text}, nil)
 }
 
-// text is what somebody reads of an element.
+// text is what a user reads of an element.
 func (b *browser) text(selector string) (text string) {
 	b.t.Helper()
 	b.do("GET", b.find(selector)+"/text", nil, &text)

@@ -14,8 +14,7 @@ import (
 
 const (
 	callTimeout = 30 * time.Second
-	// maxAnswer bounds what is read of an answer, in bytes: a page of proxies that have all the attributes that they may
-	// have is a third of it.
+	// maxAnswer bounds an answer, in bytes. The largest page of proxies is a third of it.
 	maxAnswer = 16 << 20
 	// attempts is how often a call is made whose answer is lost, and firstRetry the wait before the second one.
 	attempts   = 3
@@ -24,19 +23,18 @@ const (
 
 // call is one request of the API.
 type call struct {
-	method string
-	path   string // escaped
-	query  url.Values
-	body   any           // sent as JSON; nil is none
-	into   any           // gets the answer, which is JSON; nil is not interested
-	wait   time.Duration // how much longer than others it may take
-	once   bool          // it is not made again when its answer is lost
-	hasty  bool          // it is not made again when the server is not ready, for its maker sees to that
+	method   string
+	path     string // escaped
+	query    url.Values
+	body     any           // sent as JSON; nil is none
+	into     any           // gets the answer, which is JSON; nil discards it
+	wait     time.Duration // how much longer than others it may take
+	once     bool          // never repeat it
+	failFast bool          // return a 503, because the caller retries
 }
 
-// do makes a call and reads its answer. It asks again when the answer was lost, unless that would do something twice, and when
-// the server says that it is not ready, after the time that it names: for as long as a call may take, for that may be while one
-// replica takes over from another.
+// do makes a call and decodes its answer. It repeats the call after a lost answer, and after the Retry-After of a 503, within
+// a deadline that outlasts a leader's takeover.
 func (c *Client) do(ctx context.Context, k call) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+k.wait)
 	defer cancel()
@@ -48,7 +46,7 @@ func (c *Client) do(ctx context.Context, k call) error {
 		}
 		pause, again := wait, !k.once
 		if answered, ok := errors.AsType[*APIError](err); ok {
-			pause, again = answered.RetryAfter, again && !k.hasty && answered.notReady()
+			pause, again = answered.RetryAfter, again && !k.failFast && answered.notReady()
 		} else {
 			lost, wait = lost+1, 3*wait
 		}
@@ -58,7 +56,7 @@ func (c *Client) do(ctx context.Context, k call) error {
 	}
 }
 
-// sleep waits for a time, and says whether it did: it does not begin what the context cannot outlast.
+// sleep waits for d and reports whether it did. It returns at once if the deadline of ctx is sooner.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
 		return false
@@ -150,7 +148,7 @@ func (c *Client) authorize(req *http.Request) {
 	}
 }
 
-// segment escapes a part of a path. A part of dots alone would otherwise be taken for a step up.
+// segment escapes a path segment, including "." and "..".
 func segment(s string) string {
 	switch s {
 	case ".":

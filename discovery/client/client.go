@@ -1,7 +1,6 @@
-// Package client speaks to the HTTP API of a fleet.
+// Package client calls the HTTP API of a fleet.
 //
-// A [Client] is a [lease.Store]: a crawler that leases from a store in its own process leases from a server just as well.
-// It also shows what an operator asks of a running fleet.
+// A [Client] is a [lease.Store], so a crawler uses a server like a store in its own process. It also has the operator's calls.
 package client
 
 import (
@@ -17,20 +16,20 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Config is what a [Client] is made of.
+// Config configures a [Client].
 type Config struct {
 	// BaseURL is where the API is, such as http://127.0.0.1:8090. It may have a path, below which the API then is.
 	// Required.
 	BaseURL string
-	// Token is what the server wants to be told. Defaults to none.
+	// Token authenticates the client. Defaults to none.
 	Token secret.Text
-	// HTTPClient sends the requests. Defaults to one of its own. Redirects are not followed, for the API has none, unless its
+	// HTTPClient sends the requests. Defaults to one of its own. Redirects are not followed, as the API has none, unless its
 	// CheckRedirect says otherwise. A Timeout that it has applies beside those of the client.
 	//
 	// Without a Transport, requests to an http:// server ignore the proxy variables of the environment: these often name a
 	// leased proxy, which could read the token. Set Transport to [http.DefaultTransport] to use them.
 	HTTPClient *http.Client
-	// UserAgent tells the server who calls. Defaults to proxyfleet-client.
+	// UserAgent is the User-Agent header. Defaults to proxyfleet-client.
 	UserAgent string
 }
 
@@ -73,13 +72,12 @@ func (c Config) validate() error {
 	return nil
 }
 
-// Client is the API of a fleet. Its methods may be called by many goroutines at once.
+// Client calls the API of a fleet. It is safe for concurrent use.
 //
-// Each call has a deadline of its own beside that of its context: 30 seconds, plus what a request for a lease may wait or a
-// sweep may take. A call whose answer was lost with the connection is made again, at most twice; not so a backup, a sweep and
-// what allows one. One that a server was not ready for is made again after the time that it named, within the deadline; a
-// request for a lease only within its Wait. An error is an [*APIError] if the server answered with one, and has the error of
-// package lease in its tree that it stands for.
+// Each call has a deadline of 30 seconds, plus the Wait of a lease request or the time for a sweep. Except for Backup, Sweep
+// and AllowSweep, the client repeats a call up to twice after a lost answer, and within the deadline after a 503 with
+// Retry-After; Acquire only within its Wait. An error from the server is an [*APIError], which wraps the matching error of
+// package lease.
 //
 // If the server is unavailable, Release and Report return the error, and the client retries them in the background until
 // the leases that it has acquired or renewed would have ended. See [Client.Flush].

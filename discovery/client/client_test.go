@@ -341,8 +341,8 @@ func TestEndlessAnswer(t *testing.T) {
 
 func TestEndlessList(t *testing.T) {
 	pages := map[string]string{
-		"the same page":   `{"proxies":[{"name":"p"}],"count":1,"continue":"again"}`,
-		"pages of nobody": `{"proxies":[],"count":1,"continue":"%d"}`,
+		"the same page": `{"proxies":[{"name":"p"}],"count":1,"continue":"again"}`,
+		"empty pages":   `{"proxies":[],"count":1,"continue":"%d"}`,
 	}
 	for name, page := range pages {
 		t.Run(name, func(t *testing.T) {

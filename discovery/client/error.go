@@ -12,11 +12,11 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// APIError is what a server answered instead of what it was asked for.
+// APIError is an error answer of the server.
 type APIError struct {
 	// Status is the HTTP status.
 	Status int
-	// Code is the stable word for the error. Empty where somebody other than the fleet answered, such as a gateway.
+	// Code is the stable error code. It is empty if another server, such as a gateway, answered.
 	Code string
 	// Message is for people.
 	Message string
@@ -26,7 +26,7 @@ type APIError struct {
 	err error // what the code stands for, or nil
 }
 
-// Error says what the server said.
+// Error returns the message with status and code.
 func (e *APIError) Error() string {
 	return fmt.Sprintf("%s (%d %s)", e.Message, e.Status, cmp.Or(e.Code, http.StatusText(e.Status)))
 }
@@ -34,7 +34,7 @@ func (e *APIError) Error() string {
 // Unwrap returns the error of package lease that this one stands for, if any.
 func (e *APIError) Unwrap() error { return e.err }
 
-// notReady says whether the server can do nothing yet, and has said when to ask again.
+// notReady reports whether the server asked for a later attempt.
 func (e *APIError) notReady() bool {
 	return e.Status == http.StatusServiceUnavailable && e.RetryAfter > 0
 }

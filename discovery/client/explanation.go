@@ -7,9 +7,9 @@ import (
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
-// What an [Explanation] is made of.
+// The parts of an [Explanation].
 type (
-	// Explanation is why a proxy is as it is.
+	// Explanation describes why a proxy is in its phase.
 	Explanation = wire.Explanation
 	// Instance is an instance as it was recorded.
 	Instance = wire.Instance
@@ -19,13 +19,13 @@ type (
 	Probe = wire.Probe
 	// OpenLease is a lease without its ID.
 	OpenLease = wire.OpenLease
-	// Cooldown is a target that a proxy is kept from.
+	// Cooldown is a time during which a proxy is not offered for a target.
 	Cooldown = wire.Cooldown
 	// Pass is one pass of the reconciler.
 	Pass = wire.Pass
 )
 
-// Explain returns why a proxy is as it is. The code of its [APIError] is unknown_proxy if there is none.
+// Explain returns why a proxy is in its phase. The code of its [APIError] is unknown_proxy if there is none.
 func (c *Client) Explain(ctx context.Context, namespace, name string) (Explanation, error) {
 	path, err := proxyPath(namespace, name)
 	if err != nil {

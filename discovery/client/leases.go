@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// longestWait is how long a server lets a request wait at once.
+	// longestWait is the server's limit on one wait.
 	longestWait = time.Minute
-	// shortestPause is the least time between two requests of one that waits, should the server not let it wait.
+	// shortestPause is the minimum time between two attempts if the server does not wait.
 	shortestPause = time.Second
 )
 
@@ -68,9 +68,9 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			Count:       r.Count,
 			WaitSeconds: wire.Seconds(wait),
 		},
-		into:  &granted,
-		wait:  max(wait, 0),
-		hasty: true,
+		into:     &granted,
+		wait:     max(wait, 0),
+		failFast: true,
 	})
 	if err != nil {
 		return lease.Grant{}, err
@@ -118,7 +118,7 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	return c.notify(ctx, notice{leaseID: id, release: true})
 }
 
-// Report tells what came back from a target.
+// Report reports the outcome of using a lease.
 func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
@@ -126,7 +126,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	return c.notify(ctx, notice{leaseID: id, report: wire.ReportRequest{Result: string(r.Outcome), Target: r.Target}})
 }
 
-// read turns a lease that was received into one that can be used.
+// read converts a lease from its JSON form.
 func read(w wire.Lease) (lease.Lease, error) {
 	u, err := url.Parse(w.Proxy.URL)
 	if err != nil || u.Host == "" || w.LeaseID == "" {

@@ -58,7 +58,7 @@ func (f fixed) Release(context.Context, string) error { return f.err }
 
 func (f fixed) Report(context.Context, string, lease.Report) error { return f.err }
 
-// TestErrorsSurvive makes sure that whoever leases over HTTP learns what one who leases in-process would.
+// TestErrorsSurvive makes sure that the client returns the same errors as a store in the process.
 func TestErrorsSurvive(t *testing.T) {
 	sentinels := []error{
 		lease.ErrUnknown, lease.ErrProxyGone, lease.ErrTTL, lease.ErrInvalidResult,
@@ -294,7 +294,7 @@ func TestProxies(t *testing.T) {
 	}
 }
 
-// sweeper has one instance that nobody knows, until it is swept.
+// sweeper has one orphan, until it is swept.
 type sweeper struct{ allowed string }
 
 func (s *sweeper) plan(action discovery.SweepAction) (discovery.SweepPlan, error) {

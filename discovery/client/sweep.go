@@ -11,7 +11,7 @@ import (
 // sweepTime is how much longer than other calls a plan or a sweep may take. The server stops it a little earlier.
 const sweepTime = 6 * time.Minute
 
-// What a [SweepPlan] is made of.
+// The parts of a [SweepPlan].
 type (
 	// SweepPlan is what a sweep would do, or did.
 	SweepPlan = wire.SweepPlan
@@ -27,7 +27,7 @@ type (
 const (
 	SweepKeep   = wire.Keep   // the instance stays
 	SweepDelete = wire.Delete // it is, or would be, deleted
-	SweepHold   = wire.Hold   // it would be deleted but for the brake
+	SweepHold   = wire.Hold   // the deletion limit keeps it
 )
 
 // PlanSweep returns what a sweep would do now. It may take minutes.
@@ -37,7 +37,7 @@ func (c *Client) PlanSweep(ctx context.Context) (SweepPlan, error) {
 	return plan, err
 }
 
-// Sweep deletes the instances that no record knows, and returns what it did with each. It may take minutes, and stops when
+// Sweep deletes the orphans, and returns what it did with each. It may take minutes, and stops when
 // ctx ends; what was deleted by then is in the log of the fleet.
 func (c *Client) Sweep(ctx context.Context) (SweepPlan, error) {
 	var plan SweepPlan
@@ -45,8 +45,8 @@ func (c *Client) Sweep(ctx context.Context) (SweepPlan, error) {
 	return plan, err
 }
 
-// AllowSweep lifts the brake of a provider for the next sweep, if that would delete at most max instances. The code of its
-// [APIError] is unknown_provider if there is no such provider.
+// AllowSweep lifts a provider's deletion limit for the next sweep, if that deletes at most max instances. For an unknown
+// provider the code of the [APIError] is unknown_provider.
 func (c *Client) AllowSweep(ctx context.Context, provider string, max int) error {
 	return c.do(ctx, call{method: http.MethodPost, path: "/v1/gc/allow", body: wire.AllowRequest{Provider: provider, Max: max}, once: true})
 }

@@ -13,7 +13,7 @@
 
   const parts = (doc) => [...doc.querySelectorAll('[data-live]')];
 
-  // Whoever selects text wants to copy it: it stays as it is until they are done.
+  // Selected text is not replaced, so that it can be copied.
   function selecting(part) {
     const selection = document.getSelection();
     return selection !== null && !selection.isCollapsed && selection.containsNode(part, true);

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ago says how long before now something was, and "-" of what never was.
+// ago formats the time since t, or "-" for the zero time.
 func ago(now, t time.Time) string {
 	if t.IsZero() {
 		return "-"
@@ -13,7 +13,7 @@ func ago(now, t time.Time) string {
 	return roughly(now.Sub(t)) + " ago"
 }
 
-// until says how long after now something is due.
+// until formats the time until t.
 func until(now, t time.Time) string {
 	if !t.After(now) {
 		return "now"
@@ -21,7 +21,7 @@ func until(now, t time.Time) string {
 	return "in " + roughly(t.Sub(now))
 }
 
-// stamp returns a moment as logs and the API have it, and "-" for none.
+// stamp formats t as RFC 3339, or "-" for the zero time.
 func stamp(t time.Time) string {
 	if t.IsZero() {
 		return "-"
@@ -29,7 +29,7 @@ func stamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// roughly returns a duration as people say it: in its largest unit, and one more where that unit is only a few.
+// roughly formats a duration in its largest unit, and adds the next unit below ten of those.
 func roughly(d time.Duration) string {
 	d = max(d, 0)
 	const day = 24 * time.Hour

@@ -22,15 +22,15 @@ import (
 // hostile does something to a terminal unless it is kept from it.
 const hostile = "\x1b[2Jred\u009b31m\a"
 
-// sweeps is a sweeper with an orphan, and a brake until it is lifted.
+// sweeps is a sweeper with an orphan, and a deletion limit until it is lifted.
 type sweeps struct {
-	brake   bool
+	limited bool
 	fails   error
 	allowed int
 }
 
 func (s *sweeps) Plan(context.Context) (discovery.SweepPlan, error) {
-	p := discovery.ProviderSweep{Provider: "cloud", Listed: 3, Braked: s.brake && s.allowed < 1, Allowed: s.allowed, Instances: []discovery.InstanceSweep{
+	p := discovery.ProviderSweep{Provider: "cloud", Listed: 3, Braked: s.limited && s.allowed < 1, Allowed: s.allowed, Instances: []discovery.InstanceSweep{
 		{ID: "hosts/a/domains/proxy-1", Created: time.Now().Add(-34 * time.Minute), Action: discovery.SweepDelete, Reason: "Orphan"},
 		{ID: "hosts/a/domains/proxy-2", Created: time.Now().Add(-3 * time.Hour), Action: discovery.SweepKeep, Reason: "Live", Proxy: "default/one"},
 		{ID: "hosts/a/domains/proxy-3", Action: discovery.SweepKeep, Reason: "UnknownAge"},

@@ -22,13 +22,13 @@ import (
 // serverVariable says where the fleet is when no flag does.
 const serverVariable = "PROXYFLEET_SERVER"
 
-// connection is how a command reaches the fleet that runs.
+// connection holds the flags that select the server.
 type connection struct {
 	server, tokenFile, caFile string
 	serverProxy               bool
 }
 
-// addFlags gives a command, and those below it, the flags that say which fleet is meant.
+// addFlags adds them to a command and its subcommands.
 func (c *connection) addFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
 	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(serverVariable), "http://127.0.0.1:8090"), "`URL` of the fleet (env "+serverVariable+")")
@@ -37,7 +37,7 @@ func (c *connection) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.serverProxy, "server-proxy", false, "reach an http:// server through the proxy in http_proxy, which can then read the token")
 }
 
-// call calls the fleet, and explains what went wrong.
+// call runs do with a client, and adds a remedy to its error.
 func (c *connection) call(do func(*client.Client) error) error {
 	fleet, err := c.dial()
 	if err != nil {
@@ -108,7 +108,7 @@ func (c *connection) withRemedy(err error) error {
 		case said.Status == http.StatusUnauthorized:
 			return fmt.Errorf("%w: %s", err, c.tokenRemedy())
 		case said.Code == "unknown_proxy":
-			return fmt.Errorf("%w: \"proxyfleet get proxies --all-namespaces\" lists those that there are", err)
+			return fmt.Errorf("%w: \"proxyfleet get proxies --all-namespaces\" lists all proxies", err)
 		}
 	}
 	var unknown x509.UnknownAuthorityError

@@ -19,8 +19,8 @@ func newExplain() *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:   "explain NAME",
-		Short: "Say why a proxy is as it is, and what happens next",
-		Long: `explain prints on one page why a proxy is as it is and what happens next: its conditions, its instance as it is
+		Short: "Say why a proxy is in its phase, and what happens next",
+		Long: `explain prints on one page why a proxy is in its phase and what happens next: its conditions, its instance as it is
 recorded and as its provider sees it now, its last probes, its leases and cooldowns, and the last pass that the
 fleet made over it.`,
 		Example: `  proxyfleet explain one
@@ -50,10 +50,10 @@ fleet made over it.`,
 	return cmd
 }
 
-// maxRows is how many leases and cooldowns a page has, for a page is what people read.
+// maxRows is how many leases and cooldowns explain prints.
 const maxRows = 10
 
-// explanation is why a proxy is as it is, for people. Ages are those of the fleet's clock.
+// explanation formats an explanation as text. Ages use the server's clock.
 type explanation struct{ client.Explanation }
 
 func (e explanation) print(w io.Writer) error {
@@ -90,7 +90,7 @@ func (e explanation) proxy() []string {
 		declared += " by " + by
 	}
 	if p.ObservedGeneration < p.Generation {
-		declared += "; the last edit has not been looked at yet"
+		declared += "; the last edit has not been reconciled yet"
 	}
 	rows := []string{
 		row("Declared", declared),
@@ -196,7 +196,7 @@ func (e explanation) leases() []string {
 
 func (e explanation) cooldowns() []string {
 	return firstOf(e.Cooldowns, e.CooldownCount, func(c client.Cooldown) string {
-		what := "rests, ends " + until(e.At, c.Until)
+		what := "cooling, ends " + until(e.At, c.Until)
 		if c.State != "cooling" {
 			what = "may be tried by one lease at a time"
 		}
@@ -204,7 +204,7 @@ func (e explanation) cooldowns() []string {
 	})
 }
 
-// firstOf returns as many rows as a page has room for, and says how many more there are.
+// firstOf formats up to maxRows elements, and counts the rest of total.
 func firstOf[T any](all []T, total int, show func(T) string) []string {
 	var rows []string
 	for i, one := range all {

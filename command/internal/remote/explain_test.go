@@ -24,7 +24,7 @@ func page(t *testing.T, e client.Explanation) string {
 	return text.String()
 }
 
-// A proxy of which all is known fills one page, on which nobody has to add up times.
+// A full explanation fits on one page, with relative times.
 func TestExplanation(t *testing.T) {
 	e := client.Explanation{
 		At: noon,
@@ -57,7 +57,7 @@ func TestExplanation(t *testing.T) {
 	want := `default/one is Unhealthy: its probes fail (target:  [2Jred 31m ). It is leased again when they succeed.
 
 Proxy
-  Declared     Managed by cloud; the last edit has not been looked at yet
+  Declared     Managed by cloud; the last edit has not been reconciled yet
   Attributes   region=eu
   Address      192.0.2.7:3128
   Latency      87ms
@@ -94,7 +94,7 @@ Leases, 12 of 20
   and 2 more; -o json shows the first 12
 
 Cooldowns
-  example.com   rests, ends in 8m
+  example.com   cooling, ends in 8m
   example.org   may be tried by one lease at a time
 
 Passes
@@ -164,15 +164,15 @@ func TestVerdict(t *testing.T) {
 		{"found unhealthy just now", client.Explanation{Proxy: client.Proxy{Phase: "Ready", MaxLeases: 2}, Verdict: "unhealthy", Probes: []client.Probe{{Party: "dial", Message: "refused"}}},
 			"is Ready: its probes fail by now, so it is not leased, and its phase follows; the last one failed (dial: refused)."},
 		{"resting", client.Explanation{Proxy: client.Proxy{Phase: "Ready", MaxLeases: 2}, Cooldowns: []client.Cooldown{{State: "cooling", Until: noon.Add(time.Minute)}}},
-			"is Ready: its probes succeed, but it rests from every target, and is leased again in 1m."},
+			"is Ready: its probes succeed, but it is in cooldown for every target, and is leased again in 1m."},
 		{"resting from one", client.Explanation{Proxy: client.Proxy{Phase: "Ready", MaxLeases: 2},
 			Cooldowns: []client.Cooldown{{Target: "example.com", State: "cooling", Until: noon.Add(time.Minute)}}}, "is Ready: its probes succeed, and 2 of its 2 leases are free."},
 		{"probing", client.Explanation{Proxy: client.Proxy{Phase: "Probing"}, LastPass: next},
-			"is Probing: it is there, and its probes have not decided yet whether it works. The next look at it is due in 12s."},
+			"is Probing: it is there, and its probes have not decided yet whether it works. The next pass is due in 12s."},
 		{"probing in vain", client.Explanation{Proxy: client.Proxy{Phase: "Probing"}, Probes: []client.Probe{{Party: "dial", Message: "refused"}, {OK: true}}, LastPass: next},
-			"is Probing: it is there, and its probes have not decided yet whether it works; the last one failed (dial: refused). The next look at it is due in 12s."},
+			"is Probing: it is there, and its probes have not decided yet whether it works; the last one failed (dial: refused). The next pass is due in 12s."},
 		{"provisioning", client.Explanation{Proxy: client.Proxy{Phase: "Provisioning", Conditions: provisioned("Provisioning", "the image is 40 % there")}, LastPass: next},
-			"is Provisioning: its instance is on its way (the image is 40 % there). The next look at it is due in 12s."},
+			"is Provisioning: its instance is being created (the image is 40 % there). The next pass is due in 12s."},
 		{"quota", client.Explanation{Proxy: client.Proxy{Phase: "Pending", Conditions: provisioned("QuotaExceeded", "no more addresses.")}, LastPass: next},
 			`is Pending: it has no instance yet (no more addresses). The next attempt is due in 12s; "proxyfleet retry one" tries now.`},
 		{"failed", client.Explanation{Proxy: client.Proxy{Namespace: "crawl", Phase: "Failed", Conditions: provisioned("UnknownProvider", "")},
@@ -182,12 +182,12 @@ func TestVerdict(t *testing.T) {
 			{Type: "Resolved", Status: "False", Reason: "CredentialsError", Message: "no Secret default/login"}}}, LastPass: next},
 			`is Pending: what it refers to cannot be used (no Secret default/login). The next attempt is due in 12s; "proxyfleet retry one" tries now.`},
 		{"replacing", client.Explanation{Proxy: client.Proxy{Phase: "Replacing", Conditions: provisioned("Replacing", "")}},
-			"is Replacing: its declaration wants another instance, and this one goes. The next look at it is due when something happens."},
+			"is Replacing: its spec has changed, and its instance is being replaced. The next pass is due when something happens."},
 		{"deleting", client.Explanation{Proxy: client.Proxy{Phase: "Ready", Deleting: true, Conditions: provisioned("Deleting", "")}, LastPass: next},
-			"is Deleting: it is no longer declared, and its instance goes. The next look at it is due in 12s."},
+			"is Deleting: it is no longer declared, and its instance is being deleted. The next pass is due in 12s."},
 		{"deleting in vain", client.Explanation{Proxy: client.Proxy{Phase: "Deleting", Deleting: true, Conditions: provisioned("PermanentError", "NotConfigured: host a")}, LastPass: next},
-			`is Deleting: it is no longer declared, and its instance goes (NotConfigured: host a). The next look at it is due in 12s. "proxyfleet skip-cleanup one" lets go of it without deleting its instance.`},
-		{"a phase of a later release", client.Explanation{Proxy: client.Proxy{Phase: "Sleeping"}}, "is Sleeping: nothing more is known. The next look at it is due when something happens."},
+			`is Deleting: it is no longer declared, and its instance is being deleted (NotConfigured: host a). The next pass is due in 12s. "proxyfleet skip-cleanup one" forgets it without deleting its instance.`},
+		{"a phase of a later release", client.Explanation{Proxy: client.Proxy{Phase: "Sleeping"}}, "is Sleeping: nothing more is known. The next pass is due when something happens."},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -214,7 +214,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("as JSON: %+v: %v", got, err)
 	}
 	got = calling(t, api(t), "explain", "two")
-	if want := "proxyfleet: default/two: proxy not found (404 unknown_proxy): \"proxyfleet get proxies --all-namespaces\" lists those that there are\n"; got.code != cli.ExitFailure || got.stderr != want {
+	if want := "proxyfleet: default/two: proxy not found (404 unknown_proxy): \"proxyfleet get proxies --all-namespaces\" lists all proxies\n"; got.code != cli.ExitFailure || got.stderr != want {
 		t.Errorf("of the unknown: %+v", got)
 	}
 }

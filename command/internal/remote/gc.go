@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
-// gcOptions are what the flags of gc say.
+// gcOptions holds the flags of gc.
 type gcOptions struct {
 	dryRun bool
 	allow  string
@@ -30,15 +30,13 @@ func newGC() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc",
 		Short: "Delete the instances that no proxy has",
-		Long: `gc makes a sweep now: it deletes the instances of this fleet that no proxy has, and that are not too young to
-judge. The fleet does so every few minutes by itself. --dry-run only says what a sweep would do, and why.
+		Long: `gc runs garbage collection now: it deletes this fleet's instances that have no proxy, unless they were created
+recently. The server also does so every few minutes. --dry-run prints what would be deleted, and why.
 
-Where a sweep would delete too much of what a provider has at once, the brake holds all of it back: that may be
-a state file that was lost, and not an instance. Look at what it is; if it is right, --allow lifts the brake of
-that provider for the sweep that this command then makes, and for that one only.
+If a provider has too many such orphans, the deletion limit stops all deletions there, because the cause may be a
+lost state file. Check the list; --allow then lifts that provider's limit for this one sweep.
 
-gc exits with 1 if something stays that is to go: a provider could not be listed, the brake holds, or a deletion
-failed. The same goes for --dry-run.`,
+gc exits with 1, also with --dry-run, if a provider could not be listed, the limit applies, or a deletion failed.`,
 		Example: `  proxyfleet gc --dry-run
   proxyfleet gc
   proxyfleet gc --allow cloud --max 12`,
@@ -53,7 +51,7 @@ failed. The same goes for --dry-run.`,
 	c.addFlags(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&o.dryRun, "dry-run", false, "say what a sweep would do, and delete nothing")
-	flags.StringVar(&o.allow, "allow", "", "lift the brake of `PROVIDER` for one sweep")
+	flags.StringVar(&o.allow, "allow", "", "lift the deletion limit of `PROVIDER` for one sweep")
 	flags.IntVar(&o.most, "max", 0, "how many instances that sweep may delete: if it finds more than `N`, it deletes none")
 	flags.BoolVar(&o.all, "all", false, "list each instance that is kept, and not only how many are")
 	o.output.addFlag(flags)
@@ -64,7 +62,7 @@ failed. The same goes for --dry-run.`,
 func (o *gcOptions) validate(given func(flag string) bool) error {
 	switch {
 	case given("allow") != given("max"):
-		return cli.Usagef("--allow and --max go together: whose brake is lifted, and for how many deletions")
+		return cli.Usagef("--allow and --max go together: whose deletion limit is lifted, and for how many deletions")
 	case given("allow") && o.allow == "":
 		return cli.Usagef("--allow must name a provider")
 	case given("max") && o.most < 1:
@@ -85,10 +83,10 @@ func (o *gcOptions) run(cmd *cobra.Command, fleet *client.Client) error {
 	} else {
 		err = o.print(cmd.OutOrStdout(), plan)
 	}
-	return errors.Join(err, o.shortfall(plan))
+	return errors.Join(err, o.leftoverError(plan))
 }
 
-// ask has a sweep planned or made.
+// ask requests a plan or a sweep.
 func (o *gcOptions) ask(cmd *cobra.Command, fleet *client.Client) (client.SweepPlan, error) {
 	if o.dryRun {
 		return fleet.PlanSweep(cmd.Context())
@@ -101,12 +99,12 @@ func (o *gcOptions) ask(cmd *cobra.Command, fleet *client.Client) (client.SweepP
 	}
 	plan, err := fleet.Sweep(cmd.Context())
 	if err != nil {
-		err = fmt.Errorf("%w; the brake of %s stays lifted for the next sweep, unless this one has begun", err, o.allow)
+		err = fmt.Errorf("%w; the deletion limit of %s stays lifted for the next sweep, unless this one has begun", err, o.allow)
 	}
 	return plan, err
 }
 
-// print prints what goes instance by instance, and what stays summed up, unless all was asked for.
+// print lists each orphan, and counts the kept instances unless --all is set.
 func (o *gcOptions) print(w io.Writer, plan client.SweepPlan) error {
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	for i, p := range plan.Providers {
@@ -147,7 +145,7 @@ func (o *gcOptions) headline(p client.ProviderSweep) string {
 		said += fmt.Sprintf(", %d not deleted", n.Failed)
 	}
 	if n.Hold > 0 {
-		said += fmt.Sprintf(", %d held back by the brake", n.Hold)
+		said += fmt.Sprintf(", %d held back by the deletion limit", n.Hold)
 	}
 	if p.Allowed > 0 {
 		said += fmt.Sprintf(" (up to %d allowed)", p.Allowed)
@@ -164,7 +162,7 @@ func count(p client.ProviderSweep) client.SweepCounts {
 	return n
 }
 
-// done says what happens or happened to an instance.
+// done returns the action to print for an instance.
 func (o *gcOptions) done(v client.InstanceSweep) string {
 	switch {
 	case v.Action == client.SweepDelete && v.Error != "":
@@ -175,7 +173,7 @@ func (o *gcOptions) done(v client.InstanceSweep) string {
 	return v.Action
 }
 
-// meaning says in a few words what the reason of a verdict means, and why a deletion failed.
+// meaning describes the reason of a verdict, or the failure of a deletion.
 func meaning(v client.InstanceSweep) string {
 	if v.Error != "" {
 		return v.Error
@@ -192,13 +190,13 @@ func meaning(v client.InstanceSweep) string {
 	case "NoInstanceYet":
 		return "its proxy has not seen its instance yet, which may be this one"
 	case "Terminating":
-		return "it goes already"
+		return "it is already being deleted"
 	case "TooYoung":
-		return "it was made a short while ago; a later sweep looks again"
+		return "it was made a short while ago; a later sweep checks again"
 	case "UnknownAge":
-		return "nobody knows when it was made; delete it at the provider if it is not wanted"
+		return "its age is unknown; delete it at the provider if it is not wanted"
 	case "NoIncarnation":
-		return "a deletion could hit its successor; a later sweep looks again"
+		return "a deletion could hit its successor; a later sweep checks again"
 	case "NoUID":
 		return "it does not say which proxy it was made for, and is never deleted"
 	case "OtherFleet":
@@ -207,17 +205,17 @@ func meaning(v client.InstanceSweep) string {
 	return ""
 }
 
-// shortfall says, for each provider, what stays that is to go and what to do about it.
-func (o *gcOptions) shortfall(plan client.SweepPlan) error {
+// leftoverError returns an error, with a remedy, for each provider where orphans may remain.
+func (o *gcOptions) leftoverError(plan client.SweepPlan) error {
 	var all []error
 	for _, p := range plan.Providers {
 		n := count(p)
 		if p.Error != "" {
-			all = append(all, fmt.Errorf("%s: nothing is deleted, for nobody knows what is there: %s; \"proxyfleet get providers\" may say more",
+			all = append(all, fmt.Errorf("%s: nothing is deleted, because its instances cannot be listed: %s; \"proxyfleet get providers\" may say more",
 				p.Provider, p.Error))
 		}
 		if n.Hold > 0 {
-			all = append(all, fmt.Errorf("%s: the brake holds back %d of %s; if they may all go, say \"proxyfleet gc --allow %s --max %d\"",
+			all = append(all, fmt.Errorf("%s: the deletion limit holds back %d of %s; to delete them, run \"proxyfleet gc --allow %s --max %d\"",
 				p.Provider, n.Hold, instances(p.Listed), p.Provider, n.Hold))
 		}
 		if n.Failed > 0 {

@@ -17,10 +17,10 @@ func TestGC(t *testing.T) {
 	// tail is what stays the same: what is kept, below an action of some width, and a provider that has nothing.
 	tail := func(keep, done string) string {
 		return "  " + keep + "   1 instance                               Live: it belongs to its proxy\n" +
-			"  " + keep + "   1 instance                               UnknownAge: nobody knows when it was made; delete it at the provider if it is not wanted\n" +
+			"  " + keep + "   1 instance                               UnknownAge: its age is unknown; delete it at the provider if it is not wanted\n" +
 			"\nidle: 0 listed, 0 " + done + "\n"
 	}
-	const held = "proxyfleet: cloud: the brake holds back 1 of 3 instances; if they may all go, say \"proxyfleet gc --allow cloud --max 1\"\n"
+	const held = "proxyfleet: cloud: the deletion limit holds back 1 of 3 instances; to delete them, run \"proxyfleet gc --allow cloud --max 1\"\n"
 	tests := []struct {
 		name   string
 		sweeps sweeps
@@ -33,7 +33,7 @@ func TestGC(t *testing.T) {
 		{"a plan with all that is kept", sweeps{}, []string{"--dry-run", "--all"}, called{stdout: `cloud: 3 listed, 1 to delete
   delete   hosts/a/domains/proxy-1   made 34m ago   Orphan: no proxy has its UID
   keep     hosts/a/domains/proxy-2   made 3h ago    Live: it belongs to default/one
-  keep     hosts/a/domains/proxy-3   made -         UnknownAge: nobody knows when it was made; delete it at the provider if it is not wanted
+  keep     hosts/a/domains/proxy-3   made -         UnknownAge: its age is unknown; delete it at the provider if it is not wanted
 
 idle: 0 listed, 0 to delete
 `}},
@@ -43,18 +43,18 @@ idle: 0 listed, 0 to delete
 		{"a deletion that fails", sweeps{fails: errors.New("the host said " + hostile)}, nil, called{code: cli.ExitFailure, stdout: `cloud: 3 listed, 0 deleted, 1 not deleted
   failed   hosts/a/domains/proxy-1   made 34m ago   Orphan: the host said  [2Jred 31m
 ` + tail("keep  ", "deleted"), stderr: "proxyfleet: cloud: 1 instance could not be deleted; the next sweep tries again\n"}},
-		{"a plan that the brake holds", sweeps{brake: true}, []string{"--dry-run"}, called{code: cli.ExitFailure, stderr: held, stdout: `cloud: 3 listed, 0 to delete, 1 held back by the brake
+		{"a plan that the deletion limit holds", sweeps{limited: true}, []string{"--dry-run"}, called{code: cli.ExitFailure, stderr: held, stdout: `cloud: 3 listed, 0 to delete, 1 held back by the deletion limit
   hold   hosts/a/domains/proxy-1   made 34m ago   Orphan: no proxy has its UID
 ` + tail("keep", "to delete")}},
-		{"a sweep whose brake is lifted", sweeps{brake: true}, []string{"--allow", "cloud", "--max", "1"}, called{stdout: `cloud: 3 listed, 1 deleted (up to 1 allowed)
+		{"a sweep whose deletion limit is lifted", sweeps{limited: true}, []string{"--allow", "cloud", "--max", "1"}, called{stdout: `cloud: 3 listed, 1 deleted (up to 1 allowed)
   deleted   hosts/a/domains/proxy-1   made 34m ago   Orphan: no proxy has its UID
 ` + tail("keep   ", "deleted")}},
-		{"the brake of nobody", sweeps{}, []string{"--allow", "clout", "--max", "1"}, called{code: cli.ExitFailure,
+		{"an unknown provider", sweeps{}, []string{"--allow", "clout", "--max", "1"}, called{code: cli.ExitFailure,
 			stderr: "proxyfleet: no such provider: clout; there are cloud, idle (404 unknown_provider)\n"}},
-		{"a brake without a bound", sweeps{}, []string{"--allow", "cloud"}, called{code: cli.ExitUsage,
-			stderr: "proxyfleet: --allow and --max go together: whose brake is lifted, and for how many deletions (see 'proxyfleet gc --help')\n"}},
-		{"a bound without a brake", sweeps{}, []string{"--max", "3"}, called{code: cli.ExitUsage,
-			stderr: "proxyfleet: --allow and --max go together: whose brake is lifted, and for how many deletions (see 'proxyfleet gc --help')\n"}},
+		{"a deletion limit without a bound", sweeps{}, []string{"--allow", "cloud"}, called{code: cli.ExitUsage,
+			stderr: "proxyfleet: --allow and --max go together: whose deletion limit is lifted, and for how many deletions (see 'proxyfleet gc --help')\n"}},
+		{"a bound without a deletion limit", sweeps{}, []string{"--max", "3"}, called{code: cli.ExitUsage,
+			stderr: "proxyfleet: --allow and --max go together: whose deletion limit is lifted, and for how many deletions (see 'proxyfleet gc --help')\n"}},
 		{"an empty name", sweeps{}, []string{"--allow", "", "--max", "3"}, called{code: cli.ExitUsage,
 			stderr: "proxyfleet: --allow must name a provider (see 'proxyfleet gc --help')\n"}},
 		{"no deletion allowed", sweeps{}, []string{"--allow", "cloud", "--max", "0"}, called{code: cli.ExitUsage,
@@ -74,10 +74,10 @@ idle: 0 listed, 0 to delete
 	}
 }
 
-// Whoever scripts it gets the plan of the API on stdout, and the same exit code.
+// A script gets the plan of the API on stdout, and the same exit code.
 func TestGCAsJSON(t *testing.T) {
 	c := api(t)
-	c.Sweeper = &sweeps{brake: true}
+	c.Sweeper = &sweeps{limited: true}
 	got := calling(t, c, "gc", "--dry-run", "-o", "json")
 	var plan client.SweepPlan
 	if err := json.Unmarshal([]byte(got.stdout), &plan); err != nil || got.code != cli.ExitFailure || len(plan.Providers) != 2 || !plan.Providers[0].Braked {
@@ -91,7 +91,7 @@ func TestGCOfWhatCannotBeListed(t *testing.T) {
 	c.Sweeper = unlisted{}
 	got := calling(t, c, "gc")
 	want := called{code: cli.ExitFailure, stdout: "cloud: not known\n",
-		stderr: "proxyfleet: cloud: nothing is deleted, for nobody knows what is there: list: no route; \"proxyfleet get providers\" may say more\n"}
+		stderr: "proxyfleet: cloud: nothing is deleted, because its instances cannot be listed: list: no route; \"proxyfleet get providers\" may say more\n"}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(called{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

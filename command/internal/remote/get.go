@@ -38,7 +38,7 @@ func newGetProxies(c *connection) *cobra.Command {
 	var selector map[string]string
 	cmd := &cobra.Command{
 		Use:   "proxies",
-		Short: "List the proxies, and say of those that are not Ready why",
+		Short: "List the proxies, with the reason if one is not Ready",
 		Example: `  proxyfleet get proxies
   proxyfleet get proxies --all-namespaces --selector region=eu
   proxyfleet get proxies -o json | jq -r '.proxies[] | select(.phase != "Ready") | .name'`,
@@ -122,7 +122,7 @@ func newGetProviders(c *connection) *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:   "providers",
-		Short: "List the providers, and say of those that are not ready why",
+		Short: "List the providers, with the reason if one is not ready",
 		Long: `providers lists what the last check of each provider found: whether the backend can be reached and used.
 Providers that have no check are Unknown, and so is each one before its first check.`,
 		Example: `  proxyfleet get providers
@@ -162,7 +162,7 @@ func printProviders(w io.Writer, list client.ProviderList) error {
 	return table.Flush()
 }
 
-// targets says how many of a provider's targets are ready.
+// targets formats the number of ready targets.
 func targets(p client.Provider) string {
 	if len(p.Targets) == 0 {
 		return "-"
@@ -176,7 +176,7 @@ func targets(p client.Provider) string {
 	return fmt.Sprintf("%d/%d", ready, len(p.Targets))
 }
 
-// troubles says of each target that is not ready why, and is one empty text if there is none.
+// troubles describes each target that is not ready. It returns at least one text, which may be empty.
 func troubles(now time.Time, p client.Provider) []string {
 	var all []string
 	for _, t := range p.Targets {
@@ -212,7 +212,7 @@ func printProxies(w io.Writer, proxies []client.Proxy, namespaces bool) error {
 	return table.Flush()
 }
 
-// openLeases is how many leases of a proxy are open, where the process that was asked knows.
+// openLeases formats the number of open leases, which only the leader has.
 func openLeases(p client.Proxy) string {
 	if p.ActiveLeases == nil {
 		return "-"
@@ -241,7 +241,7 @@ func printProxy(w io.Writer, p client.Proxy) error {
 	return table.Flush()
 }
 
-// providerOf is who has the instance, and who is to have it if that is another one.
+// providerOf names the provider of the instance, and that of the spec if it differs.
 func providerOf(p client.Proxy) string {
 	if p.DeclaredProvider != "" {
 		return p.Provider + ", declared: " + p.DeclaredProvider
@@ -273,7 +273,7 @@ func formatAttributes(attributes map[string]string) string {
 	return strings.Join(all, ",")
 }
 
-// why returns what keeps a proxy from being Ready, or else what is to be said of one that is.
+// why returns the condition that best explains a proxy's phase.
 func why(p client.Proxy) string {
 	for _, aspect := range []string{"Resolved", "Provisioned", "Healthy"} {
 		for _, c := range p.Conditions {

@@ -19,7 +19,7 @@ func (n *namespace) addFlag(flags *pflag.FlagSet) {
 	n.flag = flags.Lookup("namespace")
 }
 
-// of returns namespace and name of a proxy. What it is called may hold both, as the fleet's own lines do.
+// of returns the namespace and name of a proxy given as NAME or NAMESPACE/NAME.
 func (n *namespace) of(called string) (string, string, error) {
 	of, name, both := strings.Cut(called, "/")
 	switch {

@@ -49,7 +49,7 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// row joins cells, of which what others wrote does nothing to a terminal.
+// row joins cells with tabs, without control characters.
 func row(cells ...string) string {
 	var line []string
 	for _, cell := range cells {

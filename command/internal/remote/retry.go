@@ -14,8 +14,8 @@ func newRetry() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry NAME",
 		Short: "Try at once to make a proxy, whatever failed before",
-		Long: `retry asks for another attempt at a proxy that could not be made, now and not when its turn comes: because
-somebody has repaired what was wrong.`,
+		Long: `retry asks for another attempt at a proxy that could not be made, without waiting for the backoff.
+Use it after you have fixed the cause.`,
 		Example: `  proxyfleet retry one`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

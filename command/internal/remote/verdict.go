@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
-// verdict says in a few sentences why a proxy is as it is, and what happens next.
+// verdict says in a few sentences why a proxy is in its phase, and what happens next.
 func (e explanation) verdict() string {
 	p := e.Proxy
 	phase := p.Phase
@@ -38,11 +38,11 @@ func (e explanation) cause(phase string) string {
 	case "Probing":
 		return "it is there, and its probes have not decided yet whether it works" + e.lastProbe()
 	case "Provisioning":
-		return "its instance is on its way" + aside(provisioned, phase)
+		return "its instance is being created" + aside(provisioned, phase)
 	case "Replacing":
-		return "its declaration wants another instance, and this one goes" + aside(provisioned, phase)
+		return "its spec has changed, and its instance is being replaced" + aside(provisioned, phase)
 	case "Deleting":
-		return "it is no longer declared, and its instance goes" + aside(provisioned, phase)
+		return "it is no longer declared, and its instance is being deleted" + aside(provisioned, phase)
 	case "Failed":
 		return "it cannot be made" + aside(provisioned, phase)
 	case "Pending":
@@ -51,7 +51,7 @@ func (e explanation) cause(phase string) string {
 	return cmp.Or(why(e.Proxy), "nothing more is known")
 }
 
-// aside is what a condition says beside the phase.
+// aside returns a condition's message in parentheses, unless it only repeats the phase.
 func aside(c client.Condition, phase string) string {
 	text := strings.TrimRight(cmp.Or(c.Message, c.Reason), ".")
 	if text == "" || text == phase {
@@ -68,7 +68,7 @@ func (e explanation) lastProbe() string {
 	return "; the last one failed (" + joined(e.Probes[0].Party, e.Probes[0].Message) + ")"
 }
 
-// readiness says of a proxy that is Ready how far crawlers can have it.
+// readiness describes the free capacity of a Ready proxy.
 func (e explanation) readiness() string {
 	p := e.Proxy
 	if e.Verdict == "unhealthy" {
@@ -76,7 +76,7 @@ func (e explanation) readiness() string {
 	}
 	for _, c := range e.Cooldowns {
 		if c.Target == "" && c.State == "cooling" {
-			return fmt.Sprintf("its probes succeed, but it rests from every target, and is leased again %s", until(e.At, c.Until))
+			return fmt.Sprintf("its probes succeed, but it is in cooldown for every target, and is leased again %s", until(e.At, c.Until))
 		}
 	}
 	open := e.openLeases()
@@ -90,7 +90,7 @@ func (e explanation) readiness() string {
 	return free
 }
 
-// next is what happens next, and what somebody can do about it.
+// next describes the next step and the operator's options.
 func (e explanation) next(phase string) string {
 	switch phase {
 	case "Ready":
@@ -101,7 +101,7 @@ func (e explanation) next(phase string) string {
 		if c := e.condition("Provisioned"); c.Reason == "" || c.Reason == phase {
 			return e.due()
 		}
-		return e.due() + " " + e.command("skip-cleanup") + " lets go of it without deleting its instance."
+		return e.due() + " " + e.command("skip-cleanup") + " forgets it without deleting its instance."
 	case "Failed", "Pending":
 		at := e.nextPass()
 		if e.Backoff.After(at) {
@@ -118,12 +118,12 @@ func (e explanation) next(phase string) string {
 // due says when the next pass is.
 func (e explanation) due() string {
 	if e.nextPass().IsZero() {
-		return "The next look at it is due when something happens."
+		return "The next pass is due when something happens."
 	}
-	return "The next look at it is due " + until(e.At, e.nextPass()) + "."
+	return "The next pass is due " + until(e.At, e.nextPass()) + "."
 }
 
-// nextPass is when the next pass is due, or zero where only an event brings it.
+// nextPass returns when the next pass is due, or zero if none is scheduled.
 func (e explanation) nextPass() time.Time {
 	if e.LastPass == nil {
 		return time.Time{}

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/smallfile"
 )
 
-// certificate is a pair of files and what was last understood of them.
+// certificate is a pair of PEM files and their last valid content.
 type certificate struct {
 	certFile, keyFile string
 	log               *slog.Logger
@@ -31,9 +31,9 @@ func openCertificate(certFile, keyFile string, log *slog.Logger) (*certificate, 
 	return c, nil
 }
 
-// current looks at the files for each connection, for a handshake costs a hundred times as much. It goes by their content:
-// times of files are coarse, and a Secret that Kubernetes mounts is swapped by a link. A pair that cannot be used, such as
-// one of which only the first half was written yet, leaves the last one in use.
+// current rereads the files for each connection, which is cheap beside a handshake. It compares content, because file times
+// are coarse and Kubernetes swaps Secrets by a link. If the pair is invalid, for example half written, the last valid one
+// stays in use.
 func (c *certificate) current() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,7 +46,7 @@ func (c *certificate) current() *tls.Certificate {
 	return c.parsed
 }
 
-// update takes over the files if they differ from the last look. Whatever is wrong with them is an error only once.
+// update loads the files if they have changed. It returns each error only once.
 func (c *certificate) update() (changed bool, err error) {
 	cert, certErr := smallfile.Read(c.certFile)
 	key, keyErr := smallfile.Read(c.keyFile)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// What a peer may take to be spoken to. How long its answer may take is said by each request.
+// The limits of connections to other replicas. Each request has its own deadline for the answer.
 const (
 	dialTimeout      = 3 * time.Second
 	handshakeTimeout = 5 * time.Second
@@ -17,9 +17,8 @@ const (
 	idlePeers        = 64 // connections to one, for the next requests
 )
 
-// Peers returns what carries requests to other replicas of the same server. Where this one serves with TLS, a peer must show
-// the very certificate that this one shows at the moment: who has its key may be told what callers tell this one, tokens
-// included, and nobody else, whatever else a certificate says.
+// Peers returns the transport for requests to other replicas. These hold clients' tokens, so with TLS a peer must present this
+// server's current certificate.
 func (s *Server) Peers() *http.Transport {
 	t := &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,

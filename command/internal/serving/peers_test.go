@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/serving"
 )
 
-// A replica speaks to who shows its own certificate, as that is at the moment, and to nobody else.
+// A replica connects only to peers that present its own current certificate.
 func TestPeers(t *testing.T) {
 	ours, theirs := newPair(t), newPair(t)
 	config := func(p pair) serving.Config {
@@ -55,7 +55,7 @@ func TestPeers(t *testing.T) {
 	}
 }
 
-// No proxy of the environment sees what replicas say to each other, and nobody is waited for without an end.
+// Requests between replicas use no proxy from the environment, and have timeouts.
 func TestPeersAreAskedDirectly(t *testing.T) {
 	peers := serve(t, serving.Config{}).Peers()
 	if peers.Proxy != nil || peers.TLSHandshakeTimeout == 0 || peers.IdleConnTimeout == 0 || peers.TLSClientConfig != nil {

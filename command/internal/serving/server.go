@@ -1,5 +1,4 @@
-// Package serving runs the HTTP server of the binary: with a bound on whatever a peer can spend, with a certificate that may
-// change while it runs, and with an end within a stated time.
+// Package serving runs an HTTP server with limits on connections and time, certificate reloading, and a bounded shutdown.
 package serving
 
 import (
@@ -13,7 +12,7 @@ import (
 	"time"
 )
 
-// What a peer may take. Answers that may take longer than writeTimeout move their deadline on themselves.
+// The limits for clients. Handlers that need longer than writeTimeout extend their own deadline.
 const (
 	headerTimeout  = 10 * time.Second
 	readTimeout    = 30 * time.Second
@@ -24,27 +23,25 @@ const (
 	maxConnections = 4096
 )
 
-// Config is what a [Server] is made of.
+// Config configures a [Server].
 type Config struct {
 	// Address is where it listens: host:port. Port 0 takes a free one. Required.
 	Address string
 	// CertFile and KeyFile hold the certificate, as PEM; they are read again when they change. Defaults to none: the server
 	// then speaks HTTP without TLS.
 	CertFile, KeyFile string
-	// MaxConnections is how many connections are open at once; more wait for one to end. Defaults to 4096. A server that says
-	// nothing gets half of the files that the process may open at most, and one that does an eighth, so that the peers of
-	// both together cannot take them all.
+	// MaxConnections limits the open connections, to at most an eighth of the open-file limit. Defaults to 4096, or half of the
+	// open-file limit if that is less. The API and the metrics together thus leave files for the fleet.
 	MaxConnections int
-	// Brief has each connection serve one request, which must come at once: so those that somebody leaves open do not take the
-	// places of others. Defaults to connections that are kept for more.
+	// Brief allows one request per connection, with a short read timeout. Defaults to keep-alive.
 	Brief bool
-	// Drain is how long requests may go on when the server is to end. Defaults to not at all.
+	// Drain is how long requests may continue after shutdown begins. Defaults to 0.
 	Drain time.Duration
-	// Logger hears of peers and certificates that make trouble. Required.
+	// Logger logs problems with connections and certificates. Required.
 	Logger *slog.Logger
 }
 
-// connections is how many are open at once where the process may open so many files.
+// connections returns the connection limit for an open-file limit.
 func (c Config) connections(files int) int {
 	if c.MaxConnections == 0 {
 		return min(maxConnections, max(1, files/2))
@@ -52,7 +49,7 @@ func (c Config) connections(files int) int {
 	return min(c.MaxConnections, max(1, files/8))
 }
 
-// Server has an address, and serves when it is run.
+// Server is an HTTP server with a bound address.
 type Server struct {
 	cfg     Config
 	cert    *certificate // nil: no TLS
@@ -61,8 +58,7 @@ type Server struct {
 	scheme  string
 }
 
-// Listen takes the address, so that whoever starts a process learns at once that it is in use. Connections wait for
-// [Server.Run].
+// Listen binds the address, so that a port in use is reported at start. Connections wait for [Server.Run].
 func Listen(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, scheme: "http"}
 	if cfg.CertFile != "" {
@@ -102,11 +98,10 @@ func (s *Server) URL() string { return s.scheme + "://" + s.socket.Addr().String
 // MaxRequests returns how many long requests the handler may have in progress, so that connections remain for quick ones.
 func (s *Server) MaxRequests() int { return max(1, unreserved(s.limiter.limit)) }
 
-// Close gives the address back. It is for a server that is not run.
+// Close closes the listener of a server that was not run.
 func (s *Server) Close() error { return s.socket.Close() }
 
-// Run serves until ctx ends, and returns when the last request has been answered or the time for that is over. It works
-// once.
+// Run serves until ctx ends, and then drains the requests. It may be called once.
 func (s *Server) Run(ctx context.Context, handler http.Handler) error {
 	server := &http.Server{
 		Handler:           s.limiter.shedding(handler),

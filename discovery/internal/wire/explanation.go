@@ -2,22 +2,22 @@ package wire
 
 import "time"
 
-// Explanation is why a proxy is as it is.
+// Explanation describes why a proxy is in its phase.
 type Explanation struct {
-	// At is when this was true: what has an age has it then.
+	// At is the time of the answer, by the server's clock.
 	At    time.Time `json:"at"`
 	Proxy Proxy     `json:"proxy"`
-	// Problem is what keeps that which is declared from being made, whatever runs meanwhile.
+	// Problem is why the spec cannot be fulfilled.
 	Problem string `json:"problem,omitempty"`
-	// Outdated says that the instance was made from other inputs than are declared now.
+	// Outdated reports whether the instance differs from the spec.
 	Outdated bool `json:"outdated"`
-	// Backoff is until when the next attempt to make an instance is put off. Left out where none is.
+	// Backoff is the time until which the next create is delayed, if it is.
 	Backoff time.Time `json:"backoff,omitzero"`
 	// Instance is what the record says of it. Left out for a proxy that never had one.
 	Instance *Instance `json:"instance,omitempty"`
-	// Observed is what the provider says of it. Left out where nobody was asked.
+	// Observed is the provider's view of the instance, if a provider was called.
 	Observed *Observed `json:"observed,omitempty"`
-	// Verdict is what the probes add up to: healthy or unhealthy. Left out while they have not decided.
+	// Verdict is healthy or unhealthy, once the probes have decided.
 	Verdict string `json:"verdict,omitempty"`
 	// Probes are the last ones, newest first.
 	Probes    []Probe     `json:"probes"`
@@ -60,7 +60,7 @@ type Observed struct {
 type Probe struct {
 	At time.Time `json:"at"`
 	OK bool      `json:"ok"`
-	// Party is who failed, and Message how.
+	// Party names the failing side, and Message the cause.
 	Party         string `json:"party,omitempty"`
 	Message       string `json:"message,omitempty"`
 	LatencyMillis int64  `json:"latencyMillis"`
@@ -74,7 +74,7 @@ type OpenLease struct {
 	ExpiresAt time.Time `json:"expiresAt"`
 }
 
-// Cooldown is a target that a proxy is kept from.
+// Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
 	// Target is left out for all of them.
 	Target string    `json:"target,omitempty"`
@@ -94,6 +94,6 @@ type Pass struct {
 	At         time.Time `json:"at"`
 	TookMillis int64     `json:"tookMillis"`
 	Error      string    `json:"error,omitempty"`
-	// Next is when the next one is due. Left out if only an event brings it.
+	// Next is when the next pass is due, if one is scheduled.
 	Next time.Time `json:"next,omitzero"`
 }

@@ -2,8 +2,7 @@ package wire
 
 import "encoding/json"
 
-// Names returns the names of the members of a JSON object that is known to be well formed, as often and in the order in
-// which they stand there.
+// Names returns the member names of a well-formed JSON object, in order and with duplicates.
 func Names(object []byte) []string {
 	var names []string
 	depth, named := 0, false // whether the member that is being read has its name
@@ -28,7 +27,7 @@ func Names(object []byte) []string {
 	return names
 }
 
-// stringEnd returns where the string ends that begins at a place.
+// stringEnd returns the offset after the string that starts at the given offset.
 func stringEnd(text []byte, at int) int {
 	for at++; at < len(text) && text[at] != '"'; at++ {
 		if text[at] == '\\' {

@@ -13,7 +13,7 @@ type ProviderList struct {
 // Provider is what the last check of a provider found.
 type Provider struct {
 	Name string `json:"name"`
-	// CanCheck says whether this provider can be checked at all.
+	// CanCheck reports whether this provider can be checked at all.
 	CanCheck bool `json:"canCheck"`
 	// Ready is True if all its targets are, False if one is not, and Unknown if it was not checked yet or cannot be.
 	Ready string `json:"ready"`

@@ -12,13 +12,13 @@ type SweepPlan struct {
 // ProviderSweep is the part of one provider.
 type ProviderSweep struct {
 	Provider string `json:"provider"`
-	// Error is why there was nothing to judge by. Nothing is deleted then.
+	// Error is why the list failed. Nothing is deleted then.
 	Error string `json:"error,omitempty"`
 	// Listed is how many instances it has.
 	Listed int `json:"listed"`
-	// Braked says that too many of them would be deleted at once.
+	// Braked reports whether the deletion limit stops all deletions.
 	Braked bool `json:"braked"`
-	// Allowed is how many may be in spite of that.
+	// Allowed is how many deletions an operator has allowed despite the limit.
 	Allowed   int             `json:"allowed"`
 	Instances []InstanceSweep `json:"instances"`
 	// Omitted counts the instances that did not fit into Instances.
@@ -69,7 +69,7 @@ const (
 	Hold   = "hold"
 )
 
-// AllowRequest lifts the brake of a provider for one sweep.
+// AllowRequest lifts the deletion limit of a provider for one sweep.
 type AllowRequest struct {
 	Provider string `json:"provider"`
 	Max      int    `json:"max"`

@@ -1,4 +1,4 @@
-// Package wire is the language of the HTTP API: what its server and its Go client say to each other, as JSON.
+// Package wire defines the JSON types that the HTTP API and its Go client share.
 package wire
 
 import (
@@ -20,20 +20,20 @@ type Proxy struct {
 	Mode string `json:"mode"`
 	// Phase is the status in a word. Only proxies that are Ready and not being deleted are leased.
 	Phase string `json:"phase"`
-	// Deleting says that the record goes as soon as its instance is gone.
+	// Deleting reports whether the record is removed once its instance is gone.
 	Deleting bool `json:"deleting"`
 	// Conditions say why the proxy is in its phase. There is at most one of each type.
 	Conditions []Condition `json:"conditions"`
 	// Provider has the instance, or is to make it. None for an External proxy.
 	Provider string `json:"provider,omitempty"`
-	// DeclaredProvider is to have the instance, where that is not the one that has it.
+	// DeclaredProvider is the provider in the spec, if it differs from Provider.
 	DeclaredProvider string `json:"declaredProvider,omitempty"`
 	// InstanceID is the provider's name for the instance, known before it is made.
 	InstanceID string `json:"instanceID,omitempty"`
 	// Host and Port are where the proxy listens, once that is known.
 	Host string `json:"host,omitempty"`
 	Port int32  `json:"port,omitempty"`
-	// LatencyMillis and LastHealthCheckTime are of the last probe that was news.
+	// LatencyMillis and LastHealthCheckTime are of the last probe that changed the status.
 	LatencyMillis       int64             `json:"latencyMillis,omitempty"`
 	LastHealthCheckTime time.Time         `json:"lastHealthCheckTime,omitzero"`
 	Attributes          map[string]string `json:"attributes"`
@@ -138,14 +138,13 @@ type RenewRequest struct {
 	TTLSeconds int64 `json:"ttlSeconds,omitempty"`
 }
 
-// ReportRequest tells what came back from a target.
+// ReportRequest reports the outcome of using a lease.
 type ReportRequest struct {
 	Result string `json:"result"`
 	Target string `json:"target,omitempty"`
 }
 
-// Seconds returns d in whole seconds, rounded away from zero: nobody gets less time than asked for, and a negative
-// duration stays negative.
+// Seconds returns d in whole seconds, rounded away from zero, so that a TTL never shrinks and a negative one stays negative.
 func Seconds(d time.Duration) int64 {
 	s := int64(d / time.Second)
 	switch rest := d % time.Second; {
@@ -157,7 +156,7 @@ func Seconds(d time.Duration) int64 {
 	return s
 }
 
-// Duration returns s seconds, or the longest duration there is where s is more than that.
+// Duration returns s seconds, saturating instead of overflowing.
 func Duration(s int64) time.Duration {
 	const longest = int64(math.MaxInt64 / time.Second)
 	return time.Duration(min(max(s, -longest), longest)) * time.Second

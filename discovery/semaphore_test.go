@@ -68,7 +68,7 @@ func TestListsTakeTurns(t *testing.T) {
 				t.Errorf("one too many: %d, Retry-After %s: %s", w.Code, w.Header().Get("Retry-After"), w.Body)
 			}
 		}
-		if diff := cmp.Diff(failure("busy", "too many others ask for the same at once"), plain(t, second[0].Body.String())); diff != "" {
+		if diff := cmp.Diff(failure("busy", "too many requests of this kind are in progress"), plain(t, second[0].Body.String())); diff != "" {
 			t.Errorf("body (-want +got):\n%s", diff)
 		}
 		close(s.may)
@@ -85,7 +85,7 @@ func TestListsTakeTurns(t *testing.T) {
 	})
 }
 
-// unread is an answer that nobody reads.
+// unread is an answer that no client reads.
 type unread struct {
 	http.ResponseWriter
 	never chan struct{}
@@ -96,7 +96,7 @@ func (u unread) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Who reads slowly keeps nobody else waiting.
+// A slow reader does not block other requests.
 func TestSlowReadersHaveNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := handler(t, config(t))
@@ -116,7 +116,7 @@ func TestSlowReadersHaveNoTurn(t *testing.T) {
 }
 
 // Who hangs up while he waits has no turn.
-func TestATurnThatNobodyWaitsFor(t *testing.T) {
+func TestAbandonedWaitForASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := config(t)
 		s := &crowded{Store: c.Proxies, may: make(chan struct{})}
