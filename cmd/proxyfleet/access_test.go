@@ -60,9 +60,9 @@ func TestTokenAndTLS(t *testing.T) {
 	}
 	wants(get(), 1, "--ca-file names the certificates to trust")
 	wants(get("--ca-file", p.path("cert.pem")), 1, "(401 unauthorized): give it by --token-file or PROXYFLEET_TOKEN")
-	wants(get("--ca-file", p.path("cert.pem"), "--token-file", p.path("token")), 0, "No proxies found in namespace default; -A lists those of all.")
+	wants(get("--ca-file", p.path("cert.pem"), "--token-file", p.path("token")), 0, "No proxies found in namespace default; -A searches all namespaces.")
 	t.Setenv("PROXYFLEET_TOKEN", "a-token")
-	wants(get("--ca-file", p.path("cert.pem")), 0, "No proxies found in namespace default; -A lists those of all.")
+	wants(get("--ca-file", p.path("cert.pem")), 0, "No proxies found in namespace default; -A searches all namespaces.")
 	t.Setenv("PROXYFLEET_TOKEN", "")
 	wants(get("--ca-file", p.path("cert.pem")), 1, "PROXYFLEET_TOKEN is set but empty")
 	t.Setenv("PROXYFLEET_SERVER", s.url)
@@ -71,7 +71,7 @@ func TestTokenAndTLS(t *testing.T) {
 	}
 
 	p.writeCertificate()
-	wants(get("--ca-file", p.path("cert.pem"), "--token-file", p.path("token")), 0, "No proxies found in namespace default; -A lists those of all.")
+	wants(get("--ca-file", p.path("cert.pem"), "--token-file", p.path("token")), 0, "No proxies found in namespace default; -A searches all namespaces.")
 	if err := os.WriteFile(p.path("cert.pem"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestTokenAndTLS(t *testing.T) {
 // With --insecure-no-token, a client may change the fleet under any host name.
 func TestInsecureNoToken(t *testing.T) {
 	s := startEmpty(t, "--listen", "0.0.0.0:0", "--insecure-no-token")
-	if r := s.cli("lease", "acquire"); r.code != 1 || !strings.Contains(r.stderr, "no proxy matches the selector") {
+	if r := s.cli("lease", "acquire"); r.code != 1 || !strings.Contains(r.stderr, "no proxies") {
 		t.Errorf("at %s: got %+v", s.url, r)
 	}
 	local := startEmpty(t, "--insecure-no-token")

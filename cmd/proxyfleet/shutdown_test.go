@@ -108,7 +108,7 @@ func TestTerminatedFleetStopsItsSweep(t *testing.T) {
 	go func() { said <- s.cli("gc") }()
 	<-asked
 	s.signal(syscall.SIGTERM)
-	if r := <-said; r.code != 1 || !strings.Contains(r.stderr, "this process is ending") {
+	if r := <-said; r.code != 1 || !strings.Contains(r.stderr, "not_ready") {
 		t.Errorf("gc ended with %+v", r)
 	}
 	if state := s.wait(); state.ExitCode() != 0 {
