@@ -49,9 +49,10 @@ func build(t *testing.T) program {
 // cache after a change there.
 func watchSource(t *testing.T) {
 	t.Helper()
-	err := filepath.WalkDir(root+"/cmd/proxyfleet", func(_ string, _ fs.DirEntry, err error) error { return err })
-	if err != nil {
-		t.Fatal(err)
+	for _, dir := range []string{"cmd/proxyfleet", "command", "service"} {
+		if err := filepath.WalkDir(filepath.Join(root, dir), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
