@@ -396,7 +396,7 @@ func TestNamespacedSweeper(t *testing.T) {
 						t.Errorf("%s: %s", target, w.Body)
 					}
 				}
-				if warned := r.logs(`level=WARN msg="garbage collection is off: `); warned == allowed {
+				if warned := r.logs(`level=WARN msg="garbage collection is off"`); warned == allowed {
 					t.Errorf("it is logged that there is no sweeper: %v", warned)
 				}
 				end()

@@ -23,9 +23,8 @@ type collector interface {
 
 func newCollector(c Config, providers map[string]provider.Provider, recorder gc.Recorder) (collector, error) {
 	if c.GC.OffReason != "" {
-		message := "garbage collection is off: " + c.GC.OffReason
-		c.Logger.Warn(message)
-		return noSweeper{discovery.NotOffered(message)}, nil
+		c.Logger.Warn("garbage collection is off", "reason", c.GC.OffReason)
+		return noSweeper{discovery.NotOffered("garbage collection is off: " + c.GC.OffReason)}, nil
 	}
 	held := &heldRecorder{Recorder: recorder, held: map[string]int{}}
 	s, err := gc.New(gc.Config{

@@ -381,7 +381,7 @@ func (r *clusterEnv) alone() {
 	if w := s.cli("gc"); w.code == 0 || !strings.Contains(w.stderr, "--gc-allow-namespaced") {
 		t.Errorf("gc: %+v", w)
 	}
-	if !strings.Contains(s.log.String(), `"level":"WARN","msg":"garbage collection is off: `) {
+	if !strings.Contains(s.log.String(), `"level":"WARN","msg":"garbage collection is off"`) {
 		t.Error("the log does not say that there is no garbage collection")
 	}
 }

@@ -18,7 +18,7 @@ type Format string
 
 // The formats.
 const (
-	// Auto is Text for people at a terminal and JSON for everybody else.
+	// Auto is Text at a terminal, and JSON otherwise.
 	Auto Format = "auto"
 	Text Format = "text"
 	JSON Format = "json"
@@ -37,8 +37,7 @@ func (f *Format) UnmarshalText(text []byte) error {
 // MarshalText returns the name of a format.
 func (f Format) MarshalText() ([]byte, error) { return []byte(f), nil }
 
-// New returns a logger that writes lines of at least the given level to w. A line that belongs to a trace says so, so that
-// whoever looks at the one finds the other.
+// New returns a logger that writes records of at least the given level to w. Records within a trace carry its ID.
 func New(w io.Writer, format Format, level slog.Level) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if format == Text || format == Auto && isTerminal(w) {
