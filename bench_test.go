@@ -5,65 +5,14 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"runtime"
 	"syscall"
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel/trace/noop"
-
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
-	"github.com/proxyfleet/fleet/secret"
 )
-
-// BenchmarkReconcile makes passes that find everything as it should be: over an instance that runs and is healthy, and over
-// an endpoint.
-func BenchmarkReconcile(b *testing.B) {
-	login := &secrets{}
-	login.put("login", oldLogin)
-	endpoint := proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.9", Port: 3128}}
-	specs := []struct {
-		name string
-		spec proxy.Spec
-	}{
-		{"managed", proxy.Spec{Provider: "machines"}},
-		{"managed with credentials", proxy.Spec{Provider: "machines", Credentials: withLogin.Credentials}},
-		{"external", endpoint},
-	}
-	for _, s := range specs {
-		b.Run(s.name, func(b *testing.B) {
-			store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: login})
-			r := &Reconciler{Fleet: "test", Store: store, Hasher: hasher, Intervals: Intervals{}.WithDefaults(), Health: everybodyHealthy{},
-				Providers: map[string]provider.Provider{"machines": &machines{made: map[string]provider.Instance{}}},
-				Logger:    slog.New(slog.DiscardHandler), Tracer: noop.NewTracerProvider().Tracer("")}
-			if _, err := store.Put(b.Context(), one, proxy.Declaration{Spec: s.spec}, "bench"); err != nil {
-				b.Fatal(err)
-			}
-			pass := func() {
-				if _, err := r.Reconcile(b.Context(), one); err != nil {
-					b.Fatal(err)
-				}
-			}
-			for range 3 {
-				pass()
-			}
-			before, err := store.Get(b.Context(), one)
-			if err != nil || before.Status.Phase != proxy.Ready {
-				b.Fatalf("not steady: %+v, %v", before, err)
-			}
-			b.ReportAllocs()
-			for b.Loop() {
-				pass()
-			}
-			if after, err := store.Get(b.Context(), one); err != nil || after.Version != before.Version {
-				b.Fatalf("the passes wrote: %+v, %v", after, err)
-			}
-		})
-	}
-}
 
 // BenchmarkIdle keeps 10,000 External proxies that are probed once a minute by a prober that waits and does nothing else, so
 // that what is measured is what a fleet costs beyond its probes. It takes more than a minute, however often it is to loop.
@@ -152,21 +101,4 @@ func cpu(b *testing.B) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// BenchmarkHash hashes the inputs of one proxy, for the first time and then again.
-func BenchmarkHash(b *testing.B) {
-	in := proxy.Inputs{Username: secret.New("user"), Password: secret.New("password")}
-	spec := proxy.Spec{Provider: "cloud"}
-	b.Run("first", func(b *testing.B) {
-		for i := 0; b.Loop(); i++ {
-			NewHasher("test").Hash(fmt.Sprint(i), spec, in)
-		}
-	})
-	b.Run("again", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			hasher.Hash("uid-1", spec, in)
-		}
-	})
 }

@@ -7,31 +7,34 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/message"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// lookTimeout bounds how long an explanation waits for a provider, and looks how many of them wait for one at once.
 const (
-	lookTimeout = 5 * time.Second
-	looks       = 3
+	// explainTimeout bounds how long an explanation waits for a provider.
+	explainTimeout = 5 * time.Second
+	// maxExplainCalls bounds the concurrent calls of one provider for explanations.
+	maxExplainCalls = 3
 )
 
-// Explanation is why a proxy is as it is. It holds no credential and no ID of a lease.
+// Explanation describes why a proxy is in its state. It holds no credential and no ID of a lease.
 type Explanation struct {
 	// At is when it was made.
 	At time.Time
 	// Proxy is the record: its phase, its conditions with their times, and in its status the attempt, when it was planned,
 	// what is retiring, and the address that was chosen.
 	Proxy *proxy.Proxy
-	// Problem is what keeps that which is declared from being made as it is declared, whatever runs meanwhile: a reference
-	// that cannot be resolved, a provider that is not configured, a field that it does not take. Nil where nothing does.
+	// Problem is why the spec cannot be fulfilled, even if an earlier instance still runs: a reference
+	// that cannot be resolved, a provider that is not configured, a field that it does not support. Nil if there is none.
 	Problem error
-	// Outdated says that the instance was made from other inputs than are declared now, and so is to be replaced. It is
-	// false while nobody knows.
+	// Outdated reports whether the instance was made from other inputs than are declared now, and so is to be replaced. It is
+	// false while that is unknown.
 	Outdated bool
-	// Backoff is until when the next attempt to make an instance is put off; zero where none is.
+	// Backoff is the time of the next attempt to create an instance; zero if none is delayed.
 	Backoff time.Time
 	// Observed is what the provider says of the instance now; nil for an External proxy, and where there is no ID to ask for.
 	Observed *Observed
@@ -41,7 +44,7 @@ type Explanation struct {
 	Probes []health.Result
 	// Leases are those that are open.
 	Leases []lease.Open
-	// Cooldowns are the targets that the proxy is kept from.
+	// Cooldowns are the targets for which the proxy is not offered.
 	Cooldowns []lease.Cooldown
 	// Pass is the last one; nil when this process has not made one yet.
 	Pass *Pass
@@ -66,16 +69,21 @@ type Pass struct {
 	Next time.Time
 }
 
-// Explain tells why a proxy is as it is. It asks its provider, for at most 5 seconds, and changes nothing. The error is
+// Explain returns why a proxy is in its state. It asks its provider, for at most 5 seconds, and changes nothing. The error is
 // [proxy.ErrNotFound] where there is no such proxy, or that of a store that cannot be read.
 func (f *Fleet) Explain(ctx context.Context, k proxy.Key) (Explanation, error) {
 	p, err := f.cfg.Store.Get(ctx, k)
 	if err != nil {
 		return Explanation{}, err
 	}
-	e := Explanation{Observed: f.look(ctx, p)}
+	e := Explanation{Observed: f.askProvider(ctx, p)}
 	e.At, e.Proxy = time.Now(), p
-	f.compare(ctx, &e)
+	mark := p.Status.Instance.Hash
+	if e.Observed != nil && e.Observed.Err == nil {
+		mark = e.Observed.Instance.Marks.Hash
+	}
+	diff := f.reconciler.Compare(ctx, p, mark)
+	e.Problem, e.Outdated, e.Backoff = diff.Problem, diff.Outdated, diff.Backoff
 	key, incarnation := k.String(), p.Status.Instance.Incarnation
 	if s, ok := f.engine.Snapshot(key, incarnation); ok {
 		e.Verdict = s.Verdict
@@ -87,34 +95,8 @@ func (f *Fleet) Explain(ctx context.Context, k proxy.Key) (Explanation, error) {
 	return e, nil
 }
 
-// compare says how what is there differs from what is declared.
-func (f *Fleet) compare(ctx context.Context, e *Explanation) {
-	p := e.Proxy
-	in, err := f.cfg.Store.Inputs(ctx, p)
-	if err != nil {
-		e.Problem = err
-		return
-	}
-	if p.Deleting || p.Spec.Mode == proxy.External {
-		return
-	}
-	pass := &pass{Reconciler: f.reconciler, p: p, s: p.Status, now: e.At}
-	w := pass.wish(in)
-	e.Problem = w.err
-	mark := p.Status.Instance.Hash
-	if e.Observed != nil && e.Observed.Err == nil {
-		mark = e.Observed.Instance.Marks.Hash
-	}
-	if p.Status.Instance.Incarnation != "" {
-		e.Outdated = !f.reconciler.Hasher.Matches(mark, p.UID, p.Spec, in)
-	} else if !pass.due(w) {
-		e.Backoff = p.Status.Instance.Retry.Std()
-	}
-}
-
-// look asks a provider for the instance of a proxy. A provider that does not answer holds nobody up for longer than
-// lookTimeout, and at most so many calls as looks says.
-func (f *Fleet) look(ctx context.Context, p *proxy.Proxy) *Observed {
+// askProvider gets the instance of a proxy. It returns within explainTimeout, even if the provider ignores its context.
+func (f *Fleet) askProvider(ctx context.Context, p *proxy.Proxy) *Observed {
 	instance := p.Status.Instance
 	if instance.ID == "" {
 		return nil
@@ -123,9 +105,9 @@ func (f *Fleet) look(ctx context.Context, p *proxy.Proxy) *Observed {
 	if prov == nil {
 		return &Observed{Err: fmt.Errorf("no provider %q is configured", instance.Provider)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	calls := f.looks[instance.Provider]
+	calls := f.explainCalls[instance.Provider]
 	select {
 	case calls <- struct{}{}:
 	case <-ctx.Done():
@@ -134,14 +116,14 @@ func (f *Fleet) look(ctx context.Context, p *proxy.Proxy) *Observed {
 	answer := make(chan Observed, 1)
 	go func() {
 		defer func() { <-calls }()
-		in, err := prov.Get(ctx, provider.Ref{ID: idToAsk(instance.ID, p.Annotations[proxy.InstanceIDAnnotation]), UID: p.UID, Incarnation: instance.Incarnation})
-		in.Reason, in.Message = message(in.Reason, ""), message("", in.Message)
-		answer <- Observed{in, brief(err)}
+		in, err := prov.Get(ctx, reconcile.InstanceRef(p))
+		in.Reason, in.Message = message.Join(in.Reason, ""), message.Join("", in.Message)
+		answer <- Observed{in, message.Shorten(err)}
 	}()
 	select {
 	case o := <-answer:
 		return &o
 	case <-ctx.Done():
-		return &Observed{Err: fmt.Errorf("the provider has not answered within %v: %w", lookTimeout, ctx.Err())}
+		return &Observed{Err: fmt.Errorf("the provider has not answered within %v: %w", explainTimeout, ctx.Err())}
 	}
 }

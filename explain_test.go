@@ -128,13 +128,32 @@ func TestExplainProblems(t *testing.T) {
 	})
 }
 
+// readyRecord returns a Ready record of the provider "cloud", changed by edits.
+func readyRecord(edits ...func(*proxy.Proxy)) *proxy.Proxy {
+	p := &proxy.Proxy{Key: one, UID: "uid-1", Finalizer: true, Spec: proxy.Spec{Provider: "cloud"}.Canonical(), Status: readyStatus()}
+	p.Status.Instance.Hash = instanceFor(p).Marks.Hash
+	for _, edit := range edits {
+		edit(p)
+	}
+	return p
+}
+
+// instanceFor returns a running instance that was created from the spec of p.
+func instanceFor(p *proxy.Proxy) provider.Instance {
+	return provider.Instance{Incarnation: "i-1", State: provider.Running, Marks: provider.Marks{Hash: hasher.Hash(p.UID, p.Spec, proxy.Inputs{})}}
+}
+
+func otherPort(p *proxy.Proxy)    { p.Spec.Port = 8080 }
+func deleting(p *proxy.Proxy)     { p.Deleting = true }
+func neverCreated(p *proxy.Proxy) { p.Status.Instance.Incarnation = "" }
+
 // TestExplainBackoff: an attempt that failed is put off, and an edit is an attempt at once.
 func TestExplainBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil)
-		p := failed(time.Second, 10*time.Minute, ReasonPermanentError, func(p *proxy.Proxy) { p.Spec.Provider, p.Status.Instance.Provider = "memory", "memory" })
+		p := readyRecord(neverCreated, func(p *proxy.Proxy) { p.Spec.Provider, p.Status.Instance.Provider = "memory", "memory" })
 		p.Status.Instance.Hash = s.reconciler.Hasher.Hash(p.UID, p.Spec, proxy.Inputs{})
-		s.reconciler.Started = time.Time{} // no restart lies in between
+		p.Status.Instance.Retry = proxy.At(t0.Add(10 * time.Minute))
 		s.cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
 		if e := s.explain(); !e.Backoff.Equal(p.Status.Instance.Retry.Std()) || !errors.Is(e.Observed.Err, provider.ErrNotFound) {
 			t.Errorf("backoff until %v and observed %+v, want until %v", e.Backoff, e.Observed, p.Status.Instance.Retry)
@@ -149,8 +168,8 @@ func TestExplainBackoff(t *testing.T) {
 
 // TestExplainOutdated: what counts is the mark of the instance that is there, and while nobody can say, what was written down.
 func TestExplainOutdated(t *testing.T) {
-	same := there(provider.Running, "i-1")
-	other := there(provider.Running, "i-1", otherPort)
+	same := instanceFor(readyRecord())
+	other := instanceFor(readyRecord(otherPort))
 	tests := []struct {
 		name    string
 		record  *proxy.Proxy
@@ -158,19 +177,19 @@ func TestExplainOutdated(t *testing.T) {
 		err     error
 		want    bool
 	}{
-		{"as declared", ready(time.Minute), same, nil, false},
-		{"edited", ready(time.Minute, otherPort), same, nil, true},
-		{"of an attempt before the edit", ready(time.Minute), other, nil, true},
-		{"edited back", ready(time.Minute, func(p *proxy.Proxy) { p.Status.Instance.Hash = other.Marks.Hash }), same, nil, false},
-		{"edited, and the provider fails", ready(time.Minute, otherPort), same, failure("get", provider.ErrTransient), true},
-		{"the provider fails", ready(time.Minute), other, failure("get", provider.ErrTransient), false},
-		{"nothing was met yet", planned(time.Minute, otherPort), provider.Instance{}, failure("get", provider.ErrNotFound), false},
-		{"on its way out", ready(time.Minute, otherPort, deleting), same, nil, false},
+		{"as declared", readyRecord(), same, nil, false},
+		{"edited", readyRecord(otherPort), same, nil, true},
+		{"of an attempt before the edit", readyRecord(), other, nil, true},
+		{"edited back", readyRecord(func(p *proxy.Proxy) { p.Status.Instance.Hash = other.Marks.Hash }), same, nil, false},
+		{"edited, and the provider fails", readyRecord(otherPort), same, failure("get", provider.ErrTransient), true},
+		{"the provider fails", readyRecord(), other, failure("get", provider.ErrTransient), false},
+		{"nothing was met yet", readyRecord(neverCreated, otherPort), provider.Instance{}, failure("get", provider.ErrNotFound), false},
+		{"on its way out", readyRecord(otherPort, deleting), same, nil, false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &cloud{name: "cloud", journal: &journal{}, get: func(context.Context) (provider.Instance, error) { return test.answers, test.err }}
+				c := &cloud{get: func(context.Context) (provider.Instance, error) { return test.answers, test.err }}
 				s := newSite(t, func(cfg *Config) {
 					cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *test.record}}})
 					cfg.Providers["cloud"] = c
@@ -252,7 +271,7 @@ func TestExplainHangs(t *testing.T) {
 // TestExplainUnknownProvider: an instance whose provider left the configuration.
 func TestExplainUnknownProvider(t *testing.T) {
 	s := newSite(t, nil)
-	p := ready(time.Minute)
+	p := readyRecord()
 	s.cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
 	if e := s.explain(); e.Observed == nil || e.Observed.Err == nil || !strings.Contains(e.Observed.Err.Error(), `"cloud"`) || e.Problem == nil {
 		t.Errorf("%+v", e)

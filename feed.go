@@ -4,29 +4,26 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// feed tells the health engine what to probe and the lease store what to lease, record by record. Whoever has news of a
-// record calls update, from any goroutine.
+// feed keeps the targets of the health engine and the candidates of the lease store in step with the records. It is not safe for
+// concurrent use.
 type feed struct {
-	store    proxy.Store
-	hasher   *Hasher
+	hasher   *reconcile.Hasher
 	engine   *health.Engine
 	leases   *lease.Memory
 	defaults proxy.HealthCheck
 	log      *slog.Logger
 
-	// mu makes reading a record and telling of it one step, so that what was read last is what was told last.
-	mu sync.Mutex
-	// login is what each incarnation was made with. After a rotation the old instance serves on, with its old password,
-	// until its turn to be replaced.
-	login map[proxy.Key]login
+	// logins holds the inputs that each instance was created with. After a rotation an instance serves with its old password
+	// until it is replaced.
+	logins map[proxy.Key]login
 }
 
 type login struct {
@@ -34,83 +31,72 @@ type login struct {
 	inputs      proxy.Inputs
 }
 
-// update takes over a record as it is now, and what the engine says of its instance.
-func (f *feed) update(ctx context.Context, k proxy.Key) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	p, err := f.store.Get(ctx, k)
-	switch {
-	case errors.Is(err, proxy.ErrNotFound):
-		f.forget(k)
-		f.leases.Remove(k.String())
-		return
-	case err != nil:
-		f.log.WarnContext(ctx, "record not read: probes and leases go by the last one", "proxy", k, "err", err)
-		return
-	case p.Deleting:
-		f.forget(k)
-		f.leases.Remove(k.String())
-		return
-	}
-	in, fit := f.inputs(ctx, p)
-	probed := fit != none && p.Status.Instance.Host != "" && !f.edited(p, in) && f.probe(ctx, p, in, fit)
-	if !probed {
-		f.engine.Remove(k.String())
-	}
-	f.leases.Set(candidate(p, in, probed && f.well(p, fit)))
-}
-
-func (f *feed) forget(k proxy.Key) {
-	delete(f.login, k)
-	f.engine.Remove(k.String())
-}
-
-// fit is how well the inputs at hand are known to be those that an instance was made with.
-type fit int
+// loginSource says where the credentials for an instance come from.
+type loginSource int
 
 const (
-	none   fit = iota // there are none at hand
-	newest            // they are the newest; a probe has to show whether the instance takes them
-	original
+	noLogin       loginSource = iota // the inputs cannot be resolved
+	declaredLogin                    // the current inputs; a probe must show that the instance accepts them
+	originalLogin                    // the inputs that the instance was created with
 )
 
-// inputs returns what the instance was made with, as far as that is known.
-func (f *feed) inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, fit) {
-	in, err := f.store.Inputs(ctx, p)
-	instance := p.Status.Instance
-	if err == nil && (p.Spec.Mode == proxy.External || f.hasher.Matches(instance.Hash, p.UID, p.Spec, in)) {
-		f.login[p.Key] = login{instance.Incarnation, in}
-		return in, original
+// update applies the current state of a record.
+func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
+	p := s.Record
+	switch {
+	case errors.Is(s.Err, proxy.ErrNotFound), s.Err == nil && p.Deleting:
+		delete(f.logins, s.Key)
+		f.engine.Remove(s.Key.String())
+		f.leases.Remove(s.Key.String())
+		return
+	case s.Err != nil:
+		f.log.WarnContext(ctx, "record not read: probes and leases go by the last one", "proxy", s.Key, "err", s.Err)
+		return
 	}
-	if last, ok := f.login[p.Key]; ok && last.incarnation == instance.Incarnation {
-		return last.inputs, original
+	in, source := f.login(s)
+	probed := source != noLogin && p.Status.Instance.Host != "" && !f.endpointEdited(p, in) && f.probe(ctx, p, in, source)
+	if !probed {
+		f.engine.Remove(s.Key.String())
 	}
-	if err != nil {
-		return in, none
-	}
-	return in, newest
+	f.leases.Set(candidate(p, in, probed && f.leasable(p, source)))
 }
 
-// well says whether probes of this process have nothing against leasing the instance. The status says so too, but only after
-// a pass, which waits for a provider. Where it is not known that the inputs fit, probes must have shown it.
-func (f *feed) well(p *proxy.Proxy, fit fit) bool {
+// login returns the inputs that the instance was created with, as far as they are known.
+func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
+	p, instance := s.Record, s.Record.Status.Instance
+	if s.InputsErr == nil && (p.Spec.Mode == proxy.External || f.hasher.Matches(instance.Hash, p.UID, p.Spec, s.Inputs)) {
+		f.logins[p.Key] = login{instance.Incarnation, s.Inputs}
+		return s.Inputs, originalLogin
+	}
+	if last, ok := f.logins[p.Key]; ok && last.incarnation == instance.Incarnation {
+		return last.inputs, originalLogin
+	}
+	if s.InputsErr != nil {
+		return s.Inputs, noLogin
+	}
+	return s.Inputs, declaredLogin
+}
+
+// leasable reports whether the probes of this process allow leases. The status has the verdict too, but only after a pass, which
+// may wait for a provider.
+func (f *feed) leasable(p *proxy.Proxy, source loginSource) bool {
 	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
-	if fit == original {
+	if source == originalLogin {
 		return s.Verdict != health.Unhealthy
 	}
 	return s.Verdict == health.Healthy
 }
 
-// edited says whether the spec of an External proxy names another endpoint than the status: until the next pass has seen
-// that, it would be spoken to in a way that belongs to neither.
-func (f *feed) edited(p *proxy.Proxy, in proxy.Inputs) bool {
+// endpointEdited reports whether spec and status of an External proxy name different endpoints. Until the next pass, the new
+// scheme and credentials would be sent to the old address.
+func (f *feed) endpointEdited(p *proxy.Proxy, in proxy.Inputs) bool {
 	return p.Spec.Mode == proxy.External && p.Status.Instance.Incarnation != f.hasher.Endpoint(p.UID, *p.Spec.Endpoint, in.Username)
 }
 
-// probe has the engine probe the instance, and says whether it does.
-func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, fit fit) bool {
+// probe registers the instance with the health engine, and reports whether that succeeded.
+func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, source loginSource) bool {
 	t, err := target(p, in, p.Spec.HealthCheck.WithDefaults(f.defaults))
-	if fit != original {
+	if source != originalLogin {
 		t.Seed = health.Unknown // the verdict in the status was not on these inputs
 	}
 	if err == nil {
@@ -122,7 +108,7 @@ func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, fit f
 	return err == nil
 }
 
-// endpoint is where a proxy listens and how it is spoken to.
+// endpoint returns the address, scheme and credentials of a proxy.
 func endpoint(p *proxy.Proxy, in proxy.Inputs) lease.Endpoint {
 	scheme := proxy.HTTP
 	if p.Spec.Mode == proxy.External {
@@ -132,8 +118,7 @@ func endpoint(p *proxy.Proxy, in proxy.Inputs) lease.Endpoint {
 		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password}
 }
 
-// candidate is what the lease store is to know. Only what is Ready may be leased, and only while it is probed and no probes
-// speak against it.
+// candidate returns the entry of a proxy in the lease store. Only a Ready proxy is offered.
 func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 	return lease.Candidate{
 		Key:         p.Key.String(),

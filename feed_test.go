@@ -15,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -28,6 +29,8 @@ type trough struct {
 	leases  *lease.Memory
 	log     *paper
 	stop    context.CancelFunc
+
+	failUntil time.Time // reads of the store fail until then
 
 	mu     sync.Mutex
 	probed []health.Target
@@ -53,8 +56,8 @@ func newTrough(t *testing.T) *trough {
 
 // restart makes the feed forget, as a new process does.
 func (f *trough) restart() {
-	f.feed = &feed{store: f.store, hasher: hasher, engine: f.engine, leases: f.leases, log: slog.New(slog.NewTextHandler(f.log, nil)),
-		login: map[proxy.Key]login{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
+	f.feed = &feed{hasher: hasher, engine: f.engine, leases: f.leases, log: slog.New(slog.NewTextHandler(f.log, nil)),
+		logins: map[proxy.Key]login{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
 }
 
 func (f *trough) probe(_ context.Context, t health.Target) health.Result {
@@ -85,12 +88,17 @@ func (f *trough) status(change func(p *proxy.Proxy), p *proxy.Proxy) *proxy.Prox
 	return p
 }
 
+// read feeds the proxy as the store has it.
+func (f *trough) read() {
+	f.feed.update(f.t.Context(), reconcile.Read(f.t.Context(), unreadable{f.store, f.failUntil}, one))
+}
+
 // update feeds the proxy and returns the target that is probed next, if there is one.
 func (f *trough) update() *health.Target {
 	f.mu.Lock()
 	f.probed = nil
 	f.mu.Unlock()
-	f.feed.update(f.t.Context(), one)
+	f.read()
 	f.engine.Hurry(one.String())
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
@@ -125,10 +133,21 @@ func (f *trough) refuses(considered int) {
 	}
 }
 
+func readyStatus() proxy.Status {
+	return proxy.Status{Phase: proxy.Ready, LatencyMillis: 40,
+		Conditions: []proxy.Condition{{Type: proxy.Healthy, Status: proxy.True}, {Type: proxy.Provisioned, Status: proxy.True}},
+		Instance:   proxy.Instance{Provider: "cloud", ID: "cloud/a", Incarnation: "i-1", Host: "192.0.2.1", Port: 3128}}
+}
+
+func clearEndpoint(s *proxy.Status) {
+	s.RemoveCondition(proxy.Healthy)
+	s.Instance.Host, s.Instance.Port, s.LatencyMillis = "", 0, 0
+}
+
 // serves makes a record Ready, with an instance made from inputs.
 func serves(incarnation string, in proxy.Inputs) func(*proxy.Proxy) {
 	return func(p *proxy.Proxy) {
-		p.Status = ready(time.Minute).Status
+		p.Status = readyStatus()
 		p.Status.Instance.Incarnation = incarnation
 		p.Status.Instance.Hash = hasher.Hash(p.UID, p.Spec, in)
 	}
@@ -184,7 +203,7 @@ func TestFeed(t *testing.T) {
 
 	feeds(t, "the verdict of an earlier process holds until probes say otherwise", func(t *testing.T, f *trough) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
-		f.feed.update(t.Context(), one)
+		f.read()
 		s, known := f.engine.Snapshot("default/one", "i-1")
 		if !known || s.Verdict != health.Healthy || s.Reported.Latency != 40*time.Millisecond {
 			t.Errorf("snapshot %+v, %v", s, known)
@@ -201,7 +220,7 @@ func TestFeed(t *testing.T) {
 			t.Errorf("still probed: %+v", got)
 		}
 		f.refuses(0)
-		if len(f.feed.login) != 0 {
+		if len(f.feed.logins) != 0 {
 			t.Error("its credentials are kept")
 		}
 	})
@@ -224,7 +243,7 @@ func TestFeed(t *testing.T) {
 		if _, err := f.leases.Renew(t.Context(), l.ID, 0); !errors.Is(err, lease.ErrProxyGone) {
 			t.Errorf("its lease: %v", err)
 		}
-		if len(f.feed.login) != 0 {
+		if len(f.feed.logins) != 0 {
 			t.Error("its credentials are kept")
 		}
 	})
@@ -232,7 +251,7 @@ func TestFeed(t *testing.T) {
 	feeds(t, "without an address", func(t *testing.T, f *trough) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
-		f.status(func(p *proxy.Proxy) { left(&p.Status) }, p)
+		f.status(func(p *proxy.Proxy) { clearEndpoint(&p.Status) }, p)
 		if got := f.update(); got != nil {
 			t.Errorf("still probed: %+v", got)
 		}
@@ -283,12 +302,12 @@ func TestFeed(t *testing.T) {
 	feeds(t, "rotated while nobody ran: what is there is leased when a probe says that the new password fits", func(t *testing.T, f *trough) {
 		f.secrets.put("login", newLogin)
 		f.put(withLogin, serves("i-1", madeOld))
-		f.feed.update(t.Context(), one) // before any probe
+		f.read() // before any probe
 		f.refuses(1)
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) || got.Seed != health.Unknown {
 			t.Errorf("probed: %+v", got)
 		}
-		f.feed.update(t.Context(), one) // as the news of the verdict brings it about
+		f.read() // as the news of the verdict brings it about
 		if l, no := f.acquire(); no != nil || !l.Proxy.Password.Equal(madeNew.Password) {
 			t.Errorf("leased: %v, %v", l, no)
 		}
@@ -328,11 +347,11 @@ func TestFeed(t *testing.T) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		f.status(func(p *proxy.Proxy) {
-			left(&p.Status)
+			clearEndpoint(&p.Status)
 			p.Status.Instance.Incarnation, p.Status.Instance.Host, p.Status.Instance.Port = "i-2", "192.0.2.2", 3128
 			p.Status.Phase = proxy.Probing
 		}, p)
-		f.feed.update(t.Context(), one)
+		f.read()
 		if s, known := f.engine.Snapshot("default/one", "i-2"); !known || s.Verdict != health.Unknown {
 			t.Errorf("snapshot of the successor: %+v, %v", s, known)
 		}
@@ -346,8 +365,8 @@ func TestFeed(t *testing.T) {
 		spec := proxy.Spec{Mode: proxy.External, Credentials: withLogin.Credentials,
 			Endpoint: &proxy.Endpoint{Scheme: proxy.HTTPS, Host: "gw.test", Port: 443, TLS: &proxy.TLS{ServerName: "gw", InsecureSkipVerify: true}}}
 		taken := func(p *proxy.Proxy) {
-			p.Status = outside(time.Minute, healthyOutside).Status
-			p.Status.Instance.Host, p.Status.Instance.Port = "gw.test", 443
+			p.Status = readyStatus()
+			p.Status.Instance = proxy.Instance{Host: "gw.test", Port: 443}
 			p.Status.Instance.Incarnation = hasher.Endpoint(p.UID, *spec.Endpoint, madeOld.Username)
 		}
 		f.put(spec, taken)
@@ -398,7 +417,7 @@ func TestFeed(t *testing.T) {
 	feeds(t, "the store fails: probes and leases go by what they know", func(t *testing.T, f *trough) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
-		f.feed.store = unreadable{&ledger{Memory: f.store}, t0.Add(time.Hour)}
+		f.failUntil = t0.Add(time.Hour)
 		if f.update() == nil {
 			t.Error("not probed")
 		}

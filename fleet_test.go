@@ -67,23 +67,6 @@ func TestNewStartsNothing(t *testing.T) {
 	})
 }
 
-func TestIntervals(t *testing.T) {
-	want := Intervals{ProvisioningPoll: 5 * time.Second, DeletionPoll: 5 * time.Second, DriftPoll: time.Minute, Requeue: time.Second,
-		Call: 2 * time.Minute, FirstRetry: 5 * time.Second, LastRetry: 5 * time.Minute, QuotaRetry: 5 * time.Minute,
-		PermanentRetry: time.Hour, Stable: 10 * time.Minute, Drain: 5 * time.Minute}
-	if diff := cmp.Diff(want, Intervals{}.WithDefaults()); diff != "" {
-		t.Errorf("defaults (-want +got):\n%s", diff)
-	}
-	own := Intervals{ProvisioningPoll: 1, DeletionPoll: 2, DriftPoll: 3, Requeue: 4, Call: 5, FirstRetry: 6, LastRetry: 7,
-		QuotaRetry: 8, PermanentRetry: 9, Stable: 10, Drain: 11}
-	if diff := cmp.Diff(own, own.WithDefaults()); diff != "" {
-		t.Errorf("what was given (-want +got):\n%s", diff)
-	}
-	if err := own.validate(); err != nil {
-		t.Error(err)
-	}
-}
-
 // site is a fleet that runs in a bubble, with a backend in memory and a prober that says what the test says.
 type site struct {
 	*Fleet
@@ -420,7 +403,7 @@ func (d decorator) Unwrap() provider.Provider { return d.Provider }
 func TestRunEndsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &journal{}
-		hung := &cloud{name: "hung", journal: &journal{}, create: func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
+		hung := &cloud{create: func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
 			j.note("create begins")
 			<-ctx.Done()
 			time.Sleep(time.Second)
@@ -560,7 +543,7 @@ func TestReady(t *testing.T) {
 			c.Providers["memory"] = &cloud{create: func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
 				<-ctx.Done() // providers do not matter
 				return provider.Instance{}, ctx.Err()
-			}, journal: &journal{}}
+			}}
 		})
 		for _, name := range []string{"one", "two", "three"} {
 			s.declare(name, proxy.Spec{Provider: "memory"})

@@ -1,11 +1,9 @@
 package fleet
 
 import (
-	"context"
-	"errors"
-	"log/slog"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,9 +11,26 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
+
+// paper is a log that can be read while it is written.
+type paper struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (p *paper) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.text.Write(b)
+}
+
+func (p *paper) String() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.text.String()
+}
 
 // said returns level and message of each line, but for debugging, that the log has got since it was asked last.
 func (p *paper) said() (lines []string) {
@@ -68,45 +83,4 @@ func TestLog(t *testing.T) {
 		}
 		then("deletions", "INFO instance deleted")
 	})
-}
-
-// TestLogOfCreate: what was made is told from what was met, and what is on its way from both.
-func TestLogOfCreate(t *testing.T) {
-	made := func(change func(*provider.Instance)) func(context.Context, provider.Request) (provider.Instance, error) {
-		return func(_ context.Context, r provider.Request) (provider.Instance, error) {
-			in := provider.Instance{Incarnation: "i-1", Marks: r.Marks, State: provider.Provisioning, Created: time.Now()}
-			change(&in)
-			return in, nil
-		}
-	}
-	tests := []struct {
-		name   string
-		create func(context.Context, provider.Request) (provider.Instance, error)
-		want   []string
-	}{
-		{"made", made(func(*provider.Instance) {}), []string{"INFO instance created"}},
-		{"made by a cloud whose clock is behind", made(func(in *provider.Instance) { in.Created = t0.Add(-3 * time.Second) }), []string{"INFO instance created"}},
-		{"made nobody knows when", made(func(in *provider.Instance) { in.Created = time.Time{} }), []string{"INFO instance created"}},
-		{"met: it is old", made(func(in *provider.Instance) { in.Created = t0.Add(-time.Minute) }), []string{"INFO instance met"}},
-		{"met: it is from other inputs", made(func(in *provider.Instance) { in.Marks.Hash = "v1-00" }), []string{"INFO instance met", "INFO instance deleted"}},
-		{"on its way", made(func(in *provider.Instance) { in.Incarnation = "" }), nil},
-		{"failed", func(context.Context, provider.Request) (provider.Instance, error) {
-			return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrPermanent, Err: errors.New("no such image")}
-		}, []string{"WARN create failed"}},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w, log := newWorld(t, declared()), &paper{}
-				w.reconciler.Logger = slog.New(slog.NewTextHandler(log, nil))
-				w.cloud.create = test.create
-				if _, err := w.reconcile(); err != nil {
-					t.Fatal(err)
-				}
-				if diff := cmp.Diff(test.want, log.said()); diff != "" {
-					t.Errorf("(-want +got):\n%s", diff)
-				}
-			})
-		})
-	}
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -10,7 +11,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proxyfleet/fleet/internal/message"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 const (
@@ -20,43 +23,48 @@ const (
 	conflictRetry = 50 * time.Millisecond
 )
 
-// queue decides which proxy is looked at next. A key waits in it once, however often it is added, and no key is in two
+// queue schedules passes. A key waits in it once, however often it is added, and no key is in two
 // passes at a time.
 //
-// Each provider has a lane with workers of its own, so that one hung host stalls nobody else. A key enters the lane of the
+// Each provider has a lane with workers of its own, so that a hung backend stalls no other. A key enters the lane of the
 // provider that has its instance, and keeps out of the others until its pass is done.
 type queue struct {
-	work       workqueue.TypedRateLimitingInterface[proxy.Key]
-	backoff    workqueue.TypedRateLimiter[proxy.Key]          // that of work
-	lanes      map[string]workqueue.TypedInterface[proxy.Key] // by provider; "" for those of none
-	reconciler *Reconciler
-	after      func(context.Context, proxy.Key)
-	log        *slog.Logger
+	work    workqueue.TypedRateLimitingInterface[proxy.Key]
+	backoff workqueue.TypedRateLimiter[proxy.Key]          // that of work
+	lanes   map[string]workqueue.TypedInterface[proxy.Key] // by provider; "" for those of none
+	runner  passRunner
+	log     *slog.Logger
 
 	mu     sync.Mutex
 	passes map[proxy.Key]Pass // the last one of each record
 }
 
-// newQueue starts a goroutine, which ends with run. After each pass that could be finished, and before the next one over the
-// same record, after is called.
-func newQueue(r *Reconciler, after func(context.Context, proxy.Key), log *slog.Logger) *queue {
-	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[proxy.Key](r.Intervals.Requeue, r.Intervals.LastRetry)
+// passRunner makes the passes that a queue schedules. Its methods are called concurrently, for different keys.
+type passRunner interface {
+	// provider returns the name of the provider that the next pass over a proxy will call, or "".
+	provider(k proxy.Key) string
+	// pass makes one pass over a proxy.
+	pass(ctx context.Context, k proxy.Key) reconcile.Outcome
+}
+
+// newQueue starts a goroutine, which ends with run.
+func newQueue(runner passRunner, providers []string, intervals Intervals, log *slog.Logger) *queue {
+	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[proxy.Key](intervals.Requeue, intervals.LastRetry)
 	q := &queue{
-		work:       workqueue.NewTypedRateLimitingQueue[proxy.Key](backoff),
-		backoff:    backoff,
-		lanes:      map[string]workqueue.TypedInterface[proxy.Key]{"": workqueue.NewTyped[proxy.Key]()},
-		reconciler: r,
-		after:      after,
-		log:        log,
-		passes:     map[proxy.Key]Pass{},
+		work:    workqueue.NewTypedRateLimitingQueue[proxy.Key](backoff),
+		backoff: backoff,
+		lanes:   map[string]workqueue.TypedInterface[proxy.Key]{"": workqueue.NewTyped[proxy.Key]()},
+		runner:  runner,
+		log:     log,
+		passes:  map[proxy.Key]Pass{},
 	}
-	for name := range r.Providers {
+	for _, name := range providers {
 		q.lanes[name] = workqueue.NewTyped[proxy.Key]()
 	}
 	return q
 }
 
-// add asks for a look at a proxy soon.
+// add schedules a pass as soon as possible.
 func (q *queue) add(k proxy.Key) { q.work.Add(k) }
 
 // run makes passes until ctx ends, and returns when the last one has.
@@ -67,7 +75,7 @@ func (q *queue) run(ctx context.Context) error {
 			workers.Go(func() { q.serve(ctx, lane) })
 		}
 	}
-	workers.Go(func() { q.dispatch(ctx) })
+	workers.Go(q.dispatch)
 	<-ctx.Done()
 	q.work.ShutDown()
 	for _, lane := range q.lanes {
@@ -78,28 +86,18 @@ func (q *queue) run(ctx context.Context) error {
 }
 
 // dispatch sends each key to its lane.
-func (q *queue) dispatch(ctx context.Context) {
+func (q *queue) dispatch() {
 	for {
 		k, closed := q.work.Get()
 		if closed {
 			return
 		}
-		lane := q.lane(ctx, k)
+		lane := cmp.Or(q.lanes[q.runner.provider(k)], q.lanes[""])
 		lane.Add(k)
 		if lane.ShuttingDown() {
 			q.work.Done(k)
 		}
 	}
-}
-
-// lane is that of the provider that has the instance, or that is to make it.
-func (q *queue) lane(ctx context.Context, k proxy.Key) workqueue.TypedInterface[proxy.Key] {
-	if p, err := q.reconciler.Store.Get(ctx, k); err == nil {
-		if lane, ok := q.lanes[holder(p)]; ok {
-			return lane
-		}
-	}
-	return q.lanes[""]
 }
 
 // depths returns how many keys wait in each lane.
@@ -129,45 +127,39 @@ func (q *queue) serve(ctx context.Context, lane workqueue.TypedInterface[proxy.K
 // pass reconciles a proxy and puts it back into the queue for when it is due.
 func (q *queue) pass(ctx context.Context, k proxy.Key) {
 	began := time.Now()
-	res, err := q.reconciler.Reconcile(ctx, k)
-	wait := res.After
+	out := q.runner.pass(ctx, k)
+	wait, err := out.After, out.Err
 	switch {
-	case ctx.Err() != nil: // nobody waits for it any more
+	case ctx.Err() != nil: // the fleet is shutting down
 		return
 	case errors.Is(err, proxy.ErrConflict):
 		wait = conflictRetry
 	case err != nil:
-		q.logFailure(ctx, k, err)
+		q.logFailure(trace.ContextWithSpanContext(ctx, out.Span), k, err)
 		wait = q.backoff.When(k)
 	default:
 		if n := q.work.NumRequeues(k); n > 0 {
 			q.log.InfoContext(ctx, "reconcile works again", "proxy", k, "failures", n)
 		}
 		q.work.Forget(k)
-		q.after(ctx, k)
 	}
-	q.note(k, res.Gone, Pass{At: time.Now(), Took: time.Since(began), Err: brief(err)}, wait)
+	q.remember(k, out.Gone, Pass{At: time.Now(), Took: time.Since(began), Err: message.Shorten(err)}, wait)
 	if wait > 0 {
 		q.work.AddAfter(k, wait)
 	}
 }
 
-// logFailure logs an error that is not the one of the pass before: as long as the same one stands in the way, nothing
-// happens that anybody would act on.
+// logFailure logs the error of a pass: as a warning if it is new, and for debugging if it repeats.
 func (q *queue) logFailure(ctx context.Context, k proxy.Key, err error) {
 	level := slog.LevelWarn
-	if last := q.last(k); last != nil && last.Err != nil && gist(last.Err.Error()) == gist(brief(err).Error()) {
+	if last := q.last(k); last != nil && last.Err != nil && message.Similar(last.Err.Error(), message.Shorten(err).Error()) {
 		level = slog.LevelDebug
 	}
-	if t, ok := errors.AsType[*tracedError](err); ok {
-		ctx = trace.ContextWithSpanContext(ctx, t.span)
-	}
-	q.log.Log(ctx, level, "reconcile failed", "proxy", k, "failures", q.work.NumRequeues(k)+1, "err", brief(err))
+	q.log.Log(ctx, level, "reconcile failed", "proxy", k, "failures", q.work.NumRequeues(k)+1, "err", message.Shorten(err))
 }
 
-// note remembers the last pass over a record. That a record is gone is an event too, and so a pass comes to know of it,
-// after all others over that record.
-func (q *queue) note(k proxy.Key, gone bool, p Pass, wait time.Duration) {
+// remember stores the last pass over a record. The removal of a record causes a final pass, which drops the entry.
+func (q *queue) remember(k proxy.Key, gone bool, p Pass, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if gone {

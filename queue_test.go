@@ -7,32 +7,41 @@ import (
 	"log/slog"
 	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// line is a queue in front of a world's reconciler, in a bubble.
-type line struct {
-	*world
+// testQueue is a queue whose passes a test scripts. The namespace of a key names its provider.
+type testQueue struct {
 	*queue
 	log  *paper
 	stop context.CancelFunc
 	done chan error
 }
 
-// newLine runs a queue until the end of the test. Its providers have no lag, and have what they are asked for.
-func newLine(t *testing.T, records ...*proxy.Proxy) *line {
-	w := newWorld(t, records...)
-	l := &line{world: w, log: &paper{}, done: make(chan error, 1)}
-	l.queue = newQueue(w.reconciler, func(context.Context, proxy.Key) {}, slog.New(slog.NewTextHandler(l.log, nil)))
+// scripts are the passes by provider.
+type scripts map[string]*traffic
+
+func (scripts) provider(k proxy.Key) string { return k.Namespace }
+
+func (s scripts) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
+	return s[k.Namespace].pass(ctx)
+}
+
+// runQueue runs a queue with the providers "default" and "other" until the end of the test.
+func runQueue(t *testing.T, s scripts) *testQueue {
+	l := &testQueue{log: &paper{}, done: make(chan error, 1)}
+	l.queue = newQueue(s, []string{"default", "other"}, Intervals{}.WithDefaults(), slog.New(slog.NewTextHandler(l.log, nil)))
 	var ctx context.Context
 	ctx, l.stop = context.WithCancel(t.Context())
 	go func() { l.done <- l.run(ctx) }()
@@ -43,44 +52,32 @@ func newLine(t *testing.T, records ...*proxy.Proxy) *line {
 	return l
 }
 
-// paper is a log that can be read while it is written.
-type paper struct {
-	mu   sync.Mutex
-	text strings.Builder
+// addTen adds ten proxies of a provider.
+func (l *testQueue) addTen(provider string) {
+	for i := range 10 {
+		l.add(proxy.Key{Namespace: provider, Name: strconv.Itoa(i)})
+	}
 }
 
-func (p *paper) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.Write(b)
-}
-
-func (p *paper) String() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.String()
-}
-
-// traffic answers the gets of a provider, and counts them.
+// traffic scripts the passes of one provider, and counts them.
 type traffic struct {
 	hanging func(context.Context) // before each answer
 
-	mu     sync.Mutex
-	now    int // under way
-	most   int // at once
-	times  []time.Duration
-	answer provider.Instance
-	err    error
+	mu    sync.Mutex
+	now   int // under way
+	most  int // at once
+	times []time.Duration
+	err   error
 }
 
-func (c *traffic) says(answer provider.Instance, err error) *traffic {
+func (c *traffic) returns(err error) *traffic {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.answer, c.err = answer, err
+	c.err = err
 	return c
 }
 
-func (c *traffic) get(ctx context.Context) (provider.Instance, error) {
+func (c *traffic) pass(ctx context.Context) reconcile.Outcome {
 	c.mu.Lock()
 	c.now++
 	c.most = max(c.most, c.now)
@@ -92,10 +89,11 @@ func (c *traffic) get(ctx context.Context) (provider.Instance, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now--
-	return c.answer, c.err
+	span := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}})
+	return reconcile.Outcome{Result: Result{After: time.Minute}, Err: c.err, Span: span}
 }
 
-// take returns when the gets since the last take began, since t0.
+// take returns when the passes since the last take began, since t0.
 func (c *traffic) take() (times []time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,9 +112,8 @@ func hang(d time.Duration) func(context.Context) {
 
 func TestQueueOnePassPerKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
 		calls := &traffic{hanging: hang(10 * time.Second)}
-		l.cloud.get = calls.says(there(provider.Running, "i-1"), nil).get
+		l := runQueue(t, scripts{"default": calls})
 		for range 100 {
 			l.add(one)
 			time.Sleep(50 * time.Millisecond)
@@ -131,24 +128,11 @@ func TestQueueOnePassPerKey(t *testing.T) {
 
 func TestQueueWorkersPerProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := func(name string) edit {
-			return func(p *proxy.Proxy) { p.Spec.Provider, p.Status.Instance.Provider = name, name }
-		}
-		var records []*proxy.Proxy
-		for i := range 10 {
-			records = append(records,
-				named(fmt.Sprintf("c%d", i), ready(time.Minute)),
-				named(fmt.Sprintf("o%d", i), ready(time.Minute, at("other"))),
-				named(fmt.Sprintf("u%d", i), ready(time.Minute, at("unknown"))),
-				named(fmt.Sprintf("e%d", i), outside(time.Minute)))
-		}
-		l := newLine(t, records...)
-		hung, quick := &traffic{hanging: hang(time.Hour)}, &traffic{hanging: hang(time.Second)}
-		l.cloud.get = hung.says(provider.Instance{}, context.DeadlineExceeded).get
-		l.other.get = quick.says(there(provider.Running, "i-1", otherProvider), nil).get
-		for _, p := range records {
-			l.add(p.Key)
-		}
+		hung, quick, unknown := &traffic{hanging: hang(time.Hour)}, &traffic{hanging: hang(time.Second)}, &traffic{}
+		l := runQueue(t, scripts{"default": hung, "other": quick, "unknown": unknown})
+		l.addTen("default")
+		l.addTen("other")
+		l.addTen("unknown")
 		time.Sleep(5 * time.Second)
 		if n := len(hung.take()); n != 3 || hung.now != 3 {
 			t.Errorf("%d passes at a provider that hangs, want 3", n)
@@ -161,48 +145,16 @@ func TestQueueWorkersPerProvider(t *testing.T) {
 		if diff := cmp.Diff(want, quick.take()); diff != "" {
 			t.Errorf("passes at a provider that answers (-want +got):\n%s", diff)
 		}
-		for _, p := range records {
-			if p.Name[0] != 'u' {
-				continue
-			}
-			if now, err := l.store.Get(t.Context(), p.Key); err != nil || now.Status.Equal(p.Status) {
-				t.Errorf("%v, whose provider nobody knows: no pass (%v)", p.Key, err)
-			}
-		}
-	})
-}
-
-// TestQueueLane: a proxy waits in the lane of the provider that has its instance, and after that in the lane of the one
-// that is to make it.
-func TestQueueLane(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		moving := named("moving", ready(time.Minute, otherProvider))
-		moved := named("moved", failed(time.Hour, time.Hour, ReasonProviderError, proven, otherProvider))
-		l := newLine(t, named("0", ready(time.Minute)), named("1", ready(time.Minute)), named("2", ready(time.Minute)), moving, moved)
-		hung := &traffic{hanging: hang(time.Hour)}
-		l.cloud.get = hung.says(provider.Instance{}, context.DeadlineExceeded).get
-		for _, name := range []string{"0", "1", "2"} {
-			l.add(proxy.Key{Namespace: "default", Name: name})
-		}
-		synctest.Wait()
-		l.add(moving.Key)
-		l.add(moved.Key)
-		time.Sleep(time.Second)
-		calls := l.journal.take()
-		if n := len(slices.DeleteFunc(slices.Clone(calls), func(c string) bool { return c != "get cloud/a" })); n != 3 {
-			t.Errorf("%d passes at a provider that hangs, want 3: what it has waits for it", n)
-		}
-		if !slices.Contains(calls, "create other/a") {
-			t.Errorf("calls %q: what the other is to make waits for nobody", calls)
+		if n := len(unknown.take()); n != 10 {
+			t.Errorf("%d passes without a configured provider, want 10", n)
 		}
 	})
 }
 
 func TestQueueDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
 		calls := &traffic{}
-		l.cloud.get = calls.says(there(provider.Running, "i-1"), nil).get
+		l := runQueue(t, scripts{"default": calls})
 		l.add(one)
 		time.Sleep(150 * time.Second)
 		l.add(one) // an event does not wait
@@ -216,9 +168,8 @@ func TestQueueDelays(t *testing.T) {
 
 func TestQueueBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
 		calls := &traffic{}
-		l.cloud.get = calls.says(provider.Instance{}, failure("get", provider.ErrTransient)).get
+		l := runQueue(t, scripts{"default": calls.returns(failure("get", provider.ErrTransient))})
 		l.add(one)
 		time.Sleep(4*time.Hour + time.Millisecond)
 		var waits []time.Duration
@@ -234,11 +185,11 @@ func TestQueueBackoff(t *testing.T) {
 			t.Errorf("waits between passes that fail (-want +got):\n%s", diff)
 		}
 		// The same failure again is no news; another one is, and the end of them.
-		calls.says(provider.Instance{}, failure("look", provider.ErrTransient))
+		calls.returns(failure("look", provider.ErrTransient))
 		time.Sleep(time.Hour)
 
 		// A pass that succeeds ends the series.
-		calls.says(there(provider.Running, "i-1"), nil)
+		calls.returns(nil)
 		time.Sleep(10 * time.Minute)
 		wantLog := regexp.MustCompile(`^.*WARN msg="reconcile failed" proxy=default/one failures=1 err="get: no luck"
 .*WARN msg="reconcile failed" proxy=default/one failures=\d\d err="look: no luck"
@@ -247,7 +198,7 @@ $`)
 		if log := l.log.String(); !wantLog.MatchString(log) {
 			t.Errorf("the log:\n%s", log)
 		}
-		calls.says(provider.Instance{}, failure("get", provider.ErrTransient))
+		calls.returns(failure("get", provider.ErrTransient))
 		calls.take()
 		l.add(one)
 		time.Sleep(2 * time.Second)
@@ -259,10 +210,8 @@ $`)
 
 func TestQueueConflicts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, made(time.Minute))
 		calls := &traffic{}
-		l.cloud.get = calls.says(there(provider.Running, "i-1"), nil).get
-		l.store.refuse = proxy.ErrConflict
+		l := runQueue(t, scripts{"default": calls.returns(proxy.ErrConflict)})
 		l.add(one)
 		time.Sleep(225 * time.Millisecond)
 		want := []time.Duration{0, 50, 100, 150, 200}
@@ -281,9 +230,8 @@ func TestQueueConflicts(t *testing.T) {
 // TestQueueCanceled: a provider that gives a call up by itself does not end the care for a proxy.
 func TestQueueCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
 		calls := &traffic{}
-		l.cloud.get = calls.says(provider.Instance{}, &provider.Error{Op: "get", Class: provider.ErrCanceled}).get
+		l := runQueue(t, scripts{"default": calls.returns(&provider.Error{Op: "get", Class: provider.ErrCanceled})})
 		l.add(one)
 		time.Sleep(10 * time.Second)
 		if diff := cmp.Diff([]time.Duration{0, time.Second, 3 * time.Second, 7 * time.Second}, calls.take()); diff != "" {
@@ -292,51 +240,15 @@ func TestQueueCanceled(t *testing.T) {
 	})
 }
 
-// unreadable is a store that fails for a while.
-type unreadable struct {
-	*ledger
-	until time.Time
-}
-
-var errUnreadable = errors.New("the disk is on fire")
-
-func (s unreadable) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
-	if time.Now().Before(s.until) {
-		return nil, errUnreadable
-	}
-	return s.ledger.Get(ctx, k)
-}
-
-func TestQueueStoreFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
-		calls := &traffic{}
-		l.cloud.get = calls.says(there(provider.Running, "i-1"), nil).get
-		l.world.reconciler.Store = unreadable{l.store, t0.Add(5 * time.Second)}
-		l.add(one)
-		time.Sleep(20 * time.Second)
-		if diff := cmp.Diff([]time.Duration{7 * time.Second}, calls.take()); diff != "" {
-			t.Errorf("passes (-want +got):\n%s", diff)
-		}
-	})
-}
-
 // TestQueueEnds: run returns when its passes have, their calls are given up, and what waits is not begun.
 func TestQueueEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var records []*proxy.Proxy
-		for i := range 10 {
-			records = append(records, named(fmt.Sprintf("c%d", i), ready(time.Minute)))
-		}
-		l := newLine(t, records...)
 		calls := &traffic{hanging: func(ctx context.Context) {
 			<-ctx.Done()
 			time.Sleep(time.Second) // a call ends soon after its context
 		}}
-		l.cloud.get = calls.says(provider.Instance{}, &provider.Error{Op: "get", Class: provider.ErrCanceled}).get
-		for _, p := range records {
-			l.add(p.Key)
-		}
+		l := runQueue(t, scripts{"default": calls.returns(&provider.Error{Op: "get", Class: provider.ErrCanceled})})
+		l.addTen("default")
 		time.Sleep(time.Minute)
 		l.stop()
 		if err := <-l.done; err != nil {
@@ -357,9 +269,8 @@ func TestQueueEnds(t *testing.T) {
 // TestQueuePasses: the last pass over each record is known, with what came of it and when the next is due.
 func TestQueuePasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, ready(time.Minute))
 		calls := &traffic{hanging: hang(2 * time.Second)}
-		l.cloud.get = calls.says(there(provider.Running, "i-1"), nil).get
+		l := runQueue(t, scripts{"default": calls})
 		if got := l.last(one); got != nil {
 			t.Errorf("before the first pass: %+v", got)
 		}
@@ -385,7 +296,7 @@ func TestQueuePasses(t *testing.T) {
 		synctest.Wait()
 		want("an event does not put off what is due", Pass{At: at(0), Took: 2 * time.Second, Next: at(48)})
 
-		calls.says(provider.Instance{}, failure("get", provider.ErrTransient))
+		calls.returns(failure("get", provider.ErrTransient))
 		l.add(one)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
@@ -402,9 +313,7 @@ func sameText(a, b error) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 // TestQueuePassesConflict: a conflict is an error of the pass, and the next comes soon.
 func TestQueuePassesConflict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLine(t, made(time.Minute))
-		l.cloud.get = (&traffic{}).says(there(provider.Running, "i-1"), nil).get
-		l.store.refuse = proxy.ErrConflict
+		l := runQueue(t, scripts{"default": (&traffic{}).returns(proxy.ErrConflict)})
 		l.add(one)
 		synctest.Wait()
 		if got := l.last(one); got == nil || !errors.Is(got.Err, proxy.ErrConflict) || got.Next.Sub(got.At) != conflictRetry {
@@ -422,9 +331,7 @@ func TestQueuePassesForgotten(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		remembered := func() int {
-			s.Fleet.mu.Lock()
-			q := s.queue
-			s.Fleet.mu.Unlock()
+			q := s.queue.Load()
 			q.mu.Lock()
 			defer q.mu.Unlock()
 			return len(q.passes)
@@ -447,19 +354,12 @@ func TestQueuePassesForgotten(t *testing.T) {
 // TestQueued: keys that wait are counted in the lane of their provider; one that is in a pass does not wait.
 func TestQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var records []*proxy.Proxy
-		for i := range 10 {
-			records = append(records, named(fmt.Sprintf("c%d", i), ready(time.Minute)))
-		}
-		records = append(records, named("e", outside(time.Minute)))
-		l := newLine(t, records...)
-		l.cloud.get = (&traffic{hanging: hang(time.Minute)}).says(provider.Instance{}, context.DeadlineExceeded).get
-		for _, p := range records {
-			l.add(p.Key)
-			l.add(p.Key)
-		}
+		l := runQueue(t, scripts{"default": {hanging: hang(time.Minute)}, "": {}})
+		l.addTen("default")
+		l.addTen("default")
+		l.addTen("")
 		synctest.Wait()
-		if diff := cmp.Diff(map[string]int{"": 0, "cloud": 7, "other": 0}, l.depths()); diff != "" {
+		if diff := cmp.Diff(map[string]int{"": 0, "default": 7, "other": 0}, l.depths()); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
@@ -485,6 +385,32 @@ func TestFleetQueued(t *testing.T) {
 		s.run()
 		<-looking
 		if diff := cmp.Diff(map[string]int{"": 0, "memory": 0}, s.Queued()); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	})
+}
+
+// correlated is a log that keeps the trace of each line.
+type correlated struct {
+	slog.Handler
+	lines []string
+}
+
+func (c *correlated) Handle(ctx context.Context, r slog.Record) error {
+	c.lines = append(c.lines, r.Message+" "+trace.SpanContextFromContext(ctx).TraceID().String())
+	return nil
+}
+
+func (c *correlated) Enabled(context.Context, slog.Level) bool { return true }
+
+// The log line of a failed pass leads to its trace.
+func TestFailuresAreTraced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &correlated{}
+		q := newQueue(scripts{"default": {err: errUnreadable}}, nil, Intervals{}.WithDefaults(), slog.New(log))
+		q.pass(t.Context(), one)
+		q.work.ShutDown()
+		if diff := cmp.Diff([]string{"reconcile failed 01000000000000000000000000000000"}, log.lines); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})

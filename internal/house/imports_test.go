@@ -21,8 +21,12 @@ const (
 // for the bans. The table says what the design is. It is not edited to make a build pass.
 var house = rules{
 	rows: []row{
-		{".", leaves + " k8s.io/client-go/util/workqueue" + tracing,
+		{".", leaves + " ./reconcile ./internal/message k8s.io/client-go/util/workqueue" + tracing,
 			"the root joins the leaves by a queue; a program that embeds it links only the implementations that it names"},
+		{"./reconcile", "./secret ./proxy ./provider ./health ./internal/message" + tracing,
+			"the state machine knows contracts only, and works without the queue and the lease store"},
+		{"./internal/message", "",
+			"the root and the state machine bound the text of providers in the same way"},
 
 		{"./secret", "",
 			"secret sits below every other package, because the model, the providers and the leases all carry credentials"},
@@ -59,7 +63,7 @@ var house = rules{
 		{"./lease/boltlog", "./secret ./lease ./internal/boltfile go.etcd.io/bbolt/...",
 			"it serves the log contract of lease, in a file of its own"},
 		{"./store/bolt", "./secret ./proxy ./internal/boltfile go.etcd.io/bbolt/...",
-			"a store serves the contract of proxy, and works without the reconciler"},
+			"a store serves the contract of proxy, and turns the reasons of the reconciler into Events"},
 		{"./internal/boltfile", "go.etcd.io/bbolt/...",
 			"two files are bbolt's, and both need the same checks, whatever they hold"},
 		{"./manifest/internal/proxylist", "./proxy",
@@ -87,8 +91,8 @@ var house = rules{
 
 		{"./api/v1alpha1", "./secret ./proxy ./provider/monitor k8s.io/apimachinery/...",
 			"the Kubernetes objects are thin wrappers round the model and the check result"},
-		{"./controller", "./secret ./proxy ./provider/monitor ./api/v1alpha1 k8s.io/...",
-			"it serves the store contract over the API server, and works without the reconciler"},
+		{"./controller", "./secret ./proxy ./reconcile ./provider/monitor ./api/v1alpha1 k8s.io/...",
+			"it serves the store contract over the API server, and turns the reasons of the reconciler into Events"},
 		{"./metrics", leaves + " github.com/prometheus/...",
 			"it fulfils the recorder interfaces of the leaves; the root's has only plain types"},
 

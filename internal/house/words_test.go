@@ -18,20 +18,20 @@ func TestWordsAreExplained(t *testing.T) {
 	s := loadSource(t)
 	var words []string
 	for _, folder := range s.folders {
-		if slices.Contains([]string{".", "proxy", "controller"}, folder.path) {
+		if slices.Contains([]string{"reconcile", "proxy", "controller"}, folder.path) {
 			words = append(words, folder.words()...)
 		}
 	}
 	if len(words) < 25 {
 		t.Fatalf("found only the words %q", words)
 	}
-	page, err := os.ReadFile(root + "/docs/kubernetes.md")
+	page, err := os.ReadFile(root + "/docs/phases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, word := range words {
 		if !strings.Contains(string(page), "`"+word+"`") {
-			t.Errorf("docs/kubernetes.md does not say what `%s` means", word)
+			t.Errorf("docs/phases.md does not say what `%s` means", word)
 		}
 	}
 }

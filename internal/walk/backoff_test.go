@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 // What never lasts must not burn money: each status write wakes the machine, and still it asks seldom. An edit is tried at
@@ -17,7 +17,7 @@ func TestBackoff(t *testing.T) {
 	refuse := func(class provider.Class) error {
 		return &provider.Error{Op: "create", Class: class, Reason: "Refused"}
 	}
-	hasher := fleet.NewHasher(fleetID)
+	hasher := reconcile.NewHasher(fleetID)
 	for _, c := range []struct {
 		name   string
 		nature nature

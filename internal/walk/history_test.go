@@ -4,16 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"time"
 
-	"go.opentelemetry.io/otel/trace/noop"
-
-	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 const fleetID = "walk"
@@ -49,7 +46,7 @@ type history struct {
 	keys    []proxy.Key
 	procs   []*process
 	tally   tally
-	hasher  *fleet.Hasher
+	hasher  *reconcile.Hasher
 	began   time.Time
 	trace   func(format string, args ...any) // nil: none
 	serving map[proxy.Key]bool
@@ -65,7 +62,7 @@ type due struct {
 }
 
 // begin makes a world and an empty store.
-func begin(seed uint64, s setting, hasher *fleet.Hasher) *history {
+func begin(seed uint64, s setting, hasher *reconcile.Hasher) *history {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	h := &history{setting: s, rng: rng, world: newWorld(rng, s.nature), secrets: secrets{"s0": "0", "s1": "0"}, tally: tally{},
 		hasher: hasher, began: time.Now(), serving: map[proxy.Key]bool{}, out: map[proxy.Key]bool{}, next: map[proxy.Key]*due{}}
@@ -81,7 +78,7 @@ func begin(seed uint64, s setting, hasher *fleet.Hasher) *history {
 }
 
 // walk is one history: a random part, and a quiet end after which all must be as the specs ask for.
-func walk(seed uint64, s setting, hasher *fleet.Hasher, trace func(string, ...any)) tally {
+func walk(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
 	h := begin(seed, s, hasher)
 	h.trace = trace
 	for range s.leaders {
@@ -361,17 +358,15 @@ func real(h *history, c *cache, providers map[string]provider.Provider) pass {
 	return passes(reconciler(h, c, providers))
 }
 
-func reconciler(h *history, c *cache, providers map[string]provider.Provider) *fleet.Reconciler {
-	return &fleet.Reconciler{
+func reconciler(h *history, c *cache, providers map[string]provider.Provider) *reconcile.Reconciler {
+	return &reconcile.Reconciler{
 		Fleet: fleetID, Store: c, Providers: providers, Hasher: h.hasher, Health: verdicts{h.world}, Started: time.Now(),
-		Intervals: fleet.Intervals{ProvisioningPoll: tick, DeletionPoll: tick, DriftPoll: 12 * tick, Requeue: time.Second, Call: 4 * tick,
+		Intervals: reconcile.Intervals{ProvisioningPoll: tick, DeletionPoll: tick, DriftPoll: 12 * tick, Requeue: time.Second, Call: 4 * tick,
 			FirstRetry: tick, LastRetry: 20 * tick, QuotaRetry: 20 * tick, PermanentRetry: 40 * tick, Stable: 40 * tick, Drain: 4 * tick},
-		Logger: slog.New(slog.DiscardHandler),
-		Tracer: noop.NewTracerProvider().Tracer(""),
 	}
 }
 
-func passes(r *fleet.Reconciler) pass {
+func passes(r *reconcile.Reconciler) pass {
 	return func(ctx context.Context, k proxy.Key) (time.Duration, error) {
 		res, err := r.Reconcile(ctx, k)
 		return res.After, err

@@ -13,10 +13,10 @@ import (
 
 	"go.opentelemetry.io/otel/trace/noop"
 
-	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 // restarts is a walk over the real local provider, with real files and real sockets: edits and deletions, lost answers,
@@ -27,7 +27,7 @@ type restarts struct {
 	dir    string
 	store  *records
 	keys   []proxy.Key
-	hasher *fleet.Hasher
+	hasher *reconcile.Hasher
 
 	process  *process
 	provider provider.Provider
@@ -41,7 +41,7 @@ var localPorts = [...]int32{34181, 34182}
 const localAddresses = "127.77.0.1-127.77.0.8"
 
 func TestLocalOverRestarts(t *testing.T) {
-	hasher := fleet.NewHasher(fleetID)
+	hasher := reconcile.NewHasher(fleetID)
 	for seed := range uint64(max(histories()/20, 10)) {
 		w := &restarts{t: t, rng: rand.New(rand.NewPCG(seed, 11)), dir: t.TempDir(), store: newRecords(secrets{}, true), hasher: hasher}
 		for i := range 3 {
@@ -84,10 +84,10 @@ func (w *restarts) boot(left int) {
 
 // passes reconciles one proxy after another.
 func (w *restarts) passes(t *thread) func() {
-	r := &fleet.Reconciler{
+	r := &reconcile.Reconciler{
 		Fleet: fleetID, Store: &cache{records: w.store, t: t, floor: map[proxy.Key]int{}}, Hasher: w.hasher, Started: time.Now(),
 		Providers: map[string]provider.Provider{"a": &lossy{w.provider, t}},
-		Intervals: fleet.Intervals{FirstRetry: time.Millisecond, LastRetry: time.Millisecond, QuotaRetry: time.Millisecond}.WithDefaults(),
+		Intervals: reconcile.Intervals{FirstRetry: time.Millisecond, LastRetry: time.Millisecond, QuotaRetry: time.Millisecond}.WithDefaults(),
 		Logger:    slog.New(slog.DiscardHandler), Tracer: noop.NewTracerProvider().Tracer(""),
 	}
 	return func() {

@@ -4,19 +4,15 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 // What the deletions of sweepers are counted as.
@@ -49,7 +45,7 @@ var swept = map[string]struct {
 
 // TestSwept says that a sweep at any moment deletes nothing live, and that after one in the end nothing unowned is left.
 func TestSwept(t *testing.T) {
-	hasher := fleet.NewHasher(fleetID)
+	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range swept {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -72,13 +68,13 @@ func TestSwept(t *testing.T) {
 	}
 }
 
-func runSwept(t *testing.T, seed uint64, s setting, hasher *fleet.Hasher, trace func(string, ...any)) (result tally) {
+func runSwept(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) (result tally) {
 	synctest.Test(t, func(*testing.T) { result = walkSwept(seed, s, hasher, trace) })
 	return result
 }
 
 // walkSwept is one history with sweeps in it, and some in its quiet end.
-func walkSwept(seed uint64, s setting, hasher *fleet.Hasher, trace func(string, ...any)) tally {
+func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
 	b := &broom{known: map[*proxy.Proxy]map[string]bool{}}
 	s.machine = b.machine
 	h := begin(seed, s, hasher)
@@ -270,62 +266,5 @@ func (b *broom) kill(by *thread, i *inst) {
 		b.count(met)
 	default:
 		b.count(collected)
-	}
-}
-
-// sweepMutants are the sweeper of this module with one protection taken away, and who must find it guilty.
-var sweepMutants = []struct {
-	name     string
-	file     string
-	old, new string
-	test     string // of package gc
-	kind     string // or of histories
-}{
-	{"records before the list", "visit.go", "	list, err := v.backend.list(ctx)\n", "	early, err := v.live(ctx)\n" +
-		"	v.Live = func(context.Context) (map[string]Held, error) { return early, err }\n	list, err := v.backend.list(ctx)\n",
-		"TestInstancesThatAreMadeMeanwhile", ""},
-	{"a failed list believed", "visit.go", "	if err != nil {\n		p.Err = err\n		return p, nil\n	}\n", "", "TestAProviderThatCannotBeListed", ""},
-	{"any age", "judge.go", "case v.Created.After(j.youngest):", "case false:", "TestVerdicts", ""},
-	{"no second look", "visit.go", "ended = v.confirm(ctx, verdict)", "ended = ctx.Err()", "TestAProxyThatIsDeclaredAgainKeepsItsInstance", ""},
-	{"Delete without an incarnation", "visit.go", ", Incarnation: verdict.Incarnation}", "}", "TestSuccessorsAreNotHit", ""},
-	{"no brake", "judge.go", "if n <= freeDeletions ||", "if true ||", "TestNewUIDsCostNothing", ""},
-	{"an allowance for ever", "sweeper.go", "	s.allowed = map[string]int{}\n	s.mu.Unlock()", "	s.mu.Unlock()", "TestAllow", ""},
-	{"deletions of the reconciler doubled", "judge.go", "case held.Deleting:", "case false:", "TestVerdicts", ""},
-	{"what is about to be met is a stray", "judge.go", `case held.ID == "" || held.Incarnation == "":`, "case false:", "", "rough, two leaders, same UIDs"},
-	{"an ID of another incarnation is a stray", "judge.go", "(held.ID == v.ID || provider.Completes(v.ID, held.ID)):",
-		"held.ID == v.ID && held.Incarnation == v.Incarnation:", "", "rough, two leaders"},
-	{"a fuller ID is another instance", "judge.go", " || provider.Completes(v.ID, held.ID)", "", "TestVerdicts", ""},
-	{"no strays", "judge.go", "return r == Orphan || r == Stray", "return r == Orphan", "", "delays without a bound"},
-	{"no orphans", "judge.go", "return r == Orphan || r == Stray", "return r == Stray", "", "delays without a bound"},
-}
-
-// guiltyLine is the line of a test's output that says who found a mutant.
-var guiltyLine = regexp.MustCompile(`--- FAIL: .*`)
-
-// TestSweepMutants builds the sweeper once for each protection, with the protection taken away.
-func TestSweepMutants(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the module once for each mutant")
-	}
-	folder, err := filepath.Abs("../../gc")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range sweepMutants {
-		t.Run(m.name, func(t *testing.T) {
-			overlay := mutate(t, filepath.Join(folder, m.file), m.old, m.new, 1)
-			where, tests := "../../gc", "^"+m.test+"$"
-			if m.kind != "" {
-				where, tests = ".", "^TestSwept$/^"+escaped(m.kind)+"$"
-			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", tests, where)
-			cmd.Env = append(os.Environ(), "WALK=9000")
-			out, err := cmd.CombinedOutput()
-			found := guiltyLine.Find(out)
-			if err == nil || found == nil {
-				t.Fatalf("nothing shows what the protection is for: %v\n%s", err, out)
-			}
-			t.Logf("%s", found)
-		})
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 var (
@@ -51,13 +51,13 @@ func histories() int {
 }
 
 // run walks one history in a bubble of its own.
-func run(t *testing.T, seed uint64, s setting, hasher *fleet.Hasher, trace func(string, ...any)) (result tally) {
+func run(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) (result tally) {
 	synctest.Test(t, func(*testing.T) { result = walk(seed, s, hasher, trace) })
 	return result
 }
 
 func TestInnocent(t *testing.T) {
-	hasher := fleet.NewHasher(fleetID)
+	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range innocent {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

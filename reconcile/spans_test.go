@@ -1,9 +1,8 @@
-package fleet
+package reconcile
 
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -129,41 +128,20 @@ func TestSpans(t *testing.T) {
 func TestSpansCostNothing(t *testing.T) {
 	w := newWorld(t, ready(time.Minute))
 	p := w.record(t)
+	w.reconciler.setDefaults()
 	allocs := testing.AllocsPerRun(100, func() {
-		ctx, span := w.reconciler.start(w.ctx, "Reconcile Proxy", p)
-		end(ctx, span, nil)
+		ctx, span := w.reconciler.startSpan(w.ctx, "Reconcile Proxy", p)
+		endSpan(ctx, span, nil)
 	})
 	if allocs > 1 {
 		t.Errorf("a span that nobody keeps takes %v allocations", allocs)
 	}
 }
 
-// correlated is a log that keeps the trace of each line.
-type correlated struct {
-	slog.Handler
-	lines []string
-}
-
-func (c *correlated) Handle(ctx context.Context, r slog.Record) error {
-	c.lines = append(c.lines, r.Message+" "+trace.SpanContextFromContext(ctx).TraceID().String())
-	return nil
-}
-
-func (c *correlated) Enabled(context.Context, slog.Level) bool { return true }
-
-// TestFailuresAreTraced: the line of a pass that failed leads to its trace.
-func TestFailuresAreTraced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, log := newWorld(t, ready(time.Minute)), &correlated{}
-		w.reconciler.Tracer = &traces{}
-		w.cloud.get = func(context.Context) (provider.Instance, error) {
-			return provider.Instance{}, failure("get", provider.ErrTransient)
-		}
-		q := newQueue(w.reconciler, func(context.Context, proxy.Key) {}, slog.New(log))
-		q.pass(t.Context(), one)
-		q.work.ShutDown()
-		if diff := cmp.Diff([]string{"reconcile failed 01000000000000000000000000000000"}, log.lines); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
-	})
+func TestOutcomeNamesTheTrace(t *testing.T) {
+	w := newWorld(t, declared())
+	w.reconciler.Tracer = &traces{}
+	if out := w.reconciler.Pass(w.ctx, Read(w.ctx, w.store, one)); out.Span.TraceID() != (trace.TraceID{1}) {
+		t.Errorf("trace %v", out.Span.TraceID())
+	}
 }

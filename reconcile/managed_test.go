@@ -1,10 +1,9 @@
-package fleet
+package reconcile
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -1254,30 +1253,4 @@ func TestPresent(t *testing.T) {
 			after: 5 * time.Second,
 		},
 	})
-}
-
-func TestMessage(t *testing.T) {
-	for _, test := range []struct{ word, sentence, want string }{
-		{"", "", ""},
-		{"Downloading", "", "Downloading"},
-		{"", "40 %", "40 %"},
-		{"Downloading", "40 %", "Downloading: 40 %"},
-		{"Bad", "\xff", "Bad: ?"},
-	} {
-		if got := message(test.word, test.sentence); got != test.want {
-			t.Errorf("message(%q, %q) = %q, want %q", test.word, test.sentence, got, test.want)
-		}
-	}
-	for _, filler := range []string{"x", "é", "世"} {
-		got := message("Long", strings.Repeat(filler, 5000))
-		if len(got) > 1030 || len(got) < 1000 || strings.ToValidUTF8(got, "") != got {
-			t.Errorf("a long text of %q: %d bytes, %q", filler, len(got), got[len(got)-10:])
-		}
-	}
-}
-
-func ExampleIntervals() {
-	i := Intervals{DriftPoll: 10 * time.Minute}.WithDefaults()
-	fmt.Println(i.DriftPoll, i.ProvisioningPoll, i.Drain)
-	// Output: 10m0s 5s 5m0s
 }

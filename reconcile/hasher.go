@@ -1,4 +1,4 @@
-package fleet
+package reconcile
 
 import (
 	"crypto/pbkdf2"
@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// hashVersion opens each hash of this release. A later release that hashes otherwise still knows how to compute this.
+	// hashVersion is the prefix of each hash of this release. A later release that hashes otherwise still knows how to compute this.
 	hashVersion = "v1-"
-	// stretch is the number of PBKDF2 iterations: about 2 ms for each secret that somebody guesses, and once for each proxy
-	// of ours.
+	// stretch is the number of PBKDF2 iterations: about 2 ms for each secret that an attacker guesses, and once for each
+	// proxy of the fleet.
 	stretch = 10_000
 	// maxStretched bounds the cache. A fleet that is larger computes some digests more than once.
 	maxStretched = 100_000
@@ -27,7 +27,7 @@ const (
 // instance whose mark has another hash is replaced. Attributes, maxLeases and healthCheck shape nothing.
 //
 // The hash is a label that others may read, so secrets enter it through PBKDF2, salted with the identity of the fleet and the
-// UID of the proxy: nobody can guess a password from it at a reasonable price, and equal passwords do not show. All methods
+// UID of the proxy: guessing a password from it is expensive, and equal passwords do not show. All methods
 // may be called concurrently.
 type Hasher struct {
 	fleet string
@@ -57,13 +57,15 @@ func (h *Hasher) Hash(uid string, spec proxy.Spec, in proxy.Inputs) string {
 		h.stretch(uid, in.CloudInit, in.Username, in.Password)})
 }
 
-// Matches says whether an instance with that mark was made from these inputs. A mark of a version that a later release
+// Matches reports whether an instance with that mark was made from these inputs. A mark of a version that a later release
 // introduced cannot be compared and counts as matching: to go back to an earlier release must replace nothing.
 func (h *Hasher) Matches(mark, uid string, spec proxy.Spec, in proxy.Inputs) bool {
-	return mark == h.Hash(uid, spec, in) || newer(mark)
+	return markMatches(mark, h.Hash(uid, spec, in))
 }
 
-// newer says whether a mark is v<number>- with a number above this release's.
+func markMatches(mark, hash string) bool { return mark == hash || newer(mark) }
+
+// newer reports whether a mark is v<number>- with a number above this release's.
 func newer(mark string) bool {
 	number, _, found := strings.Cut(strings.TrimPrefix(mark, "v"), "-")
 	if !found || !strings.HasPrefix(mark, "v") || number == "" || number == "1" || number[0] == '0' {
@@ -103,7 +105,7 @@ func (h *Hasher) stretch(uid string, secrets ...secret.Text) string {
 	}
 	derived, err := pbkdf2.Key(sha256.New, string(all), []byte(salt), stretch, 16) // takes a while, so without the lock
 	if err != nil {
-		panic("fleet: PBKDF2 refuses constant parameters: " + err.Error())
+		panic("reconcile: PBKDF2 refuses constant parameters: " + err.Error())
 	}
 	return h.remember(key, hex.EncodeToString(derived))
 }
@@ -129,7 +131,7 @@ func (h *Hasher) remember(key [sha256.Size]byte, d string) string {
 func digest(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("fleet: a struct of strings and numbers does not marshal: " + err.Error())
+		panic("reconcile: a struct of strings and numbers does not marshal: " + err.Error())
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:16])

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"regexp"
+	"slices"
+
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Config configures a [Fleet].
+type Config struct {
+	// Fleet is the identity of this installation: 1 to 63 characters of [a-z0-9-]. It marks every instance, so it must stay
+	// the same for as long as there are any, and no other installation may have it. Required.
+	Fleet string
+	// Store holds the records. Required.
+	Store proxy.Store
+	// Providers make the instances of Managed proxies, by the names that specs use. Those that are a [provider.Runner] are
+	// run with the fleet. Defaults to none.
+	Providers map[string]provider.Provider
+	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
+	MaxInstances map[string]int
+	// HealthCheck is used for what a spec leaves out. Its fields default to those that [proxy.HealthCheck] names.
+	HealthCheck proxy.HealthCheck
+	// Health configures the probing engine. Its Prober defaults to [health.HTTPProber], its Logger and TracerProvider to
+	// those of the fleet.
+	Health health.Config
+	// Lease configures the lease store. Its Failed is called beside the fleet's own.
+	Lease lease.Config
+	// Intervals are how long the fleet waits. Each has a default.
+	Intervals Intervals
+	// Recorder counts passes and changes of phase. Health and Lease have their own. Defaults to none.
+	Recorder Recorder
+	// Logger gets one line for each event that an operator would act on. Defaults to none.
+	Logger *slog.Logger
+	// TracerProvider makes the spans. Defaults to one that makes none.
+	TracerProvider trace.TracerProvider
+}
+
+var identity = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+
+// validate returns all problems at once.
+func (c Config) validate() error {
+	var problems []error
+	if !identity.MatchString(c.Fleet) {
+		problems = append(problems, problem("Fleet", "must be 1 to 63 characters of [a-z0-9-], not %q", c.Fleet))
+	}
+	if c.Store == nil {
+		problems = append(problems, problem("Store", "is required"))
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Providers)) {
+		if c.Providers[name] == nil {
+			problems = append(problems, problem(fmt.Sprintf("Providers[%q]", name), "is nil"))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.MaxInstances)) {
+		if _, ok := c.Providers[name]; !ok || c.MaxInstances[name] < 0 {
+			problems = append(problems, problem(fmt.Sprintf("MaxInstances[%q]", name), "must be a positive number for a configured provider"))
+		}
+	}
+	problems = append(problems, proxy.ValidateHealthCheck("HealthCheck", c.HealthCheck), c.Intervals.Validate())
+	return errors.Join(problems...)
+}
+
+// problem returns the error for one field.
+func problem(field, format string, args ...any) error {
+	return &proxy.FieldError{Field: field, Problem: fmt.Sprintf(format, args...)}
+}
+
+func (c Config) withDefaults() Config {
+	c.Intervals = c.Intervals.WithDefaults()
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.TracerProvider == nil {
+		c.TracerProvider = noop.NewTracerProvider()
+	}
+	if c.Health.Prober == nil {
+		c.Health.Prober = health.HTTPProber{}
+	}
+	if c.Health.Logger == nil {
+		c.Health.Logger = c.Logger
+	}
+	if c.Health.TracerProvider == nil {
+		c.Health.TracerProvider = c.TracerProvider
+	}
+	return c
+}

@@ -1,0 +1,39 @@
+// Package message bounds and compares text that comes from providers, for conditions, explanations and logs.
+package message
+
+import (
+	"errors"
+	"strings"
+)
+
+// MaxBytes is the length at which text is cut.
+const MaxBytes = 1024
+
+// Join returns "prefix: text" as valid UTF-8, cut at [MaxBytes]. Either part may be empty.
+func Join(prefix, text string) string {
+	joined := strings.ToValidUTF8(strings.Trim(prefix+": "+text, ": "), "?")
+	if len(joined) > MaxBytes {
+		joined = strings.ToValidUTF8(joined[:MaxBytes], "") + "…"
+	}
+	return joined
+}
+
+// Shorten returns err, or a new error with the beginning of its text if that exceeds [MaxBytes].
+func Shorten(err error) error {
+	if err == nil || len(err.Error()) <= MaxBytes {
+		return err
+	}
+	return errors.New(Join("", err.Error()))
+}
+
+// Similar reports whether two texts differ at most in numbers, such as a port or a duration. It keeps repetitions out of logs.
+func Similar(a, b string) bool { return withoutDigits(a) == withoutDigits(b) }
+
+func withoutDigits(text string) string {
+	return strings.Map(func(r rune) rune {
+		if '0' <= r && r <= '9' {
+			return -1
+		}
+		return r
+	}, text)
+}

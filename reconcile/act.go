@@ -1,0 +1,156 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// This file has every write to the store and every call that changes an instance.
+
+// act carries out a step. It reports whether it added facts that need another decision: a refusal of the limiter, the answer to
+// Create or an error of Delete. Its error is that of a write to the store, and ends the pass.
+func (r *Reconciler) act(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
+	ctx, span := r.startSpan(ctx, actSpanName(f, st), f.record)
+	switch st.action {
+	case actionWait:
+	case actionCreate:
+		newFacts, err = r.create(ctx, f, st)
+	case actionDelete:
+		newFacts, err = r.delete(ctx, f, st)
+	case actionRetire:
+		newFacts, err = r.retire(ctx, f, st)
+	case actionForget:
+		r.forget(ctx, f, st)
+	case actionAddFinalizer, actionRemoveFinalizer:
+		err = r.setFinalizer(ctx, f, st.action == actionAddFinalizer)
+	}
+	f.canceled = ctx.Err() != nil
+	endSpan(ctx, span, cmp.Or(err, f.deleteErr))
+	return newFacts, err
+}
+
+// create writes the intent and then calls Create. The deadline counts from the intent, so a paused leader sends nothing late.
+func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
+	intent := st.status.Instance
+	permit, refusal := r.limiter.permitCreate(ctx, r.Store, f.record, r.MaxInstances[intent.Provider])
+	if refusal != nil {
+		f.permitErr = refusal
+		return true, nil
+	}
+	defer permit.release()
+	if err := r.writeStatus(ctx, f, st); err != nil {
+		return false, err
+	}
+	request := f.desired.request
+	request.Token = digest([]string{f.record.UID, f.record.Version}) // unique to this intent
+	call, cancel := context.WithDeadline(ctx, intent.Planned.Std().Add(f.delays.Call))
+	defer cancel()
+	f.instance, f.instanceErr = r.Providers[intent.Provider].Create(call, request)
+	f.createCalled = true
+	r.observeHealth(f)
+	r.logCreated(ctx, f)
+	return true, nil
+}
+
+// delete writes the status and then deletes the incarnation in it. Even an unchanged status is written: the write compares the
+// version, so a record that was edited meanwhile keeps its instance.
+func (r *Reconciler) delete(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
+	if err := r.writeStatus(ctx, f, st); err != nil {
+		return false, err
+	}
+	call, cancel := context.WithTimeout(ctx, r.Intervals.Call)
+	defer cancel()
+	if f.deleteErr = r.Providers[providerName(f.record)].Delete(call, instanceRef(f.record, f.fullID)); f.deleteErr != nil {
+		return true, nil
+	}
+	r.instanceLog(f.record).InfoContext(ctx, "instance deleted", "reason", provisioned(f.record.Status).Reason)
+	return false, nil
+}
+
+// retire writes the status that closes the proxy to new leases, if the limiter permits it.
+func (r *Reconciler) retire(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
+	permit, refusal := r.limiter.permitRetire(ctx, r.Store, f.record)
+	if refusal != nil {
+		f.permitErr = refusal
+		return true, nil
+	}
+	defer permit.release()
+	return false, r.writeStatus(ctx, f, st)
+}
+
+// forget drops the full ID along with the ID in the status; save writes both.
+func (r *Reconciler) forget(ctx context.Context, f *facts, st step) {
+	if provider.Completes(f.fullID, f.record.Status.Instance.ID) {
+		f.fullID = ""
+	}
+	if provisioned(st.status.Status).Reason == ReasonInstanceGone {
+		r.instanceLog(f.record).WarnContext(ctx, "instance gone")
+	}
+}
+
+func (r *Reconciler) setFinalizer(ctx context.Context, f *facts, on bool) error {
+	if f.record.Deleting && f.skipsCleanup() {
+		r.instanceLog(f.record).WarnContext(ctx, "cleanup skipped: an instance may be left running")
+	}
+	p := *f.record
+	p.Finalizer = on
+	if _, err := r.Store.UpdateMeta(ctx, &p); err != nil {
+		return err
+	}
+	if p.Deleting {
+		r.limiter.remove(p.Key)
+	}
+	return nil
+}
+
+// save ends a pass: it writes the status and the full ID if they differ from the stored ones.
+func (r *Reconciler) save(ctx context.Context, f *facts, st step) (err error) {
+	switch st.action {
+	case actionAddFinalizer, actionRemoveFinalizer: // the only write of its pass
+		return nil
+	case actionCreate, actionDelete, actionRetire: // these have written the status
+	case actionWait, actionForget:
+		if !st.status.Equal(f.record.Status) {
+			err = r.writeStatus(ctx, f, st)
+		}
+	}
+	if err == nil && f.fullID != f.record.Annotations[proxy.InstanceIDAnnotation] {
+		err = r.writeFullID(ctx, f)
+	}
+	if errors.Is(err, proxy.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// writeStatus writes the status of a step. It fails with [proxy.ErrConflict] if the record has changed since it was read.
+func (r *Reconciler) writeStatus(ctx context.Context, f *facts, st step) error {
+	ctx, span := r.startSpan(ctx, "status.patch", f.record)
+	p := *f.record
+	p.Status = st.status.Status
+	stored, err := r.Store.UpdateStatus(ctx, &p)
+	endSpan(ctx, span, err)
+	if err != nil {
+		return err
+	}
+	r.limiter.update(stored)
+	r.recordPhase(f.record.Status, stored)
+	f.record = stored
+	return nil
+}
+
+func (r *Reconciler) writeFullID(ctx context.Context, f *facts) error {
+	p := *f.record
+	p.Annotations = map[string]string{}
+	maps.Copy(p.Annotations, f.record.Annotations)
+	if p.Annotations[proxy.InstanceIDAnnotation] = f.fullID; f.fullID == "" {
+		delete(p.Annotations, proxy.InstanceIDAnnotation)
+	}
+	_, err := r.Store.UpdateMeta(ctx, &p)
+	return err
+}

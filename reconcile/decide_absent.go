@@ -1,0 +1,100 @@
+package reconcile
+
+import (
+	"fmt"
+
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// decideAbsent handles an ID without an instance: the instance vanished, was deleted for a replacement, or has not appeared yet.
+//
+// Repeating the same Create is always safe, because it returns an existing instance. Forgetting the ID needs a settled answer: a
+// Create that took effect later would leak an instance.
+func decideAbsent(f *facts, s *status) step {
+	if f.sameID() && !existed(f) {
+		return decideRetry(f, s)
+	}
+	if f.settled() {
+		return forget(f, s)
+	}
+	if provisioned(s.Status).Reason == ReasonReplacing {
+		s.setNotProvisioned(ReasonReplacing, settleMessage(f))
+	}
+	return wait(f.intervals.ProvisioningPoll)
+}
+
+// existed reports whether the absent instance had been created successfully.
+func existed(f *facts) bool {
+	return f.record.Status.Instance.Incarnation != "" && !createFailed(f.instanceErr)
+}
+
+// forget gives up the ID, so that the next pass creates an instance. The history of attempts stays.
+func forget(f *facts, s *status) step {
+	switch {
+	case !existed(f): // the condition keeps the reason why the attempt failed
+	case s.Instance.Retiring != "" || provisioned(s.Status).Reason == ReasonReplacing:
+		s.setNotProvisioned(ReasonReplacing, "")
+	default:
+		s.setNotProvisioned(ReasonInstanceGone, "")
+	}
+	s.clearEndpoint()
+	s.Instance.Provider, s.Instance.ID, s.Instance.Incarnation = "", "", ""
+	return step{action: actionForget, after: f.intervals.Requeue}
+}
+
+// decideRetry handles an attempt that has produced no instance.
+func decideRetry(f *facts, s *status) step {
+	if err := f.instanceErr; createFailed(err) {
+		if next := nextAttempt(f, s.Instance, err); next.Std().After(f.now) {
+			s.setError(provider.ClassOf(err), err, f.health)
+			s.Instance.Retry = next
+		}
+	}
+	switch {
+	case attemptDue(f, s.Status):
+		return decideCreate(f, s)
+	case f.settled():
+		return forget(f, s)
+	}
+	return waitForAttempt(f, s)
+}
+
+// decideCreate starts an attempt if the spec can be fulfilled, the backoff is over and the provider has room.
+func decideCreate(f *facts, s *status) step {
+	switch {
+	case f.desired.err != nil:
+		return handleProviderError(f, s, f.desired.err)
+	case !attemptDue(f, s.Status):
+		return waitForAttempt(f, s)
+	case isLimit(f.permitErr):
+		s.setNotProvisioned(ReasonQuotaExceeded, f.permitErr.Error())
+		return wait(f.intervals.QuotaRetry)
+	case f.permitErr != nil:
+		return fail(f.permitErr)
+	}
+	recordIntent(f, s)
+	return step{action: actionCreate}
+}
+
+// recordIntent describes the coming instance in the status, so that a later pass finds it even if this process dies.
+func recordIntent(f *facts, s *status) {
+	last := s.Instance
+	attempt := int32(1)
+	if last.Hash == f.desired.hash && !retryRequested(f) {
+		attempt = last.Attempt + 1
+	}
+	s.clearEndpoint()
+	s.Instance = proxy.Instance{
+		Provider: f.record.Spec.Provider, ID: f.desired.id, Hash: f.desired.hash, Retiring: last.Retiring,
+		Attempt: attempt, Planned: proxy.At(f.now), Asked: f.record.Annotations[proxy.RetryAnnotation],
+	}
+	s.Instance.Retry = nextAttempt(f, s.Instance, nil)
+	if last.ID != f.desired.id || provisioned(s.Status).Reason != ReasonProvisioning { // otherwise keep the progress message
+		s.setNotProvisioned(ReasonProvisioning, "")
+	}
+}
+
+func settleMessage(f *facts) string {
+	return fmt.Sprintf("waits until %v, when no earlier create can take effect any more", proxy.At(f.settlesAt()))
+}

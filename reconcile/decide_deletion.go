@@ -1,0 +1,49 @@
+package reconcile
+
+import (
+	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/provider"
+)
+
+// decideDeletion handles a record that is being deleted. The finalizer stays until the instance is proven absent or an operator
+// skips the cleanup; failures are retried without limit.
+func decideDeletion(f *facts, s *status) step {
+	switch {
+	case !f.record.Finalizer:
+		return wait(0)
+	case f.skipsCleanup(), s.Instance.ID == "", f.absent() && f.settled():
+		return step{action: actionRemoveFinalizer, after: f.intervals.Requeue}
+	}
+	s.setNotProvisioned(ReasonDeleting, "")
+	switch {
+	case !f.providerKnown:
+		return handleUnknownProvider(f, s)
+	case f.offered:
+		return wait(f.intervals.Requeue)
+	case f.absent():
+		s.setNotProvisioned(ReasonDeleting, settleMessage(f))
+		return wait(f.intervals.DeletionPoll)
+	case f.instanceErr != nil:
+		return decideUnreadable(f, s)
+	case f.instance.State == provider.Terminating:
+		return wait(f.intervals.DeletionPoll)
+	}
+	s.setIncarnation(f.instance.Incarnation)
+	return step{action: actionDelete, after: f.intervals.DeletionPoll}
+}
+
+// decideUnreadable handles an error of Get during a deletion. A provider may have the right to delete but not to read, so after a
+// permanent error the known incarnation is deleted anyway. The record stays, because a Delete proves nothing.
+func decideUnreadable(f *facts, s *status) step {
+	err := f.instanceErr
+	switch {
+	case provider.ClassOf(err) != provider.ErrPermanent || f.interrupted(err):
+		return handleProviderError(f, s, err)
+	case s.Instance.Incarnation == "": // an instance with this ID may have another owner
+		s.setNotProvisioned(ReasonPermanentError,
+			message.Join("nothing is deleted, because the instance cannot be read and its incarnation is not known", describe(err)))
+		return fail(err)
+	}
+	s.setNotProvisioned(ReasonPermanentError, describe(err))
+	return step{action: actionDelete, err: err}
+}

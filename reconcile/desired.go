@@ -1,0 +1,84 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// desired is the state that a spec asks for.
+type desired struct {
+	// For a Managed proxy.
+	hash    string           // of the inputs
+	request provider.Request // without a token: each intent has its own
+	id      string           // that the instance will have
+	err     error            // why the spec cannot be fulfilled
+
+	// For an External proxy: the incarnation of its endpoint.
+	incarnation string
+}
+
+var errExternal = errors.New("an External proxy has no instance")
+
+// desiredState computes what the spec of p asks for. It calls no backend.
+func (r *Reconciler) desiredState(p *proxy.Proxy, in proxy.Inputs) desired {
+	spec := p.Spec
+	if spec.Mode == proxy.External {
+		d := desired{err: errExternal}
+		if spec.Endpoint != nil {
+			d.incarnation = r.Hasher.Endpoint(p.UID, *spec.Endpoint, in.Username)
+		}
+		return d
+	}
+	d := desired{hash: r.Hasher.Hash(p.UID, spec, in)}
+	d.request = provider.Request{
+		Name:  provider.Name(r.Fleet, p.UID),
+		Marks: provider.Marks{Fleet: r.Fleet, UID: p.UID, Hash: d.hash},
+		Placement: provider.Placement{Zone: spec.Placement.Zone, MachineType: spec.Placement.MachineType,
+			Image: spec.Placement.Image, DiskSizeGb: spec.Placement.DiskSizeGb},
+		Port:        int(spec.Port),
+		CloudInit:   in.CloudInit,
+		Credentials: provider.Credentials{Username: in.Username, Password: in.Password},
+	}
+	if prov := r.Providers[spec.Provider]; prov != nil {
+		d.id, d.err = prov.Plan(d.request)
+	} else {
+		d.err = &provider.Error{Op: "plan", Class: provider.ErrPermanent, Reason: ReasonUnknownProvider,
+			Err: fmt.Errorf("no provider %q is configured", spec.Provider)}
+	}
+	return d
+}
+
+// matches reports whether an instance with that hash mark fulfils the spec; see [Hasher.Matches].
+func (d *desired) matches(mark string) bool { return markMatches(mark, d.hash) }
+
+// Difference is how a proxy differs from its desired state.
+type Difference struct {
+	// Problem is why the spec cannot be fulfilled, or nil.
+	Problem error
+	// Outdated reports whether the instance was created from other inputs than the declared ones.
+	Outdated bool
+	// Backoff is the time of the next attempt to create an instance; zero if none is delayed.
+	Backoff time.Time
+}
+
+// Compare compares a proxy, whose instance has the given hash mark, with its desired state. It changes nothing and calls no backend.
+func (r *Reconciler) Compare(ctx context.Context, p *proxy.Proxy, mark string) Difference {
+	r.defaults.Do(r.setDefaults)
+	in, err := r.Store.Inputs(ctx, p)
+	if err != nil || p.Deleting || p.Spec.Mode == proxy.External {
+		return Difference{Problem: err}
+	}
+	f := &facts{now: time.Now(), started: r.Started, record: p, desired: r.desiredState(p, in)}
+	d := Difference{Problem: f.desired.err}
+	if p.Status.Instance.Incarnation != "" {
+		d.Outdated = !f.desired.matches(mark)
+	} else if !attemptDue(f, p.Status) {
+		d.Backoff = p.Status.Instance.Retry.Std()
+	}
+	return d
+}

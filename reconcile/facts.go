@@ -1,0 +1,72 @@
+package reconcile
+
+import (
+	"errors"
+	"time"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// facts are all that decide knows. They are plain values, so decide cannot reach the store, a provider or the clock.
+type facts struct {
+	now       time.Time // when the pass began
+	started   time.Time // when the process began
+	intervals Intervals
+	canceled  bool // the context of the pass has ended
+
+	record    *proxy.Proxy // as read, or as last written
+	inputsErr error        // why the references of the spec are unresolved
+	desired   desired      // zero if inputsErr is set or the record is being deleted
+
+	providerKnown bool // the provider that providerName returns is configured
+	delays        provider.Delays
+	instance      provider.Instance // the answer to Get or Create
+	instanceErr   error             // their error, or errNotAsked
+	fullID        string            // the value for proxy.InstanceIDAnnotation
+
+	health     *health.Snapshot // nil without a health engine or an incarnation
+	offered    bool             // new leases can be granted; observed only before a deletion or replacement
+	openLeases int              // likewise
+	queued     limitError       // why the replacement of a Ready proxy has to wait, or ""
+
+	// act adds these.
+	permitErr    error // why the limiter gave no permit
+	createCalled bool  // instance and instanceErr are the answer to Create
+	deleteErr    error // why Delete failed
+}
+
+// errNotAsked keeps a missing answer from being taken for an instance, or for its absence.
+var errNotAsked = errors.New("the provider was not asked")
+
+// external reports whether the spec declares an endpoint instead of an instance.
+func (f *facts) external() bool { return f.record.Spec.Mode == proxy.External }
+
+// skipsCleanup reports whether an operator allows the record to be removed without its instance.
+func (f *facts) skipsCleanup() bool {
+	return f.record.Annotations[proxy.SkipCleanupAnnotation] == "true"
+}
+
+// absent reports whether the provider answered that the instance does not exist. That is proof only if settled is true.
+func (f *facts) absent() bool {
+	return errors.Is(f.instanceErr, provider.ErrNotFound) || createFailed(f.instanceErr)
+}
+
+// settled reports whether every Create for the ID in the status had taken effect or failed when the pass began.
+func (f *facts) settled() bool { return !f.now.Before(f.settlesAt()) }
+
+func (f *facts) settlesAt() time.Time {
+	return f.record.Status.Instance.Planned.Std().Add(f.delays.Settle)
+}
+
+// sameID reports whether the spec asks for the provider and ID of the last attempt.
+func (f *facts) sameID() bool {
+	last := f.record.Status.Instance
+	return f.desired.err == nil && f.desired.id == last.ID && f.record.Spec.Provider == last.Provider
+}
+
+// interrupted reports whether a call failed because it was canceled, which says nothing about the provider.
+func (f *facts) interrupted(err error) bool {
+	return f.canceled || provider.ClassOf(err) == provider.ErrCanceled
+}

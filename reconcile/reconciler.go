@@ -1,0 +1,154 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Reconciler makes the instances of providers match the specs, one proxy and one pass at a time. Set its fields before the first
+// pass, and do not copy it afterwards. Passes over different proxies may run concurrently.
+type Reconciler struct {
+	// Fleet is the identity of the installation. Required.
+	Fleet string
+	// Store holds the records. It may also be a [Warner]. Required.
+	Store proxy.Store
+	// Providers are the configured providers, by name. Defaults to none.
+	Providers map[string]provider.Provider
+	// MaxInstances limits the instances of a provider, by its name. Defaults to no limit.
+	MaxInstances map[string]int
+	// Hasher hashes inputs. Defaults to NewHasher(Fleet).
+	Hasher *Hasher
+	// Health returns the verdict on an incarnation. Defaults to none: no proxy becomes Ready.
+	Health interface {
+		Snapshot(key, incarnation string) (health.Snapshot, bool)
+	}
+	// Leases reports how many leases of a proxy are open, and whether more can be granted. The caller must stop offering a
+	// proxy that is being deleted: its instance stays until then. Defaults to none.
+	Leases interface {
+		Active(key string) int
+		Offered(key string) bool
+	}
+	// Started is when this process began. An attempt that failed permanently before then is retried at once, because
+	// operators restart after a repair. Defaults to never.
+	Started time.Time
+	// Intervals are the waits between passes and attempts. Each has a default.
+	Intervals Intervals
+	// Logger gets one line for each event that an operator would act on. Defaults to none.
+	Logger *slog.Logger
+	// Tracer makes the spans of a pass. Defaults to none.
+	Tracer trace.Tracer
+	// Recorder counts passes and changes of phase. Defaults to none.
+	Recorder Recorder
+
+	defaults sync.Once
+	limiter  rolloutLimiter
+	causes   sync.Map // by proxy.Key: the cause that the Warner received last
+}
+
+func (r *Reconciler) setDefaults() {
+	r.Intervals = r.Intervals.WithDefaults()
+	if r.Hasher == nil {
+		r.Hasher = NewHasher(r.Fleet)
+	}
+	if r.Logger == nil {
+		r.Logger = slog.New(slog.DiscardHandler)
+	}
+	if r.Tracer == nil {
+		r.Tracer = noop.Tracer{}
+	}
+}
+
+// Result says when the next pass is due.
+type Result struct {
+	// After is the time until the next pass; zero means at the next change.
+	After time.Duration
+	// Gone reports whether the record does not exist.
+	Gone bool
+}
+
+// Reconcile reads a proxy and makes one pass over it. After an error the caller ignores the result and retries with exponential
+// backoff. [proxy.ErrConflict] means only that the record changed meanwhile.
+//
+// Every call that changes an instance follows, in the same pass, a write of the status with the version that was read. A pass with
+// stale data therefore ends in a conflict and changes nothing.
+func (r *Reconciler) Reconcile(ctx context.Context, k proxy.Key) (Result, error) {
+	out := r.Pass(ctx, Read(ctx, r.Store, k))
+	return out.Result, out.Err
+}
+
+// Outcome is how a pass ended.
+type Outcome struct {
+	Result
+	// Err is the error that [Reconciler.Reconcile] would return.
+	Err error
+	// Record is the record as the pass last read or wrote it; nil if it could not be read.
+	Record *proxy.Proxy
+	// Span identifies the trace of the pass, for logs.
+	Span trace.SpanContext
+}
+
+// Pass is [Reconciler.Reconcile] for a caller that has read the proxy already. It does not modify the snapshot.
+func (r *Reconciler) Pass(ctx context.Context, s Snapshot) Outcome {
+	r.defaults.Do(r.setDefaults)
+	began := time.Now()
+	out := Outcome{Record: s.Record, Err: s.Err}
+	switch {
+	case errors.Is(s.Err, proxy.ErrNotFound):
+		r.limiter.remove(s.Key)
+		r.causes.Delete(s.Key)
+		return Outcome{Result: Result{Gone: true}}
+	case s.Err != nil:
+	case s.Record.Status.Format > proxy.StatusFormat:
+		out.Err = fmt.Errorf("%v: its status has format %d, and this release knows up to %d: run the release that wrote it, or a newer one",
+			s.Key, s.Record.Status.Format, proxy.StatusFormat)
+	default:
+		out = r.pass(ctx, s)
+	}
+	if r.Recorder != nil {
+		r.Recorder.Reconciled(s.Provider(), outcomeLabel(ctx, out.Err), time.Since(began))
+	}
+	return out
+}
+
+// pass takes a step and saves the resulting status.
+func (r *Reconciler) pass(ctx context.Context, s Snapshot) Outcome {
+	ctx, span := r.startSpan(ctx, "Reconcile Proxy", s.Record)
+	r.limiter.update(s.Record)
+	f, st, writeErr := r.takeStep(ctx, s)
+	if writeErr == nil {
+		writeErr = r.save(ctx, f, st)
+	}
+	out := Outcome{Result: Result{After: st.after}, Err: st.err, Record: f.record, Span: span.SpanContext()}
+	if writeErr != nil {
+		out.Result, out.Err = Result{}, errors.Join(st.err, writeErr)
+	} else {
+		r.reportCondition(ctx, provisioned(s.Record.Status), f, st)
+	}
+	endSpan(ctx, span, out.Err)
+	return out
+}
+
+// takeStep observes, decides and acts. If the action yields a new fact, such as the answer to Create, it decides again. It returns
+// the last step, and the error of a write to the store.
+func (r *Reconciler) takeStep(ctx context.Context, s Snapshot) (f *facts, st step, err error) {
+	ctx, span := r.startSpan(ctx, stepSpanName(s.Record), s.Record)
+	f = r.observe(ctx, s)
+	for newFacts := true; newFacts && err == nil; {
+		st = decide(f)
+		newFacts, err = r.act(ctx, f, st)
+	}
+	endSpan(ctx, span, cmp.Or(err, st.err))
+	return f, st, err
+}

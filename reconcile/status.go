@@ -1,0 +1,134 @@
+package reconcile
+
+import (
+	"errors"
+	"regexp"
+	"time"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// status is the next status of a record, which decide builds.
+type status struct {
+	proxy.Status
+	now   time.Time // for transitions of conditions
+	cause string    // of the note on Provisioned; not stored
+}
+
+// note says why a running instance may differ from its spec.
+type note struct {
+	cause string // a word in CamelCase, for programs; empty if nothing is wrong
+	text  string // for people
+}
+
+func provisioned(s proxy.Status) proxy.Condition {
+	c, _ := s.Condition(proxy.Provisioned)
+	return c
+}
+
+func (s *status) set(t proxy.ConditionType, value proxy.ConditionStatus, reason, text string) {
+	s.SetCondition(proxy.Condition{Type: t, Status: value, Reason: reason, Message: text, LastTransitionTime: proxy.At(s.now)})
+}
+
+// setProvisioned records that the proxy is in service, and how healthy it is.
+func (s *status) setProvisioned(reason string, n note, h *health.Snapshot) {
+	s.set(proxy.Provisioned, proxy.True, reason, n.text)
+	s.cause = n.cause
+	s.applyHealth(h)
+}
+
+// setNotProvisioned records that the proxy is out of service, which closes it to new leases.
+func (s *status) setNotProvisioned(reason, text string) {
+	s.set(proxy.Provisioned, proxy.False, reason, text)
+	s.cause = ""
+}
+
+// setError records an error of the provider. A running instance stays in service: the error says nothing about it.
+func (s *status) setError(class provider.Class, err error, h *health.Snapshot) {
+	switch c := provisioned(s.Status); {
+	case c.Status == proxy.True:
+		s.setProvisioned(c.Reason, errorNote(err, CauseNotAsDeclared), h)
+	case class == provider.ErrQuotaExceeded:
+		s.setNotProvisioned(ReasonQuotaExceeded, describe(err))
+	case class == provider.ErrPermanent:
+		s.setNotProvisioned(ReasonPermanentError, describe(err))
+	default:
+		s.setNotProvisioned(ReasonProviderError, describe(err))
+	}
+}
+
+// applyHealth copies the verdict of the health engine. Without a verdict the proxy does not count as healthy; after a restart the
+// engine is seeded from the status, and so has one.
+func (s *status) applyHealth(h *health.Snapshot) {
+	if h == nil {
+		return
+	}
+	switch h.Verdict {
+	case health.Unknown:
+		s.clearHealth()
+	case health.Healthy:
+		reason := ReasonProbeSucceeded
+		if h.Suspect != "" {
+			reason = ReasonProbeURLSuspect
+		}
+		s.set(proxy.Healthy, proxy.True, reason, message.Join("", h.Suspect))
+		s.LatencyMillis = h.Reported.Latency.Milliseconds()
+	default:
+		s.set(proxy.Healthy, proxy.False, ReasonProbeFailed, message.Join(string(h.Reported.Party), h.Reported.Message))
+	}
+	if !h.Reported.At.IsZero() {
+		s.LastHealthCheckTime = proxy.At(h.Reported.At)
+	}
+}
+
+// setIncarnation records the current incarnation. A successor inherits neither address nor health.
+func (s *status) setIncarnation(incarnation string) {
+	if s.Instance.Incarnation != incarnation {
+		s.clearEndpoint()
+		s.Instance.Incarnation = incarnation
+	}
+}
+
+// clearEndpoint removes the address and the verdict on it.
+func (s *status) clearEndpoint() {
+	s.Instance.Host, s.Instance.Port = "", 0
+	s.clearHealth()
+}
+
+func (s *status) clearHealth() {
+	s.RemoveCondition(proxy.Healthy)
+	s.LatencyMillis = 0
+}
+
+// derive fills in the fields that follow from the others and from the record.
+func (s *status) derive(p *proxy.Proxy) {
+	s.Format = proxy.StatusFormat
+	s.ObservedGeneration = p.Generation
+	s.Phase = phaseOf(s.Status, p.Deleting)
+	if s.Phase == proxy.Ready && p.Status.Phase != proxy.Ready && s.FirstReadyTime.IsZero() && !p.Created.IsZero() {
+		s.FirstReadyTime = proxy.At(s.now)
+	}
+}
+
+var camelCase = regexp.MustCompile(`^[A-Z][A-Za-z0-9]*$`)
+
+// errorNote returns a note whose cause is the provider's reason, or fallback if it gives no well-formed one.
+func errorNote(err error, fallback string) note {
+	if e, ok := errors.AsType[*provider.Error](err); ok && camelCase.MatchString(e.Reason) {
+		return note{cause: e.Reason, text: describe(err)}
+	}
+	return note{cause: fallback, text: describe(err)}
+}
+
+// describe returns the message for an error, beginning with the provider's reason.
+func describe(err error) string {
+	if e, ok := errors.AsType[*provider.Error](err); ok && e.Reason != "" {
+		plain := *e
+		plain.Reason = ""
+		return message.Join(e.Reason, plain.Error())
+	}
+	return message.Join("", err.Error())
+}

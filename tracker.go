@@ -1,0 +1,92 @@
+package fleet
+
+import (
+	"context"
+	"sync"
+
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
+)
+
+// tracker reads a record once for each change, and shares that snapshot: with the feed, the change filter, the choice of a lane
+// and the pass that follows. The feed comes first, so a proxy is closed to new leases before a pass deletes its instance.
+type tracker struct {
+	reconciler *reconcile.Reconciler
+
+	mu        sync.Mutex // makes reading and feeding one step, so an older snapshot never overwrites a newer one
+	feed      *feed
+	filter    *changeFilter
+	providers map[proxy.Key]string             // as last read
+	queued    map[proxy.Key]reconcile.Snapshot // for passes that wait in the queue
+}
+
+func newTracker(r *reconcile.Reconciler, f *feed) *tracker {
+	return &tracker{reconciler: r, feed: f, filter: newChangeFilter(),
+		providers: map[proxy.Key]string{}, queued: map[proxy.Key]reconcile.Snapshot{}}
+}
+
+// recordChanged handles an event of the store, and reports whether the caller must queue a pass.
+func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.read(ctx, k)
+	changed := t.filter.changed(s)
+	if _, waits := t.queued[k]; changed || waits {
+		t.queued[k] = s
+	}
+	return changed
+}
+
+// verdictChanged handles an event of the health engine. The caller must queue a pass.
+func (t *tracker) verdictChanged(ctx context.Context, k proxy.Key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queued[k] = t.read(ctx, k)
+}
+
+func (t *tracker) provider(k proxy.Key) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.providers[k]
+}
+
+func (t *tracker) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
+	s := t.take(ctx, k)
+	out := t.reconciler.Pass(ctx, s)
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.queued, k) // a snapshot from during the pass may predate its writes
+	if s.Err == nil && ctx.Err() == nil && withdrawn(s.Record.Status, out.Record.Status) {
+		t.read(ctx, k) // stop leases now: the watch may be far behind
+	}
+	return out
+}
+
+// withdrawn reports whether an address that could be leased is no longer valid.
+func withdrawn(before, after proxy.Status) bool {
+	a, b := before.Instance, after.Instance
+	return before.Phase == proxy.Ready && (after.Phase != proxy.Ready || a.Incarnation != b.Incarnation || a.Host != b.Host || a.Port != b.Port)
+}
+
+// take returns the snapshot of the event that caused a pass. For a pass that a timer caused, it reads one.
+func (t *tracker) take(ctx context.Context, k proxy.Key) reconcile.Snapshot {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s, ok := t.queued[k]; ok {
+		return s
+	}
+	return t.read(ctx, k)
+}
+
+// read reads a record and feeds it. The caller holds mu.
+func (t *tracker) read(ctx context.Context, k proxy.Key) reconcile.Snapshot {
+	s := reconcile.Read(ctx, t.reconciler.Store, k)
+	t.feed.update(ctx, s)
+	if name := s.Provider(); name != "" {
+		t.providers[k] = name
+	} else {
+		delete(t.providers, k)
+	}
+	return s
+}
