@@ -103,7 +103,7 @@ func TestTextThatVariesOverridesNoWait(t *testing.T) {
 	}
 }
 
-// What somebody else changes has a pass at once, whatever the last one is waiting for.
+// A change by another writer causes a pass at once, whatever the last one is waiting for.
 func TestChangesWake(t *testing.T) {
 	for _, row := range []struct {
 		name   string

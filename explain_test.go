@@ -51,7 +51,7 @@ func TestExplain(t *testing.T) {
 		if err := s.Leases().Report(t.Context(), ids[0], lease.Report{Outcome: lease.Banned}); err != nil {
 			t.Fatal(err)
 		}
-		s.sicken("192.0.2.1:3128", true)
+		s.setFailing("192.0.2.1:3128", true)
 		time.Sleep(50 * time.Second) // a probe or two, less than a threshold
 		e := s.explain()
 		if !e.At.Equal(time.Now()) || e.Proxy.UID != p.UID || e.Proxy.Status.Phase != proxy.Ready || e.Problem != nil || e.Outdated || !e.Backoff.IsZero() {
@@ -85,13 +85,13 @@ func TestExplain(t *testing.T) {
 				}
 			}
 		}
-		if _, err := s.Explain(t.Context(), proxy.Key{Namespace: "default", Name: "nobody"}); !errors.Is(err, proxy.ErrNotFound) {
+		if _, err := s.Explain(t.Context(), proxy.Key{Namespace: "default", Name: "unknown"}); !errors.Is(err, proxy.ErrNotFound) {
 			t.Errorf("of an unknown name: %v", err)
 		}
 	})
 }
 
-// TestExplainEndpoint: nobody is asked about an endpoint, and only an event brings its next pass.
+// TestExplainEndpoint: no provider is asked about an endpoint, and only an event brings its next pass.
 func TestExplainEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
@@ -166,7 +166,7 @@ func TestExplainBackoff(t *testing.T) {
 	})
 }
 
-// TestExplainOutdated: what counts is the mark of the instance that is there, and while nobody can say, what was written down.
+// TestExplainOutdated: what counts is the mark of the instance that is there, and if the provider fails, the hash in the status.
 func TestExplainOutdated(t *testing.T) {
 	same := instanceFor(readyRecord())
 	other := instanceFor(readyRecord(otherPort))
@@ -202,7 +202,7 @@ func TestExplainOutdated(t *testing.T) {
 	}
 }
 
-// deaf is a provider whose Get hears nobody.
+// deaf is a provider whose Get ignores its context.
 type deaf struct {
 	provider.Provider
 	mu   sync.Mutex
@@ -248,7 +248,7 @@ func TestExplainHangs(t *testing.T) {
 				t.Errorf("explanation %d: observed %v, want that it %s", i, e.Observed.Err, want)
 			}
 			if e.Pass == nil || len(e.Probes) == 0 || e.Verdict != health.Healthy {
-				t.Errorf("explanation %d lacks the rest: %+v", i, e)
+				t.Errorf("explanation %d is incomplete: %+v", i, e)
 			}
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -19,15 +19,15 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// trough is a feed with what it feeds, in a bubble: an engine that runs, and a lease store.
-type trough struct {
+// testFeed is a feed with what it feeds, in a bubble: an engine that runs, and a lease store.
+type testFeed struct {
 	t       *testing.T
 	secrets *secrets
 	store   *proxy.Memory
 	feed    *feed
 	engine  *health.Engine
 	leases  *lease.Memory
-	log     *paper
+	log     *logBuffer
 	stop    context.CancelFunc
 
 	failUntil time.Time // reads of the store fail until then
@@ -36,8 +36,8 @@ type trough struct {
 	probed []health.Target
 }
 
-func newTrough(t *testing.T) *trough {
-	f := &trough{t: t, secrets: &secrets{}, log: &paper{}}
+func newTestFeed(t *testing.T) *testFeed {
+	f := &testFeed{t: t, secrets: &secrets{}, log: &logBuffer{}}
 	f.store = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: f.secrets})
 	var err error
 	if f.engine, err = health.New(health.Config{Prober: health.ProberFunc(f.probe)}); err != nil {
@@ -55,12 +55,12 @@ func newTrough(t *testing.T) *trough {
 }
 
 // restart makes the feed forget, as a new process does.
-func (f *trough) restart() {
+func (f *testFeed) restart() {
 	f.feed = &feed{hasher: hasher, engine: f.engine, leases: f.leases, log: slog.New(slog.NewTextHandler(f.log, nil)),
 		logins: map[proxy.Key]login{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
 }
 
-func (f *trough) probe(_ context.Context, t health.Target) health.Result {
+func (f *testFeed) probe(_ context.Context, t health.Target) health.Result {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.probed = append(f.probed, t)
@@ -68,7 +68,7 @@ func (f *trough) probe(_ context.Context, t health.Target) health.Result {
 }
 
 // put declares the proxy and gives it a status.
-func (f *trough) put(spec proxy.Spec, change func(p *proxy.Proxy)) *proxy.Proxy {
+func (f *testFeed) put(spec proxy.Spec, change func(p *proxy.Proxy)) *proxy.Proxy {
 	f.t.Helper()
 	p, err := f.store.Put(f.t.Context(), one, proxy.Declaration{Spec: spec}, "test")
 	if err != nil {
@@ -78,7 +78,7 @@ func (f *trough) put(spec proxy.Spec, change func(p *proxy.Proxy)) *proxy.Proxy 
 }
 
 // status changes the status of the proxy.
-func (f *trough) status(change func(p *proxy.Proxy), p *proxy.Proxy) *proxy.Proxy {
+func (f *testFeed) status(change func(p *proxy.Proxy), p *proxy.Proxy) *proxy.Proxy {
 	f.t.Helper()
 	change(p)
 	p, err := f.store.UpdateStatus(f.t.Context(), p)
@@ -89,12 +89,12 @@ func (f *trough) status(change func(p *proxy.Proxy), p *proxy.Proxy) *proxy.Prox
 }
 
 // read feeds the proxy as the store has it.
-func (f *trough) read() {
+func (f *testFeed) read() {
 	f.feed.update(f.t.Context(), reconcile.Read(f.t.Context(), unreadable{f.store, f.failUntil}, one))
 }
 
 // update feeds the proxy and returns the target that is probed next, if there is one.
-func (f *trough) update() *health.Target {
+func (f *testFeed) update() *health.Target {
 	f.mu.Lock()
 	f.probed = nil
 	f.mu.Unlock()
@@ -111,7 +111,7 @@ func (f *trough) update() *health.Target {
 }
 
 // acquire returns what a crawler is given, or why it is given nothing.
-func (f *trough) acquire() (lease.Lease, *lease.NoMatch) {
+func (f *testFeed) acquire() (lease.Lease, *lease.NoMatch) {
 	f.t.Helper()
 	g, err := f.leases.Acquire(f.t.Context(), lease.Request{})
 	if no, ok := errors.AsType[*lease.NoMatch](err); ok {
@@ -124,7 +124,7 @@ func (f *trough) acquire() (lease.Lease, *lease.NoMatch) {
 }
 
 // refuses checks how many proxies there are of which none may be leased.
-func (f *trough) refuses(considered int) {
+func (f *testFeed) refuses(considered int) {
 	f.t.Helper()
 	if l, no := f.acquire(); no == nil {
 		f.t.Errorf("leased: %+v", l)
@@ -161,14 +161,14 @@ var (
 	madeNew   = proxy.Inputs{Username: secret.New("user"), Password: secret.New("new")}
 )
 
-func feeds(t *testing.T, name string, test func(t *testing.T, f *trough)) {
+func feeds(t *testing.T, name string, test func(t *testing.T, f *testFeed)) {
 	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { test(t, newTrough(t)) })
+		synctest.Test(t, func(t *testing.T) { test(t, newTestFeed(t)) })
 	})
 }
 
 func TestFeed(t *testing.T) {
-	feeds(t, "a Ready proxy is probed and leased", func(t *testing.T, f *trough) {
+	feeds(t, "a Ready proxy is probed and leased", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", oldLogin)
 		spec := withLogin.Clone()
 		spec.Attributes, spec.MaxLeases = map[string]string{"region": "eu"}, 1
@@ -201,7 +201,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "the verdict of an earlier process holds until probes say otherwise", func(t *testing.T, f *trough) {
+	feeds(t, "the verdict of an earlier process holds until probes say otherwise", func(t *testing.T, f *testFeed) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.read()
 		s, known := f.engine.Snapshot("default/one", "i-1")
@@ -210,7 +210,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "removed", func(t *testing.T, f *trough) {
+	feeds(t, "removed", func(t *testing.T, f *testFeed) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		if err := f.store.Delete(t.Context(), one); err != nil {
@@ -225,7 +225,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "being deleted", func(t *testing.T, f *trough) {
+	feeds(t, "being deleted", func(t *testing.T, f *testFeed) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		p.Finalizer = true
 		if _, err := f.store.UpdateMeta(t.Context(), p); err != nil {
@@ -248,7 +248,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "without an address", func(t *testing.T, f *trough) {
+	feeds(t, "without an address", func(t *testing.T, f *testFeed) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		f.status(func(p *proxy.Proxy) { clearEndpoint(&p.Status) }, p)
@@ -261,7 +261,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "phases: only Ready is leased, and all with an address are probed", func(t *testing.T, f *trough) {
+	feeds(t, "phases: only Ready is leased, and all with an address are probed", func(t *testing.T, f *testFeed) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		for _, phase := range []proxy.Phase{proxy.Probing, proxy.Unhealthy, proxy.Replacing, proxy.Provisioning, proxy.Failed} {
 			p = f.status(func(p *proxy.Proxy) { p.Status.Phase = phase }, p)
@@ -277,7 +277,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "a rotated password: the instance serves on with the one that it was made with", func(t *testing.T, f *trough) {
+	feeds(t, "a rotated password: the instance serves on with the one that it was made with", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", oldLogin)
 		p := f.put(withLogin, serves("i-1", madeOld))
 		f.update()
@@ -299,7 +299,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "rotated while nobody ran: what is there is leased when a probe says that the new password fits", func(t *testing.T, f *trough) {
+	feeds(t, "rotated while the fleet was down: what is there is leased when a probe says that the new password fits", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", newLogin)
 		f.put(withLogin, serves("i-1", madeOld))
 		f.read() // before any probe
@@ -313,7 +313,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "an old password is not the successor's", func(t *testing.T, f *trough) {
+	feeds(t, "an old password is not the successor's", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", oldLogin)
 		p := f.put(withLogin, serves("i-1", madeOld))
 		f.update()
@@ -325,7 +325,7 @@ func TestFeed(t *testing.T) {
 		f.refuses(1)
 	})
 
-	feeds(t, "the Secret is gone: it goes on with what it was made with", func(t *testing.T, f *trough) {
+	feeds(t, "the Secret is gone: it goes on with what it was made with", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", oldLogin)
 		f.put(withLogin, serves("i-1", madeOld))
 		f.update()
@@ -343,7 +343,7 @@ func TestFeed(t *testing.T) {
 		f.refuses(1)
 	})
 
-	feeds(t, "replaced: probes start afresh", func(t *testing.T, f *trough) {
+	feeds(t, "replaced: probes start afresh", func(t *testing.T, f *testFeed) {
 		p := f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		f.status(func(p *proxy.Proxy) {
@@ -360,7 +360,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "External", func(t *testing.T, f *trough) {
+	feeds(t, "External", func(t *testing.T, f *testFeed) {
 		f.secrets.put("login", oldLogin)
 		spec := proxy.Spec{Mode: proxy.External, Credentials: withLogin.Credentials,
 			Endpoint: &proxy.Endpoint{Scheme: proxy.HTTPS, Host: "gw.test", Port: 443, TLS: &proxy.TLS{ServerName: "gw", InsecureSkipVerify: true}}}
@@ -378,7 +378,7 @@ func TestFeed(t *testing.T) {
 		if l, no := f.acquire(); no != nil || l.Proxy.Scheme != "https" {
 			t.Errorf("leased: %+v, %v", l.Proxy, no)
 		}
-		f.secrets.put("login", newLogin) // of an endpoint that somebody else runs, the newest is right
+		f.secrets.put("login", newLogin) // of an External endpoint, the newest is right
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) {
 			t.Errorf("probed: %+v", got)
 		}
@@ -396,7 +396,7 @@ func TestFeed(t *testing.T) {
 		f.refuses(1)
 	})
 
-	feeds(t, "certificates that cannot be read", func(t *testing.T, f *trough) {
+	feeds(t, "certificates that cannot be read", func(t *testing.T, f *testFeed) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		spec := proxy.Spec{Provider: "cloud", HealthCheck: proxy.HealthCheck{TLS: &proxy.TLS{CA: "no certificate"}}}
@@ -414,7 +414,7 @@ func TestFeed(t *testing.T) {
 		}
 	})
 
-	feeds(t, "the store fails: probes and leases go by what they know", func(t *testing.T, f *trough) {
+	feeds(t, "the store fails: probes and leases go by what they know", func(t *testing.T, f *testFeed) {
 		f.put(proxy.Spec{Provider: "cloud"}, serves("i-1", proxy.Inputs{}))
 		f.update()
 		f.failUntil = t0.Add(time.Hour)

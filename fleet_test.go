@@ -74,7 +74,7 @@ type site struct {
 	secrets *secrets
 	store   *proxy.Memory
 	backend *providertest.Memory
-	log     *paper
+	log     *logBuffer
 	stop    context.CancelFunc
 	done    chan error
 
@@ -84,7 +84,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, change func(*Config)) *site {
-	s := &site{t: t, secrets: &secrets{}, backend: &providertest.Memory{}, log: &paper{}, done: make(chan error, 1), sick: map[string]bool{}}
+	s := &site{t: t, secrets: &secrets{}, backend: &providertest.Memory{}, log: &logBuffer{}, done: make(chan error, 1), sick: map[string]bool{}}
 	s.store = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: s.secrets})
 	cfg := Config{
 		Fleet: "test", Store: s.store, Providers: map[string]provider.Provider{"memory": s.backend.Open("test")},
@@ -126,7 +126,7 @@ func (s *site) probed() int {
 	return s.probes
 }
 
-func (s *site) sicken(address string, sick bool) {
+func (s *site) setFailing(address string, sick bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sick[address] = sick
@@ -332,7 +332,7 @@ func TestFleetHealth(t *testing.T) {
 		}
 
 		// A crawler says that it failed: it is probed at once, and after its threshold no more leased.
-		s.sicken("192.0.2.1:3128", true)
+		s.setFailing("192.0.2.1:3128", true)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		before := s.probed()
@@ -351,7 +351,7 @@ func TestFleetHealth(t *testing.T) {
 		if no, ok := errors.AsType[*lease.NoMatch](second(s.acquire())); !ok || no.Unhealthy != 1 {
 			t.Errorf("leased, or not for its health: %+v", no)
 		}
-		s.sicken("192.0.2.1:3128", false)
+		s.setFailing("192.0.2.1:3128", false)
 		s.untilReady("one", 3128)
 		s.ends()
 	})
@@ -462,11 +462,11 @@ func TestRunFails(t *testing.T) {
 		err    error
 		text   string
 	}{
-		"a provider":                      {fails(errBroken), errBroken, `provider "broken"`},
-		"a provider, of somebody's end":   {fails(context.Canceled), context.Canceled, `provider "broken"`},
-		"a provider, of somebody's delay": {fails(context.DeadlineExceeded), context.DeadlineExceeded, `provider "broken"`},
-		"the watch":                       {watches(errBroken), errBroken, "watch of the store"},
-		"the watch, without a reason":     {watches(nil), nil, "watch of the store"},
+		"a provider":                            {fails(errBroken), errBroken, `provider "broken"`},
+		"a provider, with its own cancellation": {fails(context.Canceled), context.Canceled, `provider "broken"`},
+		"a provider, with its own deadline":     {fails(context.DeadlineExceeded), context.DeadlineExceeded, `provider "broken"`},
+		"the watch":                             {watches(errBroken), errBroken, "watch of the store"},
+		"the watch, without a reason":           {watches(nil), nil, "watch of the store"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -571,7 +571,7 @@ func TestReady(t *testing.T) {
 	})
 }
 
-// hanging is a provider whose looks take until somebody gives them up, while it is told to hang.
+// hanging is a provider whose Get blocks until it is canceled, while hangs is set.
 type hanging struct {
 	provider.Provider
 	hangs atomic.Bool
@@ -585,7 +585,7 @@ func (h *hanging) Get(ctx context.Context, r provider.Ref) (provider.Instance, e
 	return h.Provider.Get(ctx, r)
 }
 
-// TestUnhealthyIsNotLeased: from the verdict on, nobody is given a proxy whose probes fail, though no pass ends that could
+// TestUnhealthyIsNotLeased: from the verdict on, no crawler gets a proxy whose probes fail, though no pass ends that could
 // say so in its status, because the provider hangs. When probes succeed again, it is leased again.
 func TestUnhealthyIsNotLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -609,12 +609,12 @@ func TestUnhealthyIsNotLeased(t *testing.T) {
 		}
 		cloud.hangs.Store(true)
 		for range 2 {
-			s.sicken("192.0.2.1:3128", true)
+			s.setFailing("192.0.2.1:3128", true)
 			verdict(health.Unhealthy)
 			if no, ok := errors.AsType[*lease.NoMatch](second(s.acquire())); !ok || no.Considered != 1 || no.Unhealthy != 1 || no.RetryAfter != 0 {
 				t.Errorf("leased, or not for its health: %+v", no)
 			}
-			s.sicken("192.0.2.1:3128", false)
+			s.setFailing("192.0.2.1:3128", false)
 			verdict(health.Healthy)
 			if _, err := s.acquire(); err != nil {
 				t.Errorf("well again: %v", err)
@@ -652,7 +652,7 @@ func (w witness) Delete(ctx context.Context, r provider.Ref) error {
 	return w.Provider.Delete(ctx, r)
 }
 
-// TestNothingIsDeletedWhileItIsOffered: an instance is deleted when nobody can lease it any more, and then it is, though the
+// TestNothingIsDeletedWhileItIsOffered: an instance is deleted when it can no longer be leased, and then it is, though the
 // watch of the store never tells that its record was deleted, or edited: the passes that come by themselves see it.
 func TestNothingIsDeletedWhileItIsOffered(t *testing.T) {
 	for name, act := range map[string]func(s *site){

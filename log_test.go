@@ -14,26 +14,26 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// paper is a log that can be read while it is written.
-type paper struct {
+// logBuffer is a log that can be read while it is written.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (p *paper) Write(b []byte) (int, error) {
+func (p *logBuffer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.Write(b)
 }
 
-func (p *paper) String() string {
+func (p *logBuffer) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.String()
 }
 
 // said returns level and message of each line, but for debugging, that the log has got since it was asked last.
-func (p *paper) said() (lines []string) {
+func (p *logBuffer) said() (lines []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for line := range strings.Lines(p.text.String()) {
@@ -71,7 +71,7 @@ func TestLog(t *testing.T) {
 		s.declare("two", proxy.Spec{Provider: "memory"})
 		then("one too many", "WARN proxy is not as declared")
 		s.declare("two", proxy.Spec{Provider: "nowhere"})
-		then("a provider that nobody knows", "WARN proxy is not as declared")
+		then("an unknown provider", "WARN proxy is not as declared")
 		s.declare("one", proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials})
 		then("a Secret that there is not", "WARN reconcile failed")
 		s.secrets.put("login", oldLogin)

@@ -24,7 +24,7 @@ import (
 // testQueue is a queue whose passes a test scripts. The namespace of a key names its provider.
 type testQueue struct {
 	*queue
-	log  *paper
+	log  *logBuffer
 	stop context.CancelFunc
 	done chan error
 }
@@ -40,7 +40,7 @@ func (s scripts) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
 
 // runQueue runs a queue with the providers "default" and "other" until the end of the test.
 func runQueue(t *testing.T, s scripts) *testQueue {
-	l := &testQueue{log: &paper{}, done: make(chan error, 1)}
+	l := &testQueue{log: &logBuffer{}, done: make(chan error, 1)}
 	l.queue = newQueue(s, []string{"default", "other"}, Intervals{}.WithDefaults(), slog.New(slog.NewTextHandler(l.log, nil)))
 	var ctx context.Context
 	ctx, l.stop = context.WithCancel(t.Context())

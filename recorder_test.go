@@ -14,16 +14,16 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// tape is a Recorder that keeps the calls of BecameReady.
-type tape struct {
+// testRecorder is a Recorder that keeps the calls of BecameReady.
+type testRecorder struct {
 	mu    sync.Mutex
 	ready []string
 }
 
-func (*tape) Reconciled(string, string, time.Duration) {}
-func (*tape) PhaseChanged(string, string, string)      {}
+func (*testRecorder) Reconciled(string, string, time.Duration) {}
+func (*testRecorder) PhaseChanged(string, string, string)      {}
 
-func (r *tape) BecameReady(provider string, took time.Duration) {
+func (r *testRecorder) BecameReady(provider string, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ready = append(r.ready, fmt.Sprintf("%q %v", provider, took))
@@ -32,7 +32,7 @@ func (r *tape) BecameReady(provider string, took time.Duration) {
 // TestBecameReady: a proxy is Ready for the first time once in its life.
 func TestBecameReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		heard := &tape{}
+		heard := &testRecorder{}
 		sites := []*site{newSite(t, func(c *Config) { c.Recorder = heard })}
 		restart := func() *site {
 			last := sites[len(sites)-1]
@@ -54,8 +54,8 @@ func TestBecameReady(t *testing.T) {
 		}
 		s := sites[0]
 		s.declare("one", proxy.Spec{Provider: "memory"})
-		s.sicken("192.0.2.1:3128", true)
-		time.Sleep(time.Minute) // before anybody looks at it
+		s.setFailing("192.0.2.1:3128", true)
+		time.Sleep(time.Minute) // before the first pass
 		s.run()
 		s.until("one", "Unhealthy", 5*time.Minute, func(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Unhealthy })
 		want("Unhealthy")
@@ -71,9 +71,9 @@ func TestBecameReady(t *testing.T) {
 		s.ends()
 
 		s = restart().run()
-		s.sicken("192.0.2.1:3128", true)
+		s.setFailing("192.0.2.1:3128", true)
 		s.until("one", "Unhealthy", 5*time.Minute, func(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Unhealthy })
-		s.sicken("192.0.2.1:3128", false)
+		s.setFailing("192.0.2.1:3128", false)
 		s.untilReady("one", 3128)
 		want("Ready again, after a restart")
 

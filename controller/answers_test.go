@@ -59,7 +59,7 @@ func TestConflictsEndWithoutWatch(t *testing.T) {
 	d.declare(t, key("a"), external())
 	s, _ := runStore(t, Config{REST: way.rest})
 	way.freeze()
-	d.declare(t, key("a"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"somebody": "wrote"}})
+	d.declare(t, key("a"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"other": "wrote"}})
 	before := way.requests.Load()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -72,7 +72,7 @@ func TestConflictsEndWithoutWatch(t *testing.T) {
 	if err != nil {
 		t.Fatalf("after %d conflicts: %v", conflicts, err)
 	}
-	if p.Annotations["somebody"] != "wrote" || conflicts != 1 {
+	if p.Annotations["other"] != "wrote" || conflicts != 1 {
 		t.Errorf("after %d conflicts: %+v", conflicts, p)
 	}
 	if n := way.requests.Load() - before; n > 3 {

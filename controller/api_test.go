@@ -140,7 +140,7 @@ func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 	})
 }
 
-// A write that changes nothing, from what a cache still holds though somebody has written since, is a conflict: who is about to
+// A write that changes nothing, from what a cache still holds though another client has written since, is a conflict: who is about to
 // delete an instance learns by it that the record is another.
 func TestWriteFromStaleCacheThatChangesNothing(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
@@ -155,7 +155,7 @@ func TestWriteFromStaleCacheThatChangesNothing(t *testing.T) {
 			t.Errorf("%s that changes nothing: %+v, %v", name, got, err)
 		}
 	}
-	d.declare(t, key("a"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"somebody": "wrote"}})
+	d.declare(t, key("a"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"other": "wrote"}})
 	for name, write := range writes {
 		if got, err := write(t.Context(), p.Clone()); !errors.Is(err, proxy.ErrConflict) {
 			t.Errorf("%s that changes nothing, from a stale read: %+v, %v; want ErrConflict", name, got, err)
@@ -576,7 +576,7 @@ func TestLiveIsComplete(t *testing.T) {
 		t.Fatalf("Live: %d records, %v", len(live), err)
 	}
 
-	// All are deleted at once: those with a finalizer stay until it is taken off, and each is told of.
+	// All are deleted at once: those with a finalizer stay until it is taken off, and the watch reports each.
 	o := observe(t, s)
 	inParallel(t, many/10, func(ctx context.Context, i int) error {
 		_, err := proxy.Update(ctx, s, numbered(10*i), s.UpdateMeta, func(p *proxy.Proxy) error {
@@ -645,7 +645,7 @@ func TestListWithWhatCannotBeUnderstood(t *testing.T) {
 	}
 	var usable []string
 	for i := range list.Items {
-		o := understood(&list.Items[i])
+		o := decodeObject(&list.Items[i])
 		if o.problem() == nil {
 			usable = append(usable, o.record("").Name)
 		}

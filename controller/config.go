@@ -12,25 +12,24 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// FleetAnnotation is the annotation of a Proxy object by which a fleet says that it keeps the proxy. It comes with the finalizer,
-// before anything is made: what two fleets keep would be made by each and deleted as a stray by the other. Who removes it gives
-// the proxy to whichever fleet is next, which writes its own before it does anything.
+// FleetAnnotation names the fleet that owns a Proxy object. A fleet sets it with the finalizer, before it creates an instance;
+// otherwise two fleets would each create one and collect the other's. Removing it hands the proxy to the next fleet that sees it.
 const FleetAnnotation = "crawl.example.com/fleet"
 
-// Config says which cluster a [Store] is in.
+// Config configures a [Store].
 type Config struct {
 	// REST is how the API server is reached. Without QPS there, at most 500 requests are sent per second, and 1000 at once:
 	// what client-go does by itself would take half an hour to write down 10,000 proxies. Required.
 	REST *rest.Config
-	// Namespace is the only one whose proxies and Secrets are there. Defaults to all.
+	// Namespace is the only one whose proxies and Secrets are visible. Defaults to all.
 	Namespace string
 	// Fleet is the identity of the fleet that the proxies are for. Those that another one keeps, as their annotation
-	// [FleetAnnotation] says, are not there for this one. Defaults to none: all proxies are there.
+	// [FleetAnnotation] says, are hidden from this one. Defaults to none: all proxies are visible.
 	Fleet string
 	// Timeout bounds each request, except for watches: those the API server ends, and a connection that died is found out.
 	// Defaults to 30s.
 	Timeout time.Duration
-	// Logger hears when the API server does not answer as it should, and when it does again. Defaults to one that discards.
+	// Logger gets a line when requests begin to fail, and when they succeed again. Defaults to none.
 	Logger *slog.Logger
 }
 

@@ -21,7 +21,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// ElectorConfig says which election a process takes part in.
+// ElectorConfig configures an [Elector].
 type ElectorConfig struct {
 	// REST is how the API server is reached. The elector has connections and limits of its own, so that no other traffic
 	// delays it. Required.
@@ -37,7 +37,7 @@ type ElectorConfig struct {
 	RenewDeadline time.Duration
 	// RetryPeriod is the time from one request to the next. Defaults to 2s.
 	RetryPeriod time.Duration
-	// Logger hears of terms. Defaults to one that discards.
+	// Logger gets a line when a term begins or ends. Defaults to none.
 	Logger *slog.Logger
 }
 
@@ -65,16 +65,16 @@ func (c ElectorConfig) withDefaults() ElectorConfig {
 	return c
 }
 
-// Elector has one of several replicas lead, by a Lease that they all know. It is a fleet.Elector.
+// Elector elects a leader among replicas by a Kubernetes Lease. It implements fleet.Elector.
 //
-// A term ends before another can begin, as far as clocks run alike: the others count LeaseDuration from when they saw a renewal,
-// and the leader a shorter time from before it asked for it. Where somebody else came to hold the Lease all the same, because it
-// was deleted or this replica slept, the term ends as soon as that is read.
+// If clocks run at the same rate, a term ends before the next begins: the other replicas count LeaseDuration from when they saw a
+// renewal, and the leader counts a shorter time from before it requested it. If another replica holds the Lease anyway, because
+// it was deleted or this replica was paused, the term ends as soon as the elector reads that.
 type Elector struct {
 	cfg      ElectorConfig
 	identity string
 	leases   coordinationv1.CoordinationV1Interface
-	trouble  *trouble
+	failures *failureLog
 
 	mu      sync.Mutex
 	record  resourcelock.LeaderElectionRecord // as it was last seen
@@ -91,7 +91,7 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 	}
 	c := rest.CopyConfig(cfg.REST)
 	c.Timeout, c.RateLimiter, c.QPS, c.Burst = cfg.RenewDeadline/2, nil, 0, 0
-	if c.Dial == nil { // the library shares the connections of clients that say nothing of it
+	if c.Dial == nil { // client-go shares connections between clients without a dialer
 		c.Dial = (&net.Dialer{Timeout: c.Timeout}).DialContext
 	}
 	leases, err := coordinationv1.NewForConfig(c)
@@ -99,7 +99,7 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 		return nil, fmt.Errorf("elector: REST: %w", err)
 	}
 	return &Elector{cfg: cfg, leases: leases, identity: cfg.Address + "_" + strings.ToLower(rand.Text()),
-		trouble: newTrouble(cfg.Logger, "the Lease "+cfg.Namespace+"/"+cfg.Name)}, nil
+		failures: newFailureLog(cfg.Logger, "the Lease "+cfg.Namespace+"/"+cfg.Name)}, nil
 }
 
 // Run takes part in the election until ctx ends, and calls lead for each term of this replica, with a context that ends with
@@ -107,7 +107,7 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 // lead ended its work, is left to run out. An error of lead ends it.
 func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) error {
 	for {
-		if err := e.takePart(ctx, lead); err != nil {
+		if err := e.campaign(ctx, lead); err != nil {
 			return err
 		}
 		select {
@@ -118,8 +118,8 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) err
 	}
 }
 
-// takePart waits to be elected, and leads for one term.
-func (e *Elector) takePart(ctx context.Context, lead func(context.Context) error) error {
+// campaign waits to be elected, and leads for one term.
+func (e *Elector) campaign(ctx context.Context, lead func(context.Context) error) error {
 	// The candidacy outlasts ctx: while lead ends its work, the Lease is held and renewed.
 	candidacy, giveUp := context.WithCancel(klog.NewContext(context.WithoutCancel(ctx), klog.New(nil)))
 	t := newTerm(e)
@@ -147,7 +147,7 @@ func (e *Elector) takePart(ctx context.Context, lead func(context.Context) error
 		ctx, end := context.WithCancel(ctx)
 		defer end()
 		defer context.AfterFunc(lost, end)()
-		defer t.begin(end)() // which ends it sooner, where the API server does not answer or somebody else holds the Lease
+		defer t.begin(end)() // which ends it sooner, where the API server does not answer or another replica holds the Lease
 		return e.term(ctx, lead)
 	}
 }
@@ -176,8 +176,8 @@ func (e *Elector) cease() {
 	e.leading = false
 }
 
-// Leader returns where the replica that leads can be reached, and whether it is this one. The address is empty where it has
-// none, and while nobody is known to lead: nobody holds the Lease, or its holder has not renewed it in time.
+// Leader returns the address of the leader, and whether that is this replica. The address is empty if the leader has none, or if
+// the Lease is free or expired.
 func (e *Elector) Leader() (address string, self bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -189,22 +189,22 @@ func (e *Elector) Leader() (address string, self bool) {
 	return holder[:max(0, strings.LastIndex(holder, "_"))], self
 }
 
-// Succeeds says whether another leader, or this one in an earlier term, has held the Lease before who holds it now.
+// Succeeds reports whether the current term follows an earlier one, of any replica.
 func (e *Elector) Succeeds() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.record.LeaderTransitions > 0 || e.terms > 1
 }
 
-// holds says whether the Lease was this replica's when it was last seen.
+// holds reports whether the Lease was this replica's when it was last seen.
 func (e *Elector) holds() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.record.HolderIdentity == e.identity
 }
 
-// saw notes the record of the Lease.
-func (e *Elector) saw(r *resourcelock.LeaderElectionRecord) {
+// observe stores the record of the Lease, and when it changed.
+func (e *Elector) observe(r *resourcelock.LeaderElectionRecord) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.seen.IsZero() || r.HolderIdentity != e.record.HolderIdentity || !r.RenewTime.Equal(&e.record.RenewTime) {
@@ -212,7 +212,7 @@ func (e *Elector) saw(r *resourcelock.LeaderElectionRecord) {
 	}
 }
 
-// term is the Lease as one candidacy holds it. It knows until when nobody else can.
+// term is the lock of one candidacy. It tracks until when no other replica can acquire the Lease.
 type term struct {
 	*resourcelock.LeaseLock
 	elector *Elector
@@ -234,10 +234,10 @@ func newTerm(e *Elector) *term {
 func (t *term) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	r, raw, err := t.LeaseLock.Get(ctx)
 	if !apierrors.IsNotFound(err) { // then it is made
-		t.told(ctx, err)
+		t.logResult(ctx, err)
 	}
 	if err == nil {
-		t.elector.saw(r)
+		t.elector.observe(r)
 		if r.HolderIdentity != "" && r.HolderIdentity != t.elector.identity {
 			t.lost()
 		}
@@ -262,9 +262,8 @@ var (
 	errAtWork        = errors.New("the work of the term has not ended")
 )
 
-// Update replaces the record. The library reads it before it gives the Lease up, and goes by what it knew before: a replica that
-// slept would take the Lease from the next leader. It gives it up also by itself, when it could not renew it for long, and knows
-// nothing of the work that may go on.
+// Update replaces the record. It refuses two releases that client-go would make: that of a Lease which another replica acquired
+// while this one was paused, and that after failed renewals while the work of the term still runs.
 func (t *term) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
 	if r.HolderIdentity == "" {
 		if !t.elector.holds() {
@@ -280,19 +279,19 @@ func (t *term) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) 
 func (t *term) write(ctx context.Context, r resourcelock.LeaderElectionRecord, do func(context.Context, resourcelock.LeaderElectionRecord) error) error {
 	asked := time.Now()
 	err := do(ctx, r)
-	t.told(ctx, err)
+	t.logResult(ctx, err)
 	if err == nil {
-		t.elector.saw(&r)
+		t.elector.observe(&r)
 		t.renewed(asked)
 	}
 	return err
 }
 
-// told notes how a request ended. That another replica was faster is how it should be.
-func (t *term) told(ctx context.Context, err error) {
+// logResult logs the result of a request. Losing a race with another replica is no failure.
+func (t *term) logResult(ctx context.Context, err error) {
 	expected := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
-	if trouble := t.elector.trouble; ctx.Err() == nil && !expected {
-		trouble.told(ctx, trouble.all, err)
+	if failures := t.elector.failures; ctx.Err() == nil && !expected {
+		failures.logResult(ctx, failures.all, err)
 	}
 }
 
@@ -306,7 +305,7 @@ func (t *term) renewed(asked time.Time) {
 	}
 }
 
-// lost ends the term at once: somebody else holds the Lease.
+// lost ends the term at once: another replica holds the Lease.
 func (t *term) lost() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -316,7 +315,7 @@ func (t *term) lost() {
 	}
 }
 
-// begin calls end when nobody has renewed the Lease for too long. It returns what is to be called when the work of the term has
+// begin arranges for end to be called when the renewal deadline passes. The caller calls done when the work of the term has
 // ended.
 func (t *term) begin(end func()) (done func()) {
 	t.mu.Lock()
@@ -331,7 +330,7 @@ func (t *term) begin(end func()) (done func()) {
 	}
 }
 
-// runs says whether the work of a term has begun and not ended.
+// runs reports whether the work of a term has begun and not ended.
 func (t *term) runs() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

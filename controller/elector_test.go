@@ -99,7 +99,7 @@ func newLease(t *testing.T) string { return strings.ToLower(strings.ReplaceAll(t
 func TestElectorHandsOver(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "10.0.0.1:8090")
-	a.LeaseDuration, a.RenewDeadline = 60*time.Second, 40*time.Second // nobody waits for it to run out
+	a.LeaseDuration, a.RenewDeadline = 60*time.Second, 40*time.Second // the test must not wait for it to expire
 	first := standWith(t, a, make(chan struct{}))
 	finish := sync.OnceFunc(func() { close(first.linger) })
 	t.Cleanup(finish)
@@ -266,7 +266,7 @@ func TestElectorWorksOn(t *testing.T) {
 		close(c.linger)
 	})
 	until(t, "it leads", c.leads.Load)
-	var asked atomic.Int64 // when somebody last did
+	var asked atomic.Int64 // the time of the last request
 	way.answers(func(w http.ResponseWriter, r *http.Request) bool {
 		asked.Store(time.Now().UnixNano())
 		if r.Method != http.MethodPut {
@@ -285,14 +285,14 @@ func TestElectorWorksOn(t *testing.T) {
 		return true
 	})
 	until(t, "its term ends", func() bool { return c.lost.Load() != nil })
-	until(t, "nobody tries any more", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
+	until(t, "the requests have stopped", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
 	lease, err := c.leases.Leases("crawl").Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil || *lease.Spec.HolderIdentity != c.identity {
 		t.Errorf("the Lease is held by %q, %v", *lease.Spec.HolderIdentity, err)
 	}
 }
 
-// A term comes after an earlier one also where nobody else led in between.
+// A term comes after an earlier one also where no other replica led in between.
 func TestElectorSucceedsItself(t *testing.T) {
 	way := newLink(t, restOf(t, sharedCluster(t).Kubeconfig()))
 	c := stand(t, short(way.rest, newLease(t), "a:1"))

@@ -20,50 +20,47 @@ func statusWith(phase proxy.Phase, of proxy.ConditionType, is proxy.ConditionSta
 	return s
 }
 
-func TestNews(t *testing.T) {
+func TestStatusEvents(t *testing.T) {
 	const normal, warning = corev1.EventTypeNormal, corev1.EventTypeWarning
-	const refused = `the edit is not applied: UnknownProvider: no provider "clouds" is configured`
 	for _, c := range []struct {
 		name     string
 		was, now proxy.Status
-		want     []news
+		want     [][2]string // type and reason
 	}{
 		{"nothing new", statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", "204"),
 			statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", "200"), nil},
-		{"the first phase", proxy.Status{}, proxy.Status{Phase: proxy.Pending}, []news{{normal, "Pending", "it is Pending"}}},
+		{"the first phase", proxy.Status{}, proxy.Status{Phase: proxy.Pending}, [][2]string{{normal, "Pending"}}},
 		{"progress", proxy.Status{}, statusWith(proxy.Provisioning, proxy.Provisioned, proxy.False, "Provisioning", "booting"),
-			[]news{{normal, "Provisioning", "Provisioned: booting"}, {normal, "Provisioning", "it is Provisioning"}}},
-		{"a trouble begins", statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", ""),
+			[][2]string{{normal, "Provisioning"}, {normal, "Provisioning"}}},
+		{"a failure begins", statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", ""),
 			statusWith(proxy.Unhealthy, proxy.Healthy, proxy.False, "ProbeFailed", "proxy refused"),
-			[]news{{warning, "ProbeFailed", "Healthy: proxy refused"}, {warning, "Unhealthy", "it is Unhealthy, and was Ready"}}},
+			[][2]string{{warning, "ProbeFailed"}, {warning, "Unhealthy"}}},
 		{"another message", statusWith(proxy.Unhealthy, proxy.Healthy, proxy.False, "ProbeFailed", "a"),
 			statusWith(proxy.Unhealthy, proxy.Healthy, proxy.False, "ProbeFailed", "b"), nil},
 		{"another reason", statusWith(proxy.Pending, proxy.Provisioned, proxy.False, "QuotaExceeded", "full"),
 			statusWith(proxy.Failed, proxy.Provisioned, proxy.False, "PermanentError", "no such type"),
-			[]news{{warning, "PermanentError", "Provisioned: no such type"}, {warning, "Failed", "it is Failed, and was Pending"}}},
+			[][2]string{{warning, "PermanentError"}, {warning, "Failed"}}},
 		{"a start that goes well", proxy.Status{}, statusWith(proxy.Provisioning, proxy.Provisioned, proxy.False, "Provisioning", ""),
-			[]news{{normal, "Provisioning", "it is Provisioning"}}},
-		{"a trouble without a message", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
+			[][2]string{{normal, "Provisioning"}}},
+		{"a failure without a message", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
 			statusWith(proxy.Pending, proxy.Provisioned, proxy.False, "InstanceGone", ""),
-			[]news{{warning, "InstanceGone", "it is not Provisioned"}, {normal, "Pending", "it is Pending, and was Ready"}}},
-		{"an edit is refused", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
-			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", refused),
-			[]news{{warning, "UnknownProvider", "Provisioned: " + refused}}},
-		{"an edit is refused without a word", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
-			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", "the edit is not applied: no way"),
-			[]news{{warning, "EditNotApplied", "Provisioned: the edit is not applied: no way"}}},
-		{"it is refused still", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", refused+"!"),
-			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", refused), nil},
-		{"it stays, and its provider fails", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
-			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", "dial: refused"),
-			[]news{{warning, "NotAsDeclared", "Provisioned: dial: refused"}}},
-		{"it waits for its turn", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
-			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", "replacement waits for its turn: 1 of at most 1"), nil},
+			[][2]string{{warning, "InstanceGone"}, {normal, "Pending"}}},
+		{"a message alone", statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", ""),
+			statusWith(proxy.Ready, proxy.Provisioned, proxy.True, "Created", "Word: any text"), nil},
 		{"it is well again", statusWith(proxy.Unhealthy, proxy.Healthy, proxy.False, "ProbeFailed", "a"),
-			statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", ""), []news{{normal, "Ready", "it is Ready, and was Unhealthy"}}},
+			statusWith(proxy.Ready, proxy.Healthy, proxy.True, "ProbeSucceeded", ""), [][2]string{{normal, "Ready"}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if diff := cmp.Diff(c.want, newsOf(c.was, c.now), cmp.AllowUnexported(news{})); diff != "" {
+			var got [][2]string
+			for _, e := range statusEvents(c.was, c.now) {
+				got = append(got, [2]string{e.kind, e.reason})
+				for _, condition := range c.now.Conditions {
+					if e.reason == condition.Reason && e.reason != string(c.now.Phase) && !strings.Contains(e.message, condition.Message) {
+						t.Errorf("the Event %q omits the message of its condition", e.message)
+					}
+				}
+			}
+			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
 		})
@@ -94,8 +91,9 @@ func TestEvents(t *testing.T) {
 		p.Status.Phase = phase
 		p, _ = must(t)(s.UpdateStatus(t.Context(), p))
 	}
+	s.Warn(p, "UnknownProvider")
 	var reasons []string
-	until(t, "both events are there", func() bool {
+	until(t, "all events are there", func() bool {
 		reasons = nil
 		list, err := s.core.Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
 		if err != nil {
@@ -107,10 +105,10 @@ func TestEvents(t *testing.T) {
 			}
 			reasons = append(reasons, e.Reason)
 		}
-		return len(reasons) == 2
+		return len(reasons) == 3
 	})
 	slices.Sort(reasons)
-	if want := []string{"Probing", "Ready"}; !slices.Equal(reasons, want) {
+	if want := []string{"Probing", "Ready", "UnknownProvider"}; !slices.Equal(reasons, want) {
 		t.Errorf("Events %v, want %v", reasons, want)
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Two fleets that see the same proxies, by mistake: each proxy is kept by one of them, and the other one makes nothing for it,
-// leases it to nobody and takes nothing of it for an orphan.
+// does not lease it and takes nothing of it for an orphan.
 func TestTwoFleets(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -47,15 +47,15 @@ func TestTwoFleets(t *testing.T) {
 		t.Errorf("it is said %d times:\n%s", n, log)
 	}
 
-	// Somebody gives it away. The next fleet marks it before it makes anything, and then the earlier one has it no more.
+	// An operator gives it away. The next fleet marks it before it makes anything, and then the earlier one has it no more.
 	p = giveAway(t, ours, theirs, p)
 	if p.Finalizer {
 		t.Error("the other one takes the finalizer for its own, and will not mark the proxy")
 	}
 	p.Finalizer = true
 	p, _ = must(t)(theirs.UpdateMeta(t.Context(), p))
-	if o := theirs.recent.get(key("a")); !p.Finalizer || o.keeper() != "theirs" || !cmp.Equal(o.Finalizers, []string{proxy.FinalizerName}) {
-		t.Errorf("its keeper is %q, its finalizers are %v", o.keeper(), o.Finalizers)
+	if o := theirs.recent.get(key("a")); !p.Finalizer || o.owner() != "theirs" || !cmp.Equal(o.Finalizers, []string{proxy.FinalizerName}) {
+		t.Errorf("its keeper is %q, its finalizers are %v", o.owner(), o.Finalizers)
 	}
 	until(t, "the earlier one does not see it", func() bool {
 		_, err := ours.Get(t.Context(), key("a"))
@@ -72,7 +72,7 @@ func TestTwoFleets(t *testing.T) {
 		return p.Deleting
 	})
 	if !p.Finalizer {
-		t.Error("nobody takes the finalizer away")
+		t.Error("the finalizer is not removed")
 	}
 	p.Finalizer = false
 	must(t)(ours.UpdateMeta(t.Context(), p))

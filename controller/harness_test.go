@@ -222,7 +222,7 @@ func (d *declarer) put(ctx context.Context, k proxy.Key, to proxy.Declaration, s
 	case err != nil:
 		return nil, err
 	}
-	o, was := understood(w), d.note(w.UID)
+	o, was := decodeObject(w), d.note(w.UID)
 	switch {
 	case o.DeletionTimestamp != nil:
 		return nil, proxy.ErrTerminating
@@ -242,7 +242,7 @@ func (d *declarer) put(ctx context.Context, k proxy.Key, to proxy.Declaration, s
 	if err := d.proxies.Put().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Body(w).Do(ctx).Into(next); err != nil {
 		return nil, err
 	}
-	return understood(next).record(""), nil
+	return decodeObject(next).record(""), nil
 }
 
 func (d *declarer) create(ctx context.Context, k proxy.Key, to proxy.Declaration, source string) (*proxy.Proxy, error) {
@@ -254,7 +254,7 @@ func (d *declarer) create(ctx context.Context, k proxy.Key, to proxy.Declaration
 		return nil, err
 	}
 	d.keep(made.UID, note{source, maps.Clone(to.Annotations)})
-	return understood(made).record(""), nil
+	return decodeObject(made).record(""), nil
 }
 
 // redeclared returns what annotations become by a declaration.

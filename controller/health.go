@@ -36,7 +36,7 @@ type HealthConfig struct {
 	Fleet string
 	// Timeout bounds each request. Defaults to 10s.
 	Timeout time.Duration
-	// Logger hears of providers that cannot have an object, or whose object is another fleet's. Defaults to one that discards.
+	// Logger gets warnings about providers that cannot have an object, or whose object is another fleet's. Defaults to none.
 	Logger *slog.Logger
 }
 
@@ -47,7 +47,7 @@ type HealthWriter struct {
 	client rest.Interface
 
 	mu     sync.Mutex
-	unseen map[string]bool // providers of which it was said that they have no object
+	warned map[string]bool // providers without an object that were logged
 }
 
 var _ monitor.Sink = (*HealthWriter)(nil)
@@ -67,7 +67,7 @@ func NewHealthWriter(cfg HealthConfig) (*HealthWriter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("health writer: REST: %w", err)
 	}
-	w := &HealthWriter{cfg: cfg, unseen: map[string]bool{}}
+	w := &HealthWriter{cfg: cfg, warned: map[string]bool{}}
 	if w.client, err = groupClient(cfg.REST, client, scheme); err != nil {
 		return nil, fmt.Errorf("health writer: REST: %w", err)
 	}
@@ -94,18 +94,18 @@ func (w *HealthWriter) Prune(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// foreign says whether an object is another fleet's.
+// foreign reports whether an object is another fleet's.
 func (w *HealthWriter) foreign(h *v1alpha1.ProviderHealth) bool {
-	keeper := h.Annotations[FleetAnnotation]
-	return w.cfg.Fleet != "" && keeper != "" && keeper != w.cfg.Fleet
+	owner := h.Annotations[FleetAnnotation]
+	return w.cfg.Fleet != "" && owner != "" && owner != w.cfg.Fleet
 }
 
-// unmarked says whether a HealthWriter of an earlier release made an object, for nobody knows which fleet.
+// unmarked reports whether an earlier release created the object, without naming its fleet.
 func (w *HealthWriter) unmarked(h *v1alpha1.ProviderHealth) bool {
 	return w.cfg.Fleet != "" && h.Annotations[FleetAnnotation] == "" && h.Labels[managedBy] == component
 }
 
-// remove deletes an object, and not one that somebody made in its place.
+// remove deletes an object, but not a successor with the same name.
 func (w *HealthWriter) remove(ctx context.Context, h *v1alpha1.ProviderHealth) error {
 	err := w.send(ctx, w.client.Delete().Name(h.Name).Body(metav1.NewPreconditionDeleteOptions(string(h.UID))), nil)
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
@@ -117,7 +117,7 @@ func (w *HealthWriter) remove(ctx context.Context, h *v1alpha1.ProviderHealth) e
 // Report writes the status of one provider: an uncached read, the object if there is none, and one patch. Where the object is
 // another fleet's, it says so once in the log, and is no failure.
 func (w *HealthWriter) Report(ctx context.Context, r monitor.Result) error {
-	if !r.CanCheck || r.Checked.IsZero() || !w.named(ctx, r.Provider) {
+	if !r.CanCheck || r.Checked.IsZero() || !w.validName(ctx, r.Provider) {
 		return nil
 	}
 	h, err := w.object(ctx, r.Provider)
@@ -125,8 +125,8 @@ func (w *HealthWriter) Report(ctx context.Context, r monitor.Result) error {
 		return fmt.Errorf("ProviderHealth %s: %w", r.Provider, err)
 	}
 	if w.foreign(h) {
-		if w.first(r.Provider) {
-			w.cfg.Logger.WarnContext(ctx, "provider has no ProviderHealth, for that of its name is another fleet's: give one of the two providers another name, or delete the object if that fleet is gone",
+		if w.firstWarning(r.Provider) {
+			w.cfg.Logger.WarnContext(ctx, "provider has no ProviderHealth, because the one of that name is another fleet's: give one of the two providers another name, or delete the object if that fleet is gone",
 				"provider", r.Provider, "keeper", h.Annotations[FleetAnnotation], "fleet", w.cfg.Fleet)
 		}
 		return nil
@@ -154,7 +154,7 @@ func (w *HealthWriter) object(ctx context.Context, name string) (*v1alpha1.Provi
 		return h, err
 	}
 	if h, err = w.create(ctx, name); apierrors.IsAlreadyExists(err) {
-		return w.read(ctx, name) // somebody was faster
+		return w.read(ctx, name) // another writer created it
 	}
 	return h, err
 }
@@ -172,24 +172,24 @@ func (w *HealthWriter) create(ctx context.Context, name string) (*v1alpha1.Provi
 	return h, w.send(ctx, w.client.Post().Body(h), nil)
 }
 
-// named says whether a provider can have an object, and says so once if it cannot.
-func (w *HealthWriter) named(ctx context.Context, name string) bool {
+// validName reports whether a provider's name is a valid name for an object, and warns once if it is not.
+func (w *HealthWriter) validName(ctx context.Context, name string) bool {
 	problems := validation.IsDNS1123Subdomain(name)
 	if len(problems) == 0 {
 		return true
 	}
-	if w.first(name) {
-		w.cfg.Logger.WarnContext(ctx, "provider has no ProviderHealth, for its name is not one of an object", "provider", name, "err", problems[0])
+	if w.firstWarning(name) {
+		w.cfg.Logger.WarnContext(ctx, "provider has no ProviderHealth, because its name is not valid for an object", "provider", name, "err", problems[0])
 	}
 	return false
 }
 
-// first says whether it is to be said now that a provider has no object: once.
-func (w *HealthWriter) first(name string) bool {
+// firstWarning reports whether this is the first warning about a provider.
+func (w *HealthWriter) firstWarning(name string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	said := w.unseen[name]
-	w.unseen[name] = true
+	said := w.warned[name]
+	w.warned[name] = true
 	return !said
 }
 

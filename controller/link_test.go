@@ -159,7 +159,7 @@ func (h heldUp) Write(b []byte) (int, error) {
 // answers has the link answer requests itself where f does.
 func (l *link) answers(f func(http.ResponseWriter, *http.Request) bool) { l.tamper.Store(&f) }
 
-// lose sends a request on, and its answer to nobody.
+// lose sends a request on, and drops its answer.
 func (l *link) lose(r *http.Request) {
 	l.forward.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)

@@ -73,8 +73,8 @@ type object struct {
 	unreadable, statusUnreadable, invalid error
 }
 
-// understood makes an object of what the API server sent.
-func understood(w *wire) *object {
+// decodeObject decodes and validates what the API server sent.
+func decodeObject(w *wire) *object {
 	o := &object{ObjectMeta: w.ObjectMeta}
 	o.ManagedFields = nil
 	if _, ok := o.Annotations[corev1.LastAppliedConfigAnnotation]; ok { // kubectl's own copy of the spec
@@ -101,22 +101,22 @@ func decode(raw json.RawMessage, into any) error {
 
 func (o *object) key() proxy.Key { return proxy.Key{Namespace: o.Namespace, Name: o.Name} }
 
-// finalizer says whether the fleet's own is there.
+// finalizer reports whether the object has the fleet's finalizer.
 func (o *object) finalizer() bool { return slices.Contains(o.Finalizers, proxy.FinalizerName) }
 
-// keeper is the fleet that keeps the proxy, as the object says, or "".
-func (o *object) keeper() string { return o.Annotations[FleetAnnotation] }
+// owner returns the fleet that the annotation names, or "".
+func (o *object) owner() string { return o.Annotations[FleetAnnotation] }
 
-// keptBy says whether the finalizer is a fleet's: it comes with the fleet's mark, and one without was left by a fleet that gave the
-// proxy away. While the object goes no mark is asked for, so that whoever sees it takes the finalizer away in the end.
-func (o *object) keptBy(fleet string) bool {
-	return o.finalizer() && (fleet == "" || o.keeper() == fleet || o.DeletionTimestamp != nil)
+// ownedBy reports whether the finalizer belongs to a fleet. A finalizer without the annotation was left by a fleet that gave the
+// proxy away. During a deletion it belongs to any fleet, so that it is removed eventually.
+func (o *object) ownedBy(fleet string) bool {
+	return o.finalizer() && (fleet == "" || o.owner() == fleet || o.DeletionTimestamp != nil)
 }
 
-// removed says whether an object that was just written is gone by that: nothing keeps it any more.
+// removed reports whether the write that returned o removed the object.
 func (o *object) removed() bool { return o.DeletionTimestamp != nil && len(o.Finalizers) == 0 }
 
-// problem says why nobody can work with the object. For a deletion its status is enough.
+// problem returns why the object is unusable, or nil. A deletion needs only the status.
 func (o *object) problem() error {
 	if o.DeletionTimestamp != nil {
 		return o.statusUnreadable
@@ -128,14 +128,14 @@ func (o *object) problem() error {
 func (o *object) record(fleet string) *proxy.Proxy {
 	p := &proxy.Proxy{
 		Key: o.key(), UID: string(o.UID), Created: proxy.At(o.CreationTimestamp.Time), Generation: o.Generation,
-		Version: o.ResourceVersion, Deleting: o.DeletionTimestamp != nil, Finalizer: o.keptBy(fleet),
+		Version: o.ResourceVersion, Deleting: o.DeletionTimestamp != nil, Finalizer: o.ownedBy(fleet),
 		Annotations: maps.Clone(o.Annotations), Spec: o.spec.Canonical(), Status: o.status.Clone(),
 	}
 	if p.Deleting {
-		p.Generation-- // the mark counts as an edit there
+		p.Generation-- // Kubernetes counts the deletion as an edit
 	}
 	if p.Spec.Mode == proxy.External && p.Spec.Endpoint == nil {
-		p.Spec.Endpoint = &proxy.Endpoint{} // it is invalid, and shall harm nobody who looks at it
+		p.Spec.Endpoint = &proxy.Endpoint{} // invalid, but readers must not meet a nil pointer
 	}
 	return p
 }

@@ -13,12 +13,12 @@ import (
 // patch is a JSON merge patch.
 type patch = map[string]any
 
-// metaPatch changes the finalizer and annotations of an object to those of p, which a fleet has read. What others keep there is not
-// in it. With the finalizer comes the mark of the fleet, if it has a name, also where an earlier fleet left its finalizer.
+// metaPatch changes the finalizer and annotations of an object to those of p, and leaves those of other writers alone. Taking the
+// finalizer, even one that an earlier fleet left, also sets [FleetAnnotation].
 func metaPatch(o *object, p *proxy.Proxy, fleet string) (patch, error) {
 	meta := patch{}
 	changed := changes(anyMap(o.Annotations), anyMap(p.Annotations))
-	takes, leaves := p.Finalizer && !o.keptBy(fleet), !p.Finalizer && o.keptBy(fleet)
+	takes, leaves := p.Finalizer && !o.ownedBy(fleet), !p.Finalizer && o.ownedBy(fleet)
 	if takes && fleet != "" {
 		changed[FleetAnnotation] = fleet
 	}
@@ -31,7 +31,7 @@ func metaPatch(o *object, p *proxy.Proxy, fleet string) (patch, error) {
 	case leaves:
 		meta["finalizers"] = slices.DeleteFunc(slices.Clone(o.Finalizers), func(f string) bool { return f == proxy.FinalizerName })
 	}
-	return patch{"metadata": compared(o, meta)}, nil
+	return patch{"metadata": withPreconditions(o, meta)}, nil
 }
 
 // statusPatch changes the status of an object to that of p. A PUT would lose fields that a newer release wrote.
@@ -44,15 +44,15 @@ func statusPatch(o *object, p *proxy.Proxy) (patch, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := patch{"metadata": compared(o, patch{})}
+	body := patch{"metadata": withPreconditions(o, patch{})}
 	if changed := changes(from, to); len(changed) > 0 {
 		body["status"] = changed
 	}
 	return body, nil
 }
 
-// compared adds to the metadata of a patch what makes the API server refuse it unless the object is still this one.
-func compared(o *object, meta patch) patch {
+// withPreconditions adds UID and version to the metadata of a patch, so that the API server refuses it if the object has changed.
+func withPreconditions(o *object, meta patch) patch {
 	meta["uid"], meta["resourceVersion"] = o.UID, o.ResourceVersion
 	return meta
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// recent puts the answers that the API server gave to this process before what the cache has not shown yet, so that no read
-// goes back behind a write. An answer is forgotten as soon as the cache has caught up with it.
+// recent overlays the cache with responses of the API server, so that a read is never older than a write of this process. It
+// drops a response once the cache has caught up.
 type recent struct {
 	cache cache.Indexer // of *object
 
@@ -45,14 +45,14 @@ func (r *recent) remember(k proxy.Key, a answer) {
 		return // answers to concurrent requests may come in any order
 	}
 	r.answers[k] = a
-	r.look(k)
+	r.getLocked(k)
 }
 
 // get returns the newest that is known of a key, nil when there is no object.
 func (r *recent) get(k proxy.Key) *object {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.look(k)
+	return r.getLocked(k)
 }
 
 // list returns the newest that is known of all keys.
@@ -67,15 +67,15 @@ func (r *recent) list() []*object {
 		}
 	}
 	for k := range r.answers {
-		if o := r.look(k); o != nil {
+		if o := r.getLocked(k); o != nil {
 			all = append(all, o)
 		}
 	}
 	return all
 }
 
-// look is get with the lock held.
-func (r *recent) look(k proxy.Key) *object {
+// getLocked is get with the lock held.
+func (r *recent) getLocked(k proxy.Key) *object {
 	a, ok := r.answers[k]
 	seen := r.cache.LastStoreSyncResourceVersion() // before the object: it is no older
 	var cached *object
@@ -89,7 +89,7 @@ func (r *recent) look(k proxy.Key) *object {
 	return cached
 }
 
-// overtaken says whether a cache that holds this, and has seen everything up to a version, knows as much as the answer.
+// overtaken reports whether the cache, which holds cached and has seen all versions up to seen, is as new as the answer.
 func (a answer) overtaken(cached *object, seen string) bool {
 	switch {
 	case cached == nil:
@@ -100,7 +100,7 @@ func (a answer) overtaken(cached *object, seen string) bool {
 	return reached(cached.ResourceVersion, a.version)
 }
 
-// reached says whether a version is no older than another one. What cannot be compared is so only when it is the same.
+// reached reports whether version is at least other. Versions that cannot be ordered must be equal.
 func reached(version, other string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, other)
 	if err != nil {

@@ -22,7 +22,7 @@ type sealed struct {
 func seal(item any) (any, error) {
 	s, ok := item.(*corev1.Secret)
 	if !ok {
-		return item, nil // it is sealed already, or says that one is gone
+		return item, nil // already sealed, or a tombstone
 	}
 	c := &sealed{Secret: proxy.Secret{Labels: s.Labels, Data: make(map[string]secret.Text, len(s.Data))}}
 	c.Name, c.Namespace, c.UID, c.ResourceVersion = s.Name, s.Namespace, s.UID, s.ResourceVersion

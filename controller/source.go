@@ -14,11 +14,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// source keeps a cache like what the API server has of one kind of objects, as long as it runs.
+// source keeps a cache of one kind of objects in sync with the API server.
 type source struct {
 	what     string
 	informer cache.SharedIndexInformer
-	trouble  *trouble
+	failures *failureLog
 }
 
 // sourceConfig is what a [source] is made of.
@@ -32,11 +32,11 @@ type sourceConfig struct {
 	keep      cache.TransformFunc // makes what is kept of what came
 	indexers  cache.Indexers
 	timeout   time.Duration
-	trouble   *trouble
+	failures  *failureLog
 }
 
 func newSource(c sourceConfig) (*source, error) {
-	s := &source{what: c.what, trouble: c.trouble}
+	s := &source{what: c.what, failures: c.failures}
 	s.informer = cache.NewSharedIndexInformerWithOptions(s.requests(c), c.example, cache.SharedIndexInformerOptions{Indexers: c.indexers})
 	quiet := func(context.Context, *cache.Reflector, error) {} // requests that fail are logged where they are made
 	return s, errors.Join(s.informer.SetTransform(c.keep), s.informer.SetWatchErrorHandlerWithContext(quiet))
@@ -55,33 +55,33 @@ func (s *source) requests(c sourceConfig) cache.ListerWatcher {
 			limited, cancel := context.WithTimeout(ctx, c.timeout)
 			defer cancel()
 			list, err := request(&options).Do(limited).Get()
-			return list, s.told(ctx, err)
+			return list, s.logResult(ctx, err)
 		},
 		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 			options.Watch = true
 			stream, err := request(&options).Watch(ctx)
-			return stream, s.told(ctx, err)
+			return stream, s.logResult(ctx, err)
 		},
 	}
 }
 
-// told notes how a request ended, and returns its error. One that asked for what is too old says nothing: a list follows.
-func (s *source) told(ctx context.Context, err error) error {
+// logResult logs the result of a request, and returns its error. An expired version is no failure: a new list follows.
+func (s *source) logResult(ctx context.Context, err error) error {
 	if apierrors.IsNotFound(err) {
 		err = fmt.Errorf("%w: the CRDs are missing: proxyfleet crds | kubectl apply --server-side -f -", err)
 	}
 	if ctx.Err() == nil && !apierrors.IsResourceExpired(err) && !apierrors.IsGone(err) {
-		s.trouble.told(ctx, s.what, err)
+		s.failures.logResult(ctx, s.what, err)
 	}
 	return err
 }
 
-// ready says why the cache is not filled yet, or nil.
+// ready returns why the cache is not filled yet, or nil.
 func (s *source) ready() error {
 	if s.informer.HasSynced() {
 		return nil
 	}
-	if err := s.trouble.last(s.what); err != nil {
+	if err := s.failures.last(s.what); err != nil {
 		return fmt.Errorf("%s cannot be read: %w", s.what, err)
 	}
 	return fmt.Errorf("%s are not read yet", s.what)

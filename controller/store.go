@@ -40,7 +40,7 @@ type Store struct {
 
 	mu       sync.Mutex
 	started  bool
-	shared   bool // it was said that another fleet keeps proxies here too
+	shared   bool // the warning about another fleet was logged
 	watchers map[*watcher]bool
 }
 
@@ -84,12 +84,12 @@ func groupClient(cfg *rest.Config, client *http.Client, scheme *runtime.Scheme) 
 	return rest.RESTClientForConfigAndClient(c, client)
 }
 
-// follow makes the caches, and has the watches told of what changes in them.
+// follow creates the caches and connects them to the watchers.
 func (s *Store) follow() error {
 	var err error
 	c := sourceConfig{what: "Proxies", client: s.proxies, resource: "proxies", namespace: s.cfg.Namespace, example: &wire{}, keep: keepObject,
 		indexers: cache.Indexers{bySecret: func(item any) ([]string, error) { return item.(*object).secrets(), nil }},
-		timeout:  s.cfg.Timeout, trouble: newTrouble(s.cfg.Logger, "Proxies and Secrets")}
+		timeout:  s.cfg.Timeout, failures: newFailureLog(s.cfg.Logger, "Proxies and Secrets")}
 	if s.objects, err = newSource(c); err != nil {
 		return err
 	}
@@ -114,16 +114,16 @@ func (s *Store) follow() error {
 
 func keepObject(item any) (any, error) {
 	if w, ok := item.(*wire); ok {
-		return understood(w), nil
+		return decodeObject(w), nil
 	}
-	return item, nil // it is understood already, or says that one is gone
+	return item, nil // already decoded, or a tombstone
 }
 
 // sources are all caches.
 func (s *Store) sources() []*source { return append([]*source{s.objects}, s.secrets...) }
 
-// Run keeps the caches like the cluster until ctx ends; it returns nil then. While the API server cannot be reached, or refuses,
-// it keeps trying, and Ready says why. A store runs once.
+// Run keeps the caches in sync with the cluster until ctx ends, and then returns nil. It retries failed requests; Ready returns
+// their errors. Run is called once.
 func (s *Store) Run(ctx context.Context) error {
 	s.mu.Lock()
 	started := s.started
@@ -133,7 +133,7 @@ func (s *Store) Run(ctx context.Context) error {
 		return errors.New("controller: the store runs already, or has run")
 	}
 	defer close(s.ended)
-	ctx = klog.NewContext(ctx, klog.New(nil)) // client-go says much, and what matters is said by sources
+	ctx = klog.NewContext(ctx, klog.New(nil)) // silence client-go: the sources log what matters
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { s.events.run(ctx, s.core, s.cfg.Timeout) })
@@ -144,8 +144,8 @@ func (s *Store) Run(ctx context.Context) error {
 	return nil
 }
 
-// Ready says why the store cannot answer yet: what it has not read, and why. Once it has read everything it is nil, also while
-// the API server cannot be reached: then the store answers what it knows, and its writes fail.
+// Ready returns why the caches are not filled yet. Once they are, it returns nil even if the API server is unreachable: reads are
+// then served from the caches, and writes fail.
 func (s *Store) Ready() error {
 	var problems []error
 	for _, source := range s.sources() {
@@ -175,7 +175,7 @@ func (s *Store) Synced(ctx context.Context) error {
 
 var errEnded = errors.New("the store does not run any more")
 
-// Restricted says whether the store shows only some of the proxies: those of one namespace.
+// Restricted reports whether the store shows only some of the proxies: those of one namespace.
 func (s *Store) Restricted() bool { return s.cfg.Namespace != "" }
 
 // Get returns a record out of the cache, or as this store knows it from a later answer of the API server. A Proxy object that
@@ -194,10 +194,10 @@ func (s *Store) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 	return o.record(s.cfg.Fleet), nil
 }
 
-// foreign says whether another fleet keeps an object.
+// foreign reports whether another fleet keeps an object.
 func (s *Store) foreign(o *object) bool {
-	keeper := o.keeper()
-	return s.cfg.Fleet != "" && keeper != "" && keeper != s.cfg.Fleet
+	owner := o.owner()
+	return s.cfg.Fleet != "" && owner != "" && owner != s.cfg.Fleet
 }
 
 // List returns all records as Get has them. Objects that cannot be understood are left out.
@@ -216,8 +216,8 @@ func (s *Store) List(context.Context) ([]*proxy.Proxy, error) {
 	return all, nil
 }
 
-// Inputs resolves what the spec of p refers to. A spec that the API server let pass and [proxy.Validate] refuses is an
-// [proxy.InputError] too: nothing is made of it, and what runs goes on.
+// Inputs resolves what the spec of p refers to. A spec that the API server accepted and [proxy.Validate] refuses is also a
+// [proxy.InputError], so a running instance stays and no other is created.
 func (s *Store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
 	if err := s.Ready(); err != nil {
 		return proxy.Inputs{}, err
@@ -231,13 +231,13 @@ func (s *Store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error
 // InvalidSpec is the reason of the condition Resolved of a proxy whose spec is not valid, though the API server took it.
 const InvalidSpec = "InvalidSpec"
 
-// pageSize is how many objects a page of a list has, and lists how often one is begun anew that expired under way.
+// pageSize is how many objects a page of a list has, and lists how often a list is tried if its version expires.
 const (
 	pageSize = 500
 	lists    = 3
 )
 
-// Live asks the API server for all proxies, page by page. Those of other fleets are there too: what has their UID is no orphan.
+// Live lists all proxies at the API server, page by page. It includes those of other fleets: their instances are not orphans.
 func (s *Store) Live(ctx context.Context) (map[string]proxy.Held, error) {
 	var all []*object
 	var version string
@@ -258,7 +258,7 @@ func (s *Store) Live(ctx context.Context) (map[string]proxy.Held, error) {
 			err = fmt.Errorf("its status has format %d, and this release knows up to %d", o.status.Format, proxy.StatusFormat)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%v cannot be understood, and nobody knows which instance it has: %w", o.key(), err)
+			return nil, fmt.Errorf("%v cannot be understood, so its instance is unknown: %w", o.key(), err)
 		}
 		live[string(o.UID)] = proxy.HeldBy(o.record(s.cfg.Fleet))
 	}
@@ -275,13 +275,13 @@ func (s *Store) list(ctx context.Context) (all []*object, version string, err er
 		err := s.proxies.Get().Namespace(s.cfg.Namespace).Resource("proxies").VersionedParams(&options, metav1.ParameterCodec).Do(limited).Into(page)
 		cancel()
 		if err == nil && page.ResourceVersion == "" {
-			err = errStranger
+			err = errUnexpectedAnswer
 		}
 		if err != nil {
 			return nil, "", err
 		}
 		for i := range page.Items {
-			all = append(all, understood(&page.Items[i]))
+			all = append(all, decodeObject(&page.Items[i]))
 		}
 		if options.Continue = page.Continue; options.Continue == "" {
 			return all, page.ResourceVersion, nil
@@ -289,7 +289,7 @@ func (s *Store) list(ctx context.Context) (all []*object, version string, err er
 	}
 }
 
-// noteAll has later reads not go behind a list of all objects.
+// noteAll ensures that later reads are no older than a list of all objects.
 func (s *Store) noteAll(all []*object, version string) {
 	if !s.objects.informer.HasSynced() {
 		return // there are no reads yet

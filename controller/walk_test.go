@@ -187,7 +187,7 @@ func (h *history) settled() error {
 	return nil
 }
 
-// well finds everybody healthy.
+// well finds every proxy healthy.
 type well struct{}
 
 func (well) Snapshot(string, string) (health.Snapshot, bool) {
@@ -210,7 +210,7 @@ type built struct {
 	machineType string
 }
 
-// wantedBy says whether a record asks for exactly this instance.
+// wantedBy reports whether a record asks for exactly this instance.
 func (b *built) wantedBy(p *proxy.Proxy) bool {
 	return !p.Deleting && p.UID == b.Marks.UID && b.machineType == p.Spec.Placement.MachineType && b.ID == p.Spec.Placement.Zone+"/"+provider.Name("walk", p.UID)
 }
@@ -281,7 +281,7 @@ func (l *lab) Delete(_ context.Context, r provider.Ref) error {
 	})
 }
 
-// judge looks at who wants an instance that is being deleted. Nobody edits while a pass is under way.
+// judge looks at who wants an instance that is being deleted. No edit happens while a pass is under way.
 func (l *lab) judge(b *built) {
 	all, _, err := l.people.list(l.t.Context())
 	if err != nil {

@@ -26,12 +26,12 @@ func (s *Store) Watch(ctx context.Context, fn func(proxy.Key)) error {
 	return w.deliver(ctx, s.ended, fn)
 }
 
-// proxyChanged tells of an object in the cache that changed.
+// proxyChanged notifies the watchers of a changed object.
 func (s *Store) proxyChanged(key string, now any) {
 	if o, ok := now.(*object); ok {
 		switch err := o.problem(); {
 		case s.foreign(o):
-			s.leave(o)
+			s.warnOtherFleet(o)
 		case err != nil:
 			s.cfg.Logger.Warn("a Proxy object cannot be understood, and nothing is done about it", "proxy", key, "err", err)
 		}
@@ -40,18 +40,18 @@ func (s *Store) proxyChanged(key string, now any) {
 	s.touch(proxy.Key{Namespace: namespace, Name: name})
 }
 
-// leave says, once, that there are proxies of another fleet.
-func (s *Store) leave(o *object) {
+// warnOtherFleet warns, once, that another fleet owns proxies here.
+func (s *Store) warnOtherFleet(o *object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.shared {
 		s.shared = true
 		s.cfg.Logger.Warn("another fleet keeps proxies here, and they are left alone: is it this one, under an earlier identity?",
-			"proxy", o.key(), "keeper", o.keeper(), "fleet", s.cfg.Fleet)
+			"proxy", o.key(), "keeper", o.owner(), "fleet", s.cfg.Fleet)
 	}
 }
 
-// secretChanged tells of the proxies that refer to a Secret that changed.
+// secretChanged notifies the watchers of the proxies that refer to a changed Secret.
 func (s *Store) secretChanged(key string, _ any) {
 	items, err := s.objects.informer.GetIndexer().ByIndex(bySecret, key)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Store) detach(w *watcher) {
 	delete(s.watchers, w)
 }
 
-// touch tells all watchers of a key.
+// touch queues a key for all watchers.
 func (s *Store) touch(k proxy.Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

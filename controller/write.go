@@ -23,19 +23,19 @@ func (s *Store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, e
 	return now.record(s.cfg.Fleet), nil
 }
 
-// UpdateStatus writes the status, and an Event where it says something new.
+// UpdateStatus writes the status, and Events for a new phase or reason.
 func (s *Store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 	was, now, err := s.update(ctx, p, "status", statusPatch)
 	if err != nil {
 		return nil, err
 	}
-	s.events.tell(was, now)
-	return now.record(s.cfg.Fleet), nil
+	stored := now.record(s.cfg.Fleet)
+	s.events.emit(stored, statusEvents(was.status, now.status)...)
+	return stored, nil
 }
 
-// update patches the object that p was read from, and returns it as it was and as it is stored then. The patch is sent also
-// when it changes nothing: so the versions are compared where the objects are. After a conflict the object is read, so that a
-// cache that hears nothing makes nobody try again for ever.
+// update patches the object that p was read from, and returns it before and after. Even an empty patch is sent, so that the API
+// server compares the version. After a conflict it reads the object, so that a stalled cache does not cause endless retries.
 func (s *Store) update(ctx context.Context, p *proxy.Proxy, subresource string, change func(*object, *proxy.Proxy) (patch, error)) (was, now *object, err error) {
 	if was, err = s.base(ctx, p); err == nil {
 		var body patch
@@ -70,7 +70,7 @@ func (s *Store) base(ctx context.Context, p *proxy.Proxy) (*object, error) {
 	return o, nil
 }
 
-// refresh has later reads not go behind what is stored now. That it fails is no matter: the cache may still catch up.
+// refresh ensures that later reads are no older than the stored object. It ignores errors: the cache may still catch up.
 func (s *Store) refresh(ctx context.Context, k proxy.Key) {
 	if o, err := s.read(ctx, k); err == nil {
 		s.recent.note(o)
@@ -82,7 +82,7 @@ func (s *Store) read(ctx context.Context, k proxy.Key) (*object, error) {
 	return s.send(ctx, k, s.proxies.Get().Namespace(k.Namespace).Resource("proxies").Name(k.Name))
 }
 
-// patch sends a patch and takes over what it made.
+// patch sends a patch and remembers the result for later reads.
 func (s *Store) patch(ctx context.Context, k proxy.Key, subresource string, body patch) (*object, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -104,8 +104,8 @@ func (s *Store) patch(ctx context.Context, k proxy.Key, subresource string, body
 	return o, nil
 }
 
-// errStranger says that a request was answered with something else than it asked for: that proves nothing.
-var errStranger = errors.New("no answer of the Kubernetes API")
+// errUnexpectedAnswer means that a response did not hold the requested object. It proves nothing about that object.
+var errUnexpectedAnswer = errors.New("no answer of the Kubernetes API")
 
 // send sends a request whose answer is the object of that name.
 func (s *Store) send(ctx context.Context, k proxy.Key, r *rest.Request) (*object, error) {
@@ -113,17 +113,17 @@ func (s *Store) send(ctx context.Context, k proxy.Key, r *rest.Request) (*object
 	defer cancel()
 	w := &wire{}
 	if err := r.Do(limited).Into(w); err != nil {
-		return nil, translated(err)
+		return nil, storeError(err)
 	}
-	o := understood(w)
+	o := decodeObject(w)
 	if o.key() != k || o.UID == "" || o.ResourceVersion == "" {
-		return nil, errStranger
+		return nil, errUnexpectedAnswer
 	}
 	return o, nil
 }
 
-// translated is an error of the API server as the contract has it. That it knows no such kind of objects is none of those.
-func translated(err error) error {
+// storeError maps an error of the API server to those of [proxy.Store]. A missing CRD is not [proxy.ErrNotFound].
+func storeError(err error) error {
 	switch {
 	case apierrors.IsConflict(err):
 		return fmt.Errorf("%w: %w", proxy.ErrConflict, err)

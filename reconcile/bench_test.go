@@ -28,7 +28,7 @@ func BenchmarkReconcile(b *testing.B) {
 	for _, s := range specs {
 		b.Run(s.name, func(b *testing.B) {
 			store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: anyLogin{}})
-			r := &Reconciler{Fleet: "test", Store: store, Hasher: hasher, Intervals: Intervals{}.WithDefaults(), Health: everybodyHealthy{},
+			r := &Reconciler{Fleet: "test", Store: store, Hasher: hasher, Intervals: Intervals{}.WithDefaults(), Health: allHealthy{},
 				Providers: map[string]provider.Provider{"machines": &machines{made: map[string]provider.Instance{}}},
 				Logger:    slog.New(slog.DiscardHandler), Tracer: noop.NewTracerProvider().Tracer("")}
 			if _, err := store.Put(b.Context(), one, proxy.Declaration{Spec: s.spec}, "bench"); err != nil {

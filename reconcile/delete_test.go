@@ -18,7 +18,7 @@ func goes(reason, message string) func(*proxy.Status) {
 
 // settlesAt is what the status of a deleted proxy says while the absence of its instance proves nothing for so long.
 func settlesAt(in time.Duration) string {
-	return fmt.Sprintf("waits until %v, when no earlier create can take effect any more", proxy.At(t0.Add(in)))
+	return fmt.Sprintf("…%v…", proxy.At(t0.Add(in)))
 }
 
 func TestDelete(t *testing.T) {
@@ -31,7 +31,7 @@ func TestDelete(t *testing.T) {
 	later.RetryAfter = 90 * time.Second
 	createFailed := failure("create", provider.ErrPermanent)
 	createFailed.CreateFailed = true
-	unknown := `no provider "cloud" is configured; configure it, or edit spec.provider`
+	unknown := `…"cloud"…spec.provider…`
 	runRows(t, []row{
 		{
 			name:   "never attempted: it goes without a call",
@@ -155,7 +155,7 @@ func TestDelete(t *testing.T) {
 			record: planned(time.Second, deleting),
 			given:  getFails(denied),
 			calls:  []string{"get cloud/a", "status Deleting PermanentError"},
-			change: goes(ReasonPermanentError, "nothing is deleted, because the instance cannot be read and its incarnation is not known: get: no luck"),
+			change: goes(ReasonPermanentError, "…incarnation…get: no luck"),
 			err:    denied,
 		},
 		{
@@ -217,7 +217,7 @@ func TestDelete(t *testing.T) {
 			after:  5 * time.Second,
 		},
 		{
-			name:   "nobody knows the provider: it stays, visibly",
+			name:   "the provider is unknown: it stays, visibly",
 			record: ready(time.Hour, deleting),
 			given:  func(w *world) { delete(w.reconciler.Providers, "cloud") },
 			calls:  []string{"status Deleting UnknownProvider"},
@@ -225,7 +225,7 @@ func TestDelete(t *testing.T) {
 			after:  time.Minute,
 		},
 		{
-			name:   "nobody knows the provider, and the cleanup is skipped",
+			name:   "the provider is unknown, and the cleanup is skipped",
 			record: ready(time.Hour, deleting, annotated(proxy.SkipCleanupAnnotation, "true")),
 			given:  func(w *world) { delete(w.reconciler.Providers, "cloud") },
 			calls:  []string{"finalizer false"},

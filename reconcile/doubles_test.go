@@ -45,8 +45,8 @@ func (j *journal) take() []string {
 	return lines
 }
 
-// ledger is a store that notes its writes. A write that would change nothing is noted as "compare".
-type ledger struct {
+// journaledStore is a store that notes its writes. A write that would change nothing is noted as "compare".
+type journaledStore struct {
 	*proxy.Memory
 	journal *journal
 	inputs  func() (proxy.Inputs, error) // nil: what the references of the spec lead to
@@ -56,14 +56,14 @@ type ledger struct {
 	written []proxy.Status
 }
 
-func (l *ledger) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
+func (l *journaledStore) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
 	if l.inputs != nil {
 		return l.inputs()
 	}
 	return l.Memory.Inputs(ctx, p)
 }
 
-func (l *ledger) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
+func (l *journaledStore) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 	l.journal.note("finalizer %v", p.Finalizer)
 	if l.refuse != nil {
 		return nil, l.refuse
@@ -71,7 +71,7 @@ func (l *ledger) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, 
 	return l.Memory.UpdateMeta(ctx, p)
 }
 
-func (l *ledger) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
+func (l *journaledStore) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 	c, _ := p.Status.Condition(proxy.Provisioned)
 	if was, err := l.Get(ctx, p.Key); err == nil && was.Status.Equal(p.Status) {
 		l.journal.note("compare")
@@ -196,7 +196,7 @@ func (offering) Offered(string) bool { return true }
 // world is a reconciler with doubles for all that it knows.
 type world struct {
 	journal    *journal
-	store      *ledger
+	store      *journaledStore
 	cloud      *cloud // is configured as "cloud"
 	other      *cloud // is configured as "other"
 	reconciler *Reconciler
@@ -213,7 +213,7 @@ func newWorld(t testing.TB, records ...*proxy.Proxy) *world {
 	}
 	w := &world{
 		journal: j,
-		store:   &ledger{Memory: proxy.NewMemory(cfg), journal: j},
+		store:   &journaledStore{Memory: proxy.NewMemory(cfg), journal: j},
 		cloud:   &cloud{name: "cloud", journal: j},
 		other:   &cloud{name: "other", journal: j},
 	}
@@ -237,7 +237,7 @@ func (w *world) record(t testing.TB) *proxy.Proxy {
 	return p
 }
 
-// edit changes a spec as somebody else would.
+// edit changes a spec as another writer would.
 func (w *world) edit(t testing.TB, k proxy.Key, change func(*proxy.Spec)) {
 	t.Helper()
 	p, err := w.store.Get(t.Context(), k)

@@ -38,7 +38,7 @@ func TestHashGolden(t *testing.T) {
 	}
 }
 
-// shaping says of each field of a spec whether it shapes the instance. Whoever adds a field to the spec adds a row: a field
+// shaping says of each field of a spec whether it shapes the instance. Each new field of the spec needs a row: a field
 // that shapes the instance goes into the hash, for otherwise an edit of it would change nothing.
 var shaping = map[string]bool{
 	"Mode":                  false, // cannot be changed

@@ -25,7 +25,7 @@ type rolloutLimiter struct {
 const (
 	// The count is rebuilt from time to time, to include writes of another leader. The interval grows with the fleet, so that
 	// listing takes a constant share of the time.
-	resyncMin       = time.Second
+	resyncFloor     = time.Second
 	resyncPerRecord = 10 * time.Millisecond
 	// refusalAge is how long the text of a refusal is reused. Each change of it rewrites the status of every waiting proxy.
 	refusalAge = time.Minute
@@ -145,7 +145,7 @@ func (l *rolloutLimiter) resync(ctx context.Context, store proxy.Store) error {
 	for k, u := range l.permits {
 		l.count.set(k, u)
 	}
-	l.resyncAt = time.Now().Add(max(resyncMin, time.Duration(len(records))*resyncPerRecord))
+	l.resyncAt = time.Now().Add(max(resyncFloor, time.Duration(len(records))*resyncPerRecord))
 	return nil
 }
 

@@ -41,7 +41,7 @@ func TestLogOfCreate(t *testing.T) {
 	}{
 		{"made", made(func(*provider.Instance) {}), []string{"INFO instance created"}},
 		{"made by a cloud whose clock is behind", made(func(in *provider.Instance) { in.Created = t0.Add(-3 * time.Second) }), []string{"INFO instance created"}},
-		{"made nobody knows when", made(func(in *provider.Instance) { in.Created = time.Time{} }), []string{"INFO instance created"}},
+		{"made at an unknown time", made(func(in *provider.Instance) { in.Created = time.Time{} }), []string{"INFO instance created"}},
 		{"met: it is old", made(func(in *provider.Instance) { in.Created = t0.Add(-time.Minute) }), []string{"INFO instance met"}},
 		{"met: it is from other inputs", made(func(in *provider.Instance) { in.Marks.Hash = "v1-00" }), []string{"INFO instance met", "INFO instance deleted"}},
 		{"on its way", made(func(in *provider.Instance) { in.Incarnation = "" }), nil},

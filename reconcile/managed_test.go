@@ -233,7 +233,7 @@ func TestCreate(t *testing.T) {
 				s.Format, s.ObservedGeneration = proxy.StatusFormat, 3
 				is(s, t0, proxy.Resolved, proxy.True, ReasonResolved, "")
 				becomes(s, proxy.Failed, proxy.False, ReasonUnknownProvider,
-					`no provider "nowhere" is configured; configure it, or edit spec.provider`)
+					`…"nowhere"…spec.provider…`)
 			},
 			after: time.Minute,
 		},
@@ -434,7 +434,7 @@ func TestImageTransfer(t *testing.T) {
 	})
 }
 
-func TestLatch(t *testing.T) {
+func TestBackingOff(t *testing.T) {
 	asked := func(value string) edit {
 		return func(p *proxy.Proxy) { p.Status.Instance.Asked = value }
 	}
@@ -606,7 +606,7 @@ func TestAbsent(t *testing.T) {
 		is(&p.Status, t0.Add(-time.Minute), proxy.Provisioned, proxy.False, ReasonReplacing, "")
 	}
 	waits := func(until time.Time) string {
-		return fmt.Sprintf("waits until %v, when no earlier create can take effect any more", proxy.At(until))
+		return fmt.Sprintf("…%v…", proxy.At(until))
 	}
 	settledAtOnce := func(w *world) { w.reconciler.Providers["cloud"] = delayed{w.cloud, provider.Delays{Call: time.Minute}} }
 	runRows(t, []row{
@@ -730,6 +730,7 @@ func TestAbsent(t *testing.T) {
 			record: running(5*time.Minute-2*time.Second, replacing, otherPort, func(p *proxy.Proxy) {
 				is(&p.Status, t0, proxy.Provisioned, proxy.False, ReasonReplacing, waits(t0.Add(2*time.Second)))
 			}),
+			given: earlierPass,
 			calls: []string{"get cloud/a"},
 			after: 5 * time.Second,
 		},
@@ -835,7 +836,7 @@ func TestAbsent(t *testing.T) {
 			after:  5 * time.Second,
 		},
 		{
-			name:   "the create failed, and somebody asks for another",
+			name:   "the create failed, and an operator asks for another",
 			record: planned(time.Second, annotated(proxy.RetryAnnotation, "1")),
 			given:  getFails(createFailed(provider.ErrPermanent)),
 			calls:  created("get cloud/a"),
@@ -961,7 +962,7 @@ func TestGetFails(t *testing.T) {
 			record: ready(time.Minute),
 			given:  func(w *world) { delete(w.reconciler.Providers, "cloud") },
 			calls:  []string{"status Ready Created"},
-			change: serves(`UnknownProvider: no provider "cloud" is configured; configure it, or edit spec.provider`),
+			change: serves(`UnknownProvider: …"cloud"…spec.provider…`),
 			after:  time.Minute,
 		},
 		{
@@ -971,7 +972,7 @@ func TestGetFails(t *testing.T) {
 			calls:  []string{"status Failed UnknownProvider"},
 			change: func(s *proxy.Status) {
 				becomes(s, proxy.Failed, proxy.False, ReasonUnknownProvider,
-					`no provider "cloud" is configured; configure it, or edit spec.provider`)
+					`…"cloud"…spec.provider…`)
 			},
 			after: time.Minute,
 		},

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -81,9 +82,21 @@ func (r row) run(t *testing.T) {
 	if want.Instance.Retry == never && isJittered(p.Status.Instance.Retry.Std().Sub(p.Status.Instance.Planned.Std())) {
 		want.Instance.Retry = p.Status.Instance.Retry
 	}
-	if diff := cmp.Diff(want, p.Status); diff != "" {
+	if diff := diffStatus(want, p.Status); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}
+}
+
+// diffStatus compares two statuses. In a wanted message "…" matches any text, so that tests pin facts and not wording.
+func diffStatus(want, got proxy.Status) string {
+	want = want.Clone()
+	for i, c := range want.Conditions {
+		pattern := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(c.Message), "…", ".*") + "$")
+		if actual, _ := got.Condition(c.Type); pattern.MatchString(actual.Message) {
+			want.Conditions[i].Message = actual.Message
+		}
+	}
+	return cmp.Diff(want, got)
 }
 
 // never stands for an hour after planned, give or take a tenth.
@@ -186,9 +199,9 @@ var (
 	otherZone     edit = func(p *proxy.Proxy) { p.Spec.Placement.Zone = "b" } // another ID
 	otherProvider edit = func(p *proxy.Proxy) { p.Spec.Provider = "other" }   // another ID elsewhere
 	noProvider    edit = func(p *proxy.Proxy) { p.Spec.Provider = "nowhere" } // a typo
-	deleting      edit = func(p *proxy.Proxy) { p.Deleting = true }           // somebody deletes it
+	deleting      edit = func(p *proxy.Proxy) { p.Deleting = true }           // it is being deleted
 	proven        edit = func(p *proxy.Proxy) { forgotten(&p.Status) }        // its ID is known to be free
-	external      edit = func(p *proxy.Proxy) {                               // an endpoint that somebody else runs
+	external      edit = func(p *proxy.Proxy) {                               // an External endpoint
 		p.Spec = proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.9", Port: 3128}}.Canonical()
 	}
 	unfinalized edit = func(p *proxy.Proxy) { p.Finalizer = false }
@@ -283,6 +296,13 @@ func judged(s health.Snapshot) func(*world) {
 	return func(w *world) { w.reconciler.Health = verdict{"i-1", s} }
 }
 
+// earlierPass makes a pass, drops its calls from the journal, and lets a second go by.
+func earlierPass(w *world) {
+	_, _ = w.reconcile()
+	w.journal.take()
+	time.Sleep(time.Second)
+}
+
 func all(given ...func(*world)) func(*world) {
 	return func(w *world) {
 		for _, g := range given {
@@ -374,7 +394,7 @@ func TestReconcile(t *testing.T) {
 	})
 }
 
-// TestConflicts has somebody else be faster at every write that a pass makes: nothing is called after it, and the store
+// TestConflicts has another writer be faster at every write that a pass makes: nothing is called after it, and the store
 // keeps what the other wrote.
 func TestConflicts(t *testing.T) {
 	edited := func(p *proxy.Proxy) { p.Spec.Port = 8080 }
@@ -435,7 +455,7 @@ func TestCanceled(t *testing.T) {
 		{"as the contract says", true, &provider.Error{Op: "call", Class: provider.ErrCanceled, Err: context.Canceled}},
 		{"bare", true, context.Canceled},
 		{"as something else", true, failure("call", provider.ErrPermanent)},
-		{"though nobody gave up", false, &provider.Error{Op: "call", Class: provider.ErrCanceled, Err: context.Canceled}},
+		{"without a cancellation", false, &provider.Error{Op: "call", Class: provider.ErrCanceled, Err: context.Canceled}},
 	}
 	for name, record := range passes {
 		for _, answer := range answers {

@@ -16,27 +16,27 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// tape records what a Recorder hears.
-type tape struct {
+// testRecorder records what a Recorder hears.
+type testRecorder struct {
 	mu     sync.Mutex
 	passes []string
 	phases []string
 	ready  []string
 }
 
-func (r *tape) Reconciled(provider, outcome string, took time.Duration) {
+func (r *testRecorder) Reconciled(provider, outcome string, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.passes = append(r.passes, fmt.Sprintf("%q %s %v", provider, outcome, took))
 }
 
-func (r *tape) PhaseChanged(provider, from, to string) {
+func (r *testRecorder) PhaseChanged(provider, from, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.phases = append(r.phases, fmt.Sprintf("%q %s > %s", provider, from, to))
 }
 
-func (r *tape) BecameReady(provider string, took time.Duration) {
+func (r *testRecorder) BecameReady(provider string, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ready = append(r.ready, fmt.Sprintf("%q %v", provider, took))
@@ -73,7 +73,7 @@ func TestReconciledOutcomes(t *testing.T) {
 				return provider.Instance{}, failure("get", provider.ErrTransient)
 			}
 		}, []string{`"cloud" error 0s`}},
-		{"somebody else was faster", made(time.Minute), all(has(there(provider.Running, "i-1")), func(w *world) {
+		{"another writer was faster", made(time.Minute), all(has(there(provider.Running, "i-1")), func(w *world) {
 			w.store.refuse = proxy.ErrConflict
 		}), []string{`"cloud" conflict 0s`}},
 		{"the caller gives up", ready(time.Minute), all(has(there(provider.Running, "i-1")), took3s, func(w *world) {
@@ -86,7 +86,7 @@ func TestReconciledOutcomes(t *testing.T) {
 		}, []string{`"cloud" error 0s`}},
 		{"the provider is the one that has it", ready(time.Minute, otherProvider), has(there(provider.Running, "i-1")), []string{`"cloud" ok 0s`}},
 		{"an endpoint has none", outside(time.Minute), func(*world) {}, []string{`"" ok 0s`}},
-		{"a format that nobody here knows", ready(time.Minute, func(p *proxy.Proxy) { p.Status.Format = 99 }), func(*world) {}, []string{`"cloud" error 0s`}},
+		{"an unknown format", ready(time.Minute, func(p *proxy.Proxy) { p.Status.Format = 99 }), func(*world) {}, []string{`"cloud" error 0s`}},
 		{"the store cannot be read", ready(time.Minute), func(w *world) {
 			w.reconciler.Store = unreadable{w.store, t0.Add(time.Minute)}
 		}, []string{`"" error 0s`}},
@@ -95,7 +95,7 @@ func TestReconciledOutcomes(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, heard := newWorld(t, test.record), &tape{}
+				w, heard := newWorld(t, test.record), &testRecorder{}
 				w.reconciler.Recorder = heard
 				test.given(w)
 				_, err := w.reconcile()
@@ -110,7 +110,7 @@ func TestReconciledOutcomes(t *testing.T) {
 // TestPhaseChanged: each change that is stored is told once, and nothing else.
 func TestPhaseChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, heard := newWorld(t, declared()), &tape{}
+		w, heard := newWorld(t, declared()), &testRecorder{}
 		w.reconciler.Recorder = heard
 		pass := func(given func(*world), want ...string) {
 			t.Helper()
@@ -142,9 +142,9 @@ func TestPhaseChanged(t *testing.T) {
 
 // TestFirstReadyTimeOfOldRecords: records from before that time was kept do not get a false one.
 func TestFirstReadyTimeOfOldRecords(t *testing.T) {
-	for name, created := range map[string]proxy.Time{"created nobody knows when": {}, "Ready already": proxy.At(t0.Add(-time.Hour))} {
+	for name, created := range map[string]proxy.Time{"created at an unknown time": {}, "Ready already": proxy.At(t0.Add(-time.Hour))} {
 		synctest.Test(t, func(t *testing.T) {
-			w, heard := newWorld(t, ready(time.Minute, func(p *proxy.Proxy) { p.Created = created })), &tape{}
+			w, heard := newWorld(t, ready(time.Minute, func(p *proxy.Proxy) { p.Created = created })), &testRecorder{}
 			w.reconciler.Recorder = heard
 			has(there(provider.Running, "i-1"))(w)
 			if _, err := w.reconcile(); err != nil {

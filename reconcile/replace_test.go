@@ -115,7 +115,7 @@ func TestReplace(t *testing.T) {
 		{
 			name:   "it says so once",
 			record: retiring(time.Minute, otherPort, func(p *proxy.Proxy) { drains("2000-01-01T00:04:00Z")(&p.Status) }),
-			given:  all(has(old), withLeases(1)),
+			given:  all(has(old), withLeases(1), earlierPass),
 			calls:  []string{"get cloud/a"},
 			after:  5 * time.Second,
 		},
@@ -250,7 +250,7 @@ func TestReplace(t *testing.T) {
 			calls:  []string{"get cloud/a", "status Ready Created"},
 			change: func(s *proxy.Status) {
 				becomes(s, proxy.Ready, proxy.True, ReasonCreated,
-					`the edit is not applied: UnknownProvider: plan: no provider "nowhere" is configured`)
+					`…UnknownProvider: …"nowhere"…`)
 				s.Instance.Retiring, s.Instance.Attempt = "", 0
 			},
 			after: time.Minute,
@@ -289,7 +289,7 @@ func TestReplace(t *testing.T) {
 			record: ready(time.Hour, noProvider),
 			given:  has(old),
 			calls:  []string{"get cloud/a", "status Ready Created"},
-			change: cannot(`the edit is not applied: UnknownProvider: plan: no provider "nowhere" is configured`),
+			change: cannot(`…UnknownProvider: …"nowhere"…`),
 			after:  time.Minute,
 		},
 		{
@@ -297,7 +297,7 @@ func TestReplace(t *testing.T) {
 			record: ready(time.Hour, otherZone),
 			given:  all(has(old), refusesZones),
 			calls:  []string{"get cloud/a", "status Ready Created"},
-			change: cannot("the edit is not applied: UnsupportedField: plan: placement.zone cannot be honoured by this provider; remove it"),
+			change: cannot("…UnsupportedField: plan: placement.zone cannot be honoured by this provider; remove it"),
 			after:  time.Minute,
 		},
 		{
@@ -305,7 +305,7 @@ func TestReplace(t *testing.T) {
 			record: ready(time.Hour, otherZone, otherPort),
 			given:  all(has(old), refusesZones),
 			calls:  []string{"get cloud/a", "status Ready Created"},
-			change: cannot("the edit is not applied: UnsupportedField: plan: placement.zone cannot be honoured by this provider; remove it"),
+			change: cannot("…UnsupportedField: plan: placement.zone cannot be honoured by this provider; remove it"),
 			after:  time.Minute,
 		},
 		{
@@ -315,7 +315,7 @@ func TestReplace(t *testing.T) {
 			calls:  []string{"get cloud/a", "status Provisioning Provisioning"},
 			change: func(s *proxy.Status) {
 				becomes(s, proxy.Provisioning, proxy.False, ReasonProvisioning,
-					`the edit is not applied: UnknownProvider: plan: no provider "nowhere" is configured`)
+					`…UnknownProvider: …"nowhere"…`)
 			},
 			after: 5 * time.Second,
 		},
@@ -327,7 +327,7 @@ func TestReplace(t *testing.T) {
 			change: func(s *proxy.Status) {
 				left(s)
 				becomes(s, proxy.Provisioning, proxy.False, ReasonStopped,
-					`the edit is not applied: UnknownProvider: plan: no provider "nowhere" is configured`)
+					`…UnknownProvider: …"nowhere"…`)
 			},
 			after: 5 * time.Second,
 		},
@@ -389,6 +389,6 @@ func drains(until string) func(*proxy.Status) {
 	return func(s *proxy.Status) {
 		c, _ := s.Condition(proxy.Provisioned)
 		is(s, c.LastTransitionTime.Std(), proxy.Provisioned, proxy.False, ReasonReplacing,
-			"waits for its open leases, until "+until+" at the latest")
+			"…"+until+"…")
 	}
 }

@@ -134,7 +134,7 @@ func TestSpansCostNothing(t *testing.T) {
 		endSpan(ctx, span, nil)
 	})
 	if allocs > 1 {
-		t.Errorf("a span that nobody keeps takes %v allocations", allocs)
+		t.Errorf("an unrecorded span takes %v allocations", allocs)
 	}
 }
 

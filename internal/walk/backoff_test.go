@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// What never lasts must not burn money: each status write wakes the machine, and still it asks seldom. An edit is tried at
+// What never lasts must not be created again and again: each status write wakes the machine, and still it asks seldom. An edit is tried at
 // once, and an instance that lasts ends the series.
 func TestBackoff(t *testing.T) {
 	const ticks = 2000

@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// guilty are machines, and worlds, that a walk must find flaws in: a judge who acquits them judges nothing.
+// guilty are machines, and worlds, that a walk must find flaws in: otherwise its checks prove nothing.
 var guilty = map[string]setting{
 	"by the letter, fresh reads, type edits":  base(func(s *setting) { s.stale, s.edits, s.machine = 0, "type", byLetter }),
 	"by the letter, fresh reads, place edits": base(func(s *setting) { s.stale, s.edits, s.machine = 0, "place", byLetter }),

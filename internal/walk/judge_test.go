@@ -93,7 +93,7 @@ func (h *history) served(k proxy.Key, p *proxy.Proxy) {
 	}
 }
 
-// abandoned says whether nobody has to care about an instance, until a later life of its name takes it.
+// abandoned reports whether an instance may be left behind, until a later life of its name takes it.
 func (h *history) abandoned(i *inst) bool {
 	if !i.abandoned {
 		return false
@@ -130,7 +130,7 @@ func (h *history) kill(by *thread, i *inst) {
 	}
 }
 
-// keeps says whether an instance must stay: the spec asks for exactly this one, or for nothing that could be made, because a
+// keeps reports whether an instance must stay: the spec asks for exactly this one, or for nothing that could be made, because a
 // reference leads nowhere or the edit is a typo.
 func (h *history) keeps(p *proxy.Proxy, in proxy.Inputs, unresolved bool, i *inst) bool {
 	if p.UID != i.Marks.UID || p.Deleting || p.Spec.Mode == proxy.External || i.State != provider.Running {

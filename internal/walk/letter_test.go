@@ -9,8 +9,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// letter is the machine that everybody writes first: the hash stands in an annotation, the provider is looked up by the
-// spec, the ID is written after Create, NotFound is believed, and no incarnation is named. It is here to be found guilty.
+// letter is a naive state machine: the hash stands in an annotation, the provider is looked up by the
+// spec, the ID is written after Create, NotFound is believed, and no incarnation is named. The walk must find its flaws.
 type letter struct {
 	store     proxy.Store
 	providers map[string]provider.Provider

@@ -123,7 +123,7 @@ func (w *restarts) step() {
 	w.owned()
 }
 
-// owned looks for instances that nobody owns.
+// owned looks for instances without an owner.
 func (w *restarts) owned() {
 	list, err := w.provider.List(w.t.Context())
 	if err != nil {
@@ -145,7 +145,7 @@ func (w *restarts) recordOf(uid string) *proxy.Proxy {
 	return nil
 }
 
-// verdict says whether exactly what is declared listens in the end.
+// verdict reports whether exactly what is declared listens in the end.
 func (w *restarts) verdict(seed uint64) {
 	want := map[string]bool{}
 	for _, k := range w.keys {

@@ -86,7 +86,7 @@ func (t *thread) effect(do func() error) error {
 	return err
 }
 
-// pause lets the walk go on and says whether the process still lives when it comes back.
+// pause lets the walk go on and reports whether the process still lives when it comes back.
 func (t *thread) pause() bool {
 	if !t.dead && !t.yield(false) {
 		t.dead = true

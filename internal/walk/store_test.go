@@ -25,7 +25,7 @@ func (s secrets) Get(_ context.Context, _, name string) (proxy.Secret, error) {
 	}, nil
 }
 
-// Watch ends with its context: the walk wakes nobody, its passes come at random.
+// Watch ends with its context: the passes of the walk come at random.
 func (s secrets) Watch(ctx context.Context, _ func(string, string)) error {
 	<-ctx.Done()
 	return nil
@@ -89,7 +89,7 @@ func (r *records) note(k proxy.Key) {
 }
 
 // cache is the store as one thread of one process sees it: Get lags behind, monotonically, as an informer does, even behind
-// the thread's own writes, which is worse than the contract allows; and the clock of its host is off by skew, so that the times that it writes are off for everybody else.
+// the thread's own writes, which is worse than the contract allows; and the clock of its host is off by skew, so that the times that it writes are off for other processes.
 type cache struct {
 	*records
 	t     *thread

@@ -17,7 +17,7 @@ import (
 
 // What the deletions of sweepers are counted as.
 const (
-	collected = "collected" // nobody's; no flaw
+	collected = "collected" // an orphan; no flaw
 	met       = "met"       // a create met it after the sweep had last read the records, and before the deletion; no flaw
 	sweptLive = "sweptLive" // it was live when the sweep last read the records
 )
@@ -75,7 +75,7 @@ func runSwept(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, tr
 
 // walkSwept is one history with sweeps in it, and some in its quiet end.
 func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
-	b := &broom{known: map[*proxy.Proxy]map[string]bool{}}
+	b := &sweepDriver{known: map[*proxy.Proxy]map[string]bool{}}
 	s.machine = b.machine
 	h := begin(seed, s, hasher)
 	h.trace = trace
@@ -100,8 +100,8 @@ func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(stri
 	return h.tally
 }
 
-// broom sweeps within a history.
-type broom struct {
+// sweepDriver sweeps within a history.
+type sweepDriver struct {
 	*history
 	all []proxy.Key // in its quiet end a history has only some in its keys
 	// known is what a sweep goes by when it deletes, by the mark of the reading: the incarnations that were live then.
@@ -109,7 +109,7 @@ type broom struct {
 }
 
 // machine is the real one, with a sweep before some of its passes.
-func (b *broom) machine(h *history, c *cache, providers map[string]provider.Provider) pass {
+func (b *sweepDriver) machine(h *history, c *cache, providers map[string]provider.Provider) pass {
 	reconcile := real(h, c, providers)
 	return func(ctx context.Context, k proxy.Key) (time.Duration, error) {
 		if h.rng.IntN(8) == 0 {
@@ -120,7 +120,7 @@ func (b *broom) machine(h *history, c *cache, providers map[string]provider.Prov
 }
 
 // sweepOnce sweeps in a process of its own, which does not die. An operator has looked at the plan.
-func (b *broom) sweepOnce() {
+func (b *sweepDriver) sweepOnce() {
 	p := &process{left: -1}
 	p.spawn(b.rng, func(t *thread) func() { return func() { b.sweep(t, 100) } })
 	p.threads[0].pass()
@@ -128,10 +128,10 @@ func (b *broom) sweepOnce() {
 }
 
 // sweep sweeps one provider after the other, for a thread that may be stopped between any two effects.
-func (b *broom) sweep(t *thread, allowed int) {
+func (b *sweepDriver) sweep(t *thread, allowed int) {
 	own := *t // so that its deletions are told from those of the reconciler
 	for _, name := range []string{"a", "b"} {
-		d := &dustpan{broom: b, fake: &fake{b.world, &own, name}, calls: make(chan func()), over: make(chan struct{})}
+		d := &sweepRelay{sweepDriver: b, fake: &fake{b.world, &own, name}, calls: make(chan func()), over: make(chan struct{})}
 		s, err := gc.New(gc.Config{Fleet: fleetID, Providers: map[string]provider.Provider{name: d}, Live: d.live, MinAge: 1})
 		if err != nil {
 			panic(err)
@@ -147,16 +147,16 @@ func (b *broom) sweep(t *thread, allowed int) {
 	}
 }
 
-// dustpan hands each call of a sweep to the thread that sweeps, because only there a history can go on in between.
-type dustpan struct {
-	*broom
+// sweepRelay hands each call of a sweep to the thread that sweeps, because only there a history can go on in between.
+type sweepRelay struct {
+	*sweepDriver
 	*fake
 	calls chan func()
 	over  chan struct{} // closed when the sweep has ended
 }
 
 // serve makes the calls of a sweep until it ends.
-func (d *dustpan) serve() {
+func (d *sweepRelay) serve() {
 	for {
 		select {
 		case call := <-d.calls:
@@ -168,32 +168,32 @@ func (d *dustpan) serve() {
 }
 
 // call has a call made, unless the sweep has given it up before its turn came, and has ended.
-func (d *dustpan) call(f func() error) (err error) {
+func (d *sweepRelay) call(f func() error) (err error) {
 	done := make(chan struct{})
 	select {
 	case d.calls <- func() { err = f(); close(done) }:
 		<-done
 		return err
 	case <-d.over:
-		return errors.New("nobody waits for it any more")
+		return errors.New("the call was abandoned")
 	}
 }
 
 // Plan is never called.
-func (d *dustpan) Plan(provider.Request) (string, error) { panic("a sweep plans nothing") }
+func (d *sweepRelay) Plan(provider.Request) (string, error) { panic("a sweep plans nothing") }
 
 // Create is never called.
-func (d *dustpan) Create(context.Context, provider.Request) (provider.Instance, error) {
+func (d *sweepRelay) Create(context.Context, provider.Request) (provider.Instance, error) {
 	panic("a sweep creates nothing")
 }
 
 // Get is never called.
-func (d *dustpan) Get(context.Context, provider.Ref) (provider.Instance, error) {
+func (d *sweepRelay) Get(context.Context, provider.Ref) (provider.Instance, error) {
 	panic("a sweep gets nothing")
 }
 
 // List adds the time at which each instance was made.
-func (d *dustpan) List(ctx context.Context) (list []provider.Instance, err error) {
+func (d *sweepRelay) List(ctx context.Context) (list []provider.Instance, err error) {
 	err = d.call(func() (err error) {
 		list, err = d.fake.List(ctx)
 		for i, in := range list {
@@ -206,12 +206,12 @@ func (d *dustpan) List(ctx context.Context) (list []provider.Instance, err error
 	return list, err
 }
 
-func (d *dustpan) Delete(ctx context.Context, r provider.Ref) error {
+func (d *sweepRelay) Delete(ctx context.Context, r provider.Ref) error {
 	return d.call(func() error { return d.fake.Delete(ctx, r) })
 }
 
 // live reads the records as they truly are, and remembers what was live then.
-func (d *dustpan) live(ctx context.Context) (held map[string]gc.Held, err error) {
+func (d *sweepRelay) live(ctx context.Context) (held map[string]gc.Held, err error) {
 	err = d.call(func() error {
 		return d.fake.call(ctx, "live", func() error {
 			held = map[string]gc.Held{}
@@ -229,7 +229,7 @@ func (d *dustpan) live(ctx context.Context) (held map[string]gc.Held, err error)
 }
 
 // records are those that there are, by UID.
-func (b *broom) records() map[string]*proxy.Proxy {
+func (b *sweepDriver) records() map[string]*proxy.Proxy {
 	records := map[string]*proxy.Proxy{}
 	for _, k := range b.all {
 		if p := b.store.now(k); p != nil {
@@ -241,7 +241,7 @@ func (b *broom) records() map[string]*proxy.Proxy {
 
 // alive are the incarnations of all instances that are not to be swept: a record names them, is about to meet them, or is
 // being deleted and takes them along.
-func (b *broom) alive() map[string]bool {
+func (b *sweepDriver) alive() map[string]bool {
 	alive, records := map[string]bool{}, b.records()
 	for _, i := range b.world.insts {
 		if p := records[i.Marks.UID]; p != nil {
@@ -254,8 +254,8 @@ func (b *broom) alive() map[string]bool {
 	return alive
 }
 
-// kill judges a deletion by whoever made it.
-func (b *broom) kill(by *thread, i *inst) {
+// kill judges a deletion by the reconciler or by a sweep.
+func (b *sweepDriver) kill(by *thread, i *inst) {
 	then, swept := b.known[by.known.record]
 	switch {
 	case !swept:

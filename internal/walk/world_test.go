@@ -52,7 +52,7 @@ type inst struct {
 	built            string // the inputs that it was made from
 	ready, stop, end int    // when it runs, stops and is gone; 0: not yet decided
 	doomed           error  // the create comes to nothing, for this reason
-	abandoned        bool   // somebody skipped its cleanup
+	abandoned        bool   // an operator skipped its cleanup
 }
 
 // seen is what an all-knowing reader would have seen of one ID from a time on.

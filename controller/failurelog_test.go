@@ -19,7 +19,7 @@ import (
 )
 
 // What is said of an API server is said when it begins: once for all if it cannot be reached, and in few words.
-func TestTrouble(t *testing.T) {
+func TestFailureLog(t *testing.T) {
 	down := &url.Error{Op: "Get", URL: "https://api/long?watch=true", Err: errors.New("connection refused")}
 	busy := apierrors.NewGenericServerResponse(http.StatusServiceUnavailable, "get", schema.GroupResource{}, "", "", 0, true)
 	forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
@@ -33,7 +33,7 @@ func TestTrouble(t *testing.T) {
 		want     []string
 	}{
 		{"all is well", []request{{"a", nil}, {"b", nil}}, nil},
-		{"nobody answers", []request{{"a", down}, {"b", down}, {"a", down}, {"b", busy}}, []string{"fail all connection refused"}},
+		{"no answer", []request{{"a", down}, {"b", down}, {"a", down}, {"b", busy}}, []string{"fail all connection refused"}},
 		{"all answer again", []request{{"a", down}, {"b", down}, {"a", nil}, {"b", nil}}, []string{"fail all connection refused", "succeed all"}},
 		{"one is forbidden", []request{{"a", nil}, {"b", forbidden}, {"b", forbidden}, {"b", nil}}, []string{"fail b forbidden", "succeed b"}},
 		{"both are forbidden", []request{{"a", forbidden}, {"b", forbidden}}, []string{"fail a forbidden", "fail b forbidden"}},
@@ -42,9 +42,9 @@ func TestTrouble(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			log := &lines{}
-			trouble := newTrouble(slog.New(slog.NewTextHandler(log, nil)), "all")
+			failures := newFailureLog(slog.New(slog.NewTextHandler(log, nil)), "all")
 			for _, r := range test.requests {
-				trouble.told(t.Context(), r.about, r.err)
+				failures.logResult(t.Context(), r.about, r.err)
 			}
 			var got []string
 			for _, m := range regexp.MustCompile(`API server (\w+).*about=(\w+)(?: err=.*(connection refused|forbidden))?`).FindAllStringSubmatch(log.String(), -1) {
