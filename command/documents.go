@@ -127,13 +127,5 @@ func checkIdentity(c *manifest.Configuration, types map[string]ProviderType) err
 
 // openProviders opens the configured providers for a fleet.
 func openProviders(c *manifest.Configuration, types map[string]ProviderType, env provider.Environment) (map[string]provider.Provider, error) {
-	configs := make([]provider.Config, len(c.Providers))
-	for i, p := range c.Providers {
-		configs[i] = provider.Config(p)
-	}
-	constructors := make(map[string]provider.Constructor, len(types))
-	for name, t := range types {
-		constructors[name] = t.New
-	}
-	return provider.Open(configs, constructors, env)
+	return provider.Open(providerConfigs(c), constructors(types), env)
 }

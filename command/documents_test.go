@@ -12,8 +12,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// All that is wrong is said at once, and of which provider.
-func TestLoadSaysAll(t *testing.T) {
+// All problems are reported at once, each with its provider.
+func TestLoadReportsAllProblems(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fleet.yaml")
 	const text = `apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
@@ -24,14 +24,14 @@ providers:
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	lacks := func(env provider.Environment, _ json.RawMessage) (provider.Provider, error) {
+	incomplete := func(env provider.Environment, _ json.RawMessage) (provider.Provider, error) {
 		if env.Fleet == "" {
 			t.Error("a provider is asked about a fleet without an identity")
 		}
 		return nil, errors.Join(errors.New("project: is required"), errors.New("zone: is required"))
 	}
 	d := documents{files: []string{file}}
-	_, _, err := d.load(map[string]ProviderType{"cloud": {New: lacks, Outlives: true}})
+	_, _, err := d.load(map[string]ProviderType{"cloud": {New: incomplete, Outlives: true}})
 	if err == nil {
 		t.Fatal("no error")
 	}

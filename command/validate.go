@@ -81,7 +81,7 @@ func dryRun(ctx context.Context, set *manifest.Set, providers map[string]provide
 			err = plan(p, in, providers)
 		}
 		if err != nil {
-			warnings = append(warnings, fmt.Errorf("Proxy %v: %w", p.Key, err))
+			warnings = append(warnings, fmt.Errorf("Proxy %v: %w", p.Key, err)) //nolint:staticcheck // Proxy is the name of a kind
 		}
 	}
 	return warnings, nil

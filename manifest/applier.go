@@ -218,7 +218,7 @@ func (a *Applier) report(ctx context.Context, err error) {
 	}
 	a.logged = err.Error()
 	if isRefusal(err) {
-		a.cfg.Logger.Error("refused the documents: nothing is applied, and what was applied last stays in force until they are mended", "problems", lines(err))
+		a.cfg.Logger.Error("refused the documents: nothing is applied, and the last applied version stays in force", "problems", lines(err))
 	} else {
 		a.cfg.Logger.Error("could not apply all documents; the rest is tried again", "problems", lines(err))
 	}

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/proxyfleet/fleet/manifest/internal/proxylist"
 )
 
 // listText is kept of a list to recognize that its next version is cut off.
@@ -19,7 +17,7 @@ type listText struct {
 // isCutOff reports whether a list looks like an interrupted download. A missing final line break is not enough, because many
 // complete lists have none.
 func (l *listText) isCutOff(previous *listText) bool {
-	now, before := slices.Collect(proxylist.Lines(l.text)), slices.Collect(proxylist.Lines(previous.text))
+	now, before := strings.Split(l.text, "\n"), strings.Split(previous.text, "\n")
 	last, lastBefore := now[len(now)-1], before[len(before)-1]
 	switch {
 	case last == "" || last == lastBefore:

@@ -151,7 +151,7 @@ func TestBadDocuments(t *testing.T) {
 			"fleet.yaml:5: document 3: must be an object with apiVersion and kind, not a number without quotes",
 		}},
 		{"second document without a mark", `{"kind":"Proxy"}{"kind":"Proxy"}`, []string{inFirst + "continues after its end: begin each document with a line that holds only ---"}},
-		{"document mark behind an exotic line break", "kind: Proxy\r---\rkind: Proxy", []string{inFirst + "continues after its end: begin each document with a line that holds only ---"}},
+		{"document mark behind an exotic line break", "kind: Proxy\u0085---\u0085kind: Proxy", []string{inFirst + "continues after its end: begin each document with a line that holds only ---"}},
 		{"duplicate keys", header + "spec: {provider: a}\nspec:\n  port: 1\n  port: 2", []string{
 			"fleet.yaml:5: document 1: has the key \"spec\" twice",
 			"fleet.yaml:7: document 1: has the key \"port\" twice",

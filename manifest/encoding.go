@@ -11,7 +11,7 @@ import (
 const byteOrderMark = "\ufeff"
 
 // decodeText converts UTF-16 with a byte-order mark, which Windows PowerShell writes, to UTF-8. It drops the marks at
-// the beginning of lines, where concatenated files have them. Other bytes stay as they are, valid or not.
+// the beginning of lines, where concatenated files have them, and ends lines with LF. It keeps invalid bytes.
 func decodeText(data []byte) ([]byte, error) {
 	var err error
 	switch {
@@ -25,6 +25,9 @@ func decodeText(data []byte) ([]byte, error) {
 	}
 	if bytes.IndexByte(data[:min(len(data), 8)], 0) >= 0 {
 		return nil, errors.New("is binary, UTF-32, or UTF-16 without a byte-order mark: save the file as UTF-8 text")
+	}
+	for _, end := range []string{"\r\n", "\r"} {
+		data = bytes.ReplaceAll(data, []byte(end), []byte("\n"))
 	}
 	return bytes.ReplaceAll(bytes.TrimLeft(data, byteOrderMark), []byte("\n"+byteOrderMark), []byte("\n")), nil
 }
@@ -55,3 +58,9 @@ func findLine(text []byte, matches func(line []byte) bool) int {
 func isNotUTF8(line []byte) bool { return !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 }
 
 func hasByteOrderMark(line []byte) bool { return bytes.Contains(line, []byte(byteOrderMark)) }
+
+// hasFalseSpace reports whether a line of YAML has a tab or a no-break space where it needs a space.
+func hasFalseSpace(line []byte) bool {
+	first, _ := utf8.DecodeRune(bytes.TrimLeft(line, " "))
+	return first == '\t' || first == '\u00a0' || bytes.Contains(line, []byte(":\u00a0"))
+}

@@ -68,7 +68,11 @@ func parseYAML(body []byte, budget *int) parsed {
 	var root, next yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(body))
 	if err := d.Decode(&root); err != nil {
-		return parsed{problems: []finding{syntaxProblem(err)}}
+		problem := syntaxProblem(err)
+		if findLine(body, hasFalseSpace) > 0 {
+			problem.text += "; the document has a tab or a no-break space where YAML may need a space"
+		}
+		return parsed{problems: []finding{problem}}
 	}
 	if err := d.Decode(&next); !errors.Is(err, io.EOF) {
 		return parsed{problems: []finding{{text: "continues after its end: begin each document with a line that holds only ---"}}}

@@ -84,6 +84,7 @@ func TestEncodings(t *testing.T) {
 		"UTF-16LE":               inUTF16(byteOrderMark+both, binary.LittleEndian),
 		"UTF-16BE":               inUTF16(byteOrderMark+both, binary.BigEndian),
 		"mark before the marker": first + byteOrderMark + "---\n" + second,
+		"CR":                     strings.ReplaceAll("# title\n"+both, "\n", "\r"),
 		"mark after the marker":  first + "---\n" + byteOrderMark + second,
 	} {
 		set, err := read(text)
@@ -96,6 +97,7 @@ func TestEncodings(t *testing.T) {
 	}
 	for _, c := range []struct{ text, place, cause string }{
 		{strings.Replace(both, "ö", "\xf6", 1), "fleet.yaml:8:", "Latin-1"},
+		{strings.Replace(both, "kind: ", "kind:\u00a0", 1), "fleet.yaml:", "no-break space"},
 		{first + inUTF16("---\n"+second, binary.LittleEndian), "fleet.yaml:4:", "UTF-16"},
 		{inUTF16(both, binary.LittleEndian), "fleet.yaml:", "UTF-16"},
 		{inUTF16(byteOrderMark+both, binary.LittleEndian)[:21], "fleet.yaml:", "UTF-16"},

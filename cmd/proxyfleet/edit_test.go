@@ -115,7 +115,7 @@ func TestRefusedEdits(t *testing.T) {
 	p.write("fleet.yaml", documents...)
 	s := p.start()
 	s.await(8, "Ready")
-	const refused = "refused the documents: nothing is applied, and what was applied last stays in force until they are mended"
+	const refused = "refused the documents: nothing is applied, and the last applied version stays in force"
 	tests := []struct {
 		name      string
 		documents []string

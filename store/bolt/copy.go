@@ -2,6 +2,7 @@ package bolt
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,12 +13,16 @@ import (
 	"github.com/proxyfleet/fleet/internal/boltfile"
 )
 
-// ErrInUse is in the tree of the error for a state file that another process has open.
-var ErrInUse = boltfile.ErrInUse
+// ErrInUse is in the tree of the error of [Copy] for a state file that another process has open.
+var ErrInUse = errors.New("is in use by another process")
 
 // Copy writes the state file at path to w, as [Store.Backup] does. Unlike [Open], it neither creates nor migrates the file.
 func Copy(w io.Writer, path string) error {
-	if err := boltfile.Copy(w, boltfile.Config{Path: path, Kind: "state", Options: bbolt.Options{Timeout: time.Millisecond}}); err != nil {
+	err := boltfile.Copy(w, boltfile.Config{Path: path, Kind: "state", Options: bbolt.Options{Timeout: time.Millisecond}})
+	if errors.Is(err, boltfile.ErrInUse) {
+		err = ErrInUse
+	}
+	if err != nil {
 		return fmt.Errorf("state file %s: %w", path, err)
 	}
 	return nil

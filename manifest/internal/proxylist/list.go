@@ -27,12 +27,12 @@ type Entry struct {
 }
 
 // Parse yields an entry for each line that is not empty, a comment or a header. With an error, only the Line of the entry
-// is valid; the following lines are not affected. Entries without a scheme get the given one.
+// is valid; the following lines are not affected. Entries without a scheme get the given one. Lines end with LF.
 func Parse(text string, scheme proxy.Scheme) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		var p parser
 		n := 0
-		for line := range Lines(text) {
+		for line := range strings.SplitSeq(text, "\n") {
 			n++
 			if isComment(line) {
 				continue
@@ -50,11 +50,6 @@ func Parse(text string, scheme proxy.Scheme) iter.Seq2[Entry, error] {
 			}
 		}
 	}
-}
-
-// Lines yields the lines of a list without their ends, which are LF, CRLF or CR.
-func Lines(text string) iter.Seq[string] {
-	return strings.SplitSeq(strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text), "\n")
 }
 
 // isComment reports whether a line is a comment, is empty, or is the line by which Excel names the separator.
@@ -86,7 +81,7 @@ func (p *parser) parse(line string) (fields, error) {
 	if !utf8.ValidString(line) {
 		return fields{}, errors.New("is not UTF-8 (it may be Latin-1 or Windows-1252): save the file as UTF-8")
 	}
-	if p.table != nil {
+	if p.table != nil && p.table.width > 1 {
 		return p.table.parseRow(line)
 	}
 	return parseLine(line)

@@ -43,7 +43,7 @@ func TestLines(t *testing.T) {
 		{"socks5://h:80:u:p", "socks5h h 80 u/p"},
 		{"\u200b h:80:u:p # the office\u00a0", "http h 80 u/p"},
 		{`"h:80:u:a,""b"`, `http h 80 u/a,"b`},
-		{"# K\xf6ln\r\n\r\n// x\rsesame\nh:1", "!4; http h 1 /"},
+		{"# K\xf6ln\n\n// x\nsesame\nh:1", "!4; http h 1 /"},
 	} {
 		if got := describe(t, c[0]); got != c[1] {
 			t.Errorf("%q is %q, want %q", c[0], got, c[1])
@@ -70,6 +70,7 @@ func TestTables(t *testing.T) {
 		{"user\tpass\thost\tport\n\t\th\t80", "http h 80 /"},
 		{"#|ip|host|port|type\n1|192.0.2.1|h|80|SOCKS5\n2||i|80|residential", "socks5h h 80 /; http i 80 /"},
 		{"Proxy,Country Code,token\nhttps://u:p@h:80,DE,sesame", "https h 80 u/p map[country:DE]"},
+		{"Proxy\nh:80:u:a,b", "http h 80 u/a,b"},
 		{"host,port\na,1\nport,host\n2,b", "http a 1 /; http b 2 /"},
 		{"host,port,user,pass\nh,80,u,\"sesame\nh,80,u,a,sesame\nh,80,u\nh,80,u,", "!2; !3; !4; http h 80 u/"},
 		{"host,port,user,kennwort\nh,80,u,sesame", "!2"},
