@@ -174,7 +174,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		if due {
 			signal(wake)
 		}
-		if late > 0 && e.late.allow() {
+		if late > e.cfg.Tick && e.late.allow() { // a probe may wait for a tick even if workers are idle
 			e.cfg.Logger.WarnContext(ctx, "health probes run late: raise the number of workers or the intervals",
 				"late", late, "workers", e.cfg.Workers)
 		}

@@ -72,3 +72,18 @@ func TestOverload(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingForATickIsNotLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := script(t, 1, nil)
+		s.probe(".")
+		one := target("0")
+		one.Interval = 100 * time.Millisecond
+		set(t, s.Engine, one)
+		s.log.Reset()
+		time.Sleep(2 * time.Minute)
+		if got := s.log.String(); got != "" {
+			t.Errorf("an idle engine logged: %s", got)
+		}
+	})
+}

@@ -45,7 +45,7 @@ func (e *Engine) work(ctx context.Context, wake chan struct{}) {
 				signal(wake)
 			}
 			for _, line := range e.finish(ctx, p, e.probe(probeCtx, p.target)) {
-				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...)
+				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...) //nolint:sloglint // each logLine has a literal message
 			}
 		}
 	}
