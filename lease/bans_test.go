@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestBansOfForgottenLeases makes sure that a pair which is banned for ever remembers no lease that can report no more.
+// TestBansOfForgottenLeases checks that a pair which is banned for ever remembers no lease that can report no more.
 func TestBansOfForgottenLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &ledger{}

@@ -6,9 +6,9 @@ import "time"
 type Candidate struct {
 	// Key names the proxy within the store; the fleet uses namespace/name.
 	Key string
-	// Incarnation tells apart the instances that bear the same name one after the other. With a new one the proxy is a
-	// stranger: its cooldowns are forgotten, and the leases on the old instance are of a proxy that is gone. They still
-	// count towards MaxLeases until they end, because the new instance may well answer at the old address.
+	// Incarnation distinguishes successive instances with the same key. A new one deletes the cooldowns of the proxy, and leases
+	// on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the same
+	// address.
 	Incarnation string
 	// Endpoint is what a lease of the proxy carries, except that its Attributes are replaced by those below.
 	Endpoint Endpoint
@@ -16,7 +16,7 @@ type Candidate struct {
 	Attributes map[string]string
 	// MaxLeases is how many leases may be open at once. Below 1 there are none.
 	MaxLeases int
-	// Healthy says whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is
+	// Healthy reports whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is
 	// counted as unhealthy when a request finds nothing.
 	Healthy bool
 	// Latency is the time that the proxy takes, as its probes last reported it.

@@ -48,7 +48,7 @@ func TestCrowd(t *testing.T) {
 		go func() { all.Wait(); close(done) }()
 		w.flip(done)
 		if n := m.Counts(); len(n) > 0 {
-			t.Errorf("leases that nobody has: %v", n)
+			t.Errorf("leases that no caller has: %v", n)
 		}
 		if heard.granted != heard.ended || heard.granted < steps || heard.waited.Load() < int64(steps)/10 {
 			t.Errorf("%d leases were granted, %d ended, %d requests waited", heard.granted, heard.ended, heard.waited.Load())
@@ -97,7 +97,7 @@ type crowd struct {
 
 type crowdProxy struct {
 	lease.Candidate
-	open   []lease.Lease // that were granted, and that nobody has begun to release
+	open   []lease.Lease // that were granted, and that no caller has begun to release
 	sick   bool          // for certain
 	change int           // counts the changes of health
 }
@@ -106,7 +106,7 @@ type crowdProxy struct {
 type crowdPair struct {
 	ban   int // its number
 	until time.Time
-	trial *lease.Lease // that was granted when the window was over, if nobody has begun to end it
+	trial *lease.Lease // that was granted when the window was over, if no caller has begun to end it
 }
 
 // service is when a request that was granted began and ended.
@@ -165,7 +165,7 @@ func (c *crowdCrawler) acquire() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	if c.IntN(6) == 0 { // it is gone in the middle of its wait
-		r.Target = "elsewhere" // where nothing is tried: nobody knows whether it was granted anything
+		r.Target = "elsewhere" // where nothing is tried: no caller knows whether it was granted anything
 		defer time.AfterFunc(time.Duration(c.IntN(6))*time.Second, cancel).Stop()
 	}
 	before := c.before(r.Target)
@@ -230,7 +230,7 @@ func (c *crowd) before(target string) seen {
 	return s
 }
 
-// inTurn checks that nobody who came at a later instant was served at an earlier one.
+// inTurn checks that no caller that came at a later instant was served at an earlier one.
 func (c *crowd) inTurn(r lease.Request, began time.Time, granted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -308,7 +308,7 @@ func (c *crowd) tries(of pair, l lease.Lease, now time.Time) {
 	}
 }
 
-// ends notes that somebody is about to end a lease.
+// ends notes that a caller is about to end a lease.
 func (c *crowd) ends(l lease.Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -329,7 +329,7 @@ func (c *crowdCrawler) release(i int) {
 	}
 }
 
-// renew renews a lease. Nobody but its crawler can have ended it before its time.
+// renew renews a lease. No caller but its crawler can have ended it before its time.
 func (c *crowdCrawler) renew(i int) {
 	l := c.mine[i]
 	c.ends(l) // from here on it is certain no more until when
@@ -340,7 +340,7 @@ func (c *crowdCrawler) renew(i int) {
 	c.release(i)
 }
 
-// ban gets a lease and reports a ban. Nothing but time ends the cooldown, for nobody reports a success.
+// ban gets a lease and reports a ban. Nothing but time ends the cooldown, for no caller reports a success.
 func (c *crowdCrawler) ban() {
 	target := crowdTargets[1+c.IntN(2)]
 	g, err := c.store.Acquire(context.Background(), lease.Request{Target: target, TTL: time.Minute})

@@ -7,18 +7,16 @@ import (
 	"time"
 )
 
-// Config is what a [Memory] can be told. The zero value is a good one.
+// Config configures a [Memory]. The zero value is valid.
 type Config struct {
-	// DefaultTTL is how long a lease lasts whose request does not say. Defaults to 5 minutes, or to MaxTTL where that is
-	// shorter.
+	// DefaultTTL is the TTL of requests that name none. Defaults to 5 minutes, or to MaxTTL if that is shorter.
 	DefaultTTL time.Duration
 	// MaxTTL is the longest TTL that a request or a renewal may ask for. Defaults to 1 hour.
 	MaxTTL time.Duration
-	// CooldownWindow is how long a proxy is kept from a target after a first ban, and how long a lease that has ended still
-	// takes a report. Ended leases are remembered for so long, each in less than two hundred bytes. Defaults to 10 minutes.
+	// CooldownWindow is the length of the cooldown after a first ban. It is also how long an ended lease accepts reports, which
+	// takes less than 200 bytes per lease. Defaults to 10 minutes.
 	CooldownWindow time.Duration
-	// CooldownFactor is how many times longer than the one before a window is, where bans follow each other without a
-	// success. 1 makes all windows equal. Defaults to 2.
+	// CooldownFactor multiplies the window with each further ban without a success in between. Defaults to 2.
 	CooldownFactor float64
 	// MaxCooldown is the longest window. Defaults to 6 hours, or to CooldownWindow where that is longer.
 	MaxCooldown time.Duration
@@ -27,11 +25,10 @@ type Config struct {
 	// Failed is called with the key of a proxy when a report says [Failed] of it, at most once per 5 seconds and proxy,
 	// by the goroutine that reports and without any lock. Defaults to nothing.
 	Failed func(key string)
-	// Recorder is told of every grant, refusal, wait and end. Defaults to nobody.
+	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder
-	// Log remembers leases, sessions and cooldowns when the process ends. Its owner closes it, when the store is used no more.
-	// What it remembers is of proxies that the store has to be told of again: set them all before the first request, for a
-	// proxy that was not set yet is one that is gone. Defaults to none.
+	// Log stores leases, sessions and cooldowns across restarts. The caller closes it after the last use of the store. It does not
+	// store proxies: set them all before the first request, because the store treats an unknown proxy as gone. Defaults to none.
 	Log Log
 }
 
@@ -48,7 +45,7 @@ func (c Config) withDefaults() Config {
 		c.Failed = func(string) {}
 	}
 	if c.Recorder == nil {
-		c.Recorder = ignore{}
+		c.Recorder = nopRecorder{}
 	}
 	return c
 }
@@ -76,7 +73,7 @@ func (c Config) validate() error {
 	return errors.Join(problems...)
 }
 
-// ttl returns the TTL to use where d is asked for and 0 means otherwise.
+// ttl checks a requested TTL, and replaces 0 by otherwise.
 func (c Config) ttl(d, otherwise time.Duration) (time.Duration, error) {
 	if d < 0 || d > c.MaxTTL {
 		return 0, fmt.Errorf("%w: %v, maximum %v", ErrTTL, d, c.MaxTTL)
@@ -84,7 +81,7 @@ func (c Config) ttl(d, otherwise time.Duration) (time.Duration, error) {
 	return cmp.Or(d, otherwise), nil
 }
 
-// window returns how long a window is that follows another one, or none.
+// window returns the length of the window after one of length last, which is 0 for the first.
 func (c Config) window(last time.Duration) time.Duration {
 	if last == 0 {
 		return c.CooldownWindow

@@ -5,28 +5,39 @@ import (
 	"time"
 )
 
-// cooldown is what the store remembers about a pair of a proxy and a target since a ban. The pair is first cooling, until
-// its window is over; then half open, for one lease that tries it; and open once that lease has ended without a verdict.
-// It is forgotten when a lease succeeds, or when a further window of the same length has passed without another ban.
+// cooldown is the state of a pair of proxy and target after a ban. The pair is cooling until its window ends, then half open
+// for one trial lease, and open once the trial has ended without a report. A success deletes the cooldown, and so does a
+// further window without a ban.
 type cooldown struct {
 	proxy  *member
-	target string // empty: the proxy as a whole
+	target string // empty for all targets
 	window time.Duration
-	steps  int       // how many windows there were in a row, this one included
+	steps  int       // windows in a row, including this one
 	until  time.Time // end of the window
-	trial  *held     // the lease that is trying the half-open pair
-	opened bool      // a trial has ended without a verdict
-	bans   []string  // the IDs of the leases that have started a window: each does so once
+	trial  *held     // the lease that tries the half-open pair
+	opened bool      // a trial has ended without a report
+	bans   []string  // IDs of the leases that have started a window: each may do so once
 
-	change time.Time // when it changes by itself
-	slot   int
+	change   time.Time // when the window ends or, after that, when the cooldown is deleted
+	position int
 }
 
-func (c *cooldown) due() time.Time { return c.change }
-func (c *cooldown) place() *int    { return &c.slot }
+func (c *cooldown) due() time.Time  { return c.change }
+func (c *cooldown) heapIndex() *int { return &c.position }
 
-// blockedUntil returns until when no lease may be granted, as far as that is known. The zero time, which every other is
-// after, stands for a pair that may be granted.
+// fire ends the window, or deletes the cooldown.
+func (c *cooldown) fire(m *Memory, now time.Time) {
+	if c.change.Equal(c.until) {
+		c.idleFrom(c.until)
+		m.timers.put(c)
+	} else {
+		m.dropCooldown(c)
+	}
+	m.index.update(c.proxy, now)
+	m.waiting.freed(c.proxy)
+}
+
+// blockedUntil returns until when the pair cannot be leased, or the zero time if it can.
 func (c *cooldown) blockedUntil(now time.Time) time.Time {
 	switch {
 	case now.Before(c.until):
@@ -37,11 +48,11 @@ func (c *cooldown) blockedUntil(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// wantsTrial says whether the next lease is to try the pair.
-func (c *cooldown) wantsTrial() bool { return !c.opened && c.trial == nil }
+// idleFrom schedules the deletion of the cooldown for one window after a time.
+func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(c.window) }
 
-// start begins a window for a ban that the lease with an ID reports. It returns false if the report changes nothing,
-// because the pair cools already or the lease has started a window of it before.
+// start begins a window for a ban that a lease has reported. It reports false if the pair is cooling already, or if that lease
+// has started a window before.
 func (c *cooldown) start(by string, now time.Time, config Config) bool {
 	if now.Before(c.until) || slices.Contains(c.bans, by) {
 		return false
@@ -55,5 +66,90 @@ func (c *cooldown) start(by string, now time.Time, config Config) bool {
 	return true
 }
 
-// rest notes that the pair is left alone from a moment on: it is forgotten unless something happens within a window.
-func (c *cooldown) rest(from time.Time) { c.change = from.Add(c.window) }
+// cool starts a cooldown for a ban that a lease has reported.
+func (m *Memory) cool(p *member, by *slot, target string, now time.Time) {
+	c := p.cooldowns[target]
+	if c == nil {
+		c = m.newCooldown(p, target)
+	}
+	c.bans = slices.DeleteFunc(c.bans, func(id string) bool { return m.leases.find(id) == nil }) // these cannot report again
+	wasOpen := c.opened
+	if !c.start(by.id, now, m.config) {
+		return
+	}
+	if wasOpen {
+		m.activeCooldowns++
+	}
+	m.timers.put(c)
+	m.index.update(p, now)
+	m.log.cooldown(c)
+}
+
+// succeed deletes the cooldowns that a success refutes: that of the target and that for all targets. A success counts only
+// from the trial or on an open pair, because any other may be older than the ban.
+func (m *Memory) succeed(p *member, by *slot, target string, now time.Time) {
+	for _, c := range p.cooldownsFor(target) {
+		if c != nil && (c.opened || c.trial != nil && c.trial.slot == by) {
+			m.dropCooldown(c)
+			m.index.update(p, now)
+			m.waiting.freed(p)
+		}
+	}
+}
+
+// beginTrial makes a new lease the trial of the half-open pairs that it uses.
+func (m *Memory) beginTrial(h *held) {
+	for _, c := range h.proxy.cooldownsFor(h.target) {
+		if c != nil && !c.opened && c.trial == nil {
+			c.trial = h
+			m.timers.drop(c)
+			m.log.cooldown(c)
+		}
+	}
+}
+
+// endTrial ends the trials of a lease. Their pairs open if the lease was used, and stay half open otherwise.
+func (m *Memory) endTrial(h *held, at time.Time, used bool) {
+	for _, c := range h.proxy.cooldownsFor(h.target) {
+		if c == nil || c.trial != h {
+			continue
+		}
+		if used {
+			m.activeCooldowns--
+		}
+		c.trial, c.opened = nil, used
+		c.idleFrom(at)
+		m.timers.put(c)
+		m.log.cooldown(c)
+		m.waiting.freed(h.proxy)
+	}
+}
+
+func (m *Memory) newCooldown(p *member, target string) *cooldown {
+	c := &cooldown{proxy: p, target: target}
+	if p.cooldowns == nil {
+		p.cooldowns = map[string]*cooldown{}
+	}
+	p.cooldowns[target] = c
+	m.activeCooldowns++
+	m.index.restrict(target, 1)
+	return c
+}
+
+// dropCooldown deletes a cooldown. The caller updates the index.
+func (m *Memory) dropCooldown(c *cooldown) {
+	m.timers.drop(c)
+	if !c.opened {
+		m.activeCooldowns--
+	}
+	delete(c.proxy.cooldowns, c.target)
+	m.index.restrict(c.target, -1)
+	m.forgetIfUnused(c.proxy)
+	m.log.add(Record{Key: c.proxy.candidate.Key, Target: c.target, Gone: true})
+}
+
+func (m *Memory) forgetCooldowns(p *member) {
+	for _, c := range p.cooldowns {
+		m.dropCooldown(c)
+	}
+}

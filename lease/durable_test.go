@@ -275,7 +275,7 @@ func (w *cuts) judge(calls int) {
 	}
 }
 
-// TestCuts: wherever a log ends, the next store knows all that was told to anybody by then, and no proxy has more leases than
+// TestCuts: wherever a log ends, the next store knows all that was told to any caller by then, and no proxy has more leases than
 // it can bear, however releases are handed on to those who wait.
 func TestCuts(t *testing.T) {
 	for seed := range uint64(8) {
@@ -292,7 +292,7 @@ func TestCuts(t *testing.T) {
 				if len(w.leases) < 30 {
 					t.Errorf("only %d leases were granted", len(w.leases))
 				}
-				time.Sleep(2 * time.Hour) // whoever waits gives up
+				time.Sleep(2 * time.Hour) // a waiting caller gives up
 			})
 		})
 	}
@@ -414,7 +414,7 @@ func TestAnswersAreDurable(t *testing.T) {
 		renewed.ends(t, nil)
 		both("Report", nil, func() error { return m.Report(t.Context(), l.ID, lease.Report{Outcome: lease.Banned, Target: "shop"}) })
 
-		// Whoever waits gets what is not durable yet, and a release is not known to anybody before it is.
+		// A waiting caller gets what is not durable yet, and a release is not known to any caller before it is.
 		waits := begin("Acquire after a release", ask(lease.Request{Wait: time.Minute}))
 		release := func() error { return m.Release(t.Context(), l.ID) }
 		first, again := begin("Release", release), begin("Release again", release)
@@ -429,7 +429,7 @@ func TestAnswersAreDurable(t *testing.T) {
 		waits.ends(t, nil)
 		begin("Release of nothing", func() error { return m.Release(t.Context(), "nothing") }).ends(t, nil)
 
-		// Only what nobody keeps does not wait.
+		// Only a refusal does not wait.
 		l = <-leases
 		began := begin("Release", func() error { return m.Release(t.Context(), l.ID) })
 		var none *lease.NoMatch
@@ -442,7 +442,7 @@ func TestAnswersAreDurable(t *testing.T) {
 	})
 }
 
-// TestHandedOnLeases: whoever waits does not get a lease before the log has it, however long that takes.
+// TestHandedOnLeases: a waiting caller does not get a lease before the log has it, however long that takes.
 func TestHandedOnLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -638,7 +638,7 @@ func TestClockJumps(t *testing.T) {
 				began.releases(ended)
 				expired := began.gets(lease.Request{TTL: 30 * time.Second}, "a")
 				time.Sleep(time.Minute)
-				m.Active("default/a") // somebody has seen that it is over
+				m.Active("default/a") // a caller has seen that it is over
 
 				next := &ledger{from: map[name]lease.Record{}}
 				for n, r := range kept.after(-1) {

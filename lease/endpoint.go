@@ -25,8 +25,7 @@ type Endpoint struct {
 	Attributes map[string]string
 }
 
-// RevealURL returns the proxy's URL with its credentials in clear, escaped as a URL wants them. It is for the one who
-// dials the proxy and for nobody else: do not log it.
+// RevealURL returns the URL of the proxy with its credentials, escaped. Use it only to connect; do not log it.
 func (e Endpoint) RevealURL() *url.URL {
 	host := e.Host
 	if strings.Contains(host, ":") {

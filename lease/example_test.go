@@ -75,7 +75,7 @@ type cheapest struct{}
 func (cheapest) Rank(s lease.Standing) lease.Rank {
 	cents, err := strconv.ParseUint(s.Attributes["cents-per-gb"], 10, 64)
 	if err != nil {
-		cents = 1 << 32 // whoever does not say comes last
+		cents = 1 << 32 // a proxy without a price comes last
 	}
 	return lease.Rank{A: cents, B: uint64(s.Active)}
 }

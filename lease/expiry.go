@@ -2,22 +2,22 @@ package lease
 
 import "time"
 
-// expiry is the open leases by when they expire. Those of one TTL expire in the order in which they were granted or
-// renewed, so each TTL has a list, and what is done to a lease costs the same however many there are.
+// expiry orders the open leases by expiry time. Leases with the same TTL expire in the order of their grants and renewals, so
+// one list per TTL makes each operation independent of the number of leases.
 type expiry struct {
-	lists map[time.Duration]*expiring
-	order timeline[*expiring]
+	lists map[time.Duration]*ttlList
+	order timeline[*ttlList]
 }
 
-// expiring is the leases of one TTL. It is never empty.
-type expiring struct {
+// ttlList holds the leases with one TTL. It is never empty.
+type ttlList struct {
 	ttl         time.Duration
 	first, last *held
-	slot        int
+	position    int
 }
 
-func (l *expiring) due() time.Time { return l.first.expires }
-func (l *expiring) place() *int    { return &l.slot }
+func (l *ttlList) due() time.Time  { return l.first.expires }
+func (l *ttlList) heapIndex() *int { return &l.position }
 
 // first returns the lease that expires first, or nil.
 func (e *expiry) first() *held {
@@ -31,10 +31,10 @@ func (e *expiry) first() *held {
 func (e *expiry) add(h *held) {
 	l := e.lists[h.ttl]
 	if l == nil {
-		l = &expiring{ttl: h.ttl, first: h}
+		l = &ttlList{ttl: h.ttl, first: h}
 		e.lists[h.ttl] = l
 	} else {
-		h.before, l.last.later = l.last, h
+		h.prev, l.last.next = l.last, h
 	}
 	l.last, h.list = h, l
 	if l.first == h {
@@ -45,18 +45,18 @@ func (e *expiry) add(h *held) {
 // drop takes a lease out.
 func (e *expiry) drop(h *held) {
 	l := h.list
-	if h.before == nil {
-		l.first = h.later
+	if h.prev == nil {
+		l.first = h.next
 	} else {
-		h.before.later = h.later
+		h.prev.next = h.next
 	}
-	if h.later == nil {
-		l.last = h.before
+	if h.next == nil {
+		l.last = h.prev
 	} else {
-		h.later.before = h.before
+		h.next.prev = h.prev
 	}
-	wasFirst := h.before == nil
-	h.list, h.before, h.later = nil, nil, nil
+	wasFirst := h.prev == nil
+	h.list, h.prev, h.next = nil, nil, nil
 	switch {
 	case l.first == nil:
 		delete(e.lists, l.ttl)

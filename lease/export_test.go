@@ -11,19 +11,19 @@ func (m *Memory) Remembered() int {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
-	n := len(m.members) + len(m.index.all.entries) + m.index.entries - len(m.index.lanes)*emptyLane + len(m.index.cooling) + len(m.expiry.lists) + m.shelf.kept() + len(m.requests) +
-		m.changing.Len() + len(m.sessions) + m.waiting.count + len(m.waiting.queues) + len(m.waiting.byID)
+	n := len(m.members) + len(m.index.all.entries) + m.index.entries - len(m.index.lanes)*emptyLane + len(m.index.restricted) + len(m.expiry.lists) + m.leases.kept() + len(m.requests) +
+		m.timers.Len() + len(m.sessions.byName) + m.waiting.count + len(m.waiting.queues) + len(m.waiting.byID)
 	for _, p := range m.members {
 		n += p.open.Len() + len(p.cooldowns)
 	}
-	for _, s := range m.index.sharing {
+	for _, s := range m.index.groups {
 		n += len(s.members)
 	}
 	return n
 }
 
-// kept is the number of leases on the shelf.
-func (s *shelf) kept() (n int) {
+// kept is the number of leases in the table.
+func (s *leaseTable) kept() (n int) {
 	n = len(s.blocks) * slotsPerBlock
 	for t := s.free; t != nil; t = t.after {
 		n--
@@ -52,10 +52,10 @@ func (m *Memory) Flaw() error {
 	now := m.advance()
 	entries := 0
 	for key, l := range m.index.lanes {
-		if key != l.key || string(appendKey(nil, l.selector, l.target)) != key || m.index.sharing[l.shared] == nil {
+		if key != l.key || string(appendKey(nil, l.selector, l.target)) != key || m.index.groups[l.shared] == nil {
 			return fmt.Errorf("lane %q is filed under %q", l.key, key)
 		}
-		if _, ok := m.index.sharing[l.shared].lanes[l]; !ok {
+		if _, ok := m.index.groups[l.shared].lanes[l]; !ok {
 			return fmt.Errorf("lane %q shares nothing", l.key)
 		}
 		if err := m.flaw(l, now); err != nil {
@@ -79,7 +79,7 @@ func (m *Memory) flaw(l *lane, now time.Time) error {
 		e := &p.own
 		if l != m.index.all {
 			at := slices.IndexFunc(p.entries, func(e *entry) bool { return e.lane == l })
-			if at < 0 || p.entries[at].mine != at {
+			if at < 0 || p.entries[at].proxyIndex != at {
 				return fmt.Errorf("%s does not know that it is in lane %q", p.candidate.Key, l.key)
 			}
 			e = p.entries[at]
@@ -87,9 +87,9 @@ func (m *Memory) flaw(l *lane, now time.Time) error {
 		o, free := p.obstacle(l.target, now)
 		at := int(l.at[e.index])
 		switch {
-		case l.entries[e.index] != e, e.proxy != p, o != e.obstacle, (at > 0) != (o == none), (e.slot > 0) != !free.IsZero():
+		case l.entries[e.index] != e, e.proxy != p, o != e.obstacle, (at > 0) != (o == none), (e.position > 0) != !free.IsZero():
 			return fmt.Errorf("lane %q has a false entry of %s: %+v", l.key, p.candidate.Key, e)
-		case e.slot > 0 && !e.free.Equal(free):
+		case e.position > 0 && !e.free.Equal(free):
 			return fmt.Errorf("%s is free at %v, not at %v", p.candidate.Key, free, e.free)
 		case at > 0 && l.ready[at-1] != place{p.rank, int32(e.index)}:
 			return fmt.Errorf("lane %q has %+v in the place of %s", l.key, l.ready[at-1], p.candidate.Key)

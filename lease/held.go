@@ -1,7 +1,8 @@
 package lease
 
 import (
-	"maps"
+	"cmp"
+	"context"
 	"time"
 )
 
@@ -10,46 +11,114 @@ type held struct {
 	*slot
 	proxy   *member
 	ttl     time.Duration
-	since   time.Time // when it was granted; zero where an earlier process did
+	since   time.Time // of the grant; zero for a restored lease
 	expires time.Time
-	request *answered // what got it, if that has an ID
-	session *session  // of the request, if it has one
+	request *answered // nil if the request has no ID
+	session *session  // nil if the request has none
 
-	at            int       // its place among the open leases of its proxy
-	list          *expiring // with those that have its TTL
-	before, later *held     // there
+	position   int      // in proxy.open
+	list       *ttlList // the leases with the same TTL
+	prev, next *held    // in list
 }
 
-func (h *held) due() time.Time { return h.expires }
-func (h *held) place() *int    { return &h.at }
+func (h *held) due() time.Time  { return h.expires }
+func (h *held) heapIndex() *int { return &h.position }
 
 func (h *held) lease() Lease {
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint, Target: h.target, Expires: h.expires, TTL: h.ttl}
 }
 
-// answered is a request with an ID whose leases are all open, and what it got.
-type answered struct {
-	Request
-	leases []*held
-	moved  bool
-	takers int // callers that were given the answer and have not given it back
+// open opens a lease on a proxy.
+func (m *Memory) open(p *member, r *Request, now time.Time) *held {
+	h := m.leases.open(p)
+	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
+	m.expiry.add(h)
+	m.beginTrial(h)
+	p.open.put(h)
+	m.grants++
+	m.lastGrantedRank, p.granted = p.rank, m.grants
+	m.rerank(p, now)
+	m.config.Recorder.LeaseGranted()
+	return h
 }
 
-func (a *answered) grant() Grant { return grantOf(a.leases, a.moved) }
-
-func grantOf(leases []*held, moved bool) Grant {
-	g := Grant{Leases: make([]Lease, len(leases)), Moved: moved}
-	for i, h := range leases {
-		g.Leases[i] = h.lease()
+// Renew makes an open lease last for ttl from now.
+func (m *Memory) Renew(ctx context.Context, id string, ttl time.Duration) (Lease, error) {
+	ttl, err := m.config.ttl(ttl, 0)
+	if err != nil {
+		return Lease{}, err
 	}
-	return g
+	if err := m.sync(ctx, maxBacklog); err != nil {
+		return Lease{}, err
+	}
+	l, err := m.renew(id, ttl)
+	if err := m.sync(ctx, 0); err != nil {
+		return Lease{}, err
+	}
+	return l, err
 }
 
-// same says whether two requests ask for the same. How long they are ready to wait is no part of it: of a request that is
-// repeated some of that time has passed.
-func (r *Request) same(other *Request) bool {
-	return r.Target == other.Target && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
-		maps.Equal(r.Selector, other.Selector)
+func (m *Memory) renew(id string, ttl time.Duration) (Lease, error) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	h := m.leases.findOpen(id)
+	switch {
+	case m.stopped != nil:
+		return Lease{}, m.stopped
+	case h == nil:
+		return Lease{}, ErrUnknown
+	}
+	p := m.leased(h.slot)
+	if p == nil {
+		return Lease{}, ErrProxyGone
+	}
+	m.expiry.drop(h)
+	h.ttl = cmp.Or(ttl, h.ttl)
+	h.expires = now.Add(h.ttl)
+	m.expiry.add(h)
+	p.open.put(h)
+	m.log.lease(h)
+	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
+		m.sessions.extend(h.session, now)
+	}
+	m.index.update(p, now) // the proxy now comes free at another time
+	m.serve(now)
+	return h.lease(), nil
 }
 
-func (r *Request) count() int { return max(r.Count, 1) }
+// Release ends a lease.
+func (m *Memory) Release(ctx context.Context, id string) error {
+	if err := m.sync(ctx, maxBacklog); err != nil {
+		return err
+	}
+	m.release(id)
+	return m.sync(ctx, 0)
+}
+
+func (m *Memory) release(id string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	if h := m.leases.findOpen(id); h != nil {
+		m.end(h, now, "released")
+		m.serve(now)
+	}
+}
+
+// end ends an open lease at a time that may be in the past.
+func (m *Memory) end(h *held, at time.Time, how string) {
+	p := h.proxy
+	if p.open.Len() >= p.candidate.MaxLeases {
+		m.waiting.freed(p)
+	}
+	m.expiry.drop(h)
+	p.open.drop(h)
+	m.endTrial(h, at, true)
+	m.requests.remove(h, &m.log)
+	m.log.end(h, at)
+	m.leases.end(h, at.Add(m.config.CooldownWindow))
+	m.rerank(p, at)
+	m.forgetIfUnused(p)
+	m.config.Recorder.LeaseEnded(how)
+}

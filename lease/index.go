@@ -9,60 +9,60 @@ import (
 	"time"
 )
 
-// index is the lanes of a store.
+// index finds free proxies without visiting all of them. It consists of lanes.
 //
-// There is always one of all proxies. Others are made for selectors, and for targets that cool, when without one a request
-// would pass over as many proxies as the lane would take to make; where requests pass over few it is left to chance, so that
-// one is made after as many in the mean. A lane costs whatever changes one of its proxies, so one that was brought up to date
-// more often than its making took, without being used, is dropped. So nobody pays for long what others ask for.
+// The lane of all proxies always exists. A request with a selector or a restricted target uses it and skips the proxies that
+// do not suit. Once such requests have skipped, on average, as many proxies as a lane of their own costs to build, the index
+// builds one. It drops a lane whose updates since its last use have cost more than building it.
 //
-// The entries of all lanes together are bounded for each proxy, where a lane counts for emptyLane more than it has; beyond
-// that, lanes go that were not used of late.
+// The total number of entries is bounded. Beyond the bound the index drops lanes that were not used recently.
 type index struct {
-	bounds  bounds
-	all     *lane
-	lanes   map[string]*lane // the others, by key
-	order   list.List        // of them; those at the back are the next to go
-	entries int              // of the others
-	sharing map[attribute]*sharing
-	cooling map[string]int // how many cooldowns there are of each target
+	bounds     bounds
+	all        *lane
+	lanes      map[string]*lane // the others, by key
+	order      list.List        // of lanes; the last is dropped first
+	entries    int              // in lanes
+	groups     map[attribute]*group
+	restricted map[string]int // by target, how many cooldowns keep proxies from it
+
+	// Buffers that are reused between calls.
 	scratch []byte
+	chosen  []*member
+	cursor  cursor
 }
 
-// bounds are what limits the lanes.
+// bounds limit the lanes.
 type bounds struct {
-	perProxy int // entries for each proxy: an entry takes some hundred bytes
-	fewest   int // entries that are allowed in small fleets too
-	idle     int // how often a lane is brought up to date at least before it is dropped: that has a price of its own
+	perProxy int // entries per proxy; one takes about 100 bytes
+	fewest   int // entries allowed however small the fleet is
+	idle     int // minimum number of updates before an unused lane is dropped
 }
 
-// emptyLane is what a lane takes without any entry, in entries.
+// emptyLane is the memory of an empty lane, measured in entries.
 const emptyLane = 8
 
-// attribute is one attribute of a proxy. Every proxy has the one that is empty.
+// attribute is one attribute of a proxy. Every proxy has the zero attribute.
 type attribute struct{ key, value string }
 
-// sharing is what has an attribute in common: proxies, and lanes whose selectors ask for it. Each lane is part of one of those
-// that it could be part of.
-type sharing struct {
+// group holds the proxies with an attribute, and lanes whose selectors ask for it. Each lane is in exactly one group.
+type group struct {
 	members map[*member]struct{}
 	lanes   map[*lane]struct{}
 }
 
 func newIndex() index {
 	return index{
-		bounds:  bounds{perProxy: 32, fewest: 1 << 16, idle: 256},
-		all:     newLane("", nil, ""),
-		lanes:   map[string]*lane{},
-		sharing: map[attribute]*sharing{},
-		cooling: map[string]int{},
+		bounds:     bounds{perProxy: 32, fewest: 1 << 16, idle: 256},
+		all:        newLane("", nil, ""),
+		lanes:      map[string]*lane{},
+		groups:     map[attribute]*group{},
+		restricted: map[string]int{},
 	}
 }
 
-// find returns the lane with the fewest proxies that has all those which a request may get, and whether it has no others
-// ready.
+// find returns the smallest lane that has all proxies for a request. It is exact if all its ready proxies suit the request.
 func (x *index) find(r *Request) (l *lane, exact bool) {
-	target := x.special(r.Target)
+	target := x.laneTarget(r.Target)
 	if len(r.Selector) == 0 && target == "" {
 		return x.all, true
 	}
@@ -77,15 +77,22 @@ func (x *index) find(r *Request) (l *lane, exact bool) {
 	return x.all, false
 }
 
-// special returns a target, or none if no proxy cools for it: it finds proxies like any other then.
-func (x *index) special(target string) string {
-	if x.cooling[target] == 0 {
+// restrict adds n to the number of restrictions of a target.
+func (x *index) restrict(target string, n int) {
+	if x.restricted[target] += n; x.restricted[target] == 0 {
+		delete(x.restricted, target)
+	}
+}
+
+// laneTarget returns the target if it is restricted. All other targets share the lanes of the empty one.
+func (x *index) laneTarget(target string) string {
+	if x.restricted[target] == 0 {
 		return ""
 	}
 	return target
 }
 
-// lane returns the lane of a selector and a target, which is used now, or nil.
+// lane returns the lane of a selector and a target and marks it as used, or returns nil.
 func (x *index) lane(selector map[string]string, target string) *lane {
 	x.scratch = appendKey(x.scratch[:0], selector, target)
 	l := x.lanes[string(x.scratch)]
@@ -95,7 +102,7 @@ func (x *index) lane(selector map[string]string, target string) *lane {
 	return l
 }
 
-// appendKey appends the key of a lane: one for each selector and target.
+// appendKey appends a unique encoding of a selector and a target.
 func appendKey(b []byte, selector map[string]string, target string) []byte {
 	b = appendText(b, target)
 	if len(selector) > 1 {
@@ -104,7 +111,7 @@ func appendKey(b []byte, selector map[string]string, target string) []byte {
 		}
 		return b
 	}
-	for k, v := range selector { // there is no order to find
+	for k, v := range selector { // nothing to sort
 		b = appendText(appendText(b, k), v)
 	}
 	return b
@@ -127,25 +134,24 @@ func (x *index) narrowest(selector map[string]string) (rarest attribute) {
 
 // having returns how many proxies have an attribute.
 func (x *index) having(a attribute) int {
-	if s := x.sharing[a]; s != nil {
+	if s := x.groups[a]; s != nil {
 		return len(s.members)
 	}
 	return 0
 }
 
-// pays says whether a request that has passed over some proxies is the one to make a lane that takes so many to make.
-func pays(passed, making int) bool { return passed > 0 && rand.IntN(making+1) < passed }
+// worthBuilding reports whether a request should build a lane. Deciding at random needs no counter per selector.
+func worthBuilding(skipped, cost int) bool { return skipped > 0 && rand.IntN(cost+1) < skipped }
 
-// make makes the lane of a selector and a target. It can be used at once, and is kept unless the lanes that are needed leave no
-// room for it.
-func (x *index) make(selector map[string]string, target string, now time.Time) *lane {
+// build builds the lane of a selector and a target. If the index has no room, the lane is valid only until the next change.
+func (x *index) build(selector map[string]string, target string, now time.Time) *lane {
 	key := string(appendKey(nil, selector, target))
 	l := newLane(key, maps.Clone(selector), target)
 	l.shared = x.narrowest(selector)
-	s := x.share(l.shared)
+	s := x.group(l.shared)
 	for p := range s.members {
 		if p.matches(selector) {
-			l.take(p, now)
+			l.addProxy(p, now)
 		}
 	}
 	s.lanes[l] = struct{}{}
@@ -156,8 +162,8 @@ func (x *index) make(selector map[string]string, target string, now time.Time) *
 	return l
 }
 
-// shrink drops lanes until those that are left are within bounds, or in use by those who wait. One that was used since it was
-// last considered is spared once.
+// shrink drops lanes until the index is within its bounds. It spares lanes with waiting requests, and gives recently used ones
+// a second chance.
 func (x *index) shrink() {
 	for tries := 2 * x.order.Len(); tries > 0 && x.entries > max(x.bounds.fewest, x.bounds.perProxy*len(x.all.entries)); tries-- {
 		l := x.order.Back().Value.(*lane)
@@ -170,41 +176,41 @@ func (x *index) shrink() {
 	}
 }
 
-// drop drops a lane.
+// drop removes a lane from the index.
 func (x *index) drop(l *lane) {
 	delete(x.lanes, l.key)
 	x.order.Remove(l.element)
 	x.entries -= len(l.entries) + emptyLane
-	s := x.sharing[l.shared]
+	s := x.groups[l.shared]
 	delete(s.lanes, l)
-	x.unshare(l.shared, s)
+	x.dropIfEmpty(l.shared, s)
 	for _, e := range l.entries {
 		e.proxy.dropEntry(e)
 	}
 }
 
-// kept says whether a lane is still kept up to date.
+// kept reports whether the index still updates a lane.
 func (x *index) kept(l *lane) bool { return l == x.all || x.lanes[l.key] == l }
 
-func (x *index) share(a attribute) *sharing {
-	s := x.sharing[a]
+func (x *index) group(a attribute) *group {
+	s := x.groups[a]
 	if s == nil {
-		s = &sharing{members: map[*member]struct{}{}, lanes: map[*lane]struct{}{}}
-		x.sharing[a] = s
+		s = &group{members: map[*member]struct{}{}, lanes: map[*lane]struct{}{}}
+		x.groups[a] = s
 	}
 	return s
 }
 
-func (x *index) unshare(a attribute, s *sharing) {
+func (x *index) dropIfEmpty(a attribute, s *group) {
 	if len(s.members) == 0 && len(s.lanes) == 0 {
-		delete(x.sharing, a)
+		delete(x.groups, a)
 	}
 }
 
-// place puts a proxy that has become known, or whose attributes have changed, into the lanes that it belongs to.
-func (x *index) place(p *member, now time.Time) {
+// add puts a proxy that is new, or has new attributes, into the lanes that it matches.
+func (x *index) add(p *member, now time.Time) {
 	if p.own.lane != nil {
-		x.displace(p)
+		x.remove(p)
 	}
 	p.own = entry{lane: x.all, proxy: p}
 	x.all.add(&p.own, now)
@@ -213,28 +219,28 @@ func (x *index) place(p *member, now time.Time) {
 		p.attributes = append(p.attributes, attribute{k, v})
 	}
 	for _, a := range p.attributes {
-		s := x.share(a)
+		s := x.group(a)
 		s.members[p] = struct{}{}
 		for l := range s.lanes {
 			if p.matches(l.selector) {
-				l.take(p, now)
+				l.addProxy(p, now)
 				x.entries++
 			}
 		}
 	}
 }
 
-// displace takes a proxy out of all lanes.
-func (x *index) displace(p *member) {
+// remove takes a proxy out of all lanes.
+func (x *index) remove(p *member) {
 	x.all.remove(&p.own)
 	for _, e := range p.entries {
 		e.lane.remove(e)
 	}
 	x.entries -= len(p.entries)
 	for _, a := range p.attributes {
-		s := x.sharing[a]
+		s := x.groups[a]
 		delete(s.members, p)
-		x.unshare(a, s)
+		x.dropIfEmpty(a, s)
 	}
 	p.own, p.entries, p.attributes = entry{}, nil, nil
 }

@@ -30,7 +30,7 @@ func large() world {
 	return w
 }
 
-// TestWalkOverLanes holds the store against the model where lanes are made, dropped because nobody uses them, and dropped
+// TestWalkOverLanes holds the store against the model where lanes are made, dropped because no caller uses them, and dropped
 // because there are too many. What they hold is checked as well.
 func TestWalkOverLanes(t *testing.T) {
 	for _, kind := range []struct {
@@ -99,7 +99,7 @@ func times(t *testing.T, variable string, otherwise int) int {
 	return max(n, otherwise)
 }
 
-// TestNewTargetsAndSelectors makes sure that clients who always ask for something new do not fill the memory.
+// TestNewTargetsAndSelectors checks that clients who always ask for something new do not fill the memory.
 func TestNewTargetsAndSelectors(t *testing.T) {
 	requests := 60_000
 	if times(t, "WALK", 0) > 0 {
@@ -124,7 +124,7 @@ func TestNewTargetsAndSelectors(t *testing.T) {
 				}
 			}
 			if i%3 == 0 {
-				r.Selector["nobody has this"] = fmt.Sprint(i)
+				r.Selector["unknown"] = fmt.Sprint(i)
 			}
 			g, err := m.Acquire(t.Context(), r)
 			if (err != nil) != (i%3 == 0) {
@@ -163,7 +163,7 @@ func heap() uint64 {
 	return s.HeapAlloc
 }
 
-// TestWaitersBeyondTheLanes makes sure that those who wait with more selectors than there is room for lanes are served
+// TestWaitersBeyondTheLanes checks that those who wait with more selectors than there is room for lanes are served
 // all the same, and in order.
 func TestWaitersBeyondTheLanes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

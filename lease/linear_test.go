@@ -17,7 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestLinearizable makes sure that calls that are made at once have the effects of calls that are made one after the other,
+// TestLinearizable checks that calls that are made at once have the effects of calls that are made one after the other,
 // each at some instant between its call and its return. Time stands still meanwhile, but that those who wait give up when
 // nothing else happens any more. Any proxy that is free may be granted: which one is the policy's affair.
 func TestLinearizable(t *testing.T) {
@@ -73,7 +73,7 @@ func scramble(t *testing.T, r *rand.Rand) []porcupine.Operation {
 	var (
 		clock, ready atomic.Int64
 		mu           sync.Mutex
-		ids          = []string{"nobody's"}
+		ids          = []string{"unknown"}
 		history      []porcupine.Operation
 		all          sync.WaitGroup
 	)
@@ -210,7 +210,7 @@ func with[K comparable, V any](m map[K]V, k K, v V) map[K]V {
 	return more
 }
 
-// take says whether a question may be answered like this now, and does what it does.
+// take reports whether a question may be answered like this now, and does what it does.
 func (s *linear) take(q question, a reply) bool {
 	l, known := s.leases[q.id]
 	_, there := s.proxies[l.key]

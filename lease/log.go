@@ -5,39 +5,36 @@ import (
 	"time"
 )
 
-// Log keeps what a [Memory] must not forget when its process ends: open leases, leases that still take a report, sessions
-// and cooldowns. A [Record] says what is to be remembered of one of these things from now on, and replaces what earlier
-// records said of the same thing. Records are numbered from 1 in the order in which they were appended, and become durable
-// in that order: when one is, all before it are.
+// Log stores the state of a [Memory] across restarts: open leases, ended leases that still accept reports, sessions and
+// cooldowns. A [Record] describes one of these, and replaces earlier records of it. Records are numbered from 1 in the order
+// of appending, and become durable in that order.
 //
 // Load is called once, before everything else. The other methods may be called by many goroutines at once.
 type Log interface {
-	// Load calls fn with what is remembered, each thing once, in any order. The first error, fn's included, ends it and is
-	// returned; the store is then not made.
+	// Load calls fn with the latest record of each lease, session and cooldown, in any order. It stops at the first error,
+	// including one of fn, and NewMemory then fails.
 	Load(fn func(Record) error) error
 
-	// Append takes records over, and returns the number of the last. Those of one call become durable together or not at
-	// all. The records are the log's from then on, the slice stays the caller's. Append is called with the store locked: it
-	// only numbers them and puts them into line, and waits for nothing. It cannot fail; what goes wrong is told by Sync.
+	// Append queues records and returns the number of the last. The records of one call become durable together or not at all. The
+	// log owns the records, but must not keep the slice. Append is called with the store locked and must not block. Sync reports
+	// its failures.
 	Append(records ...Record) (n uint64)
 
-	// Sync returns nil once all records up to the number n are where a crash cannot reach them. Many callers share one
-	// write. It waits no longer than ctx, whose error it returns then. Any other error is the end of the log: nothing is
-	// known of records that were not confirmed before, and no later one is ever confirmed. The store stops serving then.
+	// Sync returns nil once all records up to number n are durable. Concurrent callers share one write. If ctx ends first, Sync
+	// returns its error. Any other error is final: unconfirmed records may be lost, no later one is confirmed, and the store
+	// stops.
 	Sync(ctx context.Context, n uint64) error
 }
 
-// Record is what is to be remembered of a lease, of a session or of a cooldown. It holds no credentials. Fields that are not
-// named for one of the three are zero in its records. Sessions have records of their own, because open leases do not show that a session
-// moved.
+// Record is the stored state of a lease, a session or a cooldown. It holds no credentials. Fields that do not apply are zero.
 type Record struct {
 	// Lease is the ID of the lease that the record is about, and Session the name of the session. Both are empty in a record
 	// about a cooldown, which is named by Key and Target.
 	Lease, Session string
-	// Gone says that there is nothing to remember any more; no field but the name is set then.
+	// Gone deletes the record. Only the fields that name it are set.
 	Gone bool
 
-	// Key and Incarnation are those of the proxy, of all three.
+	// Key and Incarnation identify the proxy.
 	Key, Incarnation string
 	// Target is that of a lease or of a cooldown.
 	Target string
@@ -45,9 +42,9 @@ type Record struct {
 	// Expires is when an open lease ends by itself, and TTL how long it was granted or renewed for.
 	Expires time.Time
 	TTL     time.Duration
-	// Request is what got an open lease, as far as that still matters.
+	// Request is the request of an open lease, if it has an ID or a session.
 	Request *Request
-	// Place is the open lease's among those that the request got, and Moved what the request was told.
+	// Place is the index of the lease in its grant, and Moved is that of the grant.
 	Place int
 	Moved bool
 	// Ended is when a lease ended; zero for an open one.

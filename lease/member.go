@@ -5,18 +5,17 @@ import (
 	"time"
 )
 
-// failedPause is how long Config.Failed is left alone about a proxy once it was called.
-const failedPause = 5 * time.Second
+// notifyInterval is the minimum time between two calls of Config.Failed for one proxy.
+const notifyInterval = 5 * time.Second
 
-// member is a proxy within the store. One that was removed stays for as long as it has open leases or cooldowns, so that
-// it is the same proxy still should it come back.
+// member is a proxy within the store. A removed one stays while it has open leases or cooldowns, in case it is set again.
 type member struct {
 	candidate *Candidate // never changed, only replaced
 	known     bool       // false once it was removed
 	open      timeline[*held]
-	few       [2]*held             // where the first of them are
+	inline    [2]*held             // initial storage of open
 	cooldowns map[string]*cooldown // by target
-	hurried   time.Time            // when Config.Failed was last called
+	notified  time.Time            // when Config.Failed was last called
 
 	rank    Rank
 	granted uint64
@@ -26,13 +25,13 @@ type member struct {
 	own        entry       // in the lane of all proxies
 	entries    []*entry    // in the other lanes
 	attributes []attribute // under which the index has it
-	stirred    bool        // it may have come free since those who wait were asked
+	freed      bool        // it is in waitQueue.proxies
 }
 
-// dropEntry forgets that the proxy is in a lane other than that of all.
+// dropEntry removes an entry from p.entries.
 func (p *member) dropEntry(e *entry) {
 	last := p.entries[len(p.entries)-1]
-	p.entries[e.mine], last.mine = last, e.mine
+	p.entries[e.proxyIndex], last.proxyIndex = last, e.proxyIndex
 	p.entries[len(p.entries)-1] = nil
 	p.entries = p.entries[:len(p.entries)-1]
 }
@@ -42,12 +41,12 @@ func (p *member) standing() Standing {
 	return Standing{Candidate: p.candidate, Active: p.open.Len(), Granted: p.granted, Front: p.front, Random: p.random}
 }
 
-// draw notes where the order has come to.
+// draw renews the inputs of random policies.
 func (p *member) draw(front Rank) {
 	p.front, p.random = front, rand.Float64()
 }
 
-// matches says whether the proxy has all attributes of a selector.
+// matches reports whether the proxy has all attributes of a selector.
 func (p *member) matches(selector map[string]string) bool {
 	for k, want := range selector {
 		if has, ok := p.candidate.Attributes[k]; !ok || has != want {
@@ -57,21 +56,23 @@ func (p *member) matches(selector map[string]string) bool {
 	return true
 }
 
-// concerning returns the cooldowns that a lease for a target has to do with: the one of the target and the one of the
-// proxy as a whole. Either may be nil, and for the empty target they are one and the same.
-func (p *member) concerning(target string) [2]*cooldown {
+// cooldownsFor returns the cooldowns that apply to a target: its own and that for all targets. Either may be nil.
+func (p *member) cooldownsFor(target string) [2]*cooldown {
 	if len(p.cooldowns) == 0 {
 		return [2]*cooldown{}
+	}
+	if target == "" {
+		return [2]*cooldown{p.cooldowns[""]}
 	}
 	return [2]*cooldown{p.cooldowns[target], p.cooldowns[""]}
 }
 
-// hurry says whether Config.Failed is due for the proxy, and if so takes note that it was called.
-func (p *member) hurry(now time.Time) bool {
-	if !p.hurried.IsZero() && now.Sub(p.hurried) < failedPause {
+// shouldNotify reports whether Config.Failed is due for the proxy, and records the call if so.
+func (p *member) shouldNotify(now time.Time) bool {
+	if !p.notified.IsZero() && now.Sub(p.notified) < notifyInterval {
 		return false
 	}
-	p.hurried = now
+	p.notified = now
 	return true
 }
 
@@ -86,14 +87,14 @@ const (
 	obstacles // how many there are
 )
 
-// obstacle returns the first thing that keeps the proxy from a lease for a target, and the moment at which the proxy
-// comes free by itself, which is zero where nobody knows.
+// obstacle returns the first obstacle to a lease for a target, and when the proxy comes free, or the zero time if that is
+// unknown.
 func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 	if !p.candidate.Healthy {
 		return unhealthy, time.Time{}
 	}
 	var blocked time.Time
-	for _, c := range p.concerning(target) {
+	for _, c := range p.cooldownsFor(target) {
 		if c != nil {
 			blocked = later(blocked, c.blockedUntil(now))
 		}
@@ -107,10 +108,15 @@ func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 	return none, time.Time{}
 }
 
-// isFree says whether nothing keeps the proxy from a lease for a target.
+// isFree reports whether nothing keeps the proxy from a lease for a target.
 func (p *member) isFree(target string, now time.Time) bool {
 	o, _ := p.obstacle(target, now)
 	return o == none
+}
+
+// suits reports whether the proxy matches a request and is free for it.
+func (p *member) suits(r *Request, now time.Time) bool {
+	return p.matches(r.Selector) && p.isFree(r.Target, now)
 }
 
 // vacancy returns when a proxy at capacity comes free by itself, given until when cooldowns block it.
@@ -118,12 +124,5 @@ func (p *member) vacancy(blocked time.Time) time.Time {
 	if p.candidate.MaxLeases < 1 || p.open.Len() > p.candidate.MaxLeases {
 		return time.Time{} // one lease less is not enough
 	}
-	return later(blocked, p.open.things[0].expires)
-}
-
-func later(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return b
-	}
-	return a
+	return later(blocked, p.open.items[0].expires)
 }

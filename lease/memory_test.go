@@ -69,7 +69,7 @@ func TestMemory(t *testing.T) {
 			time.Sleep(window)
 			c.failsWith(lease.ErrUnknown, m.Report(c.Context(), l.ID, lease.Report{Outcome: lease.Banned}))
 		}},
-		{"a report on a lost lease cools nobody", func(c crawler, m *lease.Memory) {
+		{"a report on a lost lease cools no proxy", func(c crawler, m *lease.Memory) {
 			x, y := c.gets(forShop, "a"), c.gets(forShop, "a")
 			c.releases(y)
 			m.Set(second("a", 2))

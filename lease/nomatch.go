@@ -12,7 +12,7 @@ type NoMatch struct {
 	Considered int
 	// Unhealthy is the number of those that must not be leased.
 	Unhealthy int
-	// AtCapacity is the number of those that have as many open leases as they can bear.
+	// AtCapacity is the number of those that have reached their limit of leases.
 	AtCapacity int
 	// InCooldown is the number of those that cool down for the target, or are being tried after a cooldown.
 	InCooldown int
@@ -32,7 +32,7 @@ func (e *NoMatch) Error() string {
 		e.Considered, e.Unhealthy, e.AtCapacity, e.InCooldown, e.Eligible)
 }
 
-// reason is the obstacle that most of the proxies met, as a [Recorder] is told it.
+// reason returns the most frequent obstacle, for a [Recorder].
 func (e *NoMatch) reason() string {
 	switch max(e.Unhealthy, e.AtCapacity, e.InCooldown) {
 	case 0:

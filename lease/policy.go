@@ -2,13 +2,11 @@ package lease
 
 import "math"
 
-// Policy decides the order in which proxies are offered, and nothing else: which of them may be granted at all follows
-// from capacity, health and cooldowns, and is the store's to say. [FewestActive], [Spread], [Fastest] and [Random] are
-// policies; another one is an ordinary value too.
+// Policy decides the order in which free proxies are offered. The store decides which are free. The package has
+// [FewestActive], [Spread], [Fastest] and [Random].
 //
-// Rank places a proxy. It is called when the proxy is set and when one of its leases is granted or ends, and the result is
-// kept until the next of these, so it must depend on nothing but the standing. It is called by one goroutine at a time and
-// with the store locked: it must return at once and must not call the store.
+// Rank returns the rank of a proxy. The store calls it when the proxy or its leases change, and keeps the result, so it must
+// depend only on the standing. It is called with the store locked: it must return at once and must not call the store.
 type Policy interface {
 	Rank(s Standing) Rank
 }
@@ -21,8 +19,7 @@ type Standing struct {
 	Active int
 	// Granted is the number of the last grant that the proxy got, counting those of all proxies from 1; 0 is never.
 	Granted uint64
-	// Front is where the order had come to when the proxy was first set, or when the last of its leases was granted or
-	// ended: the rank of the proxy that was granted last by then.
+	// Front is the rank of the most recently granted proxy, as of when this proxy was first set or its leases last changed.
 	Front Rank
 	// Random is a number from 0 up to 1, drawn anew whenever Front changes.
 	Random float64
@@ -32,9 +29,8 @@ type Standing struct {
 // among those that are equal in both the one whose key sorts first.
 type Rank struct{ A, B uint64 }
 
-// FewestActive offers the proxy with the fewest open leases, among equals the one with the least latency. It is the
-// default: crawlers that work at the same time share the fleet evenly and fast. A single crawler that holds one lease at a
-// time always gets the fastest proxy, and burns it.
+// FewestActive offers the proxy with the fewest open leases, and among equals the one with the least latency. It is the
+// default, and spreads concurrent requests evenly. A crawler that holds one lease at a time always gets the fastest proxy.
 type FewestActive struct{}
 
 // Rank implements [Policy].
@@ -67,8 +63,8 @@ type Random struct{}
 // enough for 2⁴⁴ grants.
 const randomStep = 1 << 20
 
-// Rank implements [Policy]. A proxy waits for its next turn as radioactive atoms do: from any moment on, every one of those
-// that wait is the next one with the same chance.
+// Rank implements [Policy]. The distance from the front is exponentially distributed. That distribution is memoryless, so all
+// proxies are equally likely to be next, however long they have waited.
 func (Random) Rank(s Standing) Rank {
 	return Rank{A: s.Front.A + uint64(-math.Log1p(-s.Random)*randomStep)}
 }

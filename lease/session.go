@@ -2,66 +2,73 @@ package lease
 
 import "time"
 
-// session is a series of requests that should go through one proxy. It is remembered until the longest TTL has passed
-// since its last grant or renewal, so that no session ends while one of its leases is open.
+// session is a series of requests that should go through one proxy.
 type session struct {
-	name        string
-	key         string // of the proxy that it has
-	incarnation string
-	last        string // the ID of the lease of its last grant
-	forget      time.Time
-	slot        int
+	name             string
+	key, incarnation string // of its proxy
+	last             string // ID of its latest lease
+	forget           time.Time
+	position         int
 }
 
-func (s *session) due() time.Time { return s.forget }
-func (s *session) place() *int    { return &s.slot }
+func (s *session) due() time.Time  { return s.forget }
+func (s *session) heapIndex() *int { return &s.position }
 
-// proxyOf returns the proxy that a session has, or nil if that very instance is gone or there is no session.
-func (m *Memory) proxyOf(s *session) *member {
-	if s == nil {
-		return nil
-	}
-	return m.instance(s.key, s.incarnation)
+// sessionTable holds the sessions.
+type sessionTable struct {
+	byName map[string]*session
+	expiry timeline[*session]
+	ttl    time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
+	log    *logBuffer
 }
 
-// before returns a session as it is now.
-func (m *Memory) before(name string) *session {
-	if s := m.sessions[name]; s != nil {
-		was := *s
-		return &was
-	}
-	return &session{name: name}
-}
-
-// undoJoin makes a session again what it was before a lease became part of it, unless there was another grant since.
-func (m *Memory) undoJoin(was *session, id string) {
-	s := m.sessions[was.name]
-	switch {
-	case s == nil || s.last != id:
-	case was.key == "":
-		m.resting.drop(s)
-		delete(m.sessions, s.name)
-		m.note(Record{Session: s.name, Gone: true})
-	default:
-		s.key, s.incarnation, s.last = was.key, was.incarnation, was.last
-		m.noteSession(s)
-	}
-}
-
-// join makes a lease part of a session, which has its proxy from now on.
-func (m *Memory) join(name string, h *held, now time.Time) {
-	s := m.sessions[name]
+// join binds a session to the proxy of a lease, and returns a copy of its previous state.
+func (t *sessionTable) join(name string, h *held, now time.Time) *session {
+	s := t.byName[name]
 	if s == nil {
 		s = &session{name: name}
-		m.sessions[name] = s
+		t.byName[name] = s
 	}
+	previous := *s
 	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
 	h.session = s
-	m.prolong(s, now)
+	t.extend(s, now)
+	return &previous
 }
 
-func (m *Memory) prolong(s *session, now time.Time) {
-	s.forget = now.Add(m.config.MaxTTL)
-	m.resting.put(s)
-	m.noteSession(s)
+// undoJoin restores the state of a session before a lease, unless a later lease has joined it.
+func (t *sessionTable) undoJoin(previous *session, id string) {
+	s := t.byName[previous.name]
+	switch {
+	case s == nil || s.last != id:
+	case previous.key == "":
+		t.remove(s)
+	default:
+		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
+		t.log.session(s)
+	}
+}
+
+func (t *sessionTable) extend(s *session, now time.Time) {
+	s.forget = now.Add(t.ttl)
+	t.expiry.put(s)
+	t.log.session(s)
+}
+
+func (t *sessionTable) expire(now time.Time) {
+	for s, ok := t.expiry.first(); ok && !s.forget.After(now); s, ok = t.expiry.first() {
+		t.remove(s)
+	}
+}
+
+func (t *sessionTable) remove(s *session) {
+	t.expiry.drop(s)
+	delete(t.byName, s.name)
+	t.log.add(Record{Session: s.name, Gone: true})
+}
+
+func (t *sessionTable) restore(r Record, now time.Time) {
+	s := &session{name: r.Session, key: r.Key, incarnation: r.Incarnation, forget: onThisClock(r.Until, now, t.ttl)}
+	t.byName[s.name] = s
+	t.expiry.put(s)
 }

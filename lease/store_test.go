@@ -535,7 +535,7 @@ func TestHalfOpen(t *testing.T) {
 			}
 			c.getsNone(forShop, trialOut)
 		}},
-		{"nobody tries for a window: the pair opens", forShop, func(c crawler, _ lease.Lease) {
+		{"no caller tries for a window: the pair opens", forShop, func(c crawler, _ lease.Lease) {
 			time.Sleep(window)
 			c.gets(forShop, "a")
 			c.gets(forShop, "a")

@@ -2,74 +2,97 @@ package lease
 
 import "time"
 
-// timed is something that falls due at a moment.
+// timed is an item that is due at a time.
 type timed interface {
 	due() time.Time
-	// place is where a timeline keeps its own note of where it has put the thing: 1 for the first place, 0 for not in it.
-	place() *int
+	// heapIndex returns where a timeline stores the item's position: from 1, or 0 if the item is not in it.
+	heapIndex() *int
 }
 
-// timeline is a heap of things by the moment at which they fall due. A thing is in one timeline at most.
-type timeline[T timed] struct{ things []T }
+// timeline is a heap of items by due time. An item is in at most one timeline.
+type timeline[T timed] struct{ items []T }
 
-// first returns what falls due first, or false if the timeline is empty.
-func (t *timeline[T]) first() (thing T, ok bool) {
-	if len(t.things) == 0 {
-		return thing, false
+// first returns the item that is due first, or false if there is none.
+func (t *timeline[T]) first() (item T, ok bool) {
+	if len(t.items) == 0 {
+		return item, false
 	}
-	return t.things[0], true
+	return t.items[0], true
 }
 
-// Len is the number of things.
-func (t *timeline[T]) Len() int { return len(t.things) }
+// next returns when the first item is due, or the zero time.
+func (t *timeline[T]) next() time.Time {
+	if len(t.items) == 0 {
+		return time.Time{}
+	}
+	return t.items[0].due()
+}
 
-// put adds a thing, or moves it if it is there already and its moment has changed.
-func (t *timeline[T]) put(thing T) {
-	at := *thing.place() - 1
+// Len returns the number of items.
+func (t *timeline[T]) Len() int { return len(t.items) }
+
+// put adds an item, or moves it after its time has changed.
+func (t *timeline[T]) put(item T) {
+	at := *item.heapIndex() - 1
 	if at < 0 {
-		at = len(t.things)
-		t.things = append(t.things, thing)
+		at = len(t.items)
+		t.items = append(t.items, item)
 	}
-	t.settle(at, thing)
+	t.sift(at, item)
 }
 
-// drop takes a thing out if it is there.
-func (t *timeline[T]) drop(thing T) {
-	at := *thing.place() - 1
+// drop removes an item if it is there.
+func (t *timeline[T]) drop(item T) {
+	at := *item.heapIndex() - 1
 	if at < 0 {
 		return
 	}
-	*thing.place() = 0
-	last := len(t.things) - 1
-	moved := t.things[last]
-	clear(t.things[last:])
-	t.things = t.things[:last]
+	*item.heapIndex() = 0
+	last := len(t.items) - 1
+	moved := t.items[last]
+	clear(t.items[last:])
+	t.items = t.items[:last]
 	if at < last {
-		t.settle(at, moved)
+		t.sift(at, moved)
 	}
 }
 
-// settle finds the place of a thing, beginning at one that is free for it.
-func (t *timeline[T]) settle(at int, thing T) {
-	due := thing.due()
-	for at > 0 && due.Before(t.things[(at-1)/2].due()) {
-		t.set(at, t.things[(at-1)/2])
+// sift stores an item in the heap, starting at a vacant position.
+func (t *timeline[T]) sift(at int, item T) {
+	due := item.due()
+	for at > 0 && due.Before(t.items[(at-1)/2].due()) {
+		t.set(at, t.items[(at-1)/2])
 		at = (at - 1) / 2
 	}
-	for child := 2*at + 1; child < len(t.things); child = 2*at + 1 {
-		if child+1 < len(t.things) && t.things[child+1].due().Before(t.things[child].due()) {
+	for child := 2*at + 1; child < len(t.items); child = 2*at + 1 {
+		if child+1 < len(t.items) && t.items[child+1].due().Before(t.items[child].due()) {
 			child++
 		}
-		if !t.things[child].due().Before(due) {
+		if !t.items[child].due().Before(due) {
 			break
 		}
-		t.set(at, t.things[child])
+		t.set(at, t.items[child])
 		at = child
 	}
-	t.set(at, thing)
+	t.set(at, item)
 }
 
-func (t *timeline[T]) set(at int, thing T) {
-	t.things[at] = thing
-	*thing.place() = at + 1
+func (t *timeline[T]) set(at int, item T) {
+	t.items[at] = item
+	*item.heapIndex() = at + 1
+}
+
+func later(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return b
+	}
+	return a
+}
+
+// earlier returns the earlier of two times, where the zero time means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }

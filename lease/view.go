@@ -6,13 +6,11 @@ import (
 	"time"
 )
 
-// View is what a [Memory] knows of one proxy, for people to look at. No ID of a lease is in it: who knows one may end the
-// lease.
+// View describes one proxy for display. It has no lease IDs, because an ID allows ending the lease.
 type View struct {
-	// Leases are the open ones, the one that ends first in front.
+	// Leases are the open leases, sorted by expiry.
 	Leases []Open
-	// Cooldowns are what keeps the proxy from leases, by target. The one of the proxy as a whole has no target, and stands
-	// first. A pair that is open again after its trial is not among them.
+	// Cooldowns are those that are cooling or half open, sorted by target.
 	Cooldowns []Cooldown
 }
 
@@ -30,11 +28,11 @@ type Cooldown struct {
 	Target string
 	// Until is when the window ends, or ended.
 	Until time.Time
-	// HalfOpen says that the window has ended: one lease at a time may try, and what it reports decides.
+	// HalfOpen reports whether the window has ended, so that one trial lease may use the pair.
 	HalfOpen bool
 }
 
-// View returns what is known of a proxy. Of one that is not known it is empty.
+// View describes a proxy. The view of an unknown proxy is empty.
 func (m *Memory) View(key string) View {
 	m.mu.Lock()
 	defer m.unlock()
@@ -44,7 +42,7 @@ func (m *Memory) View(key string) View {
 		return View{}
 	}
 	var v View
-	for _, h := range p.open.things {
+	for _, h := range p.open.items {
 		v.Leases = append(v.Leases, Open{h.target, h.since, h.expires})
 	}
 	for _, c := range p.cooldowns {
@@ -64,5 +62,38 @@ func (m *Memory) Cooldowns() int {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
-	return m.closed
+	return m.activeCooldowns
+}
+
+// Active returns the number of open leases of a proxy.
+func (m *Memory) Active(key string) int {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
+	if p := m.members[key]; p != nil {
+		return p.open.Len()
+	}
+	return 0
+}
+
+// Offered reports whether a proxy is set and healthy, so that it can be leased now or when it comes free.
+func (m *Memory) Offered(key string) bool {
+	m.mu.Lock()
+	defer m.unlock()
+	p := m.members[key]
+	return p != nil && p.known && p.candidate.Healthy
+}
+
+// Counts returns the number of open leases by key, for the proxies that have any.
+func (m *Memory) Counts() map[string]int {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
+	counts := map[string]int{}
+	for _, l := range m.expiry.lists {
+		for h := l.first; h != nil; h = h.next {
+			counts[h.granted.Key]++
+		}
+	}
+	return counts
 }

@@ -171,7 +171,7 @@ func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refu
 	return nil, refusal
 }
 
-// moved says whether a session has another proxy than it is about to get.
+// moved reports whether a session has another proxy than it is about to get.
 func (m *model) moved(r lease.Request, p *modelProxy) bool {
 	s := m.sessions[r.Session]
 	return s != nil && (s.key != p.Key || s.incarnation != p.Incarnation)
@@ -224,13 +224,13 @@ func (m *model) retried(r lease.Request) (*modelLease, lease.Grant) {
 	return nil, lease.Grant{}
 }
 
-// instance says whether the proxy of a lease is still the one that was leased.
+// instance reports whether the proxy of a lease is still the one that was leased.
 func (m *model) instance(l *modelLease) bool {
 	p := m.proxies[l.key]
 	return p.known && p.Incarnation == l.incarnation
 }
 
-// knows notes that the store has found the proxy of a lease, and says whether it knows it now.
+// knows notes that the store has found the proxy of a lease, and reports whether it knows it now.
 func (m *model) knows(l *modelLease) bool {
 	if l.bare && m.instance(l) {
 		l.Proxy, l.bare = m.proxies[l.key].Endpoint, false
@@ -274,7 +274,7 @@ func (m *model) set(c lease.Candidate) {
 	p.Candidate, p.known = c, true
 }
 
-// remembered says whether a proxy that was removed is the same one when it comes back.
+// remembered reports whether a proxy that was removed is the same one when it comes back.
 func (m *model) remembered(key string) bool {
 	for of := range m.cooldowns {
 		if of.key == key {

@@ -226,7 +226,7 @@ func (k *knowledge) judge(path string, image []byte) (problems []string) {
 }
 
 // TestPowerLoss: after each write and each sync of a process that leases, the power may fail. Whatever is left then of what
-// was not synced, no lease that a caller was told of is lost, none that was ended is back, and no proxy has too many.
+// was not synced, no lease that a caller has received is lost, none that was ended is back, and no proxy has too many.
 func TestPowerLoss(t *testing.T) {
 	strace, err := exec.LookPath("strace")
 	if err != nil {

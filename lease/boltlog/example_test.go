@@ -35,7 +35,7 @@ func Example() {
 	// Output: berlin 1 <nil>
 }
 
-// open opens a store, and tells it of all proxies before anybody leases.
+// open opens a store, and tells it of all proxies before any caller leases.
 func open(path string) (*boltlog.Log, *lease.Memory) {
 	kept, err := boltlog.Open(boltlog.Config{Path: path})
 	if err != nil {

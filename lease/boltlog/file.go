@@ -16,14 +16,14 @@ import (
 // format is the version of what the buckets hold.
 const format = 1
 
-// bucketRecords holds each record, by what it is about. All values but the format are sealed.
+// bucketRecords holds the records by key. All values but the format are sealed.
 const (
 	bucketRecords = "records"
 
-	keyRecords = "records" // in the meta bucket: how many there are, for bbolt would not miss one that vanished
+	keyRecords = "records" // in the meta bucket: the number of records, to detect lost ones
 )
 
-// file is the database, of which one goroutine at a time makes use.
+// file is the database. It is not safe for concurrent use.
 type file struct {
 	path   string
 	db     *bbolt.DB
@@ -40,7 +40,7 @@ func openFile(path string, timeout time.Duration) (*file, error) {
 			_, err := tx.CreateBucket([]byte(bucketRecords))
 			return errors.Join(err, putCount(tx, 0))
 		},
-		// After a peak there are many free pages, and of the two ways to keep their list only this one does not mind.
+		// The map stays fast with the many free pages that a peak leaves.
 		Options: bbolt.Options{Timeout: timeout, FreelistType: bbolt.FreelistMapType},
 	})
 	if err != nil {
@@ -119,7 +119,7 @@ func (f *file) commit(records []lease.Record) error {
 	return err
 }
 
-// put changes what is remembered of one thing, and returns how many more there are then.
+// put stores or deletes a record, and returns the change in the number of records.
 func put(b *bbolt.Bucket, r lease.Record, values *[]byte) (change int, err error) {
 	k := keyOf(r)
 	known := b.Get(k) != nil
@@ -156,13 +156,13 @@ func getCount(tx *bbolt.Tx) (int, error) {
 // A sealed value begins with a checksum of the rest.
 const sealSize = 4
 
-// reserve appends the place of a seal.
+// reserve appends room for a checksum.
 func reserve(b []byte) []byte { return append(b, make([]byte, sealSize)...) }
 
-// seal fills it in.
+// seal writes the checksum of a value.
 func seal(v []byte) { binary.BigEndian.PutUint32(v, checksum(v[sealSize:])) }
 
-// unseal takes it off again.
+// unseal verifies and removes the checksum.
 func unseal(v []byte) ([]byte, error) {
 	if len(v) < sealSize || binary.BigEndian.Uint32(v) != checksum(v[sealSize:]) {
 		return nil, errors.New("its checksum is wrong")

@@ -1,13 +1,12 @@
-// Package boltlog keeps in one file what a lease store must not forget when its process ends: open leases, leases that
-// still take a report, sessions and cooldowns.
+// Package boltlog stores the state of a lease store in one file: open leases, ended leases that still accept reports, sessions
+// and cooldowns.
 //
 //	log, err := boltlog.Open(boltlog.Config{Path: "crawler.leases.db"})
 //	store, err := lease.NewMemory(lease.Config{Log: log})
 //
-// The file is a bbolt database, which holds what is still to be remembered and nothing else: no history, and no credentials.
-// One goroutine writes. It takes all that has been appended since it last did and commits it in one transaction, so that
-// many grants share one write, and a single one waits for nobody. A crash at any moment leaves all that was confirmed. What
-// cannot be read is refused by name and never taken for an empty file, because the leases in it may still be in use.
+// The file is a bbolt database with the current state only: no history and no credentials. One goroutine commits all queued
+// records in one transaction, so concurrent grants share a write and a single grant is not delayed. A crash loses nothing that
+// was confirmed. A damaged file is an error and is never treated as empty, because its leases may be in use.
 package boltlog
 
 import (
@@ -24,7 +23,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Config says which file a log is.
+// Config configures a [Log].
 type Config struct {
 	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
 	// Required.
@@ -47,18 +46,18 @@ func (c Config) validate() error {
 // Log is a [lease.Log] in a file.
 type Log struct {
 	file *file
-	wake chan struct{} // has room for one: there is something to commit, or to end
+	wake chan struct{} // signals records to commit, or Close
 
-	durable atomic.Uint64 // the number up to which records are
+	durable atomic.Uint64 // number of the last durable record
 
 	mu       sync.Mutex
 	appended uint64
-	next     *batch // what is appended goes there
-	under    *batch // the one that is committed now, or was last
+	next     *batch // receives appended records
+	current  *batch // being committed, or committed last
 	closing  bool
-	over     error         // why nothing is taken any more
+	over     error         // why the log accepts no more records
 	failed   chan struct{} // closed when that is a failure
-	ended    chan struct{} // closed when nothing is written any more
+	ended    chan struct{} // closed when the writer has returned
 }
 
 var _ lease.Log = (*Log)(nil)
@@ -93,7 +92,7 @@ func Open(c Config) (*Log, error) {
 }
 
 func newLog(f *file) *Log {
-	l := &Log{file: f, wake: make(chan struct{}, 1), next: newBatch(), under: newBatch(),
+	l := &Log{file: f, wake: make(chan struct{}, 1), next: newBatch(), current: newBatch(),
 		failed: make(chan struct{}), ended: make(chan struct{})}
 	go l.write()
 	return l
@@ -107,7 +106,7 @@ func (l *Log) Load(fn func(lease.Record) error) error {
 	return nil
 }
 
-// Append puts records into line.
+// Append queues records for the next commit.
 func (l *Log) Append(records ...lease.Record) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,16 +114,15 @@ func (l *Log) Append(records ...lease.Record) uint64 {
 	if l.over == nil {
 		l.next.records = append(l.next.records, records...)
 		l.next.last = l.appended
-		l.rouse()
+		l.wakeWriter()
 	}
 	return l.appended
 }
 
-// rouse has the writer look.
-func (l *Log) rouse() {
+func (l *Log) wakeWriter() {
 	select {
 	case l.wake <- struct{}{}:
-	default: // it will, as it is
+	default: // already signalled
 	}
 }
 
@@ -152,8 +150,8 @@ func (l *Log) batchOf(n uint64) *batch {
 	switch {
 	case n <= l.durable.Load():
 		return nil
-	case n <= l.under.last:
-		return l.under
+	case n <= l.current.last:
+		return l.current
 	}
 	return l.next
 }
@@ -177,12 +175,11 @@ func (l *Log) write() {
 	}
 }
 
-// take returns what has been appended since it was last called, or nil if that is nothing. Whoever can append now does so
-// first: those who have just been answered mostly come back at once, and would else find that the next write has begun with
-// the first of them.
+// take returns the queued records, or nil. It first yields until the queue stops growing: callers that were just answered
+// usually append again at once, and would otherwise miss this commit.
 func (l *Log) take() *batch {
-	for n := -1; n != l.lined(); {
-		n = l.lined()
+	for n := -1; n != l.queued(); {
+		n = l.queued()
 		runtime.Gosched()
 	}
 	l.mu.Lock()
@@ -190,18 +187,18 @@ func (l *Log) take() *batch {
 	if len(l.next.records) == 0 {
 		return nil
 	}
-	l.under, l.next = l.next, newBatch()
-	return l.under
+	l.current, l.next = l.next, newBatch()
+	return l.current
 }
 
-// lined returns how many records are in line.
-func (l *Log) lined() int {
+// queued returns the number of queued records.
+func (l *Log) queued() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.next.records)
 }
 
-// finished says whether the log is closed and all is written, and sees to it that nothing is taken from then on.
+// finished reports whether the log is closed and all records are written. If so, it rejects later ones.
 func (l *Log) finished() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -218,7 +215,7 @@ func (l *Log) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.over = fmt.Errorf("lease file %s takes no more records until it is opened again: %w", l.file.path, err)
-	l.under.end(l.over)
+	l.current.end(l.over)
 	l.next.end(l.over)
 	l.next.records = nil
 	close(l.failed)
@@ -238,12 +235,12 @@ func (l *Log) Err() error {
 	return l.over
 }
 
-// Close commits what was appended, and lets go of the file. It returns why the log has failed, if it has.
+// Close commits the queued records and closes the file. It returns the error of a log that has failed.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	again := l.closing
 	l.closing = true
-	l.rouse()
+	l.wakeWriter()
 	l.mu.Unlock()
 	<-l.ended
 	if again {
@@ -251,7 +248,7 @@ func (l *Log) Close() error {
 	}
 	failed := l.Err()
 	if _, fault := errors.AsType[*boltfile.FaultError](failed); fault {
-		return failed // only the process's end is sure to let go of the file
+		return failed // closing could deadlock
 	}
 	return errors.Join(failed, l.file.db.Close())
 }

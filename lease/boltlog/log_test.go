@@ -109,7 +109,7 @@ func TestRemembers(t *testing.T) {
 	l = openTest(t, path)
 	ended := lease.Record{Lease: "L1", Key: "default/a", Ended: at(5, 5)}
 	gone := []lease.Record{{Lease: "L2", Gone: true}, {Session: "s", Gone: true}, {Key: "default/a", Target: "shop", Gone: true},
-		{Lease: "nobody", Gone: true}, {Key: "default/a", Target: "nothing", Gone: true}}
+		{Lease: "unknown", Gone: true}, {Key: "default/a", Target: "nothing", Gone: true}}
 	l.Append(append(gone, ended)...)
 	if diff := cmp.Diff(keyed(ended, all[2], all[5]), reopened(t, l, path)); diff != "" {
 		t.Errorf("what is remembered (-wanted +read):\n%s", diff)
@@ -176,7 +176,7 @@ func pending(t *testing.T, all ...<-chan error) {
 	}
 }
 
-// TestGroups: one write is under way at a time, all that is appended meanwhile shares the next one, and whoever waits does so
+// TestGroups: one write is under way at a time, all that is appended meanwhile shares the next one, and a waiting caller does so
 // for the write that covers their record and for no other.
 func TestGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -538,7 +538,7 @@ func TestFileIsPrivate(t *testing.T) {
 	}
 }
 
-// TestInUse: whoever has the file has it alone.
+// TestInUse: only one process can open the file.
 func TestInUse(t *testing.T) {
 	path := newPath(t)
 	l := openTest(t, path)
@@ -548,7 +548,7 @@ func TestInUse(t *testing.T) {
 	closed(t, openTest(t, path))
 }
 
-// TestNoCredentials: what lets somebody use a proxy is not in the file.
+// TestNoCredentials: credentials are not in the file.
 func TestNoCredentials(t *testing.T) {
 	const user, password = "planted-user", "planted-password"
 	path := newPath(t)

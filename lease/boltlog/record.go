@@ -12,16 +12,15 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// What a record is about opens its key.
+// The first byte of a key is the kind of its record.
 const (
 	aboutLease    = 'l'
 	aboutSession  = 's'
 	aboutCooldown = 'c'
 
-	// longest is how long a key may be that holds the names themselves. A longer one holds their digest, for the pages of
-	// the file bound what a key may be, and names are their users' affair.
-	longest = 128
-	digest  = '#' // closes the opening of such a key
+	// maxKey is the length above which a key is replaced by its digest, because bbolt limits keys and users choose the names.
+	maxKey = 128
+	digest = '#' // second byte of such a key
 )
 
 // keyOf returns the key of a record.
@@ -36,15 +35,15 @@ func keyOf(r lease.Record) []byte {
 		k = binary.AppendUvarint(append(k, aboutCooldown, 0), uint64(len(r.Key)))
 		k = append(append(k, r.Key...), r.Target...)
 	}
-	if len(k) <= longest {
+	if len(k) <= maxKey {
 		return k
 	}
 	sum := sha256.Sum256(k)
 	return append([]byte{k[0], digest}, sum[:]...)
 }
 
-// A record is its fields that are not zero, each a tag and a value: a text with its length, a number, a moment as seconds
-// and nanoseconds since 1970, or nothing where the tag says it all. Tags are never used for anything else again.
+// A record is encoded as its non-zero fields, each a tag and a value: a string with its length, a number, a time as seconds
+// and nanoseconds since 1970, or nothing for a flag. Tags are never reused.
 const (
 	tagLease = 1 + iota
 	tagSession
@@ -155,8 +154,7 @@ func appendMoment(b []byte, tag byte, t time.Time) []byte {
 	return binary.AppendVarint(binary.AppendVarint(append(b, tag), t.Unix()), int64(t.Nanosecond()))
 }
 
-// decode reads what encode has written. A field that this release does not know is an error: the record says more than it
-// would take from it.
+// decode reads what encode has written. An unknown field is an error, because ignoring it would lose data.
 func decode(b []byte) (r lease.Record, err error) {
 	d := decoder{rest: b}
 	all := fields(&r)

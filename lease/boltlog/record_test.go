@@ -45,7 +45,7 @@ func TestRecords(t *testing.T) {
 	noteTypes(all, "", reflect.TypeFor[lease.Record]())
 	delete(all, "Gone") // such a record is not written
 	if diff := cmp.Diff(all, set); diff != "" {
-		t.Errorf("fields of a record that nobody tried (-has +tried):\n%s", diff)
+		t.Errorf("fields of a record that are not tested (-has +tried):\n%s", diff)
 	}
 }
 

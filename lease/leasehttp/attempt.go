@@ -28,10 +28,10 @@ type attempt struct {
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	clock  *time.Timer // ends it when nothing comes
+	clock  *time.Timer // cancels the attempt after Config.Timeout of silence
 	stage  atomic.Int32
-	body   *sending // of the request, or nil
-	links  links
+	body   *requestBody // of the request, or nil
+	conns  connSet
 	finish sync.Once
 }
 
@@ -55,7 +55,7 @@ func newAttempt(n *round, l lease.Lease) *attempt {
 	a.clock = time.AfterFunc(n.t.cfg.Timeout, func() { cancel(silence{n.t.cfg.Timeout}) })
 	a.ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		TLSHandshakeStart: func() {
-			if a.socks() { // else the first one is with the proxy, and tunnelled says when it is over
+			if a.socks() { // otherwise the first handshake may be with the proxy
 				a.reach(securing)
 			}
 		},
@@ -70,7 +70,7 @@ func (a *attempt) reach(stage int32) {
 	}
 }
 
-// sent says whether the target may have seen the request.
+// sent reports whether the target may have seen the request.
 func (a *attempt) sent() bool { return a.stage.Load() >= waiting }
 
 // run sends the request with a body, classifies the response or the *Error, and reports it. It ends the lease unless more of
@@ -88,12 +88,12 @@ func (a *attempt) run(body io.ReadCloser) (*http.Response, error) {
 		return nil, err
 	case resp.Body == nil:
 		a.end(report)
-		resp.Body = whole(head)
+		resp.Body = bufferedBody(head)
 	case report.Outcome == lease.OK: // reported at the end of the body, which may still break off
-		resp.Body = a.rest(head, resp.Body, report)
+		resp.Body = a.streamedBody(head, resp.Body, report)
 	default:
 		a.held.report(report)
-		resp.Body = a.rest(head, resp.Body, lease.Report{})
+		resp.Body = a.streamedBody(head, resp.Body, lease.Report{})
 	}
 	return resp, nil
 }
@@ -104,7 +104,7 @@ func (a *attempt) exchange(body io.ReadCloser) (*http.Response, []byte, error) {
 	sent := a.request.WithContext(a.ctx)
 	sent.Body = body
 	if body != nil && body != http.NoBody {
-		a.body = &sending{ReadCloser: body}
+		a.body = &requestBody{ReadCloser: body}
 		sent.Body = a.body
 		// net/http waits for a read of the body that is under way, whatever happens: closing it ends the read.
 		context.AfterFunc(a.ctx, func() { _ = a.body.Close() })
@@ -115,16 +115,16 @@ func (a *attempt) exchange(body io.ReadCloser) (*http.Response, []byte, error) {
 		err = a.refused(resp)
 	}
 	if err != nil {
-		return nil, nil, a.blame(err)
+		return nil, nil, a.newError(err)
 	}
 	resp.Request = a.request.WithContext(context.WithValue(a.request.Context(), resultKey{}, a.result))
 	a.reach(receiving)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return resp, nil, nil
 	}
-	head, err := io.ReadAll(io.LimitReader(&paced{a, resp.Body}, int64(a.t.cfg.Buffer)))
+	head, err := io.ReadAll(io.LimitReader(&timedReader{a, resp.Body}, int64(a.t.cfg.Buffer)))
 	if err != nil {
-		return nil, nil, a.blame(err)
+		return nil, nil, a.newError(err)
 	}
 	if len(head) < a.t.cfg.Buffer || resp.Body == http.NoBody {
 		_ = resp.Body.Close()
@@ -133,8 +133,7 @@ func (a *attempt) exchange(body io.ReadCloser) (*http.Response, []byte, error) {
 	return resp, head, nil
 }
 
-// transport makes what connects to the proxy. Nobody else gets it, so that no connection outlives the lease and no two leases
-// have anything in common that a target could see.
+// transport returns a transport for this attempt alone, so that no connection outlives the lease or links it to another.
 func (a *attempt) transport() *http.Transport {
 	tr := a.t.cfg.Base.Clone()
 	tr.Proxy = http.ProxyURL(a.proxy.RevealURL())
@@ -146,7 +145,7 @@ func (a *attempt) transport() *http.Transport {
 			return nil, err
 		}
 		a.reach(asking)
-		return c, a.links.add(c)
+		return c, a.conns.add(c)
 	}
 	further := tr.OnProxyConnectResponse
 	tr.OnProxyConnectResponse = func(ctx context.Context, proxyURL *url.URL, req *http.Request, resp *http.Response) error {
@@ -168,7 +167,7 @@ func (a *attempt) transport() *http.Transport {
 	return tr
 }
 
-// relayed says whether the proxy reads the request, and answers for a target that it cannot reach.
+// relayed reports whether the proxy reads the request, and answers for a target that it cannot reach.
 func (a *attempt) relayed() bool { return a.request.URL.Scheme == "http" && !a.socks() }
 
 // socks reports whether the proxy speaks SOCKS5. With both schemes net/http lets the proxy resolve names.
@@ -179,7 +178,7 @@ func (a *attempt) refused(resp *http.Response) error {
 	if !a.relayed() {
 		return nil
 	}
-	if resp.StatusCode == http.StatusProxyAuthRequired || saysError(resp) {
+	if resp.StatusCode == http.StatusProxyAuthRequired || isProxyError(resp) {
 		_ = resp.Body.Close()
 		return &refusal{resp.StatusCode, resp.Status}
 	}
@@ -191,14 +190,14 @@ func (a *attempt) end(r lease.Report) {
 	a.finish.Do(func() {
 		a.clock.Stop()
 		a.cancel(net.ErrClosed)
-		a.links.close()
+		a.conns.close()
 		a.held.end(r)
 	})
 }
 
-// blame says who failed.
-func (a *attempt) blame(err error) *Error {
-	by, doing := a.culprit(err)
+// newError wraps an error with the party that failed.
+func (a *attempt) newError(err error) *Error {
+	by, doing := a.failedParty(err)
 	e := &Error{By: by, Doing: doing, Proxy: nameOf(a.proxy), Target: a.target, Attempts: a.number, Err: err}
 	if r, ok := errors.AsType[*refusal](err); ok {
 		e.Status = r.status
@@ -209,7 +208,7 @@ func (a *attempt) blame(err error) *Error {
 	return e
 }
 
-func (a *attempt) culprit(err error) (Party, string) {
+func (a *attempt) failedParty(err error) (Party, string) {
 	if a.request.Context().Err() != nil {
 		return Client, "giving up"
 	}

@@ -12,28 +12,28 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// paced reads from the target, which must not be silent for too long in any read.
-type paced struct {
+// timedReader applies Config.Timeout to each read.
+type timedReader struct {
 	a *attempt
 	r io.Reader
 }
 
-func (p *paced) Read(b []byte) (int, error) {
+func (p *timedReader) Read(b []byte) (int, error) {
 	p.a.clock.Reset(p.a.t.cfg.Timeout)
 	defer p.a.clock.Stop()
 	return p.r.Read(b)
 }
 
-// whole returns a body that is all there.
-func whole(body []byte) io.ReadCloser {
+// bufferedBody returns a body that has arrived completely.
+func bufferedBody(body []byte) io.ReadCloser {
 	if len(body) == 0 {
 		return http.NoBody
 	}
 	return io.NopCloser(bytes.NewReader(body))
 }
 
-// rest is a body that is not all there yet. Its end, or closing it, is the end of the attempt.
-type rest struct {
+// streamedBody is a body that is still arriving. The attempt ends when it is read to the end or closed.
+type streamedBody struct {
 	a      *attempt
 	r      io.Reader
 	c      io.Closer
@@ -42,19 +42,19 @@ type rest struct {
 	err    error
 }
 
-// rest returns a body that begins with what was read of it.
-func (a *attempt) rest(head []byte, body io.ReadCloser, report lease.Report) io.ReadCloser {
-	b := &rest{a: a, r: io.MultiReader(bytes.NewReader(head), &paced{a, body}), c: body, report: report}
+// streamedBody returns a body that begins with the bytes already read.
+func (a *attempt) streamedBody(head []byte, body io.ReadCloser, report lease.Report) io.ReadCloser {
+	b := &streamedBody{a: a, r: io.MultiReader(bytes.NewReader(head), &timedReader{a, body}), c: body, report: report}
 	if w, ok := body.(io.Writer); ok { // of a connection that has switched protocols
 		return struct {
-			*rest
+			*streamedBody
 			io.Writer
 		}{b, w}
 	}
 	return b
 }
 
-func (b *rest) Read(p []byte) (int, error) {
+func (b *streamedBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.err != nil {
@@ -70,26 +70,26 @@ func (b *rest) Read(p []byte) (int, error) {
 		b.a.end(b.report)
 		b.err = io.EOF
 	default:
-		b.err = b.a.blame(err)
+		b.err = b.a.newError(err)
 		b.a.end(lease.Report{})
 	}
 	return n, b.err
 }
 
 // Close ends the lease of a body that was not read to its end.
-func (b *rest) Close() error {
+func (b *streamedBody) Close() error {
 	err := b.c.Close()
 	b.a.end(b.report)
 	return err
 }
 
-// sending is the body of a request, and knows whether it was the caller's reader that failed.
-type sending struct {
+// requestBody records whether the caller's reader has failed.
+type requestBody struct {
 	io.ReadCloser
 	closed, broken atomic.Bool
 }
 
-func (s *sending) Read(p []byte) (int, error) {
+func (s *requestBody) Read(p []byte) (int, error) {
 	n, err := s.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) && !s.closed.Load() {
 		s.broken.Store(true)
@@ -97,22 +97,22 @@ func (s *sending) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *sending) Close() error {
+func (s *requestBody) Close() error {
 	if s.closed.Swap(true) {
 		return nil
 	}
 	return s.ReadCloser.Close()
 }
 
-// links are the connections of an attempt: one, or two where net/http has dialled once more.
-type links struct {
+// connSet holds the connections of an attempt: one, or two if net/http has dialled again.
+type connSet struct {
 	mu     sync.Mutex
 	open   []net.Conn
 	closed bool
 }
 
-// add takes charge of a connection, and closes one that comes too late.
-func (l *links) add(c net.Conn) error {
+// add adds a connection, or closes it if the set is closed.
+func (l *connSet) add(c net.Conn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -123,7 +123,7 @@ func (l *links) add(c net.Conn) error {
 	return nil
 }
 
-func (l *links) close() {
+func (l *connSet) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true

@@ -9,20 +9,19 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Classifier says what an attempt came to. It gets a response and the first bytes of its body, as many as [Config.Buffer]
-// lets be read and as they came from the target, or else the error, which is an [*Error]. It must not use the response's Body,
-// and may be called by many goroutines at once.
+// Classifier judges an attempt. It gets either a response with up to [Config.Buffer] bytes of its body, as the target sent
+// them, or an [*Error]. It must not use the response's Body, and must be safe for concurrent use.
 type Classifier func(resp *http.Response, body []byte, err error) Verdict
 
 // Verdict is what a [Classifier] says.
 type Verdict struct {
 	// Outcome is what is reported to the store. Nothing is reported if it is empty.
 	Outcome lease.Outcome
-	// Retry says that another proxy may do better.
+	// Retry means that another proxy may do better.
 	Retry bool
 }
 
-// Signs are what a site shows to those whom it has banned, beside status 403.
+// Signs are the marks of a site's block pages, beside status 403.
 type Signs struct {
 	// Statuses are those that mean a ban.
 	Statuses []int

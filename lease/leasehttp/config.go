@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Config is what a [Transport] is made of. Only Store is required.
+// Config configures a [Transport]. Only Store is required.
 type Config struct {
 	// Store grants the leases: a [lease.Memory], or a client of a fleet's API.
 	Store lease.Store
@@ -30,20 +30,19 @@ type Config struct {
 	Wait time.Duration
 	// Retries is how often a request may be sent again, each time through another proxy. Defaults to 3; below zero never.
 	Retries int
-	// Timeout is how long nothing may come: from the moment at which a proxy is leased to the header of the response, and
-	// in each read of the body. Defaults to 30 seconds.
+	// Timeout limits the time from the lease to the header of the response, and each read of the body. Defaults to 30 seconds.
 	Timeout time.Duration
-	// Buffer is how many bytes of a body are read before the caller gets the response. A response that breaks off within
-	// them is asked for again like one that never came, the classifier sees them, and the lease of what is not longer ends
-	// before the caller has begun to read. Defaults to 1 MiB; below zero nothing, for bodies that trickle without an end.
+	// Buffer is how many bytes of a body are read before the caller gets the response. The classifier sees them, and a response
+	// that breaks off within them is retried. The lease of a shorter body ends before the caller reads it. Defaults to 1 MiB; a
+	// negative value buffers nothing, for endless streams.
 	Buffer int
-	// Classify says what came back. Defaults to that of [Signs] without any.
+	// Classify judges each attempt. Defaults to that of empty [Signs].
 	Classify Classifier
 	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each
 	// attempt uses a clone, which has no TLS sessions in common with another; Base itself is not used, nor is its Proxy.
 	// Defaults to 10 seconds for dialling and for each TLS handshake, and HTTP/2 where the target speaks it.
 	Base *http.Transport
-	// Logger hears of attempts that failed, at level debug, and of leases that the store does not take back. Defaults to none.
+	// Logger receives failed attempts at level debug, and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger
 }
 

@@ -57,7 +57,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Timeout says whether something took too long, as in [net.Error].
+// Timeout reports whether something took too long, as in [net.Error].
 func (e *Error) Timeout() bool { return timedOut(e.Err) }
 
 // refusal is a proxy's answer that is not the target's.
@@ -68,7 +68,7 @@ type refusal struct {
 
 func (e *refusal) Error() string { return "the proxy answered " + e.reason }
 
-// by says who failed: a gateway says by a status from 500 on that it is the target which could not be reached.
+// by returns who failed. With a status from 500 on, a proxy says that it could not reach the target.
 func (e *refusal) by() Party {
 	if e.status >= http.StatusInternalServerError {
 		return Target
@@ -76,9 +76,8 @@ func (e *refusal) by() Party {
 	return Proxy
 }
 
-// saysError says whether a response tells that a proxy has made it because it could not do its work: in a field of RFC 9209,
-// or as Squid and tinyproxy do.
-func saysError(resp *http.Response) bool {
+// isProxyError reports whether a response is marked as a proxy's error page: by RFC 9209, or as Squid and tinyproxy do.
+func isProxyError(resp *http.Response) bool {
 	h := resp.Header
 	return h.Get("X-Squid-Error") != "" || strings.Contains(h.Get("Proxy-Status"), "error=") ||
 		resp.StatusCode >= http.StatusBadRequest && strings.HasPrefix(h.Get("Server"), "tinyproxy/")

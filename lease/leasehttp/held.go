@@ -40,15 +40,14 @@ func (t *Transport) hold(r *http.Request, l lease.Lease) *held {
 	return h
 }
 
-// prolong notes for how long the lease lasts from now on at most: clocks of others are not gone by, and a grant that had to be
-// asked for again is older than its answer. If less is left, the store refuses a renewal that comes too late.
+// prolong records the latest possible expiry by the local clock, because the server's clock may differ.
 func (h *held) prolong(l lease.Lease) {
 	h.lease.TTL, h.expires = l.TTL, time.Now().Add(l.TTL)
-	h.wind()
+	h.schedule()
 }
 
-// wind sets the timer for as long as there is something to renew.
-func (h *held) wind() {
+// schedule sets the timer for the next renewal, unless the lease has ended.
+func (h *held) schedule() {
 	if h.ended || !time.Now().Before(h.expires) {
 		return
 	}
@@ -59,7 +58,7 @@ func (h *held) wind() {
 	}
 }
 
-// use says that the lease is used until the function that it returns is called.
+// use marks the lease as in use until done is called.
 func (h *held) use() (done func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -75,7 +74,7 @@ func (h *held) use() (done func()) {
 
 // renew is called by the timer.
 func (h *held) renew() {
-	if !h.wanted() {
+	if !h.beginRenewal() {
 		return
 	}
 	defer h.renewal.Done()
@@ -89,15 +88,15 @@ func (h *held) renew() {
 	case err == nil:
 		h.prolong(renewed)
 	case errors.Is(err, lease.ErrUnknown), errors.Is(err, lease.ErrProxyGone):
-		h.complain("renew", err) // the response may still come to its end
+		h.logFailure("renew", err) // the response may still come to its end
 	default:
-		h.complain("renew", err)
-		h.wind()
+		h.logFailure("renew", err)
+		h.schedule()
 	}
 }
 
-// wanted says whether the lease is to be renewed, and counts that as a renewal under way.
-func (h *held) wanted() bool {
+// beginRenewal reports whether the lease should be renewed, and if so adds to h.renewal.
+func (h *held) beginRenewal() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.ended {
@@ -106,14 +105,14 @@ func (h *held) wanted() bool {
 	used := h.used
 	h.used = h.users > 0
 	if !used {
-		h.wind()
+		h.schedule()
 		return false
 	}
 	h.renewal.Add(1)
 	return true
 }
 
-// end reports what came back, if there is something to say, and releases the lease.
+// end sends the report, if it has an outcome, and releases the lease.
 func (h *held) end(r lease.Report) {
 	h.mu.Lock()
 	h.ended = true
@@ -127,7 +126,7 @@ func (h *held) end(r lease.Report) {
 	h.call("release", func(ctx context.Context) error { return h.t.cfg.Store.Release(ctx, h.lease.ID) })
 }
 
-// report tells the store what came back, if there is something to say.
+// report sends a report, if it has an outcome.
 func (h *held) report(r lease.Report) {
 	if r.Outcome == "" {
 		return
@@ -137,15 +136,15 @@ func (h *held) report(r lease.Report) {
 	})
 }
 
-// call calls the store on behalf of a request that may have been given up: what it has to say is true all the same.
+// call calls the store even if the request was cancelled, and logs a failure.
 func (h *held) call(doing string, do func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), callTimeout)
 	defer cancel()
 	if err := do(ctx); err != nil {
-		h.complain(doing, err)
+		h.logFailure(doing, err)
 	}
 }
 
-func (h *held) complain(doing string, err error) {
-	h.t.cfg.Logger.Warn("The store does not take it", "call", doing, "proxy", nameOf(h.lease.Proxy), "target", h.lease.Target, "error", err)
+func (h *held) logFailure(doing string, err error) {
+	h.t.cfg.Logger.Warn("A call of the lease store failed", "call", doing, "proxy", nameOf(h.lease.Proxy), "target", h.lease.Target, "error", err)
 }

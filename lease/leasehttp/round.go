@@ -18,14 +18,14 @@ type round struct {
 	request  *http.Request
 	target   string
 	session  string
-	patience time.Duration // how much longer it may wait for proxies
+	waitLeft time.Duration // how much longer it may wait for proxies
 	tried    []string      // the proxies that it was sent through
 
 	redirector *held // the lease whose response redirected the client here, or nil
 	suspicions []suspicion
 }
 
-// run sends the request until what came back is what the caller gets.
+// run sends the request until a result is final.
 func (n *round) run() (*http.Response, error) {
 	leased, err := n.another()
 	if err != nil {
@@ -44,7 +44,7 @@ func (n *round) run() (*http.Response, error) {
 			return resp, err
 		}
 		if body, leased, err = n.next(err); err != nil {
-			return n.settle(resp, err)
+			return n.lastResult(resp, err)
 		}
 		n.t.cfg.Logger.Debug("A request is sent again", "target", n.target, "proxy", n.tried[len(n.tried)-1], "outcome", v.Outcome, "next", nameOf(leased.Proxy))
 		if resp != nil {
@@ -53,7 +53,7 @@ func (n *round) run() (*http.Response, error) {
 	}
 }
 
-// next returns what another attempt needs. If there is none, the error is the one before, if any, or says why.
+// next returns the body and the lease for another attempt. On failure it prefers the error of the previous attempt.
 func (n *round) next(before error) (io.ReadCloser, lease.Lease, error) {
 	body, err := n.bodyAgain()
 	if err != nil {
@@ -73,8 +73,8 @@ func (n *round) next(before error) (io.ReadCloser, lease.Lease, error) {
 	return nil, lease.Lease{}, before
 }
 
-// settle returns a response for want of a better one. Nobody takes it who has gone.
-func (n *round) settle(resp *http.Response, err error) (*http.Response, error) {
+// lastResult returns the last result when no further attempt is possible, unless the caller has gone.
+func (n *round) lastResult(resp *http.Response, err error) (*http.Response, error) {
 	if resp == nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (n *round) settle(resp *http.Response, err error) (*http.Response, error) {
 	return resp, nil
 }
 
-// repeatable says whether the request may be sent once more after an attempt.
+// repeatable reports whether the request may be sent once more after an attempt.
 func (n *round) repeatable(a *attempt) bool {
 	r := n.request
 	rewinds := r.Body == nil || r.Body == http.NoBody || r.GetBody != nil
@@ -116,11 +116,11 @@ func (n *round) unleased(err error) *Error {
 	return &Error{By: by, Doing: "leasing a proxy", Target: n.target, Attempts: len(n.tried), Err: err}
 }
 
-// another leases a proxy that the request was not sent through yet. One that was may still be the first of the store's
-// order, so it asks for two then, and so on: of as many as were tried and one more, one is another.
+// another leases a proxy that the request has not tried. If the store offers a tried one, it asks for two leases, then three,
+// and releases those that it does not need.
 func (n *round) another() (lease.Lease, error) {
 	for count := 1; ; count++ {
-		leases, err := n.ask(count)
+		leases, err := n.acquire(count)
 		if err != nil {
 			return lease.Lease{}, err
 		}
@@ -140,18 +140,17 @@ func (n *round) another() (lease.Lease, error) {
 }
 
 const (
-	// longestAsk bounds how long a store is let wait at a time: a server bounds it too, and connections that say nothing
-	// are cut by many a gateway.
-	longestAsk = 30 * time.Second
-	// unknownPause is how long to wait where nobody says.
-	unknownPause = time.Second
+	// maxWait bounds the wait in one call of the store. Servers limit it too, and gateways close silent connections.
+	maxWait = 30 * time.Second
+	// defaultPause is the time between two calls when the store names none.
+	defaultPause = time.Second
 )
 
-// ask acquires so many leases, and waits for them as long as the round may. More than one is not waited for at first,
-// because the answer says whether there is anything to wait for.
-func (n *round) ask(count int) ([]lease.Lease, error) {
+// acquire acquires count leases within the remaining wait. The first call for several does not wait, because its answer shows
+// whether waiting can help.
+func (n *round) acquire(count int) ([]lease.Lease, error) {
 	ctx := n.request.Context()
-	wait := min(n.patience, longestAsk)
+	wait := min(n.waitLeft, maxWait)
 	if count > 1 {
 		wait = 0
 	}
@@ -164,23 +163,22 @@ func (n *round) ask(count int) ([]lease.Lease, error) {
 			return grant.Leases, nil
 		}
 		waited := time.Since(began)
-		n.patience -= waited
+		n.waitLeft -= waited
 		pause, again := pauseOf(err, count, waited >= wait)
-		if !again || pause >= n.patience || ctx.Err() != nil {
+		if !again || pause >= n.waitLeft || ctx.Err() != nil {
 			return nil, err
 		}
-		n.patience -= pause
+		n.waitLeft -= pause
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(pause):
 		}
-		wait = min(n.patience, longestAsk)
+		wait = min(n.waitLeft, maxWait)
 	}
 }
 
-// pauseOf says whether to ask again after an error of the store, and how much later. A store that has waited itself, for as
-// long as it was told to, is asked again at once.
+// pauseOf reports whether to call the store again after an error, and when. No pause follows a call that has waited.
 func pauseOf(err error, count int, waited bool) (pause time.Duration, again bool) {
 	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
 		switch {
@@ -189,8 +187,8 @@ func pauseOf(err error, count int, waited bool) (pause time.Duration, again bool
 		case waited:
 			return 0, true
 		}
-		return cmp.Or(none.RetryAfter, unknownPause), true
+		return cmp.Or(none.RetryAfter, defaultPause), true
 	}
 	_, unreachable := errors.AsType[net.Error](err)
-	return unknownPause, unreachable || errors.Is(err, lease.ErrNotReady)
+	return defaultPause, unreachable || errors.Is(err, lease.ErrNotReady)
 }

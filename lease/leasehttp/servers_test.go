@@ -37,7 +37,7 @@ func daemon(t *testing.T, ready, config, path string, args ...string) int {
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, d := range []string{dir, filepath.Dir(dir)} { // a server that root has started reads its files as somebody else
+	for _, d := range []string{dir, filepath.Dir(dir)} { // a server that root has started reads its files as another user
 		if err := os.Chmod(d, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func reach(t *testing.T, address string) {
 			return
 		}
 	}
-	t.Fatalf("nobody listens on %s", address)
+	t.Fatalf("nothing listens on %s", address)
 }
 
 func squid(t *testing.T) lease.Endpoint {
@@ -136,7 +136,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 	return lease.Endpoint{Name: "real", Scheme: "socks5", Host: "127.0.0.1", Port: port}
 }
 
-// TestRealProxies makes sure that real servers work, and that their ways to say no are understood.
+// TestRealProxies checks that real servers work, and that their ways to say no are understood.
 func TestRealProxies(t *testing.T) {
 	plain, secure := newTarget(t, false, site).URL, newTarget(t, true, site).URL
 	type party = leasehttp.Party

@@ -75,7 +75,7 @@ func (s *watched) said() []string {
 	return slices.Clone(said)
 }
 
-// empty makes sure that every lease was given back.
+// empty checks that every lease was given back.
 func (s *watched) empty(t *testing.T) {
 	t.Helper()
 	if open := s.Counts(); len(open) > 0 {

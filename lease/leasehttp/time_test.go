@@ -99,7 +99,7 @@ func TestRenewal(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if store.Active("default/berlin") != 0 {
-			t.Error("a body that nobody reads holds its lease")
+			t.Error("a body that no caller reads holds its lease")
 		}
 		renewed := store.renewals
 		time.Sleep(time.Hour)
@@ -116,7 +116,7 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
-// TestSilence makes sure that a body which says nothing for too long ends with an error and its lease, and one that is slow
+// TestSilence checks that a body which says nothing for too long ends with an error and its lease, and one that is slow
 // does not.
 func TestSilence(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -189,7 +189,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// TestWaiting makes sure that a request waits for a proxy for as long as it is told to, and no longer.
+// TestWaiting checks that a request waits for a proxy for as long as it is told to, and no longer.
 func TestWaiting(t *testing.T) {
 	for name, test := range map[string]struct {
 		wait, free time.Duration // free is when a proxy comes
@@ -255,7 +255,7 @@ func TestGoneWhileWaiting(t *testing.T) {
 	}
 }
 
-// TestDialling makes sure that an attempt to reach a proxy ends with the request.
+// TestDialling checks that an attempt to reach a proxy ends with the request.
 func TestDialling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -285,7 +285,7 @@ func (s *lazy) Renew(ctx context.Context, _ string, _ time.Duration) (lease.Leas
 	return lease.Lease{}, ctx.Err()
 }
 
-// TestNoCallIsLeft makes sure that nobody calls the store for a body any more that is closed.
+// TestNoCallIsLeft checks that no caller calls the store for a body any more that is closed.
 func TestNoCallIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := newPipes(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "some") })
@@ -327,7 +327,7 @@ func (s *script) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	return s.watched.Acquire(ctx, r)
 }
 
-// TestAskingAgain makes sure that a store which answers early is asked again when it said so, and no later than the wait.
+// TestAskingAgain checks that a store which answers early is asked again when it said so, and no later than the wait.
 func TestAskingAgain(t *testing.T) {
 	busy := func(after time.Duration) error {
 		return &lease.NoMatch{Considered: 1, AtCapacity: 1, RetryAfter: after}
@@ -368,7 +368,7 @@ func TestAskingAgain(t *testing.T) {
 	}
 }
 
-// TestWaitingForAnother makes sure that a request whose proxy failed waits for another one where one may come free, and gets
+// TestWaitingForAnother checks that a request whose proxy failed waits for another one where one may come free, and gets
 // its error at once where none can.
 func TestWaitingForAnother(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -413,7 +413,7 @@ func TestWaitingForAnother(t *testing.T) {
 	}
 }
 
-// TestUpgrade makes sure that a connection which switches protocols works both ways, and is leased until it is closed.
+// TestUpgrade checks that a connection which switches protocols works both ways, and is leased until it is closed.
 func TestUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := newPipes(t, func(w http.ResponseWriter, _ *http.Request) {

@@ -13,9 +13,8 @@ import (
 // Transport is an [http.RoundTripper] that leases a proxy for each request. It may be used by many goroutines at once, and
 // has no connection and no goroutine beyond the bodies of its responses: each of them must be read to its end or closed.
 //
-// A request has a connection to the proxy that nothing else uses, before or after: what a target may tie together is never
-// more than what went through one lease. The lease lasts until the whole response is there, or the body is closed, and is
-// renewed while the body is being read. The redirects that a client follows are requests of their own.
+// Each request has its own connection to the proxy, so a target cannot link two leases. The lease lasts until the whole
+// response has arrived or the body is closed, and is renewed while the body is read. Each redirect is a request of its own.
 //
 // What came back is reported by [Config.Classify]. A request that may be repeated is sent through another proxy, at most
 // [Config.Retries] times: one that never left may always be; one that did, if its method is idempotent (GET, HEAD, OPTIONS,
@@ -40,7 +39,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		closeBody(r)
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
-	n := &round{t: t, request: r, target: t.cfg.Target(r), patience: t.cfg.Wait}
+	n := &round{t: t, request: r, target: t.cfg.Target(r), waitLeft: t.cfg.Wait}
 	n.redirector = redirector(r, n.target)
 	if t.cfg.Session != nil {
 		n.session = t.cfg.Session(r)

@@ -128,7 +128,7 @@ func fleetOf(t *testing.T, n int) (proxies []*forward, endpoints map[string]leas
 	return proxies, endpoints
 }
 
-// TestVerdicts makes sure that what a target says of one proxy is reported, and has the request sent through another.
+// TestVerdicts checks that what a target says of one proxy is reported, and has the request sent through another.
 func TestVerdicts(t *testing.T) {
 	packed := func(text string) string {
 		var b bytes.Buffer
@@ -202,7 +202,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// TestLastAnswer makes sure that the caller gets what the last proxy got, if there is no better one.
+// TestLastAnswer checks that the caller gets what the last proxy got, if there is no better one.
 func TestLastAnswer(t *testing.T) {
 	for name, test := range map[string]struct {
 		proxies, retries int
@@ -240,7 +240,7 @@ func TestLastAnswer(t *testing.T) {
 	}
 }
 
-// TestAnotherProxy makes sure that the first of the store's order, which is dead and which the store still offers, is not
+// TestAnotherProxy checks that the first of the store's order, which is dead and which the store still offers, is not
 // tried twice.
 func TestAnotherProxy(t *testing.T) {
 	proxies, endpoints := fleetOf(t, 4)
@@ -266,7 +266,7 @@ func TestAnotherProxy(t *testing.T) {
 	store.empty(t)
 }
 
-// TestWhatIsSentAgain makes sure that no target sees a request twice that must not be repeated, and no proxy half a body.
+// TestWhatIsSentAgain checks that no target sees a request twice that must not be repeated, and no proxy half a body.
 func TestWhatIsSentAgain(t *testing.T) {
 	text := strings.Repeat("body ", 1000)
 	once := io.MultiReader(strings.NewReader(text)) // cannot be rewound
@@ -358,7 +358,7 @@ func (s *stuck) Close() error {
 	return nil
 }
 
-// TestBodiesAreClosed makes sure that the body of a request is closed whatever becomes of it.
+// TestBodiesAreClosed checks that the body of a request is closed whatever becomes of it.
 func TestBodiesAreClosed(t *testing.T) {
 	target := newTarget(t, false, site)
 	f, dead := newForward(t, "http", "127.0.61.7"), newForward(t, "http", "127.0.61.8")
@@ -388,7 +388,7 @@ func TestBodiesAreClosed(t *testing.T) {
 	}
 }
 
-// TestTunnelledAnswers makes sure that what comes through a tunnel is the target's, whatever it looks like, and that the
+// TestTunnelledAnswers checks that what comes through a tunnel is the target's, whatever it looks like, and that the
 // caller's own look at the proxy's answer is kept.
 func TestTunnelledAnswers(t *testing.T) {
 	target := newTarget(t, true, func(w http.ResponseWriter, _ *http.Request) {
@@ -414,7 +414,7 @@ func TestTunnelledAnswers(t *testing.T) {
 	}
 }
 
-// TestWhoFailed makes sure that errors name the right party, and that only a proxy's own failure is held against it.
+// TestWhoFailed checks that errors name the right party, and that only a proxy's own failure is held against it.
 func TestWhoFailed(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -496,7 +496,7 @@ func TestWhoFailed(t *testing.T) {
 			target := newTarget(t, test.secure, test.target)
 			f := newForward(t, test.scheme, "127.0.61.7")
 			e := f.endpoint("berlin")
-			e.User, e.Password = secret.New("nobody"), secret.New(password)
+			e.User, e.Password = secret.New("unknown"), secret.New(password)
 			if test.proxy != nil {
 				test.proxy(f)
 			}
@@ -557,7 +557,7 @@ func breakOff(w http.ResponseWriter, _ *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-// TestBreakingOff makes sure that a response which breaks off is asked for again where the caller has not seen it yet.
+// TestBreakingOff checks that a response which breaks off is asked for again where the caller has not seen it yet.
 func TestBreakingOff(t *testing.T) {
 	const long = 100_000
 	for name, test := range map[string]struct {
@@ -597,7 +597,7 @@ func TestBreakingOff(t *testing.T) {
 	}
 }
 
-// TestHeldWhileRead makes sure that a lease lasts as long as its body, and ends with it, however that ends.
+// TestHeldWhileRead checks that a lease lasts as long as its body, and ends with it, however that ends.
 func TestHeldWhileRead(t *testing.T) {
 	page := make([]byte, 3<<20)
 	_, _ = rand.Read(page)
@@ -637,7 +637,7 @@ func TestHeldWhileRead(t *testing.T) {
 	}
 }
 
-// TestSmallBodies makes sure that the lease of a small response ends before its reader has begun.
+// TestSmallBodies checks that the lease of a small response ends before its reader has begun.
 func TestSmallBodies(t *testing.T) {
 	target := newTarget(t, false, site)
 	f := newForward(t, "http", "127.0.61.7")
@@ -656,7 +656,7 @@ func TestSmallBodies(t *testing.T) {
 	}
 }
 
-// TestRedirects makes sure that each hop is leased for its own target.
+// TestRedirects checks that each hop is leased for its own target.
 func TestRedirects(t *testing.T) {
 	var second string
 	target := newTarget(t, false, func(w http.ResponseWriter, r *http.Request) {
@@ -682,7 +682,7 @@ func TestRedirects(t *testing.T) {
 	store.empty(t)
 }
 
-// TestSessions makes sure that a session stays with its proxy, and that requests outside of it do not.
+// TestSessions checks that a session stays with its proxy, and that requests outside of it do not.
 func TestSessions(t *testing.T) {
 	target := newTarget(t, false, site)
 	_, endpoints := fleetOf(t, 3)
@@ -749,7 +749,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestNoSharedTLS makes sure that no TLS session is resumed through another proxy, whatever the settings say.
+// TestNoSharedTLS checks that no TLS session is resumed through another proxy, whatever the settings say.
 func TestNoSharedTLS(t *testing.T) {
 	var resumed bool
 	target := newTarget(t, true, func(_ http.ResponseWriter, r *http.Request) { resumed = resumed || r.TLS.DidResume })

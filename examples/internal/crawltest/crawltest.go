@@ -130,7 +130,7 @@ func (r *Trial) run() string {
 		r.t.Fatal(err)
 	}
 	address := l.Addr().String()
-	_ = l.Close() // nobody else listens on this host
+	_ = l.Close() // nothing else listens on this host
 	cmd := exec.CommandContext(r.ctx, binary, "run", "-f", filepath.Join(r.dir, "fleet.yaml"), "--listen", address,
 		"--documents-poll", "50ms", "--requeue-interval", "50ms", "--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drain-timeout", "5s")
 	cmd.Stderr = &r.log
@@ -147,7 +147,7 @@ func (r *Trial) run() string {
 	return "http://" + address
 }
 
-// await waits until these proxies are ready. It runs while the site serves nobody, and on other goroutines than the test's.
+// await waits until these proxies are ready. It runs while the site serves no caller, and on other goroutines than the test's.
 func (r *Trial) await(names ...string) {
 	var said []known
 	for end := time.Now().Add(patience); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
@@ -299,7 +299,7 @@ func (r *Trial) pages(printed string) map[string]string {
 // killed are the proxies that die with requests under way.
 func killed() []string { return []string{"default/old-1", "default/old-4", "default/made-2"} }
 
-// leased says whether a lease of the proxy was open when a request came through it. What a proxy sent before it died may come
+// leased reports whether a lease of the proxy was open when a request came through it. What a proxy sent before it died may come
 // after its crawler has noticed and given the lease back.
 func (r *Trial) leased(h hit) bool {
 	for _, e := range r.ledger.entries {
@@ -341,7 +341,7 @@ func (r *Trial) tally(hits map[string]int, hosts map[string]string) {
 		"default/old-3": "banned", "default/new-1": "ok", "default/new-2": "ok", "default/old-4": "failed",
 	} {
 		if reports[name][want] == 0 {
-			r.t.Errorf("nobody reported %s as %s", name, want)
+			r.t.Errorf("no caller reported %s as %s", name, want)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type site struct {
 	server *httptest.Server
 	pages  int
 
-	mu     sync.Mutex // also while something happens: nobody is served meanwhile
+	mu     sync.Mutex // also while something happens: no caller is served meanwhile
 	hits   []hit
 	banned map[string]int // the status for whom, by source
 	events map[int]func() // what happens before which hit

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestShelf makes sure that the ID of a lease leads to it and to nothing else, for as long as it is kept.
-func TestShelf(t *testing.T) {
-	s, start := newShelf(), time.Now()
+// TestLeaseTable checks that the ID of a lease leads to it and to nothing else, for as long as it is kept.
+func TestLeaseTable(t *testing.T) {
+	s, start := newLeaseTable(), time.Now()
 	p := &member{candidate: &Candidate{Key: "a"}}
 	open := map[string]*held{}
 	for range 3*slotsPerBlock + 5 {
@@ -50,9 +50,9 @@ func TestShelf(t *testing.T) {
 	}
 }
 
-// TestShelfAfterRestart makes sure that leases go back to where they were, and new ones elsewhere.
-func TestShelfAfterRestart(t *testing.T) {
-	before, after := newShelf(), newShelf()
+// TestLeaseTableAfterRestart checks that leases go back to where they were, and new ones elsewhere.
+func TestLeaseTableAfterRestart(t *testing.T) {
+	before, after := newLeaseTable(), newLeaseTable()
 	p := &member{candidate: &Candidate{Key: "a"}}
 	var ids []string
 	for range 2*slotsPerBlock + 1 {

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestNoTrace makes sure that what was granted to a caller who had gone by then changes nothing for others. Each row begins
+// TestNoTrace checks that what was granted to a caller who had gone by then changes nothing for others. Each row begins
 // with a fresh store of two proxies with room for one lease each; vain makes a request whose caller goes while it is granted.
 func TestNoTrace(t *testing.T) {
 	inSession := lease.Request{Target: "shop", Session: "x"}
@@ -53,7 +53,7 @@ func TestNoTrace(t *testing.T) {
 			c.getsNone(forShop, lease.NoMatch{Considered: 1, InCooldown: 1, RetryAfter: ttl})
 			c.gets(forNews, "a")
 		}},
-		{"a trial that nobody makes is forgotten in time", func(c crawler, m *lease.Memory, vain func(lease.Request)) {
+		{"a trial that no caller makes is forgotten in time", func(c crawler, m *lease.Memory, vain func(lease.Request)) {
 			m.Remove("default/b")
 			m.Set(proxy("a", 3))
 			a := c.gets(forShop, "a")

@@ -21,7 +21,7 @@ type waiting struct {
 	ended time.Time
 }
 
-// over says whether the request has its answer.
+// over reports whether the request has its answer.
 func (w *waiting) over() bool {
 	synctest.Wait()
 	select {
@@ -91,7 +91,7 @@ func TestWaiting(t *testing.T) {
 			c.releases(out)
 			c.got(w, "a", time.Now())
 		}},
-		{"an expiry ends the wait, though nobody calls", func(c crawler, _ *lease.Memory, out lease.Lease) {
+		{"an expiry ends the wait, though no caller calls", func(c crawler, _ *lease.Memory, out lease.Lease) {
 			w := c.waits(c.Context(), patient)
 			time.Sleep(2 * ttl)
 			c.got(w, "a", out.Expires)
@@ -179,7 +179,7 @@ func TestWaiting(t *testing.T) {
 			c.releases(out)
 			c.got(third, "a", time.Now())
 		}},
-		{"nobody passes those who wait", func(c crawler, _ *lease.Memory, out lease.Lease) {
+		{"no caller passes those who wait", func(c crawler, _ *lease.Memory, out lease.Lease) {
 			w := c.waits(c.Context(), patient)
 			time.Sleep(time.Until(out.Expires) - 1)
 			time.Sleep(1) // the very instant at which the proxy comes free
@@ -323,7 +323,7 @@ func TestWaiting(t *testing.T) {
 			ctx, cancel := context.WithCancel(c.Context())
 			first, again := c.waits(ctx, r), c.waits(c.Context(), r)
 			c.releases(out)
-			cancel() // before anybody has run
+			cancel() // before any caller has run
 			l := c.got(again, "a", time.Now())
 			if !first.over() {
 				c.Error("the first attempt waits still")
@@ -341,7 +341,7 @@ func TestWaiting(t *testing.T) {
 	}
 }
 
-// A change wakes those whom it serves and nobody else, so a thousand that wait cost a release nothing but its own answer.
+// A change wakes those whom it serves and no others, so a thousand that wait cost a release nothing but its own answer.
 func TestWaitingHasNoHerd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var heard notes

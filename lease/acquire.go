@@ -1,0 +1,161 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// answer is the result of a request. A grant in it is not durable yet.
+type answer struct {
+	grant    Grant
+	previous *session // the request's session before the grant, or nil
+	err      error
+}
+
+// Acquire grants leases of the first matching free proxies, in the order of the policy.
+func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
+	if err := ctx.Err(); err != nil {
+		return Grant{}, err
+	}
+	var err error
+	if r.TTL, err = m.config.ttl(r.TTL, m.config.DefaultTTL); err != nil {
+		return Grant{}, err
+	}
+	if err := m.sync(ctx, maxBacklog); err != nil {
+		return Grant{}, err
+	}
+	a, w := m.answerOrEnqueue(&r)
+	if w != nil {
+		a = m.await(ctx, w)
+	}
+	if a.err != nil {
+		return Grant{}, a.err
+	}
+	return m.confirm(ctx, a)
+}
+
+// answerOrEnqueue answers a request at once, or puts it into the wait queue.
+func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	a, refusal := m.tryGrant(r, now)
+	switch {
+	case refusal == nil:
+		m.answerRepetitions(r.ID, now)
+		return a, nil
+	case r.Wait > 0:
+		w := m.waiting.add(*r, now)
+		m.setAlarm(now)
+		return answer{}, w
+	}
+	m.config.Recorder.LeaseRefused(refusal.reason())
+	return answer{err: refusal}, nil
+}
+
+// tryGrant answers a request, or returns why no proxy is free for it.
+func (m *Memory) tryGrant(r *Request, now time.Time) (answer, *NoMatch) {
+	if m.stopped != nil {
+		return answer{err: m.stopped}, nil
+	}
+	if first := m.requests[r.ID]; first != nil {
+		return m.repeat(first, r), nil
+	}
+	proxies, refusal := m.choose(r, now)
+	if refusal != nil {
+		return answer{}, refusal
+	}
+	return m.grant(proxies, r, now), nil
+}
+
+// repeat answers a request whose ID already has leases.
+func (m *Memory) repeat(first *answered, r *Request) answer {
+	if !first.same(r) {
+		return answer{err: ErrRequestMismatch}
+	}
+	for _, h := range first.leases {
+		if h.restored && m.leased(h.slot) == nil {
+			return answer{err: ErrNotReady} // the proxy has not been set since the start
+		}
+	}
+	first.receivers++
+	return answer{grant: first.grant()}
+}
+
+// choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
+func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
+	preferred := m.proxyOf(m.sessions.byName[r.Session])
+	if preferred != nil && !preferred.suits(r, now) {
+		preferred = nil
+	}
+	return m.index.choose(r, preferred, now)
+}
+
+// proxyOf returns the proxy of a session, or nil if the session is nil or its proxy is gone.
+func (m *Memory) proxyOf(s *session) *member {
+	if s == nil {
+		return nil
+	}
+	return m.instance(s.key, s.incarnation)
+}
+
+// grant opens a lease on each proxy, and records the session and the ID of the request.
+func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
+	s := m.sessions.byName[r.Session]
+	moved := s != nil && m.proxyOf(s) != proxies[0]
+	leases := m.scratch[:0]
+	for _, p := range proxies {
+		leases = append(leases, m.open(p, r, now))
+	}
+	m.scratch = leases
+	var previous *session
+	if r.Session != "" {
+		previous = m.sessions.join(r.Session, leases[0], now)
+	}
+	if r.ID != "" {
+		m.requests.add(&answered{Request: *r, leases: slices.Clone(leases), moved: moved, receivers: 1})
+	}
+	for _, h := range leases {
+		m.log.lease(h)
+	}
+	return answer{grant: grantOf(leases, moved), previous: previous}
+}
+
+// confirm waits until a grant is durable. It revokes the grant if the caller has gone in the meantime.
+func (m *Memory) confirm(ctx context.Context, a answer) (Grant, error) {
+	err := m.sync(ctx, 0)
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err == nil {
+		return a.grant, nil
+	}
+	m.revoke(a)
+	return Grant{}, err
+}
+
+// revoke undoes a grant whose caller has gone, unless a repetition of the request has also received it. The session returns to
+// its previous proxy, and a half-open pair stays half open.
+func (m *Memory) revoke(a answer) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	for i, l := range a.grant.Leases {
+		h := m.leases.findOpen(l.ID)
+		if h == nil {
+			continue
+		}
+		if r := h.request; r != nil {
+			if r.receivers--; r.receivers > 0 {
+				return
+			}
+		}
+		if i == 0 && a.previous != nil {
+			m.sessions.undoJoin(a.previous, l.ID)
+		}
+		m.endTrial(h, now, false)
+		m.end(h, now, "released")
+	}
+	m.serve(now)
+}

@@ -1,0 +1,48 @@
+package lease
+
+import (
+	"slices"
+	"time"
+)
+
+// choose returns the proxies for a request: the preferred one, if any, and then the first free ones in the order of the policy.
+// The slice is valid until the next call.
+func (x *index) choose(r *Request, preferred *member, now time.Time) ([]*member, *NoMatch) {
+	x.chosen = x.chosen[:0]
+	if preferred != nil {
+		x.chosen = append(x.chosen, preferred)
+	}
+	l, exact := x.find(r)
+	if !exact {
+		cost := x.having(x.narrowest(r.Selector)) // of building a lane for the request
+		if cost == 0 {
+			return nil, &NoMatch{}
+		}
+		skipped := x.pick(r, l, false, cost, now)
+		if len(x.chosen) == r.count() && !worthBuilding(skipped, cost) {
+			return x.chosen, nil
+		}
+		l = x.build(r.Selector, x.laneTarget(r.Target), now)
+	}
+	if x.pick(r, l, true, 0, now); len(x.chosen) < r.count() {
+		return nil, l.refusal(now)
+	}
+	return x.chosen, nil
+}
+
+// pick adds proxies of a lane to x.chosen until the request has enough. In a lane that is not exact it skips those that do not
+// suit the request, and stops after maxSkipped of them.
+func (x *index) pick(r *Request, l *lane, exact bool, maxSkipped int, now time.Time) (skipped int) {
+	x.cursor.begin(l)
+	for len(x.chosen) < r.count() && skipped <= maxSkipped {
+		switch p := x.cursor.next(); {
+		case p == nil:
+			return skipped
+		case !exact && !p.suits(r, now):
+			skipped++
+		case !slices.Contains(x.chosen, p):
+			x.chosen = append(x.chosen, p)
+		}
+	}
+	return skipped
+}

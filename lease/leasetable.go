@@ -1,0 +1,205 @@
+package lease
+
+import (
+	"bufio"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/binary"
+	"io"
+	"time"
+)
+
+// leaseTable finds leases by ID without hashing: an ID is the number of a slot followed by random letters. A slot is reused
+// once its lease is forgotten.
+type leaseTable struct {
+	blocks      []*[slotsPerBlock]slot // nil where none was needed yet
+	free        *slot                  // list of unused slots, linked by after
+	first, last *slot                  // list of ended leases, oldest first
+	spare       []*held                // for reuse
+	entropy     *bufio.Reader          // random bytes
+	random      [16]byte               // buffer of newID
+}
+
+// slot holds a lease while it is open, and for one cooldown window more, because a report may come late. Most slots hold ended
+// leases, so the fields of open ones are in held.
+type slot struct {
+	number   int
+	id       string     // empty in a slot without a lease
+	granted  *Candidate // as it was when the lease was granted
+	restored bool       // granted comes from the log, and has only key and incarnation
+	target   string
+	open     *held     // nil once it has ended
+	forget   time.Time // when to forget it; zero while it is open
+	after    *slot     // the one that ended next
+}
+
+const (
+	slotsPerBlock = 1 << 10
+	maxSpare      = 1 << 10
+
+	letters       = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // five bits each
+	numberLetters = 6
+	secretLetters = 26
+)
+
+func newLeaseTable() leaseTable { return leaseTable{entropy: bufio.NewReader(rand.Reader)} }
+
+// find returns the slot of a lease, or nil.
+func (s *leaseTable) find(id string) *slot {
+	number, ok := numberOf(id)
+	if !ok || number/slotsPerBlock >= len(s.blocks) || s.blocks[number/slotsPerBlock] == nil {
+		return nil
+	}
+	t := &s.blocks[number/slotsPerBlock][number%slotsPerBlock]
+	if subtle.ConstantTimeCompare([]byte(t.id), []byte(id)) == 0 {
+		return nil
+	}
+	return t
+}
+
+// findOpen returns an open lease, or nil.
+func (s *leaseTable) findOpen(id string) *held {
+	if t := s.find(id); t != nil {
+		return t.open
+	}
+	return nil
+}
+
+// numberOf returns the number of the slot that an ID names, or false if it is no ID.
+func numberOf(id string) (number int, ok bool) {
+	if len(id) != numberLetters+secretLetters {
+		return 0, false
+	}
+	for _, c := range []byte(id[:numberLetters]) {
+		switch {
+		case 'A' <= c && c <= 'Z':
+			number = number<<5 | int(c-'A')
+		case '2' <= c && c <= '7':
+			number = number<<5 | int(c-'2'+26)
+		default:
+			return 0, false
+		}
+	}
+	return number, true
+}
+
+// newID returns an ID: the number of a slot and 128 random bits.
+func (s *leaseTable) newID(number int) string {
+	_, _ = io.ReadFull(s.entropy, s.random[:]) // never fails
+	var id [numberLetters + secretLetters]byte
+	encodeBase32(id[:numberLetters], uint64(number))
+	encodeBase32(id[numberLetters:numberLetters+secretLetters/2], binary.NativeEndian.Uint64(s.random[:8]))
+	encodeBase32(id[numberLetters+secretLetters/2:], binary.NativeEndian.Uint64(s.random[8:]))
+	return string(id[:])
+}
+
+func encodeBase32(in []byte, number uint64) {
+	for i := len(in) - 1; i >= 0; i-- {
+		in[i], number = letters[number%32], number>>5
+	}
+}
+
+// open puts a lease with a new ID into a free slot.
+func (s *leaseTable) open(p *member) *held {
+	if s.free == nil {
+		s.link(s.block(len(s.blocks)))
+	}
+	t := s.free
+	s.free, t.after = t.after, nil
+	t.id, t.granted = s.newID(t.number), p.candidate
+	return s.hold(t, p)
+}
+
+// hold makes the lease in a slot an open one.
+func (s *leaseTable) hold(t *slot, p *member) *held {
+	var h *held
+	if last := len(s.spare) - 1; last >= 0 {
+		h, s.spare = s.spare[last], s.spare[:last]
+	} else {
+		h = new(held)
+	}
+	h.slot, h.proxy = t, p
+	t.open = h
+	return h
+}
+
+// end marks a lease as ended, and keeps it until forget. These times must not decrease.
+func (s *leaseTable) end(h *held, forget time.Time) {
+	t := h.slot
+	*h = held{}
+	if len(s.spare) < maxSpare {
+		s.spare = append(s.spare, h)
+	}
+	t.open = nil
+	s.keep(t, forget)
+}
+
+// keep appends a slot to the list of ended leases.
+func (s *leaseTable) keep(t *slot, forget time.Time) {
+	t.forget = forget
+	if s.first == nil {
+		s.first = t
+	} else {
+		s.last.after = t
+	}
+	s.last = t
+}
+
+// forget frees the slot of the oldest ended lease if its time is over, and returns its ID or "".
+func (s *leaseTable) forget(now time.Time) (id string) {
+	t := s.first
+	if t == nil || t.forget.After(now) {
+		return ""
+	}
+	id, s.first = t.id, t.after
+	*t = slot{number: t.number, after: s.free}
+	s.free = t
+	return id
+}
+
+// claim reserves the slot of a restored lease. It reports false if the ID is malformed or the slot is taken. Call ready after
+// the last claim.
+func (s *leaseTable) claim(id string) (t *slot, ok bool) {
+	number, ok := numberOf(id)
+	if !ok {
+		return nil, false
+	}
+	t = &s.block(number / slotsPerBlock)[number%slotsPerBlock]
+	if t.id != "" {
+		return nil, false
+	}
+	t.id = id
+	return t, true
+}
+
+// ready makes the unclaimed slots available.
+func (s *leaseTable) ready() {
+	for _, block := range s.blocks {
+		if block != nil {
+			s.link(block)
+		}
+	}
+}
+
+// block returns a block, which is made if there is none.
+func (s *leaseTable) block(at int) *[slotsPerBlock]slot {
+	for len(s.blocks) <= at {
+		s.blocks = append(s.blocks, nil)
+	}
+	if s.blocks[at] == nil {
+		s.blocks[at] = new([slotsPerBlock]slot)
+		for i := range s.blocks[at] {
+			s.blocks[at][i].number = at*slotsPerBlock + i
+		}
+	}
+	return s.blocks[at]
+}
+
+// link adds the unused slots of a block to the free list.
+func (s *leaseTable) link(block *[slotsPerBlock]slot) {
+	for i := range block {
+		if t := &block[i]; t.id == "" {
+			t.after, s.free = s.free, t
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// maxBacklog is how many records may wait for the disk before new operations wait, too. It bounds the memory that a hanging
+// disk costs.
+const maxBacklog = 1 << 16
+
+// logBuffer collects the records of one operation and appends them to the log together, so that a crash keeps all or none.
+//
+// An operation returns when all records appended so far are durable, including those of others: a repeated release must not be
+// confirmed before the first one is durable. Only a refusal does not wait.
+//
+// All methods but sync need the store's lock. Without a log they do nothing.
+type logBuffer struct {
+	log      Log
+	records  []Record
+	appended atomic.Uint64 // number of the last record in the log
+}
+
+func (b *logBuffer) add(r Record) {
+	if b.log != nil {
+		b.records = append(b.records, r)
+	}
+}
+
+// flush appends the collected records to the log.
+func (b *logBuffer) flush() {
+	if len(b.records) == 0 {
+		return
+	}
+	b.appended.Store(b.log.Append(b.records...))
+	clear(b.records)
+	b.records = b.records[:0]
+	if cap(b.records) > maxBacklog {
+		b.records = nil
+	}
+}
+
+// sync waits until at most pending of the appended records are not durable.
+func (b *logBuffer) sync(ctx context.Context, pending uint64) error {
+	n := b.appended.Load()
+	if n <= pending {
+		return nil
+	}
+	return b.log.Sync(ctx, n-pending)
+}
+
+// lease records an open lease.
+func (b *logBuffer) lease(h *held) {
+	if b.log == nil {
+		return
+	}
+	r := recordOf(h.slot)
+	switch {
+	case h.request != nil:
+		request := h.request.Request
+		r.Request, r.Moved, r.Place = &request, h.request.moved, slices.Index(h.request.leases, h)
+	case h.session != nil:
+		r.Request = &Request{Session: h.session.name}
+	}
+	r.Expires, r.TTL = h.expires, h.ttl
+	b.add(r)
+}
+
+// end records the end of a lease. Expiries are recorded too, so that a clock that is set back revives no lease.
+func (b *logBuffer) end(h *held, at time.Time) {
+	if b.log == nil {
+		return
+	}
+	r := recordOf(h.slot)
+	r.Ended = at
+	b.add(r)
+}
+
+// recordOf returns the fields that open and ended leases have in common.
+func recordOf(t *slot) Record {
+	return Record{Lease: t.id, Key: t.granted.Key, Incarnation: t.granted.Incarnation, Target: t.target}
+}
+
+func (b *logBuffer) session(s *session) {
+	b.add(Record{Session: s.name, Key: s.key, Incarnation: s.incarnation, Until: s.forget})
+}
+
+func (b *logBuffer) cooldown(c *cooldown) {
+	if b.log == nil {
+		return
+	}
+	r := Record{Key: c.proxy.candidate.Key, Incarnation: c.proxy.candidate.Incarnation, Target: c.target,
+		Until: c.until, Window: c.window, Steps: c.steps, Opened: c.opened, Change: c.change, Bans: slices.Clone(c.bans)}
+	if c.trial != nil {
+		r.Trial = c.trial.id
+	}
+	b.add(r)
+}

@@ -1,0 +1,71 @@
+package lease
+
+import (
+	"maps"
+	"slices"
+)
+
+// requestTable makes requests idempotent. It holds the answer to each request with an ID while all its leases are open.
+type requestTable map[string]*answered
+
+// answered is a request with the leases that it got.
+type answered struct {
+	Request
+	leases    []*held
+	moved     bool
+	receivers int // callers that have received the answer
+}
+
+func (t requestTable) add(a *answered) {
+	a.Selector = maps.Clone(a.Selector) // the caller may change its map
+	t[a.ID] = a
+	for _, h := range a.leases {
+		h.request = a
+	}
+}
+
+// remove deletes the answer that an ending lease is part of, and logs the change of the other leases in it.
+func (t requestTable) remove(h *held, log *logBuffer) {
+	a := h.request
+	if a == nil {
+		return
+	}
+	delete(t, a.ID)
+	for _, sibling := range a.leases {
+		sibling.request = nil
+		if sibling != h {
+			log.lease(sibling)
+		}
+	}
+}
+
+// dropIncomplete deletes a restored answer if one of its leases is missing, which happens only with a faulty log.
+func (t requestTable) dropIncomplete(a *answered) {
+	if !slices.Contains(a.leases, nil) {
+		return
+	}
+	delete(t, a.ID)
+	for _, h := range a.leases {
+		if h != nil {
+			h.request = nil
+		}
+	}
+}
+
+func (a *answered) grant() Grant { return grantOf(a.leases, a.moved) }
+
+func grantOf(leases []*held, moved bool) Grant {
+	g := Grant{Leases: make([]Lease, len(leases)), Moved: moved}
+	for i, h := range leases {
+		g.Leases[i] = h.lease()
+	}
+	return g
+}
+
+// same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition.
+func (r *Request) same(other *Request) bool {
+	return r.Target == other.Target && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
+		maps.Equal(r.Selector, other.Selector)
+}
+
+func (r *Request) count() int { return max(r.Count, 1) }

@@ -1,0 +1,128 @@
+package lease
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// restore loads the log. The first call of advance ends what has expired in the meantime.
+func (m *Memory) restore() error {
+	if m.config.Log == nil {
+		return nil
+	}
+	now := time.Now()
+	var leases, cooldowns []Record // leases refer to sessions, and cooldowns to leases
+	err := m.config.Log.Load(func(r Record) error {
+		switch {
+		case r.Lease != "":
+			leases = append(leases, r)
+		case r.Session != "":
+			m.sessions.restore(r, now)
+		default:
+			cooldowns = append(cooldowns, r)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("lease: the log cannot be read: %w", err)
+	}
+	if err := m.restoreLeases(leases, now); err != nil {
+		return err
+	}
+	for _, r := range cooldowns {
+		m.restoreCooldown(r, now)
+	}
+	return nil
+}
+
+// restoreLeases loads leases in the order in which they expire or have ended.
+func (m *Memory) restoreLeases(records []Record, now time.Time) error {
+	for i := range records {
+		r := &records[i]
+		if r.Ended.IsZero() {
+			r.Expires = onThisClock(r.Expires, now, r.TTL)
+		} else {
+			r.Ended = onThisClock(r.Ended, now, 0)
+		}
+	}
+	slices.SortFunc(records, func(a, b Record) int { return later(a.Expires, a.Ended).Compare(later(b.Expires, b.Ended)) })
+	for _, r := range records {
+		t, ok := m.leases.claim(r.Lease)
+		if !ok {
+			return errors.New("lease: the log has a malformed lease ID, or two leases for one slot")
+		}
+		t.granted, t.restored, t.target = &Candidate{Key: r.Key, Incarnation: r.Incarnation}, true, r.Target
+		if !r.Ended.IsZero() {
+			m.leases.keep(t, r.Ended.Add(m.config.CooldownWindow))
+			continue
+		}
+		h := m.leases.hold(t, m.restored(r))
+		h.ttl, h.expires = r.TTL, r.Expires
+		m.expiry.add(h)
+		h.proxy.open.put(h)
+		m.restoreRequest(h, r)
+	}
+	m.leases.ready()
+	for _, a := range m.requests {
+		m.requests.dropIncomplete(a)
+	}
+	return nil
+}
+
+// restoreRequest links a lease to its session and its request.
+func (m *Memory) restoreRequest(h *held, r Record) {
+	if r.Request == nil {
+		return
+	}
+	if r.Place == 0 {
+		h.session = m.sessions.byName[r.Request.Session]
+	}
+	if r.Request.ID == "" {
+		return
+	}
+	a := m.requests[r.Request.ID]
+	if a == nil {
+		a = &answered{Request: *r.Request, leases: make([]*held, r.Request.count()), moved: r.Moved, receivers: 1}
+		m.requests[r.Request.ID] = a
+	}
+	if r.Place < len(a.leases) {
+		a.leases[r.Place] = h
+		h.request = a
+	}
+}
+
+func (m *Memory) restoreCooldown(r Record, now time.Time) {
+	p := m.restored(r)
+	p.candidate.Incarnation = r.Incarnation // cooldowns belong to the newest incarnation; leases may be older
+	c := m.newCooldown(p, r.Target)
+	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
+	if r.Change.Equal(r.Until) {
+		c.until = onThisClock(r.Until, now, r.Window)
+		c.change = c.until
+	} else { // the window was over
+		c.until = onThisClock(r.Until, now, 0)
+		c.change = onThisClock(r.Change, now, r.Window)
+	}
+	if c.opened {
+		m.activeCooldowns--
+	}
+	if c.trial = m.leases.findOpen(r.Trial); c.trial == nil {
+		m.timers.put(c)
+	}
+}
+
+// restored returns the proxy of a record. It is not offered until Set is called.
+func (m *Memory) restored(r Record) *member {
+	if p := m.members[r.Key]; p != nil {
+		return p
+	}
+	return m.newMember(r.Key)
+}
+
+// onThisClock converts a time of an earlier process to the monotonic clock. The result is at most longest from now, in case the
+// wall clock was set back.
+func onThisClock(t, now time.Time, longest time.Duration) time.Time {
+	return now.Add(min(t.Sub(now), longest))
+}

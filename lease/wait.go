@@ -1,0 +1,115 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// await waits, without the lock, for the answer to a queued request.
+func (m *Memory) await(ctx context.Context, w *waiter) answer {
+	begun := time.Now()
+	timeout := time.NewTimer(w.request.Wait)
+	defer timeout.Stop()
+	var a answer
+	select {
+	case a = <-w.answer:
+	case <-ctx.Done():
+		a = m.stopWaiting(w, ctx.Err())
+	case <-timeout.C:
+		a = m.stopWaiting(w, nil)
+	}
+	m.config.Recorder.LeaseWaited(time.Since(begun))
+	return a
+}
+
+// stopWaiting removes a request from the queue, unless it has just been answered. If err is nil it tries the request once more,
+// to learn why it is refused.
+func (m *Memory) stopWaiting(w *waiter, err error) answer {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	select {
+	case a := <-w.answer:
+		return a
+	default:
+	}
+	m.waiting.remove(w)
+	if err != nil {
+		return answer{err: err}
+	}
+	a, refusal := m.tryGrant(&w.request, now)
+	if refusal != nil {
+		m.config.Recorder.LeaseRefused(refusal.reason())
+		return answer{err: refusal}
+	}
+	return a
+}
+
+// serve grants what has come free to the waiting requests. Every operation that can free a proxy calls it last.
+func (m *Memory) serve(now time.Time) {
+	m.waiting.serve(now, func(w *waiter) bool {
+		answered := m.tryWaiter(w, now)
+		if answered {
+			m.answerRepetitions(w.request.ID, now)
+		}
+		return answered
+	})
+	m.setAlarm(now)
+}
+
+// tryWaiter answers a waiting request if it can be granted, and reports whether it did.
+func (m *Memory) tryWaiter(w *waiter, now time.Time) bool {
+	a, refusal := m.tryGrant(&w.request, now)
+	if refusal != nil {
+		return false
+	}
+	m.waiting.remove(w)
+	m.log.flush() // the receiver waits for these records
+	w.answer <- a
+	return true
+}
+
+// answerRepetitions answers the waiting requests with the ID of one that was granted.
+func (m *Memory) answerRepetitions(id string, now time.Time) {
+	for _, w := range slices.Clone(m.waiting.byID[id]) {
+		m.tryWaiter(w, now)
+	}
+}
+
+// setAlarm schedules a call of advance for the next change, if a request waits.
+func (m *Memory) setAlarm(now time.Time) {
+	var next time.Time
+	if m.waiting.count > 0 {
+		next = earlier(m.expiry.order.next(), m.timers.next())
+	}
+	m.alarm.set(next, now)
+}
+
+func (m *Memory) onAlarm() {
+	m.mu.Lock()
+	defer m.unlock()
+	m.alarm.at = time.Time{}
+	m.advance()
+}
+
+// alarm calls a function at a time that can be changed.
+type alarm struct {
+	ring  func()
+	at    time.Time // zero while it is off
+	timer *time.Timer
+}
+
+// set changes the time. The zero time turns the alarm off.
+func (a *alarm) set(at, now time.Time) {
+	switch {
+	case at.Equal(a.at):
+	case at.IsZero():
+		a.timer.Stop()
+	case a.timer == nil:
+		a.timer = time.AfterFunc(at.Sub(now), a.ring)
+	default:
+		a.timer.Reset(at.Sub(now))
+	}
+	a.at = at
+}
