@@ -102,10 +102,20 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
+	api.Warnings = s.warnings
 	if api.Ending == nil {
 		api.Ending = s.ending
 	}
 	return discovery.New(api)
+}
+
+// warnings returns the fleet's warnings, followed by the program's own.
+func (s *Service) warnings() []string {
+	warnings := s.fleet.Warnings()
+	if own := s.cfg.API.Warnings; own != nil {
+		warnings = append(warnings, own()...)
+	}
+	return warnings
 }
 
 // metricSources returns what the metrics read at each scrape.
