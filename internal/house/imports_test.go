@@ -71,7 +71,9 @@ var house = rules{
 		{"./manifest", "./secret ./proxy ./manifest/internal/proxylist go.yaml.in/yaml/v3",
 			"documents become declarations and secrets of the model; it works without the reconciler"},
 
-		{"./provider/local", "./secret ./provider",
+		{"./internal/forward ./internal/destination", "",
+			"the provider local and the gateway relay and refuse by the same rules"},
+		{"./provider/local", "./secret ./provider ./internal/forward ./internal/destination",
 			"a provider knows its contract and its backend"},
 		{"./provider/pod", "./secret ./provider ./nocloud k8s.io/...",
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -32,7 +33,7 @@ type settings struct {
 	pool    pool
 	blocks  []block // what Check looks at
 	exposed bool    // some address can be reached from other hosts
-	allowed []destination
+	allowed destination.List
 	mail    bool // proxies may relay to the ports that take mail
 }
 
@@ -68,6 +69,6 @@ func (c Config) settings() (settings, error) {
 	}
 	s.blocks = append(blocks(listenBlock, c.Addresses), blocks(sourceBlock, c.SourceAddresses)...)
 	s.mail = c.AllowMailPorts
-	s.allowed, problems[4] = parseAllowed(c.AllowedDestinations)
+	s.allowed, problems[4] = destination.ParseList("config.allowedDestinations", c.AllowedDestinations)
 	return s, errors.Join(problems[:]...)
 }

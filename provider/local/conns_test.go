@@ -103,7 +103,7 @@ func TestHalfClosedTunnel(t *testing.T) {
 		hungUp := time.Now()
 		select {
 		case <-s.drain():
-			if took := time.Since(hungUp); took < tunnelIdle || took > tunnelIdle+countInterval {
+			if took := time.Since(hungUp); took < tunnelIdle || took > tunnelIdle+10*time.Second {
 				t.Errorf("both connections were closed %v after the destination had hung up, want %v", took, tunnelIdle)
 			}
 		case <-time.After(2 * tunnelIdle):

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
-	"net/http/httputil"
 	"net/netip"
-	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
 )
 
 // forwarder answers the requests that come to a listener.
@@ -20,7 +19,7 @@ type forwarder struct {
 	gate      *gate
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	transport *http.Transport
-	relay     *httputil.ReverseProxy // of requests with absolute URLs
+	relay     http.Handler // of requests with absolute URLs
 }
 
 // newForwarder returns a forwarder that ignores proxy environment variables, never recodes bodies, and verifies TLS for absolute https
@@ -37,18 +36,12 @@ func newForwarder(g *gate, dial func(ctx context.Context, network, address strin
 		ExpectContinueTimeout:  time.Second,
 		MaxResponseHeaderBytes: 1 << 20,
 	}
-	return &forwarder{gate: g, dial: dial, transport: transport, relay: &httputil.ReverseProxy{
-		Transport:      transport,
-		Rewrite:        rewriteRequest,
-		ModifyResponse: rewriteResponse,
-		FlushInterval:  -1, // streams pause
-		ErrorHandler:   func(w http.ResponseWriter, _ *http.Request, err error) { refuse(w, err) },
-		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}}
+	relay := forward.Handler(transport, func(w http.ResponseWriter, _ *http.Request, err error) { refuse(w, err) }, log)
+	return &forwarder{gate: g, dial: dial, transport: transport, relay: relay}
 }
 
 func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	limitBody(w, r)
+	forward.LimitBody(w, r)
 	switch {
 	case !f.gate.admits(r.Context(), r.Header.Get("Proxy-Authorization")):
 		w.Header().Set("Proxy-Authenticate", `Basic realm="proxy"`)
@@ -58,7 +51,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !r.URL.IsAbs():
 		http.Error(w, "this is a forward proxy: send it requests with an absolute URL, or CONNECT", http.StatusBadRequest)
 	default:
-		f.relay.ServeHTTP(unchanged{w}, r)
+		f.relay.ServeHTTP(w, r)
 	}
 }
 
@@ -87,76 +80,7 @@ func (f *forwarder) tunnel(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.CopyN(destination, buffered, int64(buffered.Reader.Buffered())); err != nil {
 		return
 	}
-	relay(unwrapped(client), unwrapped(destination))
-}
-
-// limitBody applies the idle limit to a request body. The server offers only a limit for the whole body, and keeps reading after an
-// early response.
-func limitBody(w http.ResponseWriter, r *http.Request) {
-	if r.Body == http.NoBody {
-		return
-	}
-	b := timedBody{r.Body, http.NewResponseController(w)}
-	b.extend()
-	r.Body = b
-}
-
-type timedBody struct {
-	io.ReadCloser
-	conn *http.ResponseController
-}
-
-func (b timedBody) extend() { _ = b.conn.SetReadDeadline(time.Now().Add(tunnelIdle)) }
-
-func (b timedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if err == nil { // at the end the server has taken the limit off: it only waits for the client to go
-		b.extend()
-	}
-	return n, err
-}
-
-// rewriteRequest prepares a request for its destination. ReverseProxy has removed the hop-by-hop headers, but also the forwarding
-// headers and unparsable query parameters, which a forward proxy must pass on.
-func rewriteRequest(r *httputil.ProxyRequest) {
-	kept := http.Header{}
-	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-		if values, ok := r.In.Header[name]; ok {
-			kept[name] = values
-		}
-	}
-	for _, field := range r.In.Header["Connection"] {
-		for name := range strings.SplitSeq(field, ",") {
-			kept.Del(strings.TrimSpace(name))
-		}
-	}
-	maps.Copy(r.Out.Header, kept)
-	r.Out.URL.RawQuery = r.In.URL.RawQuery
-	r.Out.Header.Del("Te")
-	if strings.EqualFold(r.Out.Header.Get("Upgrade"), "h2c") { // it needs headers that are for the next peer alone
-		r.Out.Header.Del("Upgrade")
-		r.Out.Header.Del("Connection")
-	}
-}
-
-// rewriteResponse prepares a response for the client.
-func rewriteResponse(r *http.Response) error {
-	r.Header.Del("Proxy-Authentication-Info")
-	return nil
-}
-
-// unchanged writes the header of a response as it is. The server would add a Content-Type that it guesses, and the time of this host.
-type unchanged struct{ http.ResponseWriter }
-
-func (w unchanged) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-func (w unchanged) WriteHeader(status int) {
-	for _, name := range []string{"Content-Type", "Date"} {
-		if _, ok := w.Header()[name]; !ok && status >= http.StatusOK {
-			w.Header()[name] = nil
-		}
-	}
-	w.ResponseWriter.WriteHeader(status)
+	forward.Relay(unwrapped(client), unwrapped(destination))
 }
 
 // refuse answers a request that could not be relayed.

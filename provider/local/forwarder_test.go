@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
 )
 
 // pipeListener accepts one connection, which needs no network.
@@ -94,7 +96,7 @@ func TestSlowAnswerToABody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan error)
 		far := serveOne(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			limitBody(w, r)
+			forward.LimitBody(w, r)
 			_, _ = io.Copy(io.Discard, r.Body)
 			time.Sleep(3 * tunnelIdle)
 			ended <- r.Context().Err()

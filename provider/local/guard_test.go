@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -113,7 +114,7 @@ func TestGuard(t *testing.T) {
 			interfaces: func() ([]netip.Addr, error) { return addresses("203.0.113.1", "2001:db8::1", "2002:cb00:7103::1"), nil },
 		}
 		t.Run(c.name, func(t *testing.T) {
-			allowed, err := parseAllowed(c.allowed)
+			allowed, err := destination.ParseList("allowed", c.allowed)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,9 +163,10 @@ func TestGuardOfAConfiguration(t *testing.T) {
 
 // While the host's addresses are unknown, only allowed destinations are reached.
 func TestGuardOfUnknownHost(t *testing.T) {
+	loopback, _ := destination.ParseList("allowed", []string{"127.0.0.0/8"})
 	unknown := errors.New("planted")
 	g := guard{
-		allowed: []destination{{netip.MustParsePrefix("127.0.0.0/8"), 0}},
+		allowed: loopback,
 		host:    &host{interfaces: func() ([]netip.Addr, error) { return nil, unknown }},
 		isOwn:   func(netip.AddrPort) bool { return false },
 	}

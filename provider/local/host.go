@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/destination"
 )
 
 // hostAge is how long interface addresses are cached. A host may have thousands, and every connection needs them.
@@ -24,7 +26,7 @@ type host struct {
 
 func newHost(p pool) *host { return &host{pool: p, interfaces: interfaceAddresses} }
 
-// has reports whether a, as returned by embedded, belongs to this host. It fails if the interfaces cannot be read.
+// has reports whether a, as returned by destination.Embedded, belongs to this host. It fails if the interfaces cannot be read.
 func (h *host) has(a netip.Addr) (bool, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,7 +37,7 @@ func (h *host) has(a netip.Addr) (bool, error) {
 		}
 		h.known, h.until = map[netip.Addr]bool{}, now.Add(hostAge)
 		for _, own := range slices.Concat(h.pool.listen, h.pool.source, found) {
-			h.known[embedded(own)] = true
+			h.known[destination.Embedded(own)] = true
 		}
 	}
 	return h.known[a], nil

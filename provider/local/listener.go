@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
 )
 
 // Limits on clients and destinations.
@@ -18,8 +20,8 @@ const (
 	headerTimeout   = 10 * time.Second
 	keepAlive       = 90 * time.Second // between two requests
 	dialTimeout     = 10 * time.Second
-	responseTimeout = 2 * time.Minute // until the header of a response
-	tunnelIdle      = 5 * time.Minute // while nothing moves in either direction
+	responseTimeout = 2 * time.Minute     // until the header of a response
+	tunnelIdle      = forward.IdleTimeout // while nothing moves in either direction
 )
 
 // listener is the forward proxy of one instance.

@@ -6,11 +6,10 @@ import (
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
-	"strings"
 	"sync/atomic"
 
+	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -65,7 +64,7 @@ func (g *gate) admits(ctx context.Context, header string) bool {
 	if g.login == nil {
 		return true
 	}
-	pair, ok := parseBasic(header)
+	pair, ok := forward.ParseBasic(header)
 	if !ok {
 		return false
 	}
@@ -108,14 +107,4 @@ func (g *gate) digest(pair []byte) [sha256.Size]byte {
 	mac := hmac.New(sha256.New, g.key[:])
 	mac.Write(pair)
 	return [sha256.Size]byte(mac.Sum(nil))
-}
-
-// parseBasic returns user and password of a header of the Basic scheme, with the colon between them.
-func parseBasic(header string) ([]byte, bool) {
-	scheme, encoded, ok := strings.Cut(header, " ")
-	if !ok || !strings.EqualFold(scheme, "Basic") {
-		return nil, false
-	}
-	pair, err := base64.StdEncoding.DecodeString(strings.TrimSpace(encoded))
-	return pair, err == nil
 }

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/proxyfleet/fleet/internal/destination"
 )
 
 // maxAddresses limits a configuration. More is a mistake, such as a whole IPv6 prefix.
@@ -83,17 +85,7 @@ func parsePrefix(text string) (first, last netip.Addr, err error) {
 	case prefix.Addr().Is4In6():
 		return first, last, fmt.Errorf("%q: write it as IPv4", text)
 	}
-	return prefix.Addr(), lastOf(prefix), nil
-}
-
-// lastOf returns the last address of a prefix.
-func lastOf(prefix netip.Prefix) netip.Addr {
-	bytes := prefix.Addr().AsSlice()
-	for bit := prefix.Bits(); bit < 8*len(bytes); bit++ {
-		bytes[bit/8] |= 0x80 >> (bit % 8)
-	}
-	last, _ := netip.AddrFromSlice(bytes)
-	return last
+	return prefix.Addr(), destination.Last(prefix), nil
 }
 
 func parseAddr(text string) (netip.Addr, error) {

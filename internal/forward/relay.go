@@ -1,4 +1,4 @@
-package local
+package forward
 
 import (
 	"errors"
@@ -10,13 +10,19 @@ import (
 	"time"
 )
 
+// IdleTimeout ends a tunnel or a body in which no byte has moved.
+const IdleTimeout = 5 * time.Minute
+
+// shortMessage is the size below which a message is copied without the help of the kernel.
+const shortMessage = 1024
+
 // countInterval is how often a tunnel interrupts its copy to count traffic. A copy in the kernel reports its bytes only when it
 // returns.
 const countInterval = 10 * time.Second
 
-// relay copies between two connections, both ways, until both directions have ended or nothing has moved for tunnelIdle. One direction may
+// Relay copies between two connections, both ways, until both directions have ended or nothing has moved for IdleTimeout. One direction may
 // end long before the other. The caller closes the connections.
-func relay(client, destination net.Conn) {
+func Relay(client, destination net.Conn) {
 	t := tunnel{since: time.Now()}
 	var back sync.WaitGroup
 	back.Go(func() { t.copy(client, destination) })
@@ -32,21 +38,22 @@ type tunnel struct {
 
 func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
 
-// idle reports whether nothing has moved for tunnelIdle. It allows one more interval, because the other direction may have copied
+// idle reports whether nothing has moved for IdleTimeout. It allows one more interval, because the other direction may have copied
 // bytes that it has not counted yet.
 func (t *tunnel) idle() bool {
-	return time.Since(t.since)-time.Duration(t.moved.Load()) >= tunnelIdle+countInterval
+	return time.Since(t.since)-time.Duration(t.moved.Load()) >= IdleTimeout+countInterval
 }
 
 // copy copies in one direction. An error ends the other direction too.
 func (t *tunnel) copy(to, from net.Conn) {
+	first := make([]byte, shortMessage)
 	for {
 		next := time.Now().Add(countInterval)
 		// A write timeout loses the bytes already read, so it must end the tunnel.
-		stuck := next.Add(tunnelIdle)
+		stuck := next.Add(IdleTimeout)
 		_ = from.SetReadDeadline(next) // fails only on a closed connection, which the copy reports
 		_ = to.SetWriteDeadline(stuck)
-		n, err := io.Copy(to, from)
+		n, err := move(to, from, first)
 		if n > 0 || err == nil {
 			t.touch()
 		}
@@ -62,4 +69,25 @@ func (t *tunnel) copy(to, from net.Conn) {
 			return
 		}
 	}
+}
+
+// move is io.Copy, with which the kernel copies between TCP connections. That takes a pipe, even while it waits, so move begins it
+// only when a read has filled the buffer. An idle tunnel thus holds two file descriptors instead of six.
+func move(to, from net.Conn, first []byte) (moved int64, err error) {
+	for n := 0; n < len(first); {
+		if n, err = from.Read(first); n > 0 {
+			moved += int64(n)
+			if _, err := to.Write(first[:n]); err != nil {
+				return moved, err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return moved, nil
+		}
+		if err != nil {
+			return moved, err
+		}
+	}
+	rest, err := io.Copy(to, from)
+	return moved + rest, err
 }

@@ -1,0 +1,125 @@
+// Package forward has what the forward proxies of this module share: the relay of tunnels, and the rules for plain requests.
+package forward
+
+import (
+	"encoding/base64"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httputil"
+	"strings"
+	"sync"
+	"time"
+)
+
+// flushInterval is the longest delay of a part of a body with a known length. Parts of other bodies are sent at once.
+const flushInterval = 10 * time.Millisecond
+
+// Handler returns a handler that sends requests with absolute URLs through a transport. It drops the hop-by-hop headers in both
+// directions and changes nothing else. It calls refuse if there is no response.
+func Handler(transport http.RoundTripper, refuse func(http.ResponseWriter, *http.Request, error), log *slog.Logger) http.Handler {
+	proxy := &httputil.ReverseProxy{
+		Transport:      transport,
+		Rewrite:        rewriteRequest,
+		ModifyResponse: rewriteResponse,
+		FlushInterval:  flushInterval,
+		BufferPool:     new(bufferPool),
+		ErrorHandler:   refuse,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { proxy.ServeHTTP(unchanged{w}, r) })
+}
+
+// bufferPool reuses the buffers with which bodies are copied.
+type bufferPool struct{ pool sync.Pool }
+
+type buffer [32 << 10]byte
+
+func (p *bufferPool) Get() []byte {
+	if b, ok := p.pool.Get().(*buffer); ok {
+		return b[:]
+	}
+	return new(buffer)[:]
+}
+
+func (p *bufferPool) Put(b []byte) { p.pool.Put((*buffer)(b)) }
+
+// LimitBody applies the idle limit to a request body. The server offers only a limit for the whole body, and keeps reading after an
+// early response.
+func LimitBody(w http.ResponseWriter, r *http.Request) {
+	if r.Body == http.NoBody {
+		return
+	}
+	b := timedBody{r.Body, http.NewResponseController(w)}
+	b.extend()
+	r.Body = b
+}
+
+type timedBody struct {
+	io.ReadCloser
+	conn *http.ResponseController
+}
+
+func (b timedBody) extend() { _ = b.conn.SetReadDeadline(time.Now().Add(IdleTimeout)) }
+
+func (b timedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == nil { // at the end the server has taken the limit off: it only waits for the client to go
+		b.extend()
+	}
+	return n, err
+}
+
+// rewriteRequest prepares a request for its destination. ReverseProxy has removed the hop-by-hop headers, but also the forwarding
+// headers and unparsable query parameters, which a forward proxy must pass on.
+func rewriteRequest(r *httputil.ProxyRequest) {
+	kept := http.Header{}
+	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+		if values, ok := r.In.Header[name]; ok {
+			kept[name] = values
+		}
+	}
+	for _, field := range r.In.Header["Connection"] {
+		for name := range strings.SplitSeq(field, ",") {
+			kept.Del(strings.TrimSpace(name))
+		}
+	}
+	maps.Copy(r.Out.Header, kept)
+	r.Out.URL.RawQuery = r.In.URL.RawQuery
+	r.Out.Header.Del("Te")
+	if strings.EqualFold(r.Out.Header.Get("Upgrade"), "h2c") { // it needs headers that are for the next peer alone
+		r.Out.Header.Del("Upgrade")
+		r.Out.Header.Del("Connection")
+	}
+}
+
+// rewriteResponse prepares a response for the client.
+func rewriteResponse(r *http.Response) error {
+	r.Header.Del("Proxy-Authentication-Info")
+	return nil
+}
+
+// unchanged writes the header of a response as it is. The server would add a Content-Type that it guesses, and the time of this host.
+type unchanged struct{ http.ResponseWriter }
+
+func (w unchanged) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w unchanged) WriteHeader(status int) {
+	for _, name := range []string{"Content-Type", "Date"} {
+		if _, ok := w.Header()[name]; !ok && status >= http.StatusOK {
+			w.Header()[name] = nil
+		}
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// ParseBasic returns user and password of a header of the Basic scheme, with the colon between them.
+func ParseBasic(header string) ([]byte, bool) {
+	scheme, encoded, ok := strings.Cut(header, " ")
+	if !ok || !strings.EqualFold(scheme, "Basic") {
+		return nil, false
+	}
+	pair, err := base64.StdEncoding.DecodeString(strings.TrimSpace(encoded))
+	return pair, err == nil
+}
