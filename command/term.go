@@ -43,6 +43,7 @@ func (r *replica) lead(ctx context.Context) (err error) {
 func (t *term) serviceConfig() service.Config {
 	c, cluster := t.replica.serviceConfig(), t.replica.cluster
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
+	c.Kubeconfig = cluster.Kubeconfig
 	c.API = t.replica.apiConfig()
 	c.API.Ending = t.ending
 	c.GC.AllowRestricted = cluster.AllowRestrictedGC

@@ -39,6 +39,9 @@ type Environment struct {
 	// StateDir is a directory of this provider's own, where it may keep files. It need not exist yet. Defaults to "", which
 	// is none: a provider that needs one refuses to open.
 	StateDir string
+	// Kubeconfig is the path of the file that names the cluster with the fleet's records. A provider for Kubernetes uses it
+	// unless its settings name another. Defaults to none.
+	Kubeconfig string
 	// Logger receives messages for operators. Defaults to one that discards.
 	Logger *slog.Logger
 	// TracerProvider traces the provider's requests to its backend. Defaults to no tracing.

@@ -52,7 +52,7 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 
 // openProviders returns the providers by name, with metrics and spans around their calls.
 func openProviders(c Config, m *metrics.Metrics) (map[string]provider.Provider, error) {
-	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Logger: c.Logger, TracerProvider: c.TracerProvider}
+	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Kubeconfig: c.Kubeconfig, Logger: c.Logger, TracerProvider: c.TracerProvider}
 	providers, err := provider.Open(c.Providers, c.ProviderTypes, env)
 	if err != nil {
 		return nil, err

@@ -41,6 +41,8 @@ type Config struct {
 	ProviderTypes map[string]provider.Constructor
 	// ProviderDir is where each provider gets a directory for its files. Defaults to none, which some providers refuse.
 	ProviderDir string
+	// Kubeconfig is passed to the providers; see [provider.Environment]. Defaults to none.
+	Kubeconfig string
 
 	// HealthCheck fills in what a spec leaves out. Its fields default as [proxy.HealthCheck] says.
 	HealthCheck proxy.HealthCheck

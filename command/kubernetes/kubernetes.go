@@ -44,7 +44,7 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 			return c, err
 		}
 	}
-	c.AllowRestrictedGC = m.gcNamespaced
+	c.Kubeconfig, c.AllowRestrictedGC = m.kubeconfig, m.gcNamespaced
 	c.Elector, err = m.newElector(r, where)
 	return c, err
 }

@@ -49,6 +49,8 @@ type Replica struct {
 type Cluster struct {
 	// Fleet is the identity of the fleet.
 	Fleet string
+	// Kubeconfig is the path of the file that names the cluster, if the user gave one.
+	Kubeconfig string
 	// Store holds the records.
 	Store Store
 	// Elector chooses the leader.
