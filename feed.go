@@ -24,6 +24,8 @@ type feed struct {
 	// logins holds the inputs that each instance was created with. After a rotation an instance serves with its old password
 	// until it is replaced.
 	logins map[proxy.Key]login
+
+	watched watched
 }
 
 type login struct {
@@ -46,6 +48,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	switch {
 	case errors.Is(s.Err, proxy.ErrNotFound), s.Err == nil && p.Deleting:
 		delete(f.logins, s.Key)
+		f.watched.remove(s.Key)
 		f.engine.Remove(s.Key.String())
 		f.leases.Remove(s.Key.String())
 		return
@@ -53,12 +56,13 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 		f.log.WarnContext(ctx, "record not read: probes and leases go by the last one", "proxy", s.Key, "err", s.Err)
 		return
 	}
+	f.watched.track(p)
 	in, source := f.login(s)
 	probed := source != noLogin && p.Status.Instance.Host != "" && !f.endpointEdited(p, in) && f.probe(ctx, p, in, source)
 	if !probed {
 		f.engine.Remove(s.Key.String())
 	}
-	f.leases.Set(candidate(p, in, probed && f.leasable(p, source)))
+	f.leases.Set(candidate(p, in, probed && f.leasable(p, source) && !f.watched.ended(p)))
 }
 
 // login returns the inputs that the instance was created with, as far as they are known.

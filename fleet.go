@@ -106,6 +106,9 @@ func (f *Fleet) Run(ctx context.Context) error {
 		start(&passing, ctx, "queue", q.run)
 		start(&passing, ctx, "verdicts", func(ctx context.Context) error { return f.followVerdicts(ctx, q) })
 		start(&passing, ctx, "watch of the store", func(ctx context.Context) error { return f.watch(ctx, q) })
+		for name := range f.cfg.Providers {
+			passing.Go(func() { f.followInstances(ctx, name, q) })
+		}
 	}
 	<-ctx.Done()
 	passing.Wait()
@@ -164,6 +167,19 @@ func (f *Fleet) watch(ctx context.Context, q *queue) error {
 		return errors.New("it ended")
 	}
 	return err
+}
+
+// followInstances follows a provider, if it is a [provider.Watcher].
+func (f *Fleet) followInstances(ctx context.Context, name string, q *queue) {
+	w, ok := provider.As[provider.Watcher](f.cfg.Providers[name])
+	if !ok {
+		return
+	}
+	w.Watch(ctx, func(in provider.Instance) {
+		if k, ok := f.tracker.instanceChanged(ctx, name, in); ok {
+			q.add(k)
+		}
+	})
 }
 
 // followVerdicts follows the health engine. An unhealthy proxy is closed to leases at once, even if its pass waits for a provider.

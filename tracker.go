@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )
@@ -42,6 +43,17 @@ func (t *tracker) verdictChanged(ctx context.Context, k proxy.Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queued[k] = t.read(ctx, k)
+}
+
+// instanceChanged handles a report of a provider. If it returns a proxy, the caller must queue a pass.
+func (t *tracker) instanceChanged(ctx context.Context, providerName string, in provider.Instance) (proxy.Key, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	k, ok := t.feed.watched.report(providerName, in)
+	if ok {
+		t.queued[k] = t.read(ctx, k)
+	}
+	return k, ok
 }
 
 func (t *tracker) provider(k proxy.Key) string {
