@@ -44,9 +44,12 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	switch {
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)
+		m.setAlarm(now) // the grant may have started a delay for waiting requests
 		return a, nil
 	case r.Wait > 0:
-		w := m.waiting.add(*r, now)
+		rule := m.rules.of(r.Target)
+		rule.stats.Waits++
+		w := m.waiting.add(*r, rule.limitsProxies(), now)
 		m.setAlarm(now)
 		return answer{}, w
 	}
@@ -85,11 +88,21 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 
 // choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
 func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
-	preferred := m.proxyOf(m.sessions.byName[r.Session])
-	if preferred != nil && !preferred.suits(r, now) {
-		preferred = nil
+	if delay := m.rates.delay(r.Target, now); delay > 0 {
+		refusal := m.index.laneFor(scope{selector: r.Selector}, now).refusal(now)
+		refusal.OverRate, refusal.RetryAfter = true, delay
+		return nil, refusal
 	}
-	return m.index.choose(r, preferred, now)
+	var preferred *member
+	if p := m.proxyOf(m.sessions.byName[r.Session]); p != nil && p.matches(r.Selector) {
+		switch o, free := p.obstacle(r.Target, now); {
+		case o == none:
+			preferred = p
+		case o == paced && r.count() == 1:
+			return nil, &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: free.Sub(now)}
+		}
+	}
+	return m.index.choose(r, m.rules.of(r.Target).order, preferred, now)
 }
 
 // proxyOf returns the proxy of a session, or nil if the session is nil or its proxy is gone.

@@ -28,6 +28,23 @@ func BenchmarkAcquireRelease(b *testing.B) {
 	}
 }
 
+// BenchmarkRules does the same under a rule with every limit and its own policy, for one target and for a thousand.
+func BenchmarkRules(b *testing.B) {
+	rules := []lease.Rule{{Name: "*.shop", MaxPerProxy: 3, Interval: time.Microsecond, Rate: 1e9, Policy: lease.Spread{}}}
+	for _, targets := range []int{1, 1000} {
+		requests := make([]lease.Request, targets)
+		for i := range requests {
+			requests[i] = lease.Request{Target: fmt.Sprintf("%d.shop", i), TTL: hours, Wait: time.Second}
+		}
+		b.Run(fmt.Sprintf("targets=%d", targets), func(b *testing.B) {
+			eachSize(b, func(b *testing.B, n int) {
+				m := benchMemory(b, lease.Config{Targets: rules}, n, func(*lease.Candidate, int) {})
+				compare(b, stepOf(b, m, n, func(i int) lease.Request { return requests[i%targets] }), floorStep(n))
+			})
+		})
+	}
+}
+
 // BenchmarkHalfCooling does the same while half of the fleet cools for the target. No lease is forgotten meanwhile.
 func BenchmarkHalfCooling(b *testing.B) {
 	eachSize(b, func(b *testing.B, n int) {

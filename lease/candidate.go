@@ -21,4 +21,7 @@ type Candidate struct {
 	Healthy bool
 	// Latency is the time that the proxy takes, as its probes last reported it.
 	Latency time.Duration
+	// Probed is when the latest successful probe began. The penalty for reports of [Failed] ends when the proxy is set healthy
+	// with a probe that is newer than the last of them, or after it was set unhealthy. Defaults to never.
+	Probed time.Time
 }

@@ -7,12 +7,13 @@ import (
 
 // choose returns the proxies for a request: the preferred one, if any, and then the first free ones in the order of the policy.
 // The slice is valid until the next call.
-func (x *index) choose(r *Request, preferred *member, now time.Time) ([]*member, *NoMatch) {
+func (x *index) choose(r *Request, o *order, preferred *member, now time.Time) ([]*member, *NoMatch) {
 	x.chosen = x.chosen[:0]
 	if preferred != nil {
 		x.chosen = append(x.chosen, preferred)
 	}
-	l, exact := x.find(r)
+	s := scope{r.Selector, x.laneTarget(r.Target), o}
+	l, exact := x.find(s, now)
 	if !exact {
 		cost := x.having(x.narrowest(r.Selector)) // of building a lane for the request
 		if cost == 0 {
@@ -22,7 +23,7 @@ func (x *index) choose(r *Request, preferred *member, now time.Time) ([]*member,
 		if len(x.chosen) == r.count() && !worthBuilding(skipped, cost) {
 			return x.chosen, nil
 		}
-		l = x.build(r.Selector, x.laneTarget(r.Target), now)
+		l = x.build(s, now)
 	}
 	if x.pick(r, l, true, 0, now); len(x.chosen) < r.count() {
 		return nil, l.refusal(now)
@@ -42,6 +43,9 @@ func (x *index) pick(r *Request, l *lane, exact bool, maxSkipped int, now time.T
 			skipped++
 		case !slices.Contains(x.chosen, p):
 			x.chosen = append(x.chosen, p)
+			if !p.demoted() {
+				l.front = l.ready[x.cursor.last].rank
+			}
 		}
 	}
 	return skipped

@@ -22,6 +22,8 @@ type Config struct {
 	MaxCooldown time.Duration
 	// Policy is the order in which proxies are offered. Defaults to [FewestActive].
 	Policy Policy
+	// Targets are the rules for single targets. [Memory.SetTargets] replaces them. Defaults to none.
+	Targets []Rule
 	// Failed is called with the key of a proxy when a report says [Failed] of it, at most once per 5 seconds and proxy,
 	// by the goroutine that reports and without any lock. Defaults to nothing.
 	Failed func(key string)
@@ -70,7 +72,7 @@ func (c Config) validate() error {
 	if c.MaxTTL >= 0 && c.DefaultTTL > c.MaxTTL {
 		problems = append(problems, fmt.Errorf("lease: DefaultTTL %v is above MaxTTL %v", c.DefaultTTL, c.MaxTTL))
 	}
-	return errors.Join(problems...)
+	return errors.Join(append(problems, ValidateRules(c.Targets))...)
 }
 
 // ttl checks a requested TTL, and replaces 0 by otherwise.
@@ -79,12 +81,4 @@ func (c Config) ttl(d, otherwise time.Duration) (time.Duration, error) {
 		return 0, fmt.Errorf("%w: %v, maximum %v", ErrTTL, d, c.MaxTTL)
 	}
 	return cmp.Or(d, otherwise), nil
-}
-
-// window returns the length of the window after one of length last, which is 0 for the first.
-func (c Config) window(last time.Duration) time.Duration {
-	if last == 0 {
-		return c.CooldownWindow
-	}
-	return time.Duration(min(float64(last)*c.CooldownFactor, float64(c.MaxCooldown)))
 }

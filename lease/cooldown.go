@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -10,13 +11,18 @@ import (
 // further window without a ban.
 type cooldown struct {
 	proxy  *member
-	target string // empty for all targets
-	window time.Duration
-	steps  int       // windows in a row, including this one
-	until  time.Time // end of the window
-	trial  *held     // the lease that tries the half-open pair
-	opened bool      // a trial has ended without a report
-	bans   []string  // IDs of the leases that have started a window: each may do so once
+	target string        // empty for all targets
+	window time.Duration // length of the last window that the rule has set
+	steps  int           // windows in a row, including this one
+	until  time.Time     // end of the window
+	trial  *held         // the lease that tries the half-open pair
+	opened bool          // a trial has ended without a report
+	bans   []string      // IDs of the leases that have started a window: each may do so once
+
+	// The report that has started the window.
+	since      time.Time
+	outcome    Outcome
+	retryAfter time.Duration // length of the window, if the report has set it
 
 	change   time.Time // when the window ends or, after that, when the cooldown is deleted
 	position int
@@ -49,17 +55,23 @@ func (c *cooldown) blockedUntil(now time.Time) time.Time {
 }
 
 // idleFrom schedules the deletion of the cooldown for one window after a time.
-func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(c.window) }
+func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(max(c.window, c.retryAfter)) }
 
-// start begins a window for a ban that a lease has reported. It reports false if the pair is cooling already, or if that lease
-// has started a window before.
-func (c *cooldown) start(by string, now time.Time, config Config) bool {
-	if now.Before(c.until) || slices.Contains(c.bans, by) {
+// start begins a window for a report of a lease, or extends the running one to the report's RetryAfter. It reports whether
+// anything has changed.
+func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool {
+	retryAfter := r.retryAfter(report.RetryAfter)
+	if now.Add(retryAfter).Before(c.until) || slices.Contains(c.bans, by) {
 		return false
 	}
-	c.window = config.window(c.window)
-	c.steps++
-	c.until = now.Add(c.window)
+	if retryAfter == 0 {
+		c.window = r.window(c.window)
+	}
+	if !now.Before(c.until) {
+		c.steps++
+	}
+	c.since, c.outcome, c.retryAfter = now, report.Outcome, retryAfter
+	c.until = now.Add(cmp.Or(retryAfter, c.window))
 	c.change = c.until
 	c.trial, c.opened = nil, false
 	c.bans = append(c.bans, by)
@@ -67,14 +79,17 @@ func (c *cooldown) start(by string, now time.Time, config Config) bool {
 }
 
 // cool starts a cooldown for a ban that a lease has reported.
-func (m *Memory) cool(p *member, by *slot, target string, now time.Time) {
-	c := p.cooldowns[target]
+func (m *Memory) cool(p *member, by *slot, report Report, r *rule, now time.Time) {
+	if p.candidate.Endpoint.Rotating {
+		return
+	}
+	c := p.cooldowns[report.Target]
 	if c == nil {
-		c = m.newCooldown(p, target)
+		c = m.newCooldown(p, report.Target)
 	}
 	c.bans = slices.DeleteFunc(c.bans, func(id string) bool { return m.leases.find(id) == nil }) // these cannot report again
 	wasOpen := c.opened
-	if !c.start(by.id, now, m.config) {
+	if !c.start(by.id, report, r, now) {
 		return
 	}
 	if wasOpen {

@@ -98,12 +98,17 @@ type restarts struct {
 func (w *restarts) restart() {
 	w.Helper()
 	w.config.Log = w.reopen()
-	w.store = newMemory(w.T, w.config)
+	w.config.Targets = w.model.rules
+	w.store.Memory = newMemory(w.TB, w.config)
+	w.store.NoJitter()
 	w.model.tick()
+	clear(w.model.intervals)
+	clear(w.model.rates)
 	for _, l := range w.model.leases {
-		l.bare = true
+		l.bare, l.failed = true, false
 	}
 	for _, p := range w.model.proxies { // in any order
+		p.granted, p.used, p.failures = 0, 0, modelFailures{}
 		if p.known {
 			w.store.Set(p.Candidate)
 		}
@@ -111,7 +116,7 @@ func (w *restarts) restart() {
 }
 
 // TestRestarts: a store that takes over a log answers as the one would that has left it. The walk is the usual one, with
-// restarts between its steps, and the model, which knows of none, must agree with every answer.
+// restarts between its steps, and the model, which loses only what the log does not store, must agree with every answer.
 func TestRestarts(t *testing.T) {
 	walks, steps := 16, 1500
 	if testing.Short() {
@@ -123,7 +128,7 @@ func TestRestarts(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				policy := []lease.Policy{leastBusy{}, fastest{}}[n%2]
 				w := &restarts{config: lease.Config{Policy: policy}, reopen: reopener(t, path, n%4 == 0)}
-				w.walker = &walker{small, t, rand.New(rand.NewPCG(2, uint64(n))), nil, newModel(policy), []string{"never granted"}, map[string]int{}}
+				w.walker = &walker{small, t, rand.New(rand.NewPCG(2, uint64(n))), walked{}, newModel(policy), []string{"never granted"}, map[string]int{}}
 				w.restart()
 				for i := range steps {
 					if w.step(); w.IntN(30) == 0 {

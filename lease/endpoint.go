@@ -1,6 +1,8 @@
 package lease
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"net/url"
 	"strconv"
 	"strings"
@@ -21,6 +23,9 @@ type Endpoint struct {
 	// User and Password are the credentials that the proxy asks for, if any. Every character is allowed.
 	User     secret.Text
 	Password secret.Text
+	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and clients may
+	// retry through it. In a lease, "{session}" in User is replaced by the session of the request, or else by the lease's ID.
+	Rotating bool
 	// Attributes describe the proxy. All leases of a proxy share this map: do not change it.
 	Attributes map[string]string
 }
@@ -37,4 +42,19 @@ func (e Endpoint) RevealURL() *url.URL {
 		u.User = url.UserPassword(e.User.Reveal(), e.Password.Reveal())
 	}
 	return u
+}
+
+// WithSession returns the endpoint with "{session}" in its user replaced by a name, if it is rotating. A name with characters
+// other than ASCII letters, digits, '-', '_' and '.', or of more than 64, would break the login, so its digest is used instead.
+func (e Endpoint) WithSession(name string) Endpoint {
+	if !e.Rotating {
+		return e
+	}
+	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
+	if len(name) > 64 || strings.Trim(name, allowed) != "" {
+		sum := sha256.Sum256([]byte(name))
+		name = hex.EncodeToString(sum[:16])
+	}
+	e.User = secret.New(strings.ReplaceAll(e.User.Reveal(), "{session}", name))
+	return e
 }

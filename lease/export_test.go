@@ -12,7 +12,7 @@ func (m *Memory) Remembered() int {
 	defer m.unlock()
 	m.advance()
 	n := len(m.members) + len(m.index.all.entries) + m.index.entries - len(m.index.lanes)*emptyLane + len(m.index.restricted) + len(m.expiry.lists) + m.leases.kept() + len(m.requests) +
-		m.timers.Len() + len(m.sessions.byName) + m.waiting.count + len(m.waiting.queues) + len(m.waiting.byID)
+		m.timers.Len() + len(m.sessions.byName) + m.waiting.count + len(m.waiting.byTarget) + len(m.rates.byTarget) + len(m.waiting.byID)
 	for _, p := range m.members {
 		n += p.open.Len() + len(p.cooldowns)
 	}
@@ -30,6 +30,9 @@ func (s *leaseTable) kept() (n int) {
 	}
 	return n
 }
+
+// NoJitter makes intervals exact.
+func (m *Memory) NoJitter() { m.jitter = func(d time.Duration) time.Duration { return d } }
 
 // Bound bounds the lanes more than usual.
 func (m *Memory) Bound(perProxy, fewest, idle int) { m.index.bounds = bounds{perProxy, fewest, idle} }
@@ -52,7 +55,7 @@ func (m *Memory) Flaw() error {
 	now := m.advance()
 	entries := 0
 	for key, l := range m.index.lanes {
-		if key != l.key || string(appendKey(nil, l.selector, l.target)) != key || m.index.groups[l.shared] == nil {
+		if key != l.key || string(l.appendKey(nil)) != key || m.index.groups[l.shared] == nil {
 			return fmt.Errorf("lane %q is filed under %q", l.key, key)
 		}
 		if _, ok := m.index.groups[l.shared].lanes[l]; !ok {
@@ -91,7 +94,7 @@ func (m *Memory) flaw(l *lane, now time.Time) error {
 			return fmt.Errorf("lane %q has a false entry of %s: %+v", l.key, p.candidate.Key, e)
 		case e.position > 0 && !e.free.Equal(free):
 			return fmt.Errorf("%s is free at %v, not at %v", p.candidate.Key, free, e.free)
-		case at > 0 && l.ready[at-1] != place{p.rank, int32(e.index)}:
+		case at > 0 && l.order == nil && l.ready[at-1] != place{p.rank, int32(e.index)}:
 			return fmt.Errorf("lane %q has %+v in the place of %s", l.key, l.ready[at-1], p.candidate.Key)
 		case at > 1 && l.before(l.ready[at-1], l.ready[(at-2)/4]):
 			return fmt.Errorf("%s is in disorder in lane %q", p.candidate.Key, l.key)

@@ -15,17 +15,23 @@ type held struct {
 	expires time.Time
 	request *answered // nil if the request has no ID
 	session *session  // nil if the request has none
+	usage   *usage    // nil if the rule of the target needs none
 
-	position   int      // in proxy.open
-	list       *ttlList // the leases with the same TTL
-	prev, next *held    // in list
+	position      int      // in proxy.open
+	usagePosition int      // in usage.open
+	list          *ttlList // the leases with the same TTL
+	prev, next    *held    // in list
 }
 
 func (h *held) due() time.Time  { return h.expires }
 func (h *held) heapIndex() *int { return &h.position }
 
 func (h *held) lease() Lease {
-	return Lease{ID: h.id, Proxy: h.granted.Endpoint, Target: h.target, Expires: h.expires, TTL: h.ttl}
+	session := h.id
+	if h.session != nil {
+		session = h.session.name
+	}
+	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl}
 }
 
 // open opens a lease on a proxy.
@@ -35,8 +41,16 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	m.expiry.add(h)
 	m.beginTrial(h)
 	p.open.put(h)
+	rule := m.rules.of(r.Target)
+	m.beginUsage(h, rule, now)
+	m.rates.charge(r.Target, rule.Rate, now)
+	rule.stats.Grants++
 	m.grants++
-	m.lastGrantedRank, p.granted = p.rank, m.grants
+	m.uses++
+	p.granted, p.used = m.grants, m.uses
+	if !p.demoted() {
+		m.lastGrantedRank = p.rank
+	}
 	m.rerank(p, now)
 	m.config.Recorder.LeaseGranted()
 	return h
@@ -78,6 +92,9 @@ func (m *Memory) renew(id string, ttl time.Duration) (Lease, error) {
 	h.expires = now.Add(h.ttl)
 	m.expiry.add(h)
 	p.open.put(h)
+	if h.usage != nil {
+		h.usage.open.put(counted{h})
+	}
 	m.log.lease(h)
 	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
 		m.sessions.extend(h.session, now)
@@ -101,6 +118,8 @@ func (m *Memory) release(id string) {
 	defer m.unlock()
 	now := m.advance()
 	if h := m.leases.findOpen(id); h != nil {
+		m.uses++
+		m.countRelease(h, now)
 		m.end(h, now, "released")
 		m.serve(now)
 	}
@@ -114,6 +133,11 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	}
 	m.expiry.drop(h)
 	p.open.drop(h)
+	if h.usage != nil {
+		h.usage.open.drop(counted{h})
+		m.usageFell(h.usage)
+	}
+	p.ended, p.used = at, m.uses
 	m.endTrial(h, at, true)
 	m.requests.remove(h, &m.log)
 	m.log.end(h, at)

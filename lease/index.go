@@ -4,8 +4,6 @@ import (
 	"container/list"
 	"maps"
 	"math/rand/v2"
-	"slices"
-	"strconv"
 	"time"
 )
 
@@ -23,7 +21,7 @@ type index struct {
 	order      list.List        // of lanes; the last is dropped first
 	entries    int              // in lanes
 	groups     map[attribute]*group
-	restricted map[string]int // by target, how many cooldowns keep proxies from it
+	restricted map[string]int // by target, the number of cooldowns and usages
 
 	// Buffers that are reused between calls.
 	scratch []byte
@@ -53,7 +51,7 @@ type group struct {
 func newIndex() index {
 	return index{
 		bounds:     bounds{perProxy: 32, fewest: 1 << 16, idle: 256},
-		all:        newLane("", nil, ""),
+		all:        &lane{},
 		lanes:      map[string]*lane{},
 		groups:     map[attribute]*group{},
 		restricted: map[string]int{},
@@ -61,20 +59,24 @@ func newIndex() index {
 }
 
 // find returns the smallest lane that has all proxies for a request. It is exact if all its ready proxies suit the request.
-func (x *index) find(r *Request) (l *lane, exact bool) {
-	target := x.laneTarget(r.Target)
-	if len(r.Selector) == 0 && target == "" {
-		return x.all, true
-	}
-	if l := x.lane(r.Selector, target); l != nil {
+func (x *index) find(s scope, now time.Time) (l *lane, exact bool) {
+	if l := x.lane(s); l != nil {
 		return l, true
 	}
-	if target != "" && len(r.Selector) > 0 {
-		if l := x.lane(r.Selector, ""); l != nil {
+	if s.target != "" {
+		if l := x.lane(scope{selector: s.selector, order: s.order}); l != nil {
 			return l, false
 		}
 	}
-	return x.all, false
+	return x.laneFor(scope{order: s.order}, now), len(s.selector) == 0 && s.target == ""
+}
+
+// laneFor returns the lane of a scope, and builds it if there is none.
+func (x *index) laneFor(s scope, now time.Time) *lane {
+	if l := x.lane(s); l != nil {
+		return l
+	}
+	return x.build(s, now)
 }
 
 // restrict adds n to the number of restrictions of a target.
@@ -92,33 +94,17 @@ func (x *index) laneTarget(target string) string {
 	return target
 }
 
-// lane returns the lane of a selector and a target and marks it as used, or returns nil.
-func (x *index) lane(selector map[string]string, target string) *lane {
-	x.scratch = appendKey(x.scratch[:0], selector, target)
+// lane returns the lane of a scope and marks it as used, or returns nil.
+func (x *index) lane(s scope) *lane {
+	if len(s.selector) == 0 && s.target == "" && s.order == nil {
+		return x.all
+	}
+	x.scratch = s.appendKey(x.scratch[:0])
 	l := x.lanes[string(x.scratch)]
 	if l != nil {
 		l.idle, l.used = 0, true
 	}
 	return l
-}
-
-// appendKey appends a unique encoding of a selector and a target.
-func appendKey(b []byte, selector map[string]string, target string) []byte {
-	b = appendText(b, target)
-	if len(selector) > 1 {
-		for _, k := range slices.Sorted(maps.Keys(selector)) {
-			b = appendText(appendText(b, k), selector[k])
-		}
-		return b
-	}
-	for k, v := range selector { // nothing to sort
-		b = appendText(appendText(b, k), v)
-	}
-	return b
-}
-
-func appendText(b []byte, s string) []byte {
-	return append(append(strconv.AppendInt(b, int64(len(s)), 10), ':'), s...)
 }
 
 // narrowest returns the rarest attribute of a selector.
@@ -143,19 +129,18 @@ func (x *index) having(a attribute) int {
 // worthBuilding reports whether a request should build a lane. Deciding at random needs no counter per selector.
 func worthBuilding(skipped, cost int) bool { return skipped > 0 && rand.IntN(cost+1) < skipped }
 
-// build builds the lane of a selector and a target. If the index has no room, the lane is valid only until the next change.
-func (x *index) build(selector map[string]string, target string, now time.Time) *lane {
-	key := string(appendKey(nil, selector, target))
-	l := newLane(key, maps.Clone(selector), target)
-	l.shared = x.narrowest(selector)
-	s := x.group(l.shared)
-	for p := range s.members {
-		if p.matches(selector) {
+// build builds the lane of a scope. If the index has no room, the lane is valid only until the next change.
+func (x *index) build(s scope, now time.Time) *lane {
+	s.selector = maps.Clone(s.selector)
+	l := &lane{scope: s, key: string(s.appendKey(nil)), shared: x.narrowest(s.selector)}
+	g := x.group(l.shared)
+	for p := range g.members {
+		if p.matches(s.selector) {
 			l.addProxy(p, now)
 		}
 	}
-	s.lanes[l] = struct{}{}
-	x.lanes[key] = l
+	g.lanes[l] = struct{}{}
+	x.lanes[l.key] = l
 	l.element = x.order.PushFront(l)
 	x.entries += len(l.entries) + emptyLane
 	x.shrink()
@@ -186,6 +171,15 @@ func (x *index) drop(l *lane) {
 	x.dropIfEmpty(l.shared, s)
 	for _, e := range l.entries {
 		e.proxy.dropEntry(e)
+	}
+}
+
+// dropOrdered drops the lanes that have the policy of a rule.
+func (x *index) dropOrdered() {
+	for _, l := range x.lanes {
+		if l.order != nil {
+			x.drop(l)
+		}
 	}
 }
 

@@ -2,21 +2,22 @@ package lease
 
 import (
 	"container/list"
+	"math/rand/v2"
 	"time"
 )
 
 // lane holds the proxies that match a selector, with their state for one target: ready ones by rank, and blocked ones by the
 // time at which they come free.
 type lane struct {
-	key      string
-	selector map[string]string
-	target   string
-	entries  []*entry
-	ready    []place          // a 4-ary heap
-	at       []int32          // position of each entry in ready, from 1; 0 if it is not there
-	blocked  timeline[*entry] // entries that come free at a known time
-	counts   [obstacles]int   // entries per obstacle
-	queues   timeline[*queue] // waiting requests, oldest first
+	scope
+	key     string
+	front   Rank // of the proxy chosen last
+	entries []*entry
+	ready   []place          // a 4-ary heap
+	at      []int32          // position of each entry in ready, from 1; 0 if it is not there
+	blocked timeline[*entry] // entries that come free at a known time
+	counts  [obstacles]int   // entries per obstacle
+	queues  timeline[*queue] // waiting requests, oldest first
 
 	shared  attribute     // names its group
 	element *list.Element // in index.order
@@ -44,10 +45,6 @@ type entry struct {
 
 func (e *entry) due() time.Time  { return e.free }
 func (e *entry) heapIndex() *int { return &e.position }
-
-func newLane(key string, selector map[string]string, target string) *lane {
-	return &lane{key: key, selector: selector, target: target}
-}
 
 // addProxy adds a proxy to a lane other than that of all proxies.
 func (l *lane) addProxy(p *member, now time.Time) {
@@ -100,8 +97,8 @@ func (l *lane) update(e *entry, now time.Time) {
 
 // refusal returns why the lane has too few ready proxies.
 func (l *lane) refusal(now time.Time) *NoMatch {
-	e := &NoMatch{Considered: len(l.entries), Unhealthy: l.counts[unhealthy], AtCapacity: l.counts[atCapacity],
-		InCooldown: l.counts[inCooldown], Eligible: l.counts[none]}
+	e := &NoMatch{Considered: len(l.entries), Unhealthy: l.counts[unhealthy], AtCapacity: l.counts[atCapacity] + l.counts[paced],
+		InCooldown: l.counts[inCooldown], Eligible: l.counts[none], Paced: l.counts[paced]}
 	if first, ok := l.blocked.first(); ok {
 		e.RetryAfter = first.free.Sub(now)
 	}
@@ -113,6 +110,9 @@ func (l *lane) proxy(p place) *member { return l.entries[p.index].proxy }
 // setReady inserts an entry into the heap, or moves it to its new rank.
 func (l *lane) setReady(e *entry) {
 	this := place{e.proxy.rank, int32(e.index)}
+	if l.order != nil {
+		this.rank = e.proxy.rankBy(l.order.Policy, l.front, rand.Float64())
+	}
 	at := int(l.at[e.index]) - 1
 	if at < 0 {
 		at = len(l.ready)

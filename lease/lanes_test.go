@@ -49,7 +49,7 @@ func TestWalkOverLanes(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					m := newMemory(t, lease.Config{Policy: policy})
 					m.Bound(kind.perProxy, kind.fewest, kind.idle)
-					w := &walker{large(), t, rand.New(rand.NewPCG(3, uint64(n))), m, newModel(policy), []string{"never granted"}, map[string]int{}}
+					w := &walker{large(), t, rand.New(rand.NewPCG(3, uint64(n))), walked{Memory: m}, newModel(policy), []string{"never granted"}, map[string]int{}}
 					more, fewer := w.overLanes(1000)
 					made, dropped = made+more, dropped+fewer
 					w.forgetsAll()
@@ -72,7 +72,11 @@ func (w *walker) overLanes(steps int) (more, fewer int) {
 	}
 	before, _ := w.store.Lanes()
 	for range steps {
+		changes := w.seen["new rules"]
 		w.step()
+		if w.seen["new rules"] > changes { // which drop the lanes of their policies
+			before, _ = w.store.Lanes()
+		}
 		now, _ := w.store.Lanes()
 		switch {
 		case now > before:

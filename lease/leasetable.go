@@ -27,6 +27,7 @@ type slot struct {
 	id       string     // empty in a slot without a lease
 	granted  *Candidate // as it was when the lease was granted
 	restored bool       // granted comes from the log, and has only key and incarnation
+	failed   bool       // the lease has reported Failed
 	target   string
 	open     *held     // nil once it has ended
 	forget   time.Time // when to forget it; zero while it is open

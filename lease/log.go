@@ -55,6 +55,11 @@ type Record struct {
 	// Window is how long the window of a cooldown is, and Steps how many there were in a row.
 	Window time.Duration
 	Steps  int
+	// Since and Outcome describe the report that started the window. RetryAfter is the length of the window if that report has
+	// set it; Window is then the length of the last one that no report has set.
+	Since      time.Time
+	Outcome    Outcome
+	RetryAfter time.Duration
 	// Trial is the ID of the lease that tries the pair, Opened says that a trial has ended without a verdict, and Change is
 	// when the pair changes by itself.
 	Trial  string

@@ -92,6 +92,7 @@ func (b *logBuffer) cooldown(c *cooldown) {
 		return
 	}
 	r := Record{Key: c.proxy.candidate.Key, Incarnation: c.proxy.candidate.Incarnation, Target: c.target,
+		Since: c.since, Outcome: c.outcome, RetryAfter: c.retryAfter,
 		Until: c.until, Window: c.window, Steps: c.steps, Opened: c.opened, Change: c.change, Bans: slices.Clone(c.bans)}
 	if c.trial != nil {
 		r.Trial = c.trial.id

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 )
@@ -15,10 +16,14 @@ type member struct {
 	open      timeline[*held]
 	inline    [2]*held             // initial storage of open
 	cooldowns map[string]*cooldown // by target
+	usage     map[string]*usage    // by target
+	failures  *failures            // nil if there are none
 	notified  time.Time            // when Config.Failed was last called
 
 	rank    Rank
 	granted uint64
+	used    uint64
+	ended   time.Time
 	front   Rank
 	random  float64
 
@@ -36,9 +41,14 @@ func (p *member) dropEntry(e *entry) {
 	p.entries = p.entries[:len(p.entries)-1]
 }
 
-// standing is what the policy ranks the proxy by.
-func (p *member) standing() Standing {
-	return Standing{Candidate: p.candidate, Active: p.open.Len(), Granted: p.granted, Front: p.front, Random: p.random}
+// rankBy returns the rank of the proxy under a policy. A demoted proxy comes after all others.
+func (p *member) rankBy(policy Policy, front Rank, random float64) Rank {
+	if p.demoted() {
+		return Rank{A: math.MaxUint64, B: p.used}
+	}
+	return policy.Rank(Standing{
+		Candidate: p.candidate, Active: p.open.Len(), Granted: p.granted, Ended: p.ended, Used: p.used, Front: front, Random: random,
+	})
 }
 
 // draw renews the inputs of random policies.
@@ -84,6 +94,7 @@ const (
 	unhealthy
 	atCapacity
 	inCooldown
+	paced     // by the rule of the target
 	obstacles // how many there are
 )
 
@@ -93,17 +104,24 @@ func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 	if !p.candidate.Healthy {
 		return unhealthy, time.Time{}
 	}
-	var blocked time.Time
+	var cooling, pacing time.Time
 	for _, c := range p.cooldownsFor(target) {
 		if c != nil {
-			blocked = later(blocked, c.blockedUntil(now))
+			cooling = later(cooling, c.blockedUntil(now))
 		}
 	}
-	if p.open.Len() >= p.candidate.MaxLeases {
-		return atCapacity, p.vacancy(blocked)
+	if u := p.usage[target]; u != nil {
+		pacing = u.blockedUntil()
 	}
-	if !blocked.IsZero() {
-		return inCooldown, blocked
+	switch {
+	case p.suspended():
+		return unhealthy, later(p.failures.until, later(cooling, pacing))
+	case p.open.Len() >= p.candidate.MaxLeases:
+		return atCapacity, p.vacancy(later(cooling, pacing))
+	case !cooling.IsZero():
+		return inCooldown, later(cooling, pacing)
+	case !pacing.IsZero():
+		return paced, pacing
 	}
 	return none, time.Time{}
 }
@@ -119,7 +137,7 @@ func (p *member) suits(r *Request, now time.Time) bool {
 	return p.matches(r.Selector) && p.isFree(r.Target, now)
 }
 
-// vacancy returns when a proxy at capacity comes free by itself, given until when cooldowns block it.
+// vacancy returns when a proxy at capacity comes free by itself, given until when other obstacles block it.
 func (p *member) vacancy(blocked time.Time) time.Time {
 	if p.candidate.MaxLeases < 1 || p.open.Len() > p.candidate.MaxLeases {
 		return time.Time{} // one lease less is not enough

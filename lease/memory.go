@@ -20,6 +20,7 @@ import (
 // take longer.
 type Memory struct {
 	config Config
+	jitter func(interval time.Duration) time.Duration
 
 	mu       sync.Mutex
 	stopped  error              // set when the log has failed
@@ -27,6 +28,8 @@ type Memory struct {
 	index    index              // finds free proxies in the order of the policy
 	leases   leaseTable         // open and recently ended leases, by ID
 	expiry   expiry             // open leases, by expiry time
+	rules    ruleSet
+	rates    rateLimiter
 	requests requestTable
 	sessions sessionTable
 	timers   timeline[timer]
@@ -36,6 +39,7 @@ type Memory struct {
 
 	activeCooldowns int // cooling or half open
 	grants          uint64
+	uses            uint64 // grants and ends; see Standing.Used
 	lastGrantedRank Rank
 	scratch         []*held // reused by grant
 }
@@ -58,6 +62,9 @@ func NewMemory(c Config) (*Memory, error) {
 	}
 	m := &Memory{
 		config:   c,
+		jitter:   withJitter,
+		rules:    newRuleSet(c.Targets, c),
+		rates:    rateLimiter{byTarget: map[string]*nextGrant{}},
 		members:  map[string]*member{},
 		index:    newIndex(),
 		leases:   newLeaseTable(),
@@ -94,17 +101,24 @@ func (m *Memory) Set(c Candidate) {
 		p.draw(m.lastGrantedRank)
 	}
 	p.known = true
-	if p.candidate.Incarnation != c.Incarnation {
+	replaced := p.candidate.Incarnation != c.Incarnation
+	if replaced || c.Endpoint.Rotating {
 		m.forgetCooldowns(p)
 	}
+	if replaced {
+		m.forgetFailures(p)
+	} else if p.recovered(&c) {
+		m.endPenalty(p.failures, now)
+	}
 	p.candidate = &c
-	p.rank = m.config.Policy.Rank(p.standing())
+	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
 	if moves {
 		m.index.add(p, now)
 	} else {
 		m.index.update(p, now)
 	}
 	m.waiting.freed(p)
+	m.waiting.mayMove(p)
 	m.serve(now)
 }
 
@@ -113,21 +127,29 @@ func (m *Memory) Set(c Candidate) {
 func (m *Memory) Remove(key string) {
 	m.mu.Lock()
 	defer m.unlock()
-	m.advance()
+	now := m.advance()
 	p := m.members[key]
 	if p == nil || !p.known {
 		return
 	}
 	m.index.remove(p)
 	p.known = false
+	m.forgetFailures(p)
 	m.forgetIfUnused(p)
+	m.waiting.mayMove(p)
+	m.serve(now)
 }
 
 // advance applies all changes that are due, serves the waiting requests, and returns the current time. Every operation calls
 // it first.
 func (m *Memory) advance() time.Time {
 	now := time.Now()
+	var last time.Time
 	for h := m.expiry.first(); h != nil && !h.expires.After(now); h = m.expiry.first() {
+		if h.expires.After(last) { // leases that expire together count as one use
+			last = h.expires
+			m.uses++
+		}
 		m.end(h, h.expires, "expired")
 	}
 	for id := m.leases.forget(now); id != ""; id = m.leases.forget(now) {
@@ -179,13 +201,13 @@ func (m *Memory) leased(t *slot) *member {
 	return p
 }
 
-// rerank updates the rank and the index entries of a proxy after one of its leases was granted or has ended.
+// rerank updates the rank and the index entries of a proxy after its leases or its failures have changed.
 func (m *Memory) rerank(p *member, now time.Time) {
 	if !p.known {
 		return
 	}
 	p.draw(m.lastGrantedRank)
-	p.rank = m.config.Policy.Rank(p.standing())
+	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
 	m.index.update(p, now)
 }
 
@@ -198,7 +220,7 @@ func (m *Memory) newMember(key string) *member {
 
 // forgetIfUnused deletes a removed proxy once nothing refers to it.
 func (m *Memory) forgetIfUnused(p *member) {
-	if !p.known && p.open.Len() == 0 && len(p.cooldowns) == 0 {
+	if !p.known && p.open.Len() == 0 && len(p.cooldowns) == 0 && len(p.usage) == 0 {
 		delete(m.members, p.candidate.Key)
 	}
 }

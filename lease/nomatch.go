@@ -10,7 +10,7 @@ import (
 type NoMatch struct {
 	// Considered is the number of proxies that match the selector.
 	Considered int
-	// Unhealthy is the number of those that must not be leased.
+	// Unhealthy is the number of those that are unhealthy, or suspended after reports of [Failed].
 	Unhealthy int
 	// AtCapacity is the number of those that have reached their limit of leases.
 	AtCapacity int
@@ -21,6 +21,12 @@ type NoMatch struct {
 	// RetryAfter is how long it takes until one of them comes free if nothing else happens: no release, no renewal, no
 	// change of health. 0 means that it is not known.
 	RetryAfter time.Duration
+	// Paced is the part of AtCapacity that only Rule.MaxPerProxy or Rule.Interval holds back. A session that waits for its
+	// proxy considers only that one.
+	Paced int
+	// OverRate reports whether Rule.Rate has refused the request. The counts then disregard the target, and RetryAfter is the
+	// time until the rate allows a grant.
+	OverRate bool
 }
 
 // Error says how many proxies were considered and what kept them.
@@ -28,12 +34,22 @@ func (e *NoMatch) Error() string {
 	if e.Considered == 0 {
 		return "lease: no proxy matches the selector"
 	}
-	return fmt.Sprintf("lease: no proxy is free: of %d that match, %d not ready, %d at capacity, %d in cooldown, %d eligible",
+	if e.OverRate {
+		return fmt.Sprintf("lease: the rate of the target allows the next lease in %v", e.RetryAfter.Round(time.Millisecond))
+	}
+	text := fmt.Sprintf("lease: no proxy is free: of %d that match, %d not ready, %d at capacity, %d in cooldown, %d eligible",
 		e.Considered, e.Unhealthy, e.AtCapacity, e.InCooldown, e.Eligible)
+	if e.Paced > 0 {
+		text += fmt.Sprintf("; the rule of the target holds back %d", e.Paced)
+	}
+	return text
 }
 
 // reason returns the most frequent obstacle, for a [Recorder].
 func (e *NoMatch) reason() string {
+	if e.OverRate {
+		return "at_capacity"
+	}
 	switch max(e.Unhealthy, e.AtCapacity, e.InCooldown) {
 	case 0:
 		return "no_proxy"

@@ -1,6 +1,9 @@
 package lease
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // Policy decides the order in which free proxies are offered. The store decides which are free. The package has
 // [FewestActive], [Spread], [Fastest] and [Random].
@@ -19,6 +22,10 @@ type Standing struct {
 	Active int
 	// Granted is the number of the last grant that the proxy got, counting those of all proxies from 1; 0 is never.
 	Granted uint64
+	// Ended is when the last lease of the proxy was released or expired. It is zero if none has in this process.
+	Ended time.Time
+	// Used orders proxies by the last grant or end of a lease, also where the clock cannot: greater is later, and 0 is never.
+	Used uint64
 	// Front is the rank of the most recently granted proxy, as of when this proxy was first set or its leases last changed.
 	Front Rank
 	// Random is a number from 0 up to 1, drawn anew whenever Front changes.
@@ -38,14 +45,13 @@ func (FewestActive) Rank(s Standing) Rank {
 	return Rank{A: uint64(s.Active), B: latencyOf(s)}
 }
 
-// Spread offers the proxy with the fewest open leases, among equals the one that was granted longest ago. Choose it where a
-// crawler holds few leases at a time: its requests then go through the whole fleet in turn, so that each proxy has the
-// longest rest from a target that the fleet allows, at the price of using slow proxies as often as fast ones.
+// Spread offers the proxy with the fewest open leases, and among equals the one that has been unused for longest. Choose it if
+// a crawler holds few leases at a time: its requests then go through all proxies in turn, slow ones included.
 type Spread struct{}
 
 // Rank implements [Policy].
 func (Spread) Rank(s Standing) Rank {
-	return Rank{A: uint64(s.Active), B: s.Granted}
+	return Rank{A: uint64(s.Active), B: max(s.Granted, s.Used)}
 }
 
 // Fastest offers the proxy with the least latency, until it is at capacity. Choose it where latency is all that counts.

@@ -41,16 +41,27 @@ func (m *Memory) report(id string, r Report) (failed string, err error) {
 	if p == nil {
 		return "", nil
 	}
-	target := cmp.Or(r.Target, t.target)
-	switch r.Outcome {
+	if r.Outcome != Failed {
+		m.worked(p, now)
+	}
+	r.Target = cmp.Or(r.Target, t.target)
+	switch rule := m.rules.of(r.Target); r.Outcome {
 	case OK:
-		m.succeed(p, t, target, now)
-	case RateLimited, Banned:
-		m.cool(p, t, target, now)
+		m.succeed(p, t, r.Target, now)
+	case RateLimited:
+		rule.stats.RateLimits++
+		m.cool(p, t, r, rule, now)
+	case Banned:
+		rule.stats.Bans++
+		m.cool(p, t, r, rule, now)
 	case Failed:
+		m.fail(p, t, now)
 		if p.shouldNotify(now) {
 			failed = p.candidate.Key
 		}
+	}
+	if r.Outcome != OK {
+		m.waiting.mayMove(p)
 	}
 	m.serve(now)
 	return failed, nil

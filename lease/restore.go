@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,6 +63,7 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 		h.ttl, h.expires = r.TTL, r.Expires
 		m.expiry.add(h)
 		h.proxy.open.put(h)
+		m.countUsage(h, m.rules.of(h.target))
 		m.restoreRequest(h, r)
 	}
 	m.leases.ready()
@@ -98,12 +100,13 @@ func (m *Memory) restoreCooldown(r Record, now time.Time) {
 	p.candidate.Incarnation = r.Incarnation // cooldowns belong to the newest incarnation; leases may be older
 	c := m.newCooldown(p, r.Target)
 	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
+	c.since, c.outcome, c.retryAfter = r.Since, r.Outcome, r.RetryAfter
 	if r.Change.Equal(r.Until) {
-		c.until = onThisClock(r.Until, now, r.Window)
+		c.until = onThisClock(r.Until, now, cmp.Or(r.RetryAfter, r.Window))
 		c.change = c.until
 	} else { // the window was over
 		c.until = onThisClock(r.Until, now, 0)
-		c.change = onThisClock(r.Change, now, r.Window)
+		c.change = onThisClock(r.Change, now, max(r.RetryAfter, r.Window))
 	}
 	if c.opened {
 		m.activeCooldowns--

@@ -36,8 +36,8 @@ import (
 // further window without a trial. Another ban starts a longer window. The length is reset by a success, or by a whole window
 // without a ban. A cooldown for the empty target keeps the proxy from all leases.
 //
-// A session is a name for requests that should go through one proxy. It has the proxy of its last grant, and keeps it for as
-// long as that proxy is free whenever it asks.
+// A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
+// If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving.
 //
 // All methods may be called by many goroutines at once, and each takes effect at one instant between its call and its
 // return. Any of them may answer [ErrNotReady], or the error of its context; what it was asked for may then have happened
@@ -66,10 +66,9 @@ type Store interface {
 	// Report records the outcome of using a lease. It may be called any number of times while the lease is open, and for one
 	// cooldown window after its end, because a crawler may notice a ban late.
 	//
-	// A report of [RateLimited] or [Banned] starts a cooldown of the lease's proxy and the target: the report's if it
-	// names one, else the lease's, else the proxy as a whole. A pair that is cooling already does not cool any longer for
-	// it, and one and the same lease cools a pair once, however often it says so. A report of [OK] on a pair that is not
-	// cooling, by the trial if there is one, is the success that ends a series of windows.
+	// A report of [RateLimited] or [Banned] starts a cooldown of the lease's proxy for the report's target, or else the lease's,
+	// or else all targets. Each lease starts one window per pair, and only Report.RetryAfter extends a running window. A report of
+	// [OK] on a pair that is not cooling, by the trial if there is one, ends a series of windows.
 	//
 	// The error is [ErrInvalidResult] for an outcome that is none of the four, and [ErrUnknown] for a lease that was
 	// never granted or ended too long ago. Both are final. A report on a proxy that is gone or was replaced is accepted
@@ -131,7 +130,8 @@ const (
 	RateLimited Outcome = "rate_limited"
 	// Banned means that the target refused the proxy. It starts a cooldown.
 	Banned Outcome = "banned"
-	// Failed means that the proxy itself did not work. It starts no cooldown, but asks for a probe.
+	// Failed means that the proxy itself did not work. It starts no cooldown, but asks for a probe. [Memory] offers the proxy last
+	// for 30 seconds. After three such leases in a row it suspends the proxy for 30 seconds, doubling up to 10 minutes.
 	Failed Outcome = "failed"
 )
 
@@ -140,6 +140,9 @@ type Report struct {
 	Outcome Outcome
 	// Target is what the outcome is about. Defaults to the lease's target.
 	Target string
+	// RetryAfter is how long the target has asked to wait, for [RateLimited] and [Banned]. It sets the length of the cooldown,
+	// between 1 second and the maximum, and does not lengthen later ones. Defaults to the store's own lengths.
+	RetryAfter time.Duration
 }
 
 // The errors of a [Store], beside [*NoMatch] and those of the context.

@@ -12,6 +12,8 @@ type View struct {
 	Leases []Open
 	// Cooldowns are those that are cooling or half open, sorted by target.
 	Cooldowns []Cooldown
+	// SuspendedUntil is the end of a suspension after reports of [Failed], or zero.
+	SuspendedUntil time.Time
 }
 
 // Open is a lease that is open.
@@ -32,6 +34,10 @@ type Cooldown struct {
 	HalfOpen bool
 }
 
+func (c *cooldown) view(now time.Time) Cooldown {
+	return Cooldown{c.target, c.until, !now.Before(c.until)}
+}
+
 // View describes a proxy. The view of an unknown proxy is empty.
 func (m *Memory) View(key string) View {
 	m.mu.Lock()
@@ -42,12 +48,15 @@ func (m *Memory) View(key string) View {
 		return View{}
 	}
 	var v View
+	if p.suspended() {
+		v.SuspendedUntil = p.failures.until
+	}
 	for _, h := range p.open.items {
 		v.Leases = append(v.Leases, Open{h.target, h.since, h.expires})
 	}
 	for _, c := range p.cooldowns {
 		if !c.opened {
-			v.Cooldowns = append(v.Cooldowns, Cooldown{c.target, c.until, !now.Before(c.until)})
+			v.Cooldowns = append(v.Cooldowns, c.view(now))
 		}
 	}
 	slices.SortFunc(v.Leases, func(a, b Open) int {

@@ -84,9 +84,13 @@ func TestView(t *testing.T) {
 // viewed checks the views of all proxies of the walk, and the number of cooldowns.
 func (w *walker) viewed() {
 	w.Helper()
+	w.listed()
 	cooldowns := 0
 	for key := range w.model.proxies {
 		var want lease.View
+		if f := w.model.proxies[key].failures; f.suspended() {
+			want.SuspendedUntil = f.until
+		}
 		for _, l := range w.model.open(key) {
 			want.Leases = append(want.Leases, lease.Open{Target: l.Target, Expires: l.Expires})
 		}

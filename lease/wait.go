@@ -34,7 +34,7 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 		return a
 	default:
 	}
-	m.waiting.remove(w)
+	m.dequeue(w, now)
 	if err != nil {
 		return answer{err: err}
 	}
@@ -46,15 +46,22 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 	return a
 }
 
+func (m *Memory) dequeue(w *waiter, now time.Time) {
+	m.waiting.remove(w)
+	m.rules.of(w.request.Target).stats.Waited += max(now.Sub(w.since), 0)
+}
+
 // serve grants what has come free to the waiting requests. Every operation that can free a proxy calls it last.
 func (m *Memory) serve(now time.Time) {
-	m.waiting.serve(now, func(w *waiter) bool {
+	try := func(w *waiter) bool {
 		answered := m.tryWaiter(w, now)
 		if answered {
 			m.answerRepetitions(w.request.ID, now)
 		}
 		return answered
-	})
+	}
+	m.waiting.serve(now, try)
+	m.rates.expire(now, func(target string) { m.waiting.serveTarget(target, try) })
 	m.setAlarm(now)
 }
 
@@ -64,7 +71,7 @@ func (m *Memory) tryWaiter(w *waiter, now time.Time) bool {
 	if refusal != nil {
 		return false
 	}
-	m.waiting.remove(w)
+	m.dequeue(w, now)
 	m.log.flush() // the receiver waits for these records
 	w.answer <- a
 	return true
@@ -81,7 +88,7 @@ func (m *Memory) answerRepetitions(id string, now time.Time) {
 func (m *Memory) setAlarm(now time.Time) {
 	var next time.Time
 	if m.waiting.count > 0 {
-		next = earlier(m.expiry.order.next(), m.timers.next())
+		next = earlier(m.expiry.order.next(), earlier(m.timers.next(), m.rates.order.next()))
 	}
 	m.alarm.set(next, now)
 }

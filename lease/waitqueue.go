@@ -10,12 +10,14 @@ import (
 
 // waitQueue holds the requests that wait for a proxy, and decides which of them is tried next. It grants nothing itself.
 type waitQueue struct {
-	index   *index
-	queues  map[string]*queue
-	byID    map[string][]*waiter
-	count   int
-	latest  time.Time // arrival of the newest request
-	proxies []*member // that may have come free since the last call of serve
+	index    *index
+	byTarget map[string]map[string]*queue // then by queue.key
+	byID     map[string][]*waiter
+	count    int
+	latest   time.Time // arrival of the newest request
+	proxies  []*member // that may have come free since the last call of serve
+	targets  []string  // whose rules may allow a grant again
+	sessions int       // queues of single sessions
 }
 
 // queue holds the waiting requests with the same selector, target and count, in the order of arrival. It is attached to the
@@ -24,6 +26,7 @@ type queue struct {
 	key      string
 	selector map[string]string
 	target   string
+	session  string // if it has the requests of one session only
 	lane     *lane
 	position int // in lane.queues
 	waiters  list.List
@@ -43,22 +46,45 @@ type waiter struct {
 }
 
 func newWaitQueue(x *index) waitQueue {
-	return waitQueue{index: x, queues: map[string]*queue{}, byID: map[string][]*waiter{}}
+	return waitQueue{index: x, byTarget: map[string]map[string]*queue{}, byID: map[string][]*waiter{}}
 }
 
-// add puts a request behind all others that ask for the same.
-func (wq *waitQueue) add(r Request, now time.Time) *waiter {
-	key := string(appendKey(append(strconv.AppendInt(nil, int64(r.count()), 10), '/'), r.Selector, r.Target))
-	q := wq.queues[key]
-	if q == nil {
-		q = &queue{key: key, selector: maps.Clone(r.Selector), target: r.Target, lane: wq.index.all}
-		wq.queues[key] = q
-		if len(q.selector) > 0 {
-			if q.lane = wq.index.lane(q.selector, ""); q.lane == nil {
-				q.lane = wq.index.build(q.selector, "", now)
-			}
-		}
+// queueFor returns the queue of a request, and creates it if there is none.
+func (wq *waitQueue) queueFor(r Request, now time.Time) *queue {
+	s := scope{selector: r.Selector}
+	key := string(s.appendKey(appendText(appendText(nil, strconv.Itoa(r.count())), r.Session)))
+	if q := wq.byTarget[r.Target][key]; q != nil {
+		return q
 	}
+	q := &queue{key: key, selector: maps.Clone(r.Selector), target: r.Target, session: r.Session, lane: wq.index.laneFor(s, now)}
+	if wq.byTarget[q.target] == nil {
+		wq.byTarget[q.target] = map[string]*queue{}
+	}
+	wq.byTarget[q.target][key] = q
+	if q.session != "" {
+		wq.sessions++
+	}
+	return q
+}
+
+func (wq *waitQueue) dropQueue(q *queue) {
+	q.lane.queues.drop(q)
+	if delete(wq.byTarget[q.target], q.key); len(wq.byTarget[q.target]) == 0 {
+		delete(wq.byTarget, q.target)
+	}
+	if q.session != "" {
+		wq.sessions--
+	}
+}
+
+// add puts a request behind all others that ask for the same. With bySession each session has its own queue, so that one that
+// waits for its proxy does not hold up the others.
+func (wq *waitQueue) add(r Request, bySession bool, now time.Time) *waiter {
+	kind := r
+	if !bySession {
+		kind.Session = ""
+	}
+	q := wq.queueFor(kind, now)
 	wq.latest = later(now, wq.latest.Add(1)) // arrival times are unique
 	w := &waiter{request: r, since: wq.latest, queue: q, answer: make(chan answer, 1)}
 	w.request.Selector = q.selector // the caller may change its map
@@ -78,8 +104,7 @@ func (wq *waitQueue) remove(w *waiter) {
 	if q.waiters.Len() > 0 {
 		wq.attach(q)
 	} else {
-		delete(wq.queues, q.key)
-		q.lane.queues.drop(q)
+		wq.dropQueue(q)
 	}
 	if id := w.request.ID; id != "" {
 		others := slices.DeleteFunc(wq.byID[id], func(other *waiter) bool { return other == w })
@@ -99,11 +124,13 @@ func (wq *waitQueue) attach(q *queue) {
 
 // fail answers all requests with an error.
 func (wq *waitQueue) fail(err error) {
-	for _, q := range wq.queues {
-		for q.waiters.Len() > 0 {
-			w := q.head()
-			wq.remove(w)
-			w.answer <- answer{err: err}
+	for _, queues := range wq.byTarget {
+		for _, q := range queues {
+			for q.waiters.Len() > 0 {
+				w := q.head()
+				wq.remove(w)
+				w.answer <- answer{err: err}
+			}
 		}
 	}
 }
@@ -116,6 +143,22 @@ func (wq *waitQueue) freed(p *member) {
 	}
 }
 
+// freedTarget records that the rule of a target may allow a grant again.
+func (wq *waitQueue) freedTarget(target string) {
+	if wq.byTarget[target] != nil {
+		wq.targets = append(wq.targets, target)
+	}
+}
+
+// mayMove records that a proxy may have become unusable, so that sessions stop waiting for it.
+func (wq *waitQueue) mayMove(p *member) {
+	if wq.sessions > 0 {
+		for target := range p.usage {
+			wq.freedTarget(target)
+		}
+	}
+}
+
 // serve calls try with the requests that may now be granted, oldest first. If try answers a request, it must remove it and
 // report true.
 func (wq *waitQueue) serve(now time.Time, try func(*waiter) bool) {
@@ -124,6 +167,29 @@ func (wq *waitQueue) serve(now time.Time, try func(*waiter) bool) {
 		wq.proxies = wq.proxies[:last]
 		p.freed = false
 		wq.serveProxy(p, now, try)
+	}
+	for _, target := range slices.Compact(wq.targets) {
+		wq.serveTarget(target, try)
+	}
+	wq.targets = wq.targets[:0]
+}
+
+// serveTarget tries the queues of a target until each is empty or refused.
+func (wq *waitQueue) serveTarget(target string, try func(*waiter) bool) {
+	byArrival := func(a, b *waiter) int { return a.since.Compare(b.since) }
+	var heads []*waiter
+	for _, q := range wq.byTarget[target] {
+		heads = append(heads, q.head())
+	}
+	slices.SortFunc(heads, byArrival)
+	for len(heads) > 0 {
+		w, q := heads[0], heads[0].queue
+		heads = heads[1:]
+		// A request may have been answered in the meantime, as the repetition of another.
+		if answered := q.waiters.Front() != w.element || try(w); answered && q.waiters.Len() > 0 {
+			at, _ := slices.BinarySearchFunc(heads, q.head(), byArrival)
+			heads = slices.Insert(heads, at, q.head())
+		}
 	}
 }
 

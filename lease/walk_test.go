@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -16,21 +17,25 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// model is the memory store as a child would write it: lists, no order that is kept, every question answered by looking
+// model is the memory store in its simplest form: lists, no order that is kept, every question answered by looking
 // at everything. The store must agree with it on every answer.
 type model struct {
-	policy    lease.Policy
-	proxies   map[string]*modelProxy
-	leases    map[string]*modelLease
-	cooldowns map[pair]*modelCooldown
-	sessions  map[string]*modelSession
-	grants    uint64
+	policy       lease.Policy
+	proxies      map[string]*modelProxy
+	leases       map[string]*modelLease
+	cooldowns    map[pair]*modelCooldown
+	sessions     map[string]*modelSession
+	grants, uses uint64
+	rules        []lease.Rule
+	intervals    map[pair]time.Time   // when each ends
+	rates        map[string]time.Time // when each target may have its next grant
 }
 
 type modelProxy struct {
 	lease.Candidate
-	known   bool
-	granted uint64
+	known         bool
+	granted, used uint64
+	failures      modelFailures
 }
 
 type modelSession struct {
@@ -46,43 +51,55 @@ type modelLease struct {
 	moved            bool
 	session          *modelSession // of the first lease of a grant
 	ended            time.Time
+	failed           bool
 	bare             bool // granted by an earlier process, and not asked for since: the store knows no endpoint
 }
 
 type pair struct{ key, target string }
 
 type modelCooldown struct {
-	window       time.Duration
-	until, quiet time.Time // quiet is since when nothing has happened
-	trial        string
-	opened       bool
-	bans         map[string]bool
+	window, retryAfter time.Duration
+	since              time.Time
+	outcome            lease.Outcome
+	inARow             int
+	until, quiet       time.Time // quiet is since when nothing has happened
+	trial              string
+	opened             bool
+	bans               map[string]bool
 }
 
 func newModel(p lease.Policy) *model {
-	return &model{p, map[string]*modelProxy{}, map[string]*modelLease{}, map[pair]*modelCooldown{}, map[string]*modelSession{}, 0}
+	return &model{p, map[string]*modelProxy{}, map[string]*modelLease{}, map[pair]*modelCooldown{}, map[string]*modelSession{},
+		0, 0, nil, map[pair]time.Time{}, map[string]time.Time{}}
 }
 
 // tick brings the model to the present moment.
 func (m *model) tick() time.Time {
 	now := time.Now()
-	for _, l := range m.leases {
+	var last time.Time
+	for _, l := range slices.SortedFunc(maps.Values(m.leases), func(a, b *modelLease) int { return a.Expires.Compare(b.Expires) }) {
 		if l.ended.IsZero() && !now.Before(l.Expires) {
+			if !l.Expires.Equal(last) {
+				m.uses++
+			}
 			m.end(l, l.Expires)
+			last = l.Expires
 		}
 	}
+	maps.DeleteFunc(m.intervals, func(_ pair, end time.Time) bool { return !now.Before(end) })
+	maps.DeleteFunc(m.rates, func(_ string, next time.Time) bool { return !now.Before(next) })
 	maps.DeleteFunc(m.leases, func(_ string, l *modelLease) bool {
 		return !l.ended.IsZero() && !now.Before(l.ended.Add(window))
 	})
 	maps.DeleteFunc(m.cooldowns, func(_ pair, c *modelCooldown) bool {
-		return c.trial == "" && !now.Before(c.quiet.Add(c.window))
+		return c.trial == "" && !now.Before(c.quiet.Add(max(c.window, c.retryAfter)))
 	})
 	maps.DeleteFunc(m.sessions, func(_ string, s *modelSession) bool { return !now.Before(s.last.Add(time.Hour)) })
 	return now
 }
 
 func (m *model) end(l *modelLease, at time.Time) {
-	l.ended = at
+	l.ended, m.proxies[l.key].used = at, m.uses
 	for _, c := range m.cooldowns {
 		if c.trial == l.ID {
 			c.trial, c.opened, c.quiet = "", true, at
@@ -101,11 +118,14 @@ func (m *model) open(key string) (open []*modelLease) {
 	return open
 }
 
-func (m *model) rank(p *modelProxy) lease.Rank {
-	return m.policy.Rank(lease.Standing{Candidate: &p.Candidate, Active: len(m.open(p.Key)), Granted: p.granted})
+func (m *model) rank(p *modelProxy, target string) lease.Rank {
+	if p.failures.demoted() {
+		return lease.Rank{A: math.MaxUint64, B: p.used}
+	}
+	return cmp.Or(m.rule(target).Policy, m.policy).Rank(lease.Standing{Candidate: &p.Candidate, Active: len(m.open(p.Key)), Granted: p.granted, Used: p.used})
 }
 
-func (m *model) matching(selector map[string]string) (found []*modelProxy) {
+func (m *model) matching(selector map[string]string, target string) (found []*modelProxy) {
 	for _, p := range m.proxies {
 		matches := p.known
 		for k, v := range selector {
@@ -116,7 +136,7 @@ func (m *model) matching(selector map[string]string) (found []*modelProxy) {
 		}
 	}
 	slices.SortFunc(found, func(a, b *modelProxy) int {
-		x, y := m.rank(a), m.rank(b)
+		x, y := m.rank(a, target), m.rank(b, target)
 		return cmp.Or(cmp.Compare(x.A, y.A), cmp.Compare(x.B, y.B), cmp.Compare(a.Key, b.Key))
 	})
 	return found
@@ -138,24 +158,40 @@ func (m *model) blocked(key, target string, now time.Time) (wait time.Duration) 
 
 // choose returns the proxies that must be granted, or the numbers that must be told.
 func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refusal lease.NoMatch) {
+	if next, ok := m.rates[r.Target]; ok {
+		_, refusal = m.choose(lease.Request{Selector: r.Selector, Count: math.MaxInt}, now)
+		refusal.OverRate, refusal.RetryAfter = true, next.Sub(now)
+		return nil, refusal
+	}
 	var waits []time.Duration
-	for _, p := range m.matching(r.Selector) {
+	for _, p := range m.matching(r.Selector, r.Target) {
 		open, blocked := m.open(p.Key), m.blocked(p.Key, r.Target, now)
+		paced := m.paced(p.Key, r.Target)
+		own := m.sessions[r.Session] != nil && !m.moved(r, p)
 		refusal.Considered++
 		switch {
 		case !p.Healthy:
 			refusal.Unhealthy++
+		case p.failures.suspended():
+			refusal.Unhealthy++
+			waits = append(waits, max(blocked, paced, time.Until(p.failures.until)))
 		case len(open) >= p.MaxLeases:
 			refusal.AtCapacity++
 			if len(open) > 0 && len(open) == p.MaxLeases {
-				waits = append(waits, max(blocked, open[0].Expires.Sub(now)))
+				waits = append(waits, max(blocked, paced, open[0].Expires.Sub(now)))
 			}
 		case blocked > 0:
 			refusal.InCooldown++
-			waits = append(waits, blocked)
+			waits = append(waits, max(blocked, paced))
+		case paced > 0 && own && r.Count <= 1:
+			return nil, lease.NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: paced}
+		case paced > 0:
+			refusal.AtCapacity++
+			refusal.Paced++
+			waits = append(waits, paced)
 		default:
 			refusal.Eligible++
-			if s := m.sessions[r.Session]; s != nil && s.key == p.Key && s.incarnation == p.Incarnation {
+			if own {
 				best = slices.Insert(best, 0, p)
 			} else {
 				best = append(best, p)
@@ -187,7 +223,9 @@ func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, n
 		p := proxies[i]
 		m.leases[l.ID] = &modelLease{Lease: l, key: p.Key, incarnation: p.Incarnation, request: r, siblings: siblings, moved: g.Moved}
 		m.grants++
-		p.granted = m.grants
+		m.uses++
+		p.granted, p.used = m.grants, m.uses
+		m.charge(p.Key, r.Target)
 		for _, target := range []string{r.Target, ""} {
 			if c := m.cooldowns[pair{p.Key, target}]; c != nil && !c.opened && c.trial == "" {
 				c.trial = l.ID
@@ -242,6 +280,8 @@ func (m *model) knows(l *modelLease) bool {
 func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 	target := cmp.Or(r.Target, l.Target)
 	c := m.cooldowns[pair{l.key, target}]
+	p := m.proxies[l.key]
+	p.failures.report(l, r.Outcome)
 	switch r.Outcome {
 	case lease.OK:
 		for _, of := range []pair{{l.key, target}, {l.key, ""}} {
@@ -250,33 +290,38 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 			}
 		}
 	case lease.Banned, lease.RateLimited:
+		if p.Endpoint.Rotating {
+			return
+		}
 		if c == nil {
 			c = &modelCooldown{bans: map[string]bool{}}
 			m.cooldowns[pair{l.key, target}] = c
 		}
-		if !now.Before(c.until) && !c.bans[l.ID] {
-			c.window = min(max(window, 2*c.window), 6*time.Hour)
-			c.until, c.trial, c.opened, c.bans[l.ID] = now.Add(c.window), "", false, true
-			c.quiet = c.until
-		}
+		c.ban(l.ID, r, m.rule(target))
 	}
 }
 
 func (m *model) set(c lease.Candidate) {
-	if p := m.proxies[c.Key]; p != nil && p.Incarnation != c.Incarnation {
+	remembered := m.remembered(c.Key)
+	if p := m.proxies[c.Key]; p != nil && (p.Incarnation != c.Incarnation || c.Endpoint.Rotating) {
 		maps.DeleteFunc(m.cooldowns, func(of pair, _ *modelCooldown) bool { return of.key == c.Key })
 	}
 	p := m.proxies[c.Key]
-	if p == nil || !p.known && !m.remembered(c.Key) {
+	if p == nil || !p.known && !remembered {
 		p = &modelProxy{}
 		m.proxies[c.Key] = p
+	}
+	if !p.known || p.Incarnation != c.Incarnation {
+		p.failures = modelFailures{}
+	} else if p.failures.demoted() && c.Healthy && (!p.Healthy || c.Probed.After(p.failures.last)) {
+		p.failures.until = time.Now()
 	}
 	p.Candidate, p.known = c, true
 }
 
 // remembered reports whether a proxy that was removed is the same one when it comes back.
 func (m *model) remembered(key string) bool {
-	for of := range m.cooldowns {
+	for _, of := range slices.AppendSeq(slices.Collect(maps.Keys(m.cooldowns)), maps.Keys(m.intervals)) {
 		if of.key == key {
 			return true
 		}
@@ -299,7 +344,7 @@ type choice struct {
 
 var small = world{
 	names:      []string{"a", "b", "c", "d"},
-	targets:    []string{"", "shop", "news"},
+	targets:    []string{"", "shop", "eu.shop", "news"},
 	sessions:   []string{"x", "y"},
 	attributes: []choice{{"country", []string{"nl", "de", "fr"}}},
 	recent:     12,
@@ -308,9 +353,9 @@ var small = world{
 // walker does random things to a store and the model alike.
 type walker struct {
 	world
-	*testing.T
+	testing.TB
 	*rand.Rand
-	store *lease.Memory
+	store walked
 	model *model
 	ids   []string       // of all leases ever granted
 	seen  map[string]int // what happened how often
@@ -330,7 +375,7 @@ func TestRandomWalk(t *testing.T) {
 				if n%4 == 0 {
 					config.Policy = nil // the default, which the model has to know
 				}
-				w := &walker{small, t, rand.New(rand.NewPCG(1, uint64(n))), newMemory(t, config), newModel(policy), []string{"never granted"}, seen}
+				w := &walker{small, t, rand.New(rand.NewPCG(1, uint64(n))), walked{Memory: newMemory(t, config)}, newModel(policy), []string{"never granted"}, seen}
 				for range steps {
 					w.step()
 					if t.Failed() {
@@ -344,7 +389,7 @@ func TestRandomWalk(t *testing.T) {
 	for _, what := range []string{
 		"granted", "retried", "mismatch", "unhealthy", "at capacity", "in cooldown", "nothing matches", "trial out",
 		"renewed", "renewed gone", "renewed unknown", "reported", "reported gone", "reported late", "reported unknown",
-		"granted several", "moved",
+		"granted several", "moved", "paced",
 	} {
 		if seen[what] < walks {
 			t.Errorf("%q was seen %d times in %d walks: the walk does not go there", what, seen[what], walks)
@@ -375,6 +420,8 @@ func (w *walker) step() {
 	case 9:
 		if w.IntN(3) == 0 {
 			w.remove()
+		} else {
+			w.operate()
 		}
 	default: // now and then long enough for everything to be over, and often exactly as long as something takes
 		time.Sleep([]time.Duration{1, time.Second, time.Minute, ttl, window, time.Duration(w.Int64N(int64(time.Hour)))}[w.IntN(6)])
@@ -496,7 +543,7 @@ func (w *walker) refused(r lease.Request, want lease.NoMatch, err error) {
 	if got.Considered != got.Unhealthy+got.AtCapacity+got.InCooldown+got.Eligible {
 		w.Fatalf("numbers do not add up: %+v", *got)
 	}
-	for what, n := range map[string]int{"unhealthy": got.Unhealthy, "at capacity": got.AtCapacity, "in cooldown": got.InCooldown} {
+	for what, n := range map[string]int{"unhealthy": got.Unhealthy, "at capacity": got.AtCapacity, "in cooldown": got.InCooldown, "paced": got.Paced} {
 		w.seen[what] += min(n, 1)
 	}
 	if got.Considered == 0 {
@@ -543,6 +590,8 @@ func (w *walker) release() {
 	w.wants(nil, w.store.Release(w.Context(), id))
 	now := w.model.tick()
 	if l := w.model.leases[id]; l != nil && l.ended.IsZero() {
+		w.model.proxies[l.key].failures.release(l)
+		w.model.uses++
 		w.model.end(l, now)
 	}
 }
@@ -551,6 +600,12 @@ func (w *walker) report() {
 	w.Helper()
 	id := w.some()
 	r := lease.Report{Target: w.target(), Outcome: []lease.Outcome{lease.OK, lease.Banned, lease.RateLimited, lease.Failed}[w.IntN(4)]}
+	r.RetryAfter = pick(w, 0, 0, time.Millisecond, time.Minute, 24*time.Hour)
+	w.reportOn(id, r)
+}
+
+func (w *walker) reportOn(id string, r lease.Report) {
+	w.Helper()
 	err := w.store.Report(w.Context(), id, r)
 	now := w.model.tick()
 	l := w.model.leases[id]
@@ -585,6 +640,8 @@ func (w *walker) set() {
 	if w.IntN(4) == 0 {
 		c.Incarnation = "second"
 	}
+	c.Endpoint.Rotating = w.IntN(10) == 0
+	c.Probed = time.Now().Add(-pick(w, 0, time.Second, time.Hour))
 	w.store.Set(c)
 	w.model.tick()
 	w.model.set(c)
@@ -595,7 +652,7 @@ func (w *walker) remove() {
 	w.store.Remove(key)
 	w.model.tick()
 	if p := w.model.proxies[key]; p != nil {
-		p.known = false
+		p.known, p.failures = false, modelFailures{}
 	}
 }
 
@@ -612,7 +669,7 @@ func (w *walker) forgetsAll() {
 	for key := range w.model.proxies {
 		w.store.Remove(key)
 	}
-	time.Sleep(time.Hour + 2*window)
+	time.Sleep(24 * time.Hour)
 	if n := w.store.Remembered(); n > 0 {
 		w.Errorf("the store still remembers %d things", n)
 	}

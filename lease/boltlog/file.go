@@ -14,7 +14,7 @@ import (
 )
 
 // format is the version of what the buckets hold.
-const format = 1
+const format = 2
 
 // bucketRecords holds the records by key. All values but the format are sealed.
 const (
@@ -36,6 +36,8 @@ func openFile(path string, timeout time.Duration) (*file, error) {
 		Path:   path,
 		Kind:   "lease",
 		Format: format,
+		// Format 2 only adds optional fields, so the records of format 1 stay as they are.
+		Migrate: func(*bbolt.Tx, int) error { return nil },
 		Fill: func(tx *bbolt.Tx) error {
 			_, err := tx.CreateBucket([]byte(bucketRecords))
 			return errors.Join(err, putCount(tx, 0))

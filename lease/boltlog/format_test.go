@@ -7,7 +7,7 @@ import (
 )
 
 // lastTag is the last tag that each format of the file knows. A release refuses a record that has a tag beyond those of its format.
-var lastTag = map[int]int{1: 25}
+var lastTag = map[int]int{1: 25, 2: 28}
 
 func TestTagsOfFormat(t *testing.T) {
 	known := len(fields(&lease.Record{Request: &lease.Request{}})) - 1

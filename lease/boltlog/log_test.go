@@ -420,8 +420,8 @@ func TestRefusals(t *testing.T) {
 			return tx.Bucket([]byte(boltfile.Meta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet state 1"))
 		}), []string{"another program"}},
 		{"a later format", edit(func(tx *bbolt.Tx) error {
-			return tx.Bucket([]byte(boltfile.Meta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet lease 2"))
-		}), []string{"format 2", "later"}},
+			return tx.Bucket([]byte(boltfile.Meta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet lease 3"))
+		}), []string{"format 3", "later"}},
 		{"a number of records that was edited", edit(func(tx *bbolt.Tx) error {
 			return tx.Bucket([]byte(boltfile.Meta)).Put([]byte(keyRecords), []byte("12345"))
 		}), []string{"damaged", "number of records"}},

@@ -70,6 +70,11 @@ const (
 	tagRequestWait
 	tagRequestSession
 	tagRequestCount
+
+	// Since format 2.
+	tagSince
+	tagOutcome
+	tagRetryAfter
 )
 
 // fields returns the fields of a record by their tags, those of its request only if it has one.
@@ -78,7 +83,8 @@ func fields(r *lease.Record) []any {
 		tagLease: &r.Lease, tagSession: &r.Session, tagKey: &r.Key, tagIncarnation: &r.Incarnation, tagTarget: &r.Target,
 		tagExpires: &r.Expires, tagTTL: &r.TTL, tagPlace: &r.Place, tagMoved: &r.Moved, tagEnded: &r.Ended,
 		tagUntil: &r.Until, tagWindow: &r.Window, tagSteps: &r.Steps, tagTrial: &r.Trial, tagOpened: &r.Opened,
-		tagChange: &r.Change, tagBan: &r.Bans, tagRequest: &r.Request, tagRequestCount: nil,
+		tagChange: &r.Change, tagBan: &r.Bans, tagRequest: &r.Request,
+		tagSince: &r.Since, tagOutcome: (*string)(&r.Outcome), tagRetryAfter: &r.RetryAfter,
 	}
 	if q := r.Request; q != nil {
 		all[tagRequestID], all[tagRequestSelector], all[tagRequestTarget] = &q.ID, &q.Selector, &q.Target

@@ -14,7 +14,7 @@ import (
 
 func at(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds) }
 
-// examples have every field of a record between them, and names that are no text.
+// examples have every field of format 1 between them, and names that are no text.
 func examples() []lease.Record {
 	return []lease.Record{
 		{Lease: "L1", Key: "default/a", Incarnation: "i-1", Target: "shop\xff", Expires: at(1e9, 1), TTL: time.Minute, Place: 1, Moved: true,
@@ -31,7 +31,8 @@ func examples() []lease.Record {
 
 func TestRecords(t *testing.T) {
 	set := map[string]bool{}
-	for _, want := range examples() {
+	format2 := lease.Record{Key: "default/a", Since: at(1e9, 5), Outcome: lease.RateLimited, RetryAfter: time.Second}
+	for _, want := range append(examples(), format2) {
 		got, err := decode(encode(nil, want))
 		if err != nil {
 			t.Fatal(err)

@@ -47,7 +47,7 @@ const (
 
 func newAttempt(n *round, l lease.Lease) *attempt {
 	a := &attempt{
-		t: n.t, request: n.request, proxy: l.Proxy, target: n.target, number: len(n.tried) + 1,
+		t: n.t, request: n.request, proxy: l.Proxy, target: n.target, number: n.attempts + 1,
 		round: n, result: &result{held: n.t.hold(n.request, l)},
 	}
 	ctx, cancel := context.WithCancelCause(n.request.Context())
@@ -80,7 +80,8 @@ func (a *attempt) run(body io.ReadCloser) (*http.Response, error) {
 	resp, head, err := a.exchange(body)
 	done()
 	a.verdict = a.t.cfg.Classify(resp, head, err)
-	report := a.round.judge(a, resp)
+	report := a.round.judge(a, resp, err)
+	a.round.count(a, report)
 	switch {
 	case err != nil:
 		a.t.cfg.Logger.Debug("An attempt failed", "proxy", nameOf(a.proxy), "target", a.target, "error", err)

@@ -19,7 +19,8 @@ type round struct {
 	target   string
 	session  string
 	waitLeft time.Duration // how much longer it may wait for proxies
-	tried    []string      // the proxies that it was sent through
+	tried    []string      // the proxies that further attempts avoid
+	attempts int
 
 	redirector *held // the lease whose response redirected the client here, or nil
 	suspicions []suspicion
@@ -39,17 +40,30 @@ func (n *round) run() (*http.Response, error) {
 		a := newAttempt(n, leased)
 		resp, err := a.run(body)
 		v = a.verdict
-		n.tried = append(n.tried, nameOf(leased.Proxy))
-		if !v.Retry || len(n.tried) > n.t.cfg.Retries || !n.repeatable(a) {
+		if !v.Retry || n.attempts > n.t.cfg.Retries || !n.repeatable(a) {
 			return resp, err
 		}
 		if body, leased, err = n.next(err); err != nil {
 			return n.lastResult(resp, err)
 		}
-		n.t.cfg.Logger.Debug("A request is sent again", "target", n.target, "proxy", n.tried[len(n.tried)-1], "outcome", v.Outcome, "next", nameOf(leased.Proxy))
+		n.t.cfg.Logger.Debug("A request is sent again", "target", n.target, "proxy", nameOf(a.proxy), "outcome", v.Outcome, "next", nameOf(leased.Proxy))
 		if resp != nil {
 			_ = resp.Body.Close()
 		}
+	}
+}
+
+// count records an attempt. Further attempts avoid its proxy, unless that rotates or the store holds it back for as long as the
+// target has asked.
+func (n *round) count(a *attempt, report lease.Report) {
+	n.attempts++
+	switch {
+	case a.proxy.Rotating:
+		if o := a.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
+			n.session = "" // the vendor would keep the session on the refused address
+		}
+	case report.RetryAfter == 0:
+		n.tried = append(n.tried, nameOf(a.proxy))
 	}
 }
 
@@ -66,7 +80,7 @@ func (n *round) next(before error) (io.ReadCloser, lease.Lease, error) {
 	if body != nil {
 		_ = body.Close()
 	}
-	n.t.cfg.Logger.Debug("A request is not sent again", "target", n.target, "tried", len(n.tried), "error", err)
+	n.t.cfg.Logger.Debug("A request is not sent again", "target", n.target, "tried", n.attempts, "error", err)
 	if before == nil {
 		before = err
 	}
@@ -113,7 +127,7 @@ func (n *round) unleased(err error) *Error {
 	if n.request.Context().Err() != nil {
 		by = Client
 	}
-	return &Error{By: by, Doing: "leasing a proxy", Target: n.target, Attempts: len(n.tried), Err: err}
+	return &Error{By: by, Doing: "leasing a proxy", Target: n.target, Attempts: n.attempts, Err: err}
 }
 
 // another leases a proxy that the request has not tried. If the store offers a tried one, it asks for two leases, then three,
@@ -125,6 +139,9 @@ func (n *round) another() (lease.Lease, error) {
 			return lease.Lease{}, err
 		}
 		chosen := slices.IndexFunc(leases, func(l lease.Lease) bool { return !slices.Contains(n.tried, nameOf(l.Proxy)) })
+		if len(leases) == 1 && count > 1 {
+			chosen = 0 // see acquire
+		}
 		for i, l := range leases {
 			if i != chosen {
 				n.t.hold(n.request, l).end(lease.Report{}) // it was not used
@@ -133,7 +150,7 @@ func (n *round) another() (lease.Lease, error) {
 		if chosen >= 0 {
 			return leases[chosen], nil
 		}
-		if len(leases) < count || count > len(n.tried) {
+		if count > len(n.tried) {
 			return lease.Lease{}, errors.New("the store grants the same proxy twice")
 		}
 	}
@@ -165,6 +182,9 @@ func (n *round) acquire(count int) ([]lease.Lease, error) {
 		waited := time.Since(began)
 		n.waitLeft -= waited
 		pause, again := pauseOf(err, count, waited >= wait)
+		if none, ok := errors.AsType[*lease.NoMatch](err); ok && none.Paced > 0 {
+			count = 1 // under a rule proxies come free one at a time, so the next one must do
+		}
 		if !again || pause >= n.waitLeft || ctx.Err() != nil {
 			return nil, err
 		}

@@ -22,6 +22,9 @@ import (
 // [http.NewRequest] sees to where the body is in memory, and never otherwise. When there are no more attempts, or no other
 // proxy comes free, the caller gets what came back last.
 //
+// A rotating proxy may be tried again, and so may one whose Retry-After has passed. If a proxy answers that it cannot reach the
+// target, it is reported as failed only when another proxy gets the page.
+//
 // The errors are of type [*Error] and say who failed.
 type Transport struct{ cfg Config }
 

@@ -152,7 +152,7 @@ func TestVerdicts(t *testing.T) {
 		{"moved", 302, "x", false, nil, []string{"a ok"}, false},
 		{"rate limited", 429, "", false, nil, []string{"a rate_limited", "b ok"}, true},
 		{"forbidden", 403, "go away", false, nil, []string{"a banned", "b ok"}, true},
-		{"bad gateway", 502, "", false, nil, []string{"b ok"}, true},
+		{"bad gateway", 502, "", false, nil, []string{"b ok", "a failed"}, true},
 		{"unavailable", 503, "", false, nil, []string{"b ok"}, true},
 		{"no answer behind a gateway", 504, "", false, nil, []string{"b ok"}, true},
 		{"broken", 500, "", false, nil, nil, false},
@@ -523,7 +523,7 @@ func TestWhoFailed(t *testing.T) {
 					failure, failure.By, failure.Status, failure.Timeout(), test.by, test.status, test.timeout)
 			}
 			var want []string
-			if test.by == leasehttp.Proxy {
+			if test.by == leasehttp.Proxy && test.status != http.StatusForbidden { // a forbidden URL must not suspend every proxy
 				want = []string{"berlin failed"}
 			}
 			if diff := cmp.Diff(want, store.said()); diff != "" {

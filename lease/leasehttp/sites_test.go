@@ -1,0 +1,226 @@
+package leasehttp_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// The simulated crawl.
+const (
+	simProxies, simWorkers = 4, 20
+	simLatency             = 500 * time.Millisecond
+	simWarmUp, simMeasured = time.Minute, 2 * time.Minute
+)
+
+// limits is what a simulated site allows an address.
+type limits struct {
+	perSecond, concurrent int
+	shared                bool // all addresses count as one
+	header                bool // a 429 has Retry-After
+	offences              int  // after so many, the address is banned for a day
+}
+
+// allowed returns the pages per second over all proxies.
+func (l limits) allowed() float64 {
+	if l.shared {
+		return float64(l.perSecond)
+	}
+	return simProxies * (float64(l.perSecond) + float64(l.concurrent)/simLatency.Seconds())
+}
+
+// simSite enforces limits. The login of a proxy stands for its address.
+type simSite struct {
+	limits
+	from time.Time // start of the measurement
+
+	mu              sync.Mutex
+	visitors        map[string]*visitor
+	served, refused float64
+}
+
+type visitor struct {
+	recent      []time.Time
+	offences    int
+	bannedUntil time.Time
+}
+
+func (s *simSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	status := s.admit(r.Header.Get("Proxy-Authorization"))
+	time.Sleep(simLatency)
+	if status == http.StatusTooManyRequests && s.header {
+		w.Header().Set("Retry-After", "1")
+	}
+	w.WriteHeader(status)
+}
+
+func (s *simSite) admit(address string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.shared {
+		address = ""
+	}
+	if s.visitors[address] == nil {
+		s.visitors[address] = &visitor{}
+	}
+	status := s.visitors[address].visit(s.limits)
+	switch {
+	case time.Since(s.from) < 0 || time.Since(s.from) >= simMeasured:
+	case status == http.StatusOK:
+		s.served++
+	default:
+		s.refused++
+	}
+	return status
+}
+
+func (v *visitor) visit(l limits) int {
+	limit, window := l.perSecond, time.Second
+	if l.concurrent > 0 {
+		limit, window = l.concurrent, simLatency
+	}
+	v.recent = slices.DeleteFunc(v.recent, func(t time.Time) bool { return time.Since(t) >= window })
+	switch {
+	case time.Now().Before(v.bannedUntil):
+		return http.StatusForbidden
+	case len(v.recent) < limit:
+		v.recent = append(v.recent, time.Now())
+		return http.StatusOK
+	}
+	if v.offences++; v.offences == l.offences {
+		v.bannedUntil = time.Now().Add(24 * time.Hour)
+	}
+	return http.StatusTooManyRequests
+}
+
+// simulate crawls a site in virtual time. It returns the pages as a percentage of those allowed, and the refusals as a
+// percentage of the requests.
+func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		rule.Name = "shop.test"
+		store, err := lease.NewMemory(lease.Config{Targets: []lease.Rule{rule}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range simProxies {
+			e := lease.Endpoint{Name: fmt.Sprint(i), Scheme: "http", Host: "proxy.test", Port: 3128, User: secret.New(fmt.Sprint(i))}
+			store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: 10, Healthy: true})
+		}
+		site := &simSite{limits: l, from: time.Now().Add(simWarmUp), visitors: map[string]*visitor{}}
+		rt := newTransport(t, leasehttp.Config{Store: store, Wait: time.Minute, Base: newPipes(t, site.ServeHTTP)})
+		ctx, cancel := context.WithTimeout(t.Context(), simWarmUp+simMeasured)
+		defer cancel()
+		var workers sync.WaitGroup
+		for range simWorkers {
+			workers.Go(func() {
+				for ctx.Err() == nil {
+					r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test/", nil)
+					_, _, _ = send(t, rt, r)
+				}
+			})
+		}
+		workers.Wait()
+		time.Sleep(2 * simLatency)
+		synctest.Wait()
+		reached, refused = 100*site.served/simMeasured.Seconds()/l.allowed(), 100*site.refused/max(1, site.served+site.refused)
+	})
+	return reached, refused
+}
+
+// TestSimulatedSites checks that a rule gets what a site allows. With -v it prints the table of docs/crawling.md.
+func TestSimulatedSites(t *testing.T) {
+	twoPerSecond := lease.Rule{Interval: time.Second / 2}
+	for _, site := range []struct {
+		name string
+		limits
+		rule lease.Rule
+	}{
+		{"429 with Retry-After", limits{perSecond: 2, header: true}, twoPerSecond},
+		{"429 without Retry-After", limits{perSecond: 2}, twoPerSecond},
+		{"ban after three offences", limits{perSecond: 2, header: true, offences: 3}, twoPerSecond},
+		{"concurrent requests", limits{concurrent: 2}, lease.Rule{MaxPerProxy: 2}},
+		{"one limit for all addresses", limits{perSecond: 10, shared: true, header: true}, lease.Rule{Rate: 10}},
+	} {
+		t.Run(site.name, func(t *testing.T) {
+			reached, refused := simulate(t, site.limits, site.rule)
+			if t.Logf("with the rule: %.0f%%, %.1f%% refused", reached, refused); reached < 90 || refused >= 1 {
+				t.Error("want at least 90%, with less than 1% refused")
+			}
+			reached, refused = simulate(t, site.limits, lease.Rule{})
+			if t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused); site.header && site.offences == 0 && reached < 25 {
+				t.Error("Retry-After does not keep the crawl going")
+			}
+			reached, refused = simulate(t, site.limits, lease.Rule{IgnoreRetryAfter: true})
+			t.Logf("with the settings of the first release: %.0f%%, %.1f%% refused", reached, refused)
+		})
+	}
+}
+
+func TestRetryAfterHeader(t *testing.T) {
+	for header, want := range map[string]time.Duration{
+		"7": 7 * time.Second, "0": time.Second, "99999999999999999999999": 6 * time.Hour, "soon": 10 * time.Minute, "-1": 10 * time.Minute,
+		"Mon, 02 Jan 2006 15:05:00 GMT": time.Minute, "Mon, 02 Jan 2006 15:00:00 GMT": time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			store := single(t)
+			_, _, _ = get(t, newTransport(t, leasehttp.Config{Store: store, Base: newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Date", "Mon, 02 Jan 2006 15:04:00 GMT")
+				w.Header().Set("Retry-After", header)
+				w.WriteHeader(http.StatusTooManyRequests)
+			})}), "http://shop.test/")
+			if got := store.ListCooldowns(lease.CooldownFilter{}); len(got) != 1 || time.Until(got[0].Until) != want {
+				t.Errorf("Retry-After: %s gives %v, want a cooldown of %v", header, got, want)
+			}
+		})
+	}
+}
+
+// TestRetryThroughSameProxy has one proxy, and a site that refuses the first request.
+func TestRetryThroughSameProxy(t *testing.T) {
+	for _, rotating := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newStore(t, map[string]lease.Endpoint{"a": {
+				Name: "a", Scheme: "http", Host: "proxy.test", Port: 3128, Rotating: rotating, User: secret.New("{session}"),
+			}})
+			var logins sync.Map
+			began := time.Now()
+			base := newPipes(t, func(w http.ResponseWriter, r *http.Request) {
+				login := r.Header.Get("Proxy-Authorization")
+				if first, _ := logins.LoadOrStore("first", login); rotating && first == login {
+					w.WriteHeader(http.StatusForbidden)
+				} else if !rotating && time.Since(began) < time.Second {
+					w.Header().Set("Retry-After", "1")
+					w.WriteHeader(http.StatusTooManyRequests)
+				}
+			})
+			rt := newTransport(t, leasehttp.Config{Store: store, Base: base, Wait: time.Minute, Session: leasehttp.Domain})
+			if resp, _, err := get(t, rt, "http://shop.test/"); err != nil || resp.StatusCode != http.StatusOK {
+				t.Errorf("rotating %v: %v, %v", rotating, resp, err)
+			}
+		})
+	}
+}
+
+func TestDeadSiteSuspendsNoProxy(t *testing.T) {
+	dead := newTarget(t, true, site)
+	dead.Close()
+	for _, scheme := range []string{"http", "socks5"} {
+		store := newStore(t, map[string]lease.Endpoint{
+			"a": newForward(t, scheme, "127.0.0.1").endpoint("a"), "b": newForward(t, scheme, "127.0.0.1").endpoint("b"),
+		})
+		_, _, err := get(t, newTransport(t, leasehttp.Config{Store: store}), dead.URL)
+		if said := store.said(); err == nil || len(said) > 0 {
+			t.Errorf("%s: error %v, reports %v", scheme, err, said)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package lease
+
+import "time"
+
+// maxCatchUp is how much lateness of the alarm waiting requests may make up for. Without it, high rates could not be reached.
+const maxCatchUp = 10 * time.Millisecond
+
+// rateLimiter enforces Rule.Rate. It has an entry for each target that must wait for its next grant.
+type rateLimiter struct {
+	byTarget map[string]*nextGrant
+	order    timeline[*nextGrant]
+}
+
+// nextGrant is the earliest time of the next grant for a target.
+type nextGrant struct {
+	target   string
+	rate     float64
+	at       time.Time
+	position int
+}
+
+func (n *nextGrant) due() time.Time  { return n.at }
+func (n *nextGrant) heapIndex() *int { return &n.position }
+
+// delay returns how long a grant for a target must wait.
+func (l *rateLimiter) delay(target string, now time.Time) time.Duration {
+	if n := l.byTarget[target]; n != nil {
+		return max(n.at.Sub(now), 0)
+	}
+	return 0
+}
+
+// charge records one grant.
+func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
+	if rate == 0 {
+		return
+	}
+	n := l.byTarget[target]
+	if n == nil {
+		n = &nextGrant{target: target, rate: rate, at: now}
+		l.byTarget[target] = n
+	}
+	n.at = later(n.at, now.Add(-maxCatchUp)).Add(time.Duration(float64(time.Second) / rate))
+	l.order.put(n)
+}
+
+// expire calls serve for each target whose time has come, and deletes its entry unless serve has used up that time.
+func (l *rateLimiter) expire(now time.Time, serve func(target string)) {
+	for n, ok := l.order.first(); ok && !n.at.After(now); n, ok = l.order.first() {
+		if serve(n.target); !n.at.After(now) {
+			l.remove(n)
+		}
+	}
+}
+
+// adjust scales the remaining delays to new rules.
+func (l *rateLimiter) adjust(rules *ruleSet, now time.Time) {
+	for _, n := range l.byTarget {
+		rate := rules.of(n.target).Rate
+		if rate == 0 {
+			l.remove(n)
+			continue
+		}
+		n.at, n.rate = now.Add(time.Duration(float64(n.at.Sub(now))*(n.rate/rate))), rate
+		l.order.put(n)
+	}
+}
+
+func (l *rateLimiter) remove(n *nextGrant) {
+	l.order.drop(n)
+	delete(l.byTarget, n.target)
+}

@@ -1,0 +1,184 @@
+package lease
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Rule describes what a target allows. One rule applies to a target: that with its exact name, or else that with the longest
+// suffix. Each target under a suffix has its own limits. No rule applies to the empty target.
+type Rule struct {
+	// Name is a target, or a suffix such as "*.example.com", which also matches example.com. "*" matches every target.
+	// Required.
+	Name string
+	// MaxPerProxy is how many leases for the target one proxy may have at once. Defaults to no limit.
+	MaxPerProxy int
+	// Interval is the minimum time between two grants of one proxy for the target. The store adds up to 10% at random.
+	// Defaults to none.
+	Interval time.Duration
+	// Rate is the maximum number of grants per second for the target, over all proxies. They are spaced evenly. Defaults to no
+	// limit.
+	Rate float64
+	// Cooldown is the length of the cooldown after a first ban. Defaults to Config.CooldownWindow, or to MaxCooldown if that is
+	// shorter.
+	Cooldown time.Duration
+	// CooldownFactor multiplies the cooldown with each further ban. Defaults to Config.CooldownFactor.
+	CooldownFactor float64
+	// MaxCooldown is the longest cooldown. Defaults to Config.MaxCooldown, or to Cooldown if that is longer.
+	MaxCooldown time.Duration
+	// IgnoreRetryAfter makes the store ignore Report.RetryAfter. Defaults to false.
+	IgnoreRetryAfter bool
+	// Policy is the order in which proxies are offered for the target. Defaults to Config.Policy.
+	Policy Policy
+}
+
+// The limits of a rule. They keep computed times from overflowing.
+const (
+	maxRuleName      = 256
+	maxRuleTime      = 365 * 24 * time.Hour
+	minRate, maxRate = 1e-5, 1e9
+)
+
+// ValidateRules returns all problems of a list of rules. It names fields as documents do, such as targets[0].rate.
+func ValidateRules(rules []Rule) error {
+	var problems []error
+	seen := map[string]bool{}
+	for i, r := range rules {
+		check := func(ok bool, format string, args ...any) {
+			if !ok {
+				problems = append(problems, fmt.Errorf("targets[%d].%s", i, fmt.Sprintf(format, args...)))
+			}
+		}
+		check(validRuleName(r.Name), "name: must be a target, a suffix such as *.example.com, or *, of at most %d bytes, not %.64q", maxRuleName, r.Name)
+		check(!seen[r.Name], "name: %.64q has a rule already: merge the two", r.Name)
+		seen[r.Name] = true
+		check(r.MaxPerProxy >= 0, "maxPerProxy: must not be negative")
+		check(unsetOrWithin(r.Interval, 0, maxRuleTime), "interval: must be between 0 and a year, not %v", r.Interval)
+		check(unsetOrWithin(r.Rate, minRate, maxRate), "rate: must be %v to %v per second, not %v", minRate, maxRate, r.Rate)
+		check(unsetOrWithin(r.Cooldown, 0, maxRuleTime), "cooldown: must be between 0 and a year, not %v", r.Cooldown)
+		check(unsetOrWithin(r.CooldownFactor, 1, 1000), "cooldownFactor: must be 1 to 1000, not %v", r.CooldownFactor)
+		check(unsetOrWithin(r.MaxCooldown, r.Cooldown, maxRuleTime), "maxCooldown: must be between cooldown and a year, not %v", r.MaxCooldown)
+	}
+	return errors.Join(problems...)
+}
+
+func validRuleName(name string) bool {
+	rest := strings.TrimPrefix(name, "*.")
+	return name == "*" || rest != "" && !strings.Contains(rest, "*") && len(name) <= maxRuleName
+}
+
+func unsetOrWithin[T time.Duration | float64](v, low, high T) bool {
+	return v == 0 || low <= v && v <= high
+}
+
+// rule is a Rule with its defaults filled in.
+type rule struct {
+	Rule
+	order *order // nil for the store's policy
+	stats TargetStats
+}
+
+// order is a policy other than the store's. Rules with equal policies share it, and thereby their lanes.
+type order struct {
+	Policy
+	id int
+}
+
+// limitsProxies reports whether the rule needs a usage for each proxy.
+func (r *rule) limitsProxies() bool { return r.MaxPerProxy > 0 || r.Interval > 0 }
+
+// window returns the length of the cooldown after one of length last, which is 0 for the first.
+func (r *rule) window(last time.Duration) time.Duration {
+	return max(r.Cooldown, time.Duration(min(float64(last)*r.CooldownFactor, float64(r.MaxCooldown))))
+}
+
+// retryAfter returns the length of the cooldown that a report asks for, or 0 if it names none or the rule ignores it.
+func (r *rule) retryAfter(asked time.Duration) time.Duration {
+	if asked <= 0 || r.IgnoreRetryAfter {
+		return 0
+	}
+	return min(max(asked, time.Second), r.MaxCooldown)
+}
+
+// ruleSet finds the rule of a target.
+type ruleSet struct {
+	byName   map[string]*rule
+	bySuffix map[string]*rule // without "*."
+	fallback *rule            // for targets without a rule
+}
+
+func newRuleSet(rules []Rule, c Config) ruleSet {
+	s := ruleSet{byName: map[string]*rule{}, bySuffix: map[string]*rule{}, fallback: newRule(Rule{}, c)}
+	var orders []*order
+	for _, given := range rules {
+		r := newRule(given, c)
+		s.byName[r.Name] = r
+		if suffix, ok := strings.CutPrefix(r.Name, "*."); ok {
+			s.bySuffix[suffix] = r
+		}
+		if r.Policy == nil {
+			continue
+		}
+		// A policy need not be comparable.
+		id := slices.IndexFunc(orders, func(o *order) bool { return reflect.DeepEqual(o.Policy, r.Policy) })
+		if id < 0 {
+			id, orders = len(orders), append(orders, &order{r.Policy, len(orders)})
+		}
+		r.order = orders[id]
+	}
+	return s
+}
+
+func newRule(r Rule, c Config) *rule {
+	r.MaxCooldown = cmp.Or(r.MaxCooldown, max(c.MaxCooldown, r.Cooldown))
+	r.Cooldown = cmp.Or(r.Cooldown, min(c.CooldownWindow, r.MaxCooldown))
+	r.CooldownFactor = cmp.Or(r.CooldownFactor, c.CooldownFactor)
+	return &rule{Rule: r, stats: TargetStats{Name: r.Name}}
+}
+
+// of returns the rule of a target. It is never nil.
+func (s *ruleSet) of(target string) *rule {
+	if len(s.byName) == 0 || target == "" {
+		return s.fallback
+	}
+	if r := s.byName[target]; r != nil {
+		return r
+	}
+	for suffix := target; suffix != ""; _, suffix, _ = strings.Cut(suffix, ".") {
+		if r := s.bySuffix[suffix]; r != nil {
+			return r
+		}
+	}
+	return cmp.Or(s.byName["*"], s.fallback)
+}
+
+// SetTargets replaces the rules. They apply at once, also to waiting requests. Open leases stay open and count towards the new
+// limits, and running cooldowns keep their end. If the rules are invalid, nothing changes.
+func (m *Memory) SetTargets(rules []Rule) error {
+	if err := ValidateRules(rules); err != nil {
+		return err
+	}
+	next := newRuleSet(rules, m.config)
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	for name, r := range next.byName {
+		if old := m.rules.byName[name]; old != nil {
+			r.stats = old.stats
+		}
+	}
+	m.rules = next
+	m.index.dropOrdered()
+	m.rates.adjust(&m.rules, now)
+	m.adjustUsage(now)
+	for target := range m.waiting.byTarget {
+		m.waiting.freedTarget(target)
+	}
+	m.serve(now)
+	return nil
+}

@@ -1,0 +1,101 @@
+package lease
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// usage enforces Rule.MaxPerProxy and Rule.Interval for a pair of proxy and target. It exists while the pair has open leases or
+// its interval runs.
+type usage struct {
+	proxy    *member
+	target   string
+	rule     *rule
+	open     timeline[counted]
+	next     time.Time // end of the interval; zero once it has passed
+	position int
+}
+
+func (u *usage) due() time.Time  { return u.next }
+func (u *usage) heapIndex() *int { return &u.position }
+
+// counted is a lease in usage.open.
+type counted struct{ *held }
+
+func (c counted) heapIndex() *int { return &c.usagePosition }
+
+// withJitter lengthens an interval by up to a tenth, so that a target sees no fixed rhythm.
+func withJitter(interval time.Duration) time.Duration { return interval + rand.N(interval/10+1) }
+
+// blockedUntil returns until when the rule forbids another lease, or the zero time if it allows one.
+func (u *usage) blockedUntil() time.Time {
+	if limit := u.rule.MaxPerProxy; limit > 0 && u.open.Len() >= limit {
+		return later(u.next, u.open.next())
+	}
+	return u.next
+}
+
+// fire ends the interval.
+func (u *usage) fire(m *Memory, now time.Time) {
+	m.timers.drop(u)
+	u.next = time.Time{}
+	m.usageFell(u)
+	m.index.update(u.proxy, now)
+	m.forgetIfUnused(u.proxy)
+}
+
+// beginUsage counts a new lease and starts the interval, if the rule has such limits.
+func (m *Memory) beginUsage(h *held, r *rule, now time.Time) {
+	m.countUsage(h, r)
+	if r.Interval > 0 {
+		h.usage.next = now.Add(m.jitter(r.Interval))
+		m.timers.put(h.usage)
+	}
+}
+
+// countUsage adds an open lease to the usage of its pair, if the rule needs one.
+func (m *Memory) countUsage(h *held, r *rule) {
+	if !r.limitsProxies() {
+		return
+	}
+	p := h.proxy
+	if p.usage == nil {
+		p.usage = map[string]*usage{}
+	}
+	if h.usage = p.usage[h.target]; h.usage == nil {
+		h.usage = &usage{proxy: p, target: h.target, rule: r}
+		p.usage[h.target] = h.usage
+		m.index.restrict(h.target, 1)
+	}
+	h.usage.open.put(counted{h})
+}
+
+// usageFell wakes the requests for the target, and deletes the usage if it is empty. The caller updates the index.
+func (m *Memory) usageFell(u *usage) {
+	m.waiting.freedTarget(u.target)
+	if u.open.Len() == 0 && u.next.IsZero() {
+		delete(u.proxy.usage, u.target)
+		m.index.restrict(u.target, -1)
+	}
+}
+
+// adjustUsage applies new rules to the open leases, and shortens running intervals that exceed them.
+func (m *Memory) adjustUsage(now time.Time) {
+	for _, p := range m.members {
+		for _, h := range p.open.items {
+			m.countUsage(h, m.rules.of(h.target))
+		}
+		for _, u := range p.usage {
+			u.rule = m.rules.of(u.target)
+			if u.rule.Interval == 0 {
+				u.fire(m, now)
+			} else if limit := now.Add(u.rule.Interval); u.next.After(limit) {
+				u.next = limit
+				m.timers.put(u)
+			}
+		}
+		if len(p.usage) > 0 {
+			m.index.update(p, now)
+		}
+	}
+}
