@@ -58,7 +58,7 @@ func TestCrowd(t *testing.T) {
 	} else {
 		t.Parallel()
 	}
-	c.begin(t)
+	c.begin(t, cluster.Config{})
 	one, two := c.enlist(0), c.enlist(1)
 	leader, follower := c.leaderOf(one, two)
 	c.follow()
@@ -68,8 +68,8 @@ func TestCrowd(t *testing.T) {
 }
 
 // begin starts the cluster and the proxies, and makes the users.
-func (c *crowd) begin(t *testing.T) {
-	c.clusterEnv = newClusterEnv(t, cluster.Config{})
+func (c *crowd) begin(t *testing.T, parts cluster.Config) {
+	c.clusterEnv = newClusterEnv(t, parts)
 	config, err := clientcmd.BuildConfigFromFlags("", c.cluster.Kubeconfig())
 	if err != nil {
 		t.Fatal(err)
