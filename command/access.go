@@ -1,6 +1,7 @@
 package command
 
 import (
+	"log/slog"
 	"net"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
@@ -9,13 +10,13 @@ import (
 
 // access defines which clients may use the API.
 type access struct {
-	token   secret.Text // zero if clients need none
-	anyHost bool        // clients on other machines may do everything without a token
+	tokens  func() []secret.Text // returns the current ones; nil if clients need none
+	anyHost bool                 // clients on other machines may do everything without a token
 }
 
-// readAccess reads the token. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
-func readAccess(o runOptions) (access, error) {
-	token, err := cli.ReadToken(o.tokenFile)
+// readAccess reads the tokens. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
+func readAccess(o runOptions, log *slog.Logger) (access, error) {
+	tokens, err := cli.ReadTokens(o.tokenFile)
 	if err != nil {
 		return access{}, err
 	}
@@ -23,8 +24,11 @@ func readAccess(o runOptions) (access, error) {
 	switch {
 	case err != nil:
 		return access{}, cli.Usagef("--listen %s: %v", o.listen, err)
-	case !token.IsZero() || address.IP.IsLoopback():
-		return access{token: token}, nil
+	case len(tokens) > 0:
+		file := &tokenFile{path: o.tokenFile, log: log, tokens: tokens}
+		return access{tokens: file.current}, nil
+	case address.IP.IsLoopback():
+		return access{}, nil
 	case o.insecureNoToken:
 		return access{anyHost: true}, nil
 	}

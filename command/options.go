@@ -65,7 +65,7 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 
 func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one")
-	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the token that clients must send (default: the value of PROXYFLEET_TOKEN)")
+	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the tokens that clients may send, one per line; changes apply at once (default: the value of PROXYFLEET_TOKEN)")
 	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
 	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate of the API, read again when it changes (default: no TLS)")
 	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")

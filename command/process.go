@@ -115,7 +115,7 @@ func (p *process) apiConfig() discovery.Config {
 	return discovery.Config{
 		MaxRequests:    p.apiServer.MaxRequests(),
 		Ending:         p.ending,
-		Token:          p.access.token,
+		Tokens:         p.access.tokens,
 		AnyHost:        p.access.anyHost,
 		Logger:         p.log,
 		TracerProvider: p.spans,
@@ -125,7 +125,7 @@ func (p *process) apiConfig() discovery.Config {
 
 // announce logs the addresses, with further attributes.
 func (p *process) announce(args ...any) {
-	if p.access.token.IsZero() {
+	if p.access.tokens == nil {
 		p.log.Warn("the API has no token: any client that reaches it may lease proxies and change the fleet", "url", p.apiServer.URL())
 	}
 	if p.metricsServer != nil {

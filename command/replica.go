@@ -30,7 +30,7 @@ type replica struct {
 }
 
 func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica, error) {
-	a, err := readAccess(o)
+	a, err := readAccess(o, log)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ const noBackup = "the state of this fleet is in its cluster: back up the Proxy o
 // apiConfig returns the settings that the APIs of follower and leader share.
 func (r *replica) apiConfig() discovery.Config {
 	api := r.process.apiConfig()
-	api.Proxies, api.Name = r.cluster.Store, r.cluster.Fleet
+	api.Proxies, api.Name, api.Peers = r.cluster.Store, r.cluster.Fleet, r.cluster.Peers
 	api.Ready = func(context.Context) error { return r.cluster.Store.Ready() }
 	api.Backup = func(io.Writer) error { return discovery.NotOffered(noBackup) }
 	return api

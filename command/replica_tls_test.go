@@ -50,7 +50,7 @@ func TestReplicasSpeakTLS(t *testing.T) {
 	o := newOptions(t)
 	o.certFile, o.keyFile = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	certify(t, o.certFile, o.keyFile)
-	token := access{token: secret.New("sesame")}
+	token := access{tokens: func() []secret.Text { return []secret.Text{secret.New("sesame")} }}
 	leader := newReplicaWith(t, o, token, &manifest.Configuration{}, nil)
 	o.certFile, o.keyFile = filepath.Join(dir, "cert2.pem"), filepath.Join(dir, "key2.pem")
 	certify(t, o.certFile, o.keyFile)

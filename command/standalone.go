@@ -20,7 +20,7 @@ type standalone struct {
 // openStandalone makes the parts and applies the documents. The steps that only read come first, so that a refused start has
 // changed nothing.
 func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*standalone, error) {
-	a, err := readAccess(o)
+	a, err := readAccess(o, log)
 	if err != nil {
 		return nil, err
 	}

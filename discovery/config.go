@@ -66,6 +66,12 @@ type Config struct {
 	// Token authenticates clients. Defaults to none: any client may do everything, but changes, backups and plans must be
 	// addressed to a loopback host, which prevents DNS rebinding.
 	Token secret.Text
+	// Tokens replaces Token for tokens that change. It is called for each request, and returns all that are valid; if there are
+	// none, the request is refused. Defaults to Token alone.
+	Tokens func() []secret.Text
+	// Peers lets the leader accept a request whose token another replica has checked, so that replicas need not learn a new
+	// token at the same time. Defaults to none: the leader must know the token too.
+	Peers Peers
 	// AnyHost lifts the loopback restriction of a handler without a token. It is for trusted networks. Defaults to false.
 	AnyHost bool
 	// Logger gets a line for each request at Debug, and failures of the server at Error. Defaults to none.
@@ -109,6 +115,9 @@ func (c Config) validate() error {
 	}
 	if c.Transport == nil && c.Leader != nil {
 		problems = append(problems, errors.New("discovery: Transport is required with Leader"))
+	}
+	if c.Tokens != nil && !c.Token.IsZero() {
+		problems = append(problems, errors.New("discovery: set Token or Tokens, not both"))
 	}
 	if c.MaxRequests < 0 {
 		problems = append(problems, errors.New("discovery: MaxRequests must not be negative"))

@@ -25,10 +25,22 @@ const (
 	leaderTimeout     = 15 * time.Second
 	leaderPageTimeout = 3 * time.Second
 	// leaderRetry is the Retry-After while no leader answers.
-	leaderRetry = 2 * time.Second
+	leaderRetry = time.Second
 	// forwardedHeader marks a forwarded request and names its fleet.
 	forwardedHeader = "Proxyfleet-Forwarded"
+	// peerHeader holds the credential of the replica that forwards a request.
+	peerHeader = "Proxyfleet-Peer"
 )
+
+// Peers authenticates the replicas of a fleet to their leader. Its methods are called concurrently, for each request, and must
+// not block.
+type Peers interface {
+	// Credential returns a header value that identifies this replica to the current leader, or "" if it has none yet. The value
+	// gives full access to the API, so it should expire soon.
+	Credential() string
+	// Verify reports whether a replica's Credential returned the value, and it has not expired. The value is untrusted.
+	Verify(credential string) bool
+}
 
 // onLeader serves a route on the leader, and forwards it on other replicas.
 func (a *api) onLeader(longer time.Duration, serve endpoint) endpoint {
@@ -126,8 +138,8 @@ func waitOf(body []byte) time.Duration {
 	return time.Duration(min(max(asked.WaitSeconds, 0), maxWait)) * time.Second
 }
 
-// relay sends a request to the leader and copies the answer. It keeps Host and Authorization, which the leader checks. If it
-// returns an error, nothing was written.
+// relay sends a request to the leader and copies the answer. It keeps Host, and Authorization for a leader that does not know
+// this replica. If it returns an error, nothing was written.
 func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, body []byte) error {
 	r.Body, r.ContentLength, r.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
 	var failure error
@@ -140,6 +152,9 @@ func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, bod
 			p.Out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 			p.Out.Header.Del("Expect")
 			p.Out.Header.Set(forwardedHeader, a.fleetHeader())
+			if a.Peers != nil {
+				p.Out.Header.Set(peerHeader, a.Peers.Credential())
+			}
 			propagation.TraceContext{}.Inject(p.Out.Context(), propagation.HeaderCarrier(p.Out.Header))
 		},
 		ModifyResponse: func(answer *http.Response) error {

@@ -186,7 +186,7 @@ func TestNoLeader(t *testing.T) {
 				"GET /v1/gc/plan", "POST /v1/gc/sweep", "POST /v1/gc/allow", "GET /v1/providers", "GET /v1/proxies/default/berlin/explain"} {
 				got := serve(t, handler(t, test.c), request(t, target, `{}`))
 				if got.Code != http.StatusServiceUnavailable || strings.TrimSpace(got.Body.String()) != failure("not_ready", test.message) ||
-					cmp.Diff(got.Header()["Retry-After"], []string{"2"}) != "" {
+					cmp.Diff(got.Header()["Retry-After"], []string{"1"}) != "" {
 					t.Errorf("%s: %d %v %s", target, got.Code, got.Header(), got.Body)
 				}
 			}

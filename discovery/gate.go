@@ -15,19 +15,30 @@ import (
 
 // gate authenticates requests.
 type gate struct {
-	open    bool              // there is no token
-	anyHost bool              // Config.AnyHost
-	want    [sha256.Size]byte // digest of the token
+	tokens  func() []secret.Text // nil if the gate is open
+	peers   Peers                // nil unless this is the leader of several replicas
+	anyHost bool                 // Config.AnyHost
 	origins http.CrossOriginProtection
 }
 
-func newGate(token secret.Text, anyHost bool) (*gate, error) {
-	text := token.Reveal()
+func newGate(c Config) (*gate, error) {
+	g := &gate{tokens: c.Tokens, anyHost: c.AnyHost}
+	if c.Leader == nil {
+		g.peers = c.Peers
+	}
+	text := c.Token.Reveal()
 	if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, errors.New("discovery: Token has characters that a header cannot carry: use printable ASCII without blanks")
 	}
-	return &gate{open: text == "", anyHost: anyHost, want: sha256.Sum256([]byte(text))}, nil
+	if text != "" {
+		only := []secret.Text{c.Token}
+		g.tokens = func() []secret.Text { return only }
+	}
+	return g, nil
 }
+
+// open reports whether clients need no token.
+func (g *gate) open() bool { return g.tokens == nil }
 
 // guarded refuses unauthorized requests.
 func (g *gate) guarded(next layer) layer {
@@ -48,23 +59,30 @@ func (g *gate) refusal(r *http.Request) *problem {
 	switch {
 	case public(r.Pattern):
 		return nil
-	case !g.open && credential(r) == "":
+	case !g.open() && credential(r) == "":
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is missing from the header Authorization: Bearer TOKEN"}
-	case !g.open && !g.hasToken(r):
+	case !g.open() && !g.authenticated(r):
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
 	case g.crossOrigin(r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
-	case g.open && !g.anyHost && sensitive(r) && !loopback(r.Host):
+	case g.open() && !g.anyHost && sensitive(r) && !loopback(r.Host):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
 	}
 	return nil
 }
 
-// hasToken reports whether r has the right token. It compares digests, so timing reveals nothing, not even the length.
-func (g *gate) hasToken(r *http.Request) bool {
+// authenticated reports whether r has a valid token, or comes from a replica that has checked it. It compares digests, so that
+// timing reveals nothing of a token.
+func (g *gate) authenticated(r *http.Request) bool {
 	got := sha256.Sum256([]byte(credential(r)))
-	return subtle.ConstantTimeCompare(got[:], g.want[:]) == 1
+	for _, token := range g.tokens() {
+		if want := sha256.Sum256([]byte(token.Reveal())); subtle.ConstantTimeCompare(got[:], want[:]) == 1 {
+			return true
+		}
+	}
+	peer := r.Header.Get(peerHeader)
+	return g.peers != nil && peer != "" && g.peers.Verify(peer)
 }
 
 // credential returns the token of a request. A Basic password lets browsers show pages, and counts only for reading, because

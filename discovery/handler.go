@@ -39,9 +39,12 @@ type api struct {
 
 // New returns the handler of the API. Its error lists all problems of the configuration.
 func New(c Config) (http.Handler, error) {
-	gate, gateErr := newGate(c.Token, c.AnyHost)
+	gate, gateErr := newGate(c)
 	if err := errors.Join(c.validate(), gateErr); err != nil {
 		return nil, err
+	}
+	if gate.open() {
+		c.Peers = nil // this replica authenticates no client, so the leader must
 	}
 	a := &api{
 		Config: c.withDefaults(), mux: http.NewServeMux(), pages: newPages(c.Name),

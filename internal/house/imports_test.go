@@ -121,7 +121,7 @@ var house = rules{
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
 			"the server's and the client's commands share it, so it knows neither"},
-		{"./command/internal/clustermode", ". ./proxy ./provider/monitor github.com/spf13/..." + tracing,
+		{"./command/internal/clustermode", ". ./proxy ./discovery ./provider/monitor github.com/spf13/..." + tracing,
 			"the contract of the cluster mode has no Kubernetes type"},
 		{"./command/internal/serving ./command/internal/logging ./command/internal/smallfile", "./command/internal/smallfile ./internal/safejson" + tracing,
 			"listeners, log and files of a process do not depend on the fleet"},

@@ -9,32 +9,59 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// TokenVariable is where the token comes from that no file holds.
+// TokenVariable holds the tokens if no file is named.
 const TokenVariable = "PROXYFLEET_TOKEN"
 
-// ReadToken returns the token in a file or, without a path, in the environment; the zero value means none. An empty token is an
-// error, so that a mistake does not leave the API open.
+const (
+	maxToken  = 8 << 10 // bytes; leaves room for the rest of a request's header
+	maxTokens = 16      // each request is compared with all
+)
+
+// ReadToken returns the token that a client sends: the first of [ReadTokens], or the zero value.
 func ReadToken(path string) (secret.Text, error) {
+	tokens, err := ReadTokens(path)
+	if len(tokens) == 0 {
+		return secret.Text{}, err
+	}
+	return tokens[0], nil
+}
+
+// ReadTokens returns the tokens, one per line, in a file or, without a path, in the environment. An empty file or variable is an
+// error, so that a mistake does not leave the API open.
+func ReadTokens(path string) ([]secret.Text, error) {
 	if path == "" {
-		token, set := os.LookupEnv(TokenVariable)
-		if set && token == "" {
-			return secret.Text{}, fmt.Errorf("%s is set but empty: give it the token, or unset it for none", TokenVariable)
+		text, set := os.LookupEnv(TokenVariable)
+		if set && strings.TrimSpace(text) == "" {
+			return nil, fmt.Errorf("%s is set but empty: give it the token, or unset it for none", TokenVariable)
 		}
-		return parseToken(TokenVariable, token)
+		return parseTokens(TokenVariable, text)
 	}
 	content, err := smallfile.Read(path)
 	if err != nil {
-		return secret.Text{}, fmt.Errorf("token file: %w", err)
+		return nil, fmt.Errorf("token file: %w", err)
 	}
-	token := strings.TrimSpace(string(content))
-	if token == "" {
-		return secret.Text{}, fmt.Errorf("token file %s is empty: put the token into it", path)
+	text := strings.TrimSpace(string(content))
+	if text == "" {
+		return nil, fmt.Errorf("token file %s is empty: put the token into it", path)
 	}
-	return parseToken("token file "+path, token)
+	return parseTokens("token file "+path, text)
 }
 
-// maxToken leaves room for the rest of a request's header.
-const maxToken = 8 << 10
+func parseTokens(origin, text string) (tokens []secret.Text, err error) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		token, err := parseToken(origin, line)
+		if err != nil {
+			return nil, err
+		}
+		if tokens = append(tokens, token); len(tokens) > maxTokens {
+			return nil, fmt.Errorf("%s holds more than %d tokens: remove those that are no longer used", origin, maxTokens)
+		}
+	}
+	return tokens, nil
+}
 
 // parseToken refuses a token that a header cannot carry. The error names its origin.
 func parseToken(origin, token string) (secret.Text, error) {

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -55,6 +56,8 @@ type Cluster struct {
 	Store Store
 	// Elector chooses the leader.
 	Elector Elector
+	// Peers authenticates forwarded requests. It is nil if there is no election.
+	Peers discovery.Peers
 	// Checks publishes the results of provider checks. It is nil if the cluster has no place for them.
 	Checks Checks
 	// AllowRestrictedGC permits garbage collection although Store is restricted.
