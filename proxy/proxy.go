@@ -18,6 +18,9 @@ const (
 	// InstanceIDAnnotation holds the full ID of the instance, where the status has an older and shorter one. The fleet sets it,
 	// and removes it when it gives the instance up.
 	InstanceIDAnnotation = "crawl.example.com/instance-id"
+	// ListedAnnotation marks an External proxy that comes from a list. Its name is derived from its endpoint and its user, so
+	// neither ever changes.
+	ListedAnnotation = "crawl.example.com/listed"
 	// CloudInitLabel, with the value "true", marks a Secret that holds cloud-init user data.
 	CloudInitLabel = "crawl.example.com/cloud-init"
 	// CredentialsLabel, with the value "true", marks a Secret that holds the user and password of proxies.

@@ -86,14 +86,16 @@ func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in
 
 // value returns one value of a Secret that has the label. One without the label counts as missing.
 func value(ctx context.Context, secrets Secrets, namespace, label string, r SecretKeyRef) (secret.Text, error) {
-	missing := fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\": %w", namespace, r.Name, label, ErrSecretNotFound)
+	missing := func() error {
+		return fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\": %w", namespace, r.Name, label, ErrSecretNotFound)
+	}
 	if secrets == nil {
-		return secret.Text{}, missing
+		return secret.Text{}, missing()
 	}
 	s, err := secrets.Get(ctx, namespace, r.Name)
 	switch {
 	case errors.Is(err, ErrSecretNotFound), err == nil && s.Labels[label] != "true":
-		return secret.Text{}, missing
+		return secret.Text{}, missing()
 	case err != nil:
 		return secret.Text{}, fmt.Errorf("Secret %s/%s: %w", namespace, r.Name, err)
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +62,7 @@ type Held struct {
 
 // HeldBy is what a record holds.
 func HeldBy(p *Proxy) Held {
-	return Held{Key: p.Key, Mode: p.Spec.Canonical().Mode, Phase: p.Status.Phase, Deleting: p.Deleting, Instance: p.Status.Instance}
+	return Held{Key: p.Key, Mode: cmp.Or(p.Spec.Mode, Managed), Phase: p.Status.Phase, Deleting: p.Deleting, Instance: p.Status.Instance}
 }
 
 // Declaration is the desired state of a proxy.

@@ -34,10 +34,10 @@ func (w *watcher) add(k Key) {
 // take returns the pending keys, in order.
 func (w *watcher) take() []Key {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	keys := slices.SortedFunc(maps.Keys(w.pending), Key.Compare)
-	clear(w.pending)
-	return keys
+	pending := w.pending
+	w.pending = map[Key]bool{} // a cleared map keeps its size, and each later iteration would pay for it
+	w.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(pending), Key.Compare)
 }
 
 // deliver calls fn for each pending key until ctx ends.
@@ -88,7 +88,7 @@ func (m *Memory) watchSecrets(ctx context.Context) error {
 	err := m.cfg.Secrets.Watch(ctx, func(namespace, name string) {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
-		for k := range m.refs[Key{namespace, name}] {
+		for _, k := range m.table.referrers(Key{namespace, name}) {
 			m.touch(k)
 		}
 	})
@@ -104,7 +104,7 @@ func (m *Memory) watchSecrets(ctx context.Context) error {
 func (m *Memory) attach(w *watcher) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for k := range m.records {
+	for k := range m.table.records {
 		w.add(k)
 	}
 	m.watchers[w] = true

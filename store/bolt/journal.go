@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -31,7 +32,7 @@ const (
 	keyRecords = "records" // how many there are: bbolt has no checksums from which one that vanished would be missed
 )
 
-// journal writes each change of a record in a transaction of its own.
+// journal writes each batch of changes in one transaction.
 type journal struct {
 	update, view func(func(*bbolt.Tx) error) error
 	close        func() error
@@ -42,39 +43,56 @@ type journal struct {
 	ended  chan struct{} // closed when failed is set
 }
 
-var _ proxy.Journal = (*journal)(nil)
+var _ proxy.BatchJournal = (*journal)(nil)
 
 // Save keeps a record.
-func (j *journal) Save(r proxy.Record) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	key := []byte(r.Key.String())
-	return j.write(func(tx *bbolt.Tx) error {
-		proxies := tx.Bucket([]byte(bucketProxies))
-		if proxies.Get(key) == nil {
-			if err := count(tx, +1); err != nil {
-				return err
-			}
-		}
-		return proxies.Put(key, seal(b))
-	})
-}
+func (j *journal) Save(r proxy.Record) error { return j.Commit([]*proxy.Record{&r}, nil) }
 
 // Remove forgets a record.
-func (j *journal) Remove(k proxy.Key) error {
-	key := []byte(k.String())
-	return j.write(func(tx *bbolt.Tx) error {
-		proxies := tx.Bucket([]byte(bucketProxies))
-		if proxies.Get(key) == nil {
-			return nil
-		}
-		if err := count(tx, -1); err != nil {
+func (j *journal) Remove(k proxy.Key) error { return j.Commit(nil, []proxy.Key{k}) }
+
+// change is the new value of a key; nil removes it.
+type change struct{ key, value []byte }
+
+// Commit saves and removes records in one transaction.
+func (j *journal) Commit(save []*proxy.Record, remove []proxy.Key) error {
+	changes := make([]change, 0, len(save)+len(remove))
+	for _, r := range save {
+		b, err := json.Marshal(r)
+		if err != nil {
 			return err
 		}
-		return proxies.Delete(key)
-	})
+		changes = append(changes, change{[]byte(r.Key.String()), seal(b)})
+	}
+	for _, k := range remove {
+		changes = append(changes, change{key: []byte(k.String())})
+	}
+	// bbolt splits pages only at the commit, so inserts in any other order take quadratic time.
+	slices.SortFunc(changes, func(a, b change) int { return bytes.Compare(a.key, b.key) })
+	return j.write(func(tx *bbolt.Tx) error { return apply(tx, changes) })
+}
+
+// apply makes changes, and keeps the number of records.
+func apply(tx *bbolt.Tx, changes []change) (err error) {
+	proxies, added := tx.Bucket([]byte(bucketProxies)), 0
+	for _, c := range changes {
+		if proxies.Get(c.key) != nil {
+			added--
+		}
+		if c.value == nil {
+			err = proxies.Delete(c.key)
+		} else {
+			err = proxies.Put(c.key, c.value)
+			added++
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if added == 0 {
+		return nil
+	}
+	return count(tx, added)
 }
 
 // write makes a transaction. One that fails is as if it had never been, so that a full disk is survived. The exceptions

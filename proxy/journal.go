@@ -1,0 +1,50 @@
+package proxy
+
+// Journal makes the records of a [Memory] durable. Its methods are called one at a time, before the change is visible to
+// readers; when one fails the change does not happen, and its caller gets the error. Reads do not wait for it. A journal
+// neither keeps nor changes what it is given.
+type Journal interface {
+	// Save keeps a record in the place of an earlier one of its key.
+	Save(r Record) error
+	// Remove forgets a record.
+	Remove(k Key) error
+}
+
+// BatchJournal is a [Journal] that can make several changes durable at once. A [Memory] calls only Commit, with all writes that
+// arrived during the previous call.
+type BatchJournal interface {
+	Journal
+	// Commit makes all changes, or none and returns an error. No key occurs twice.
+	Commit(save []*Record, remove []Key) error
+}
+
+// batch holds the writes that share a commit. Its first writer commits it, and the others wait.
+type batch struct {
+	save   []*Record
+	remove []Key
+
+	done chan struct{} // closed when the writes are visible or have failed
+	err  error         // set before done is closed
+}
+
+func (b *batch) add(r *Record) {
+	if r.Deleting && !r.Finalizer {
+		b.remove = append(b.remove, r.Key)
+	} else {
+		b.save = append(b.save, r)
+	}
+}
+
+// writeTo makes the batch durable. It has one write, unless j is a BatchJournal.
+func (b *batch) writeTo(j Journal) error {
+	switch j := j.(type) {
+	case nil:
+		return nil
+	case BatchJournal:
+		return j.Commit(b.save, b.remove)
+	}
+	if len(b.save) > 0 {
+		return j.Save(*b.save[0])
+	}
+	return j.Remove(b.remove[0])
+}
