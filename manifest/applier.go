@@ -53,7 +53,7 @@ type Applier struct {
 	reload   chan struct{}
 	problems atomic.Pointer[[]string]
 
-	applied *Set           // the last accepted set; nil before the first
+	applied *Set           // configuration and lists of the last accepted set; nil before the first
 	running *Configuration // of the first accepted set
 	pending *plan          // nil when no writes remain
 	decided version        // of the last accepted or refused sources
@@ -109,10 +109,11 @@ func (a *Applier) Apply(ctx context.Context, set *Set) error {
 	if a.applied == nil {
 		a.running = set.Configuration
 	} else {
-		p.changedSecrets = changedSecrets(a.applied.Secrets, set.Secrets)
+		p.changedSecrets = a.cfg.Secrets.changes(set.Secrets)
 	}
 	a.logWarnings(set)
-	a.applied, a.pending, a.decided, a.refusal = set, p, set.version, nil
+	a.applied = &Set{Configuration: set.Configuration, lists: set.lists}
+	a.pending, a.decided, a.refusal = p, set.version, nil
 	a.poller.reset(set.version)
 	return a.writePending(ctx)
 }
@@ -132,12 +133,12 @@ func (a *Applier) writePending(ctx context.Context) error {
 	a.cfg.Secrets.add(p.set.Secrets)
 	err := p.execute(ctx, a.cfg.Store)
 	if p.remaining() == 0 {
-		a.cfg.Secrets.replace(p.set.Secrets)
+		a.cfg.Secrets.keepOnly(p.set.Secrets)
 		a.pending = nil
 	}
 	if !p.started || p.remaining() == 0 {
-		a.cfg.Logger.Info("applied the documents",
-			"created", p.created, "changed", p.changed, "deleted", p.deleted, "waiting", p.remaining(), "changedSecrets", len(p.changedSecrets))
+		a.cfg.Logger.Info("applied the documents", "created", p.created.Load(), "changed", p.changed.Load(), "deleted", p.deleted.Load(),
+			"waiting", p.remaining(), "changedSecrets", len(p.changedSecrets))
 	}
 	p.started = true
 	return err

@@ -24,7 +24,7 @@ func groupOf(d proxy.Declaration) group {
 	switch {
 	case d.Spec.Mode != proxy.External:
 		return managedGroup
-	case d.Annotations[listedAnnotation] != "":
+	case d.Annotations[proxy.ListedAnnotation] != "":
 		return listedGroup
 	}
 	return externalGroup
@@ -50,7 +50,7 @@ func (p *plan) checkDeletions(allow int) error {
 	}
 	before, after, deleted := map[group]int{}, map[group]int{}, map[group][]string{}
 	for _, k := range p.before.declared {
-		g := groupOf(p.before.records[k].Declaration)
+		g := p.before.records[k].group
 		before[g]++
 		if _, stays := p.set.Proxies[k]; !stays {
 			deleted[g] = append(deleted[g], k.String())

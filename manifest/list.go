@@ -13,9 +13,6 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// listedAnnotation marks the proxies that come from a list, which have a deletion limit of their own.
-const listedAnnotation = "crawl.example.com/listed"
-
 // Lists are files with an existing proxy on each line, as host:port, host:port:user:pass, user:pass@host:port or
 // scheme://user:pass@host:port, or as CSV with a header. Each entry becomes an External proxy in the namespace default.
 // An unreadable line is a warning; a list without a readable line is an error.
@@ -56,6 +53,8 @@ func (b *builder) addLists(files []file, settings Lists) {
 		}
 		passwords[e.account()] = e.Password
 	}
+	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
+	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
 	for _, e := range entries {
 		b.addEntry(proxy.Key{Namespace: "default", Name: e.name(shared[e.account()])}, e)
 	}
@@ -110,10 +109,10 @@ func (b *builder) addEntry(k proxy.Key, e *listEntry) {
 		b.claim(place{file: e.at.file, line: e.at.line, subject: "Secret " + k.String()})
 		e.spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}
 		b.set.Secrets[k] = proxy.Secret{
-			Labels: map[string]string{proxy.CredentialsLabel: "true"},
+			Labels: b.listLabels,
 			Data:   map[string]secret.Text{"username": secret.New(e.Username), "password": secret.New(e.Password)},
 		}
 	}
-	b.set.Proxies[k] = proxy.Declaration{Spec: e.spec, Annotations: map[string]string{listedAnnotation: "true"}}
+	b.set.Proxies[k] = proxy.Declaration{Spec: e.spec, Annotations: b.listAnnotations}
 	b.set.places[k] = e.at
 }

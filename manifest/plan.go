@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -18,7 +19,7 @@ type plan struct {
 	put, remove    []proxy.Key
 
 	started                   bool
-	created, changed, deleted int
+	created, changed, deleted atomic.Int64
 }
 
 // snapshot is what the store held when the plan was made.
@@ -29,8 +30,10 @@ type snapshot struct {
 
 // record is the part of a stored proxy that a plan compares.
 type record struct {
-	proxy.Declaration
-	generation int64
+	group       group
+	generation  int64
+	annotations map[string]string
+	refusal     error // of the edit that the set makes
 }
 
 // refusedError is the reason why a set must not be applied. A retry does not help.
@@ -57,7 +60,7 @@ func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, erro
 			p.remove = append(p.remove, k)
 		}
 	}
-	if p.before.records, err = readRecords(ctx, store, slices.Concat(p.put, p.remove)); err != nil {
+	if p.before.records, err = readRecords(ctx, store, set, slices.Concat(p.put, p.remove)); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(p.checkDeletions(allow), p.checkUpdates()); err != nil {
@@ -66,7 +69,7 @@ func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, erro
 	return p, nil
 }
 
-func readRecords(ctx context.Context, store Store, keys []proxy.Key) (map[proxy.Key]record, error) {
+func readRecords(ctx context.Context, store Store, set *Set, keys []proxy.Key) (map[proxy.Key]record, error) {
 	records := make(map[proxy.Key]record, len(keys))
 	for _, k := range keys {
 		p, err := store.Get(ctx, k)
@@ -75,20 +78,29 @@ func readRecords(ctx context.Context, store Store, keys []proxy.Key) (map[proxy.
 		case err != nil:
 			return nil, fmt.Errorf("cannot read a proxy: %w", err)
 		case !p.Deleting:
-			records[k] = record{proxy.Declaration{Spec: p.Spec, Annotations: p.Annotations}, p.Generation}
+			records[k] = newRecord(p, set)
 		}
 	}
 	return records, nil
+}
+
+func newRecord(p *proxy.Proxy, set *Set) record {
+	r := record{group: groupOf(proxy.Declaration{Spec: p.Spec, Annotations: p.Annotations}), generation: p.Generation}
+	if d, stays := set.Proxies[p.Key]; stays {
+		r.annotations, r.refusal = p.Annotations, proxy.ValidateUpdate(p.Spec, d.Spec)
+		if maps.Equal(p.Annotations, d.Annotations) {
+			r.annotations = d.Annotations // saves a map for each proxy
+		}
+	}
+	return r
 }
 
 // checkUpdates returns an error for each edit of an immutable field.
 func (p *plan) checkUpdates() error {
 	var problems []error
 	for _, k := range p.put {
-		if old, exists := p.before.records[k]; exists {
-			if err := proxy.ValidateUpdate(old.Spec, p.set.Proxies[k].Spec); err != nil {
-				problems = append(problems, fmt.Errorf("%s: %w", p.set.where(k), err))
-			}
+		if err := p.before.records[k].refusal; err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", p.set.where(k), err))
 		}
 	}
 	return errors.Join(problems...)
@@ -98,35 +110,41 @@ func (p *plan) checkUpdates() error {
 // stays in the plan without an error.
 func (p *plan) execute(ctx context.Context, store Store) error {
 	var problems []error
-	p.put = slices.DeleteFunc(p.put, func(k proxy.Key) bool {
-		if ctx.Err() != nil {
-			return false
+	try := func(keys []proxy.Key, write func(context.Context, Store, proxy.Key) error) (failed []proxy.Key) {
+		for i, err := range writeEach(ctx, keys, func(k proxy.Key) error { return write(ctx, store, k) }) {
+			if err == nil {
+				continue
+			}
+			failed = append(failed, keys[i])
+			if !errors.Is(err, proxy.ErrTerminating) && !errors.Is(err, ctx.Err()) {
+				problems = append(problems, err)
+			}
 		}
-		after, err := store.Put(ctx, k, p.set.Proxies[k], source)
-		switch {
-		case err == nil:
-			p.count(after)
-		case !errors.Is(err, proxy.ErrTerminating):
-			problems = append(problems, fmt.Errorf("%s: %w", p.set.where(k), withoutKey(k, err)))
-		}
-		return err == nil
-	})
-	p.remove = slices.DeleteFunc(p.remove, func(k proxy.Key) bool {
-		if ctx.Err() != nil {
-			return false
-		}
-		err := store.Delete(ctx, k)
-		if err != nil {
-			problems = append(problems, fmt.Errorf("cannot delete Proxy %v: %w", k, withoutKey(k, err)))
-		} else {
-			p.deleted++
-		}
-		return err == nil
-	})
+		return failed
+	}
+	p.put = try(p.put, p.declare)
+	p.remove = try(p.remove, p.delete)
 	if p.remaining() > 0 {
 		problems = append(problems, ctx.Err())
 	}
 	return errors.Join(problems...)
+}
+
+func (p *plan) declare(ctx context.Context, store Store, k proxy.Key) error {
+	after, err := store.Put(ctx, k, p.set.Proxies[k], source)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.set.where(k), withoutKey(k, err))
+	}
+	p.count(after)
+	return nil
+}
+
+func (p *plan) delete(ctx context.Context, store Store, k proxy.Key) error {
+	if err := store.Delete(ctx, k); err != nil {
+		return fmt.Errorf("cannot delete Proxy %v: %w", k, withoutKey(k, err))
+	}
+	p.deleted.Add(1)
+	return nil
 }
 
 // withoutKey removes the key of a proxy from an error, because its place has the key.
@@ -145,9 +163,9 @@ func (p *plan) count(after *proxy.Proxy) {
 	})
 	switch {
 	case !existed:
-		p.created++
-	case secretChanged || before.generation != after.Generation || !maps.Equal(before.Annotations, after.Annotations):
-		p.changed++
+		p.created.Add(1)
+	case secretChanged || before.generation != after.Generation || !maps.Equal(before.annotations, after.Annotations):
+		p.changed.Add(1)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // applier.
 type Secrets struct {
 	mu       sync.Mutex
-	secrets  map[proxy.Key]proxy.Secret // replaced, never changed
+	secrets  map[proxy.Key]proxy.Secret
 	watchers map[*secretsWatcher]bool
 }
 
@@ -23,7 +23,7 @@ var _ proxy.Secrets = (*Secrets)(nil)
 
 // NewSecrets returns an empty Secrets.
 func NewSecrets() *Secrets {
-	return &Secrets{watchers: map[*secretsWatcher]bool{}}
+	return &Secrets{secrets: map[proxy.Key]proxy.Secret{}, watchers: map[*secretsWatcher]bool{}}
 }
 
 // Get returns the Secret of that name, or an error with [proxy.ErrSecretNotFound] in its tree.
@@ -93,7 +93,7 @@ func (s *Secrets) drain(w *secretsWatcher) []proxy.Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keys := slices.SortedFunc(maps.Keys(w.pending), proxy.Key.Compare)
-	clear(w.pending)
+	w.pending = map[proxy.Key]bool{} // a cleared map keeps its size
 	return keys
 }
 
@@ -101,39 +101,45 @@ func (s *Secrets) drain(w *secretsWatcher) []proxy.Key {
 func (s *Secrets) add(more map[proxy.Key]proxy.Secret) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make(map[proxy.Key]proxy.Secret, len(s.secrets)+len(more))
-	maps.Copy(all, s.secrets)
-	maps.Copy(all, more)
-	s.publish(all)
-}
-
-// replace replaces all Secrets.
-func (s *Secrets) replace(all map[proxy.Key]proxy.Secret) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.publish(maps.Clone(all))
-}
-
-// publish stores the Secrets and notifies the watchers of the changes. The caller holds the lock.
-func (s *Secrets) publish(all map[proxy.Key]proxy.Secret) {
-	for k := range changedSecrets(s.secrets, all) {
-		for w := range s.watchers {
-			w.add(k)
+	for k, next := range more {
+		if old, ok := s.secrets[k]; !ok || !equal(old, next) {
+			s.secrets[k] = next
+			s.notify(k)
 		}
 	}
-	s.secrets = all
 }
 
-// changedSecrets returns the keys of the Secrets that were added, changed or removed.
-func changedSecrets(before, after map[proxy.Key]proxy.Secret) map[proxy.Key]bool {
+// keepOnly removes the Secrets whose keys are not in all.
+func (s *Secrets) keepOnly(all map[proxy.Key]proxy.Secret) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range s.secrets {
+		if _, stays := all[k]; !stays {
+			delete(s.secrets, k)
+			s.notify(k)
+		}
+	}
+}
+
+// notify reports a change to all watchers. The caller holds the lock.
+func (s *Secrets) notify(k proxy.Key) {
+	for w := range s.watchers {
+		w.add(k)
+	}
+}
+
+// changes returns the keys of the Secrets that all adds, changes or omits.
+func (s *Secrets) changes(all map[proxy.Key]proxy.Secret) map[proxy.Key]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	changed := map[proxy.Key]bool{}
-	for k, old := range before {
-		if now, ok := after[k]; !ok || !equal(old, now) {
+	for k, old := range s.secrets {
+		if next, ok := all[k]; !ok || !equal(old, next) {
 			changed[k] = true
 		}
 	}
-	for k := range after {
-		if _, ok := before[k]; !ok {
+	for k := range all {
+		if _, ok := s.secrets[k]; !ok {
 			changed[k] = true
 		}
 	}

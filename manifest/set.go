@@ -15,7 +15,7 @@ const (
 	maxSecrets  = 16 << 20    // of a directory of secrets
 )
 
-// Set is everything that the [Sources] of a fleet declare.
+// Set is everything that the [Sources] of a fleet declare. Its declarations and Secrets may share their maps.
 type Set struct {
 	// Configuration is nil if there is no FleetConfiguration.
 	Configuration *Configuration
@@ -49,6 +49,8 @@ type builder struct {
 	claimed            map[string]place // by subject
 	body               []byte           // of the current document
 	blanks             map[proxy.Key]map[string]blank
+
+	listLabels, listAnnotations map[string]string // shared by all entries of lists
 }
 
 // parse builds a set, or returns all its problems.

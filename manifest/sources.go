@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -52,6 +53,14 @@ func (c *contents) readSecrets(s Sources) {
 		c.secrets = readSecretsDir(s.SecretsDir)
 		c.version.secrets = digest(c.secrets)
 	}
+}
+
+// size returns the bytes of the documents and lists.
+func (c *contents) size() (n int) {
+	for _, f := range slices.Concat(c.files, c.lists) {
+		n += len(f.data)
+	}
+	return n
 }
 
 // file is the result of reading one file.

@@ -1,0 +1,39 @@
+package manifest
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const (
+	// maxOrdered is the largest number of writes that are made one after the other.
+	maxOrdered = 16
+	// maxWriters bounds the concurrent writes, and with them the size of a commit that other writers wait for.
+	maxWriters = 1024
+)
+
+// writeEach calls write for each key until ctx ends, and returns the result for each. Many writes run concurrently, so that the
+// store can commit them together.
+func writeEach(ctx context.Context, keys []proxy.Key, write func(proxy.Key) error) []error {
+	writers := 1
+	if len(keys) > maxOrdered {
+		writers = min(len(keys), maxWriters)
+	}
+	errs := make([]error, len(keys))
+	var taken atomic.Int64
+	var wg sync.WaitGroup
+	for range writers {
+		wg.Go(func() {
+			for i := taken.Add(1) - 1; i < int64(len(keys)); i = taken.Add(1) - 1 {
+				if errs[i] = ctx.Err(); errs[i] == nil {
+					errs[i] = write(keys[i])
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return errs
+}
