@@ -1,10 +1,12 @@
 package discovery
 
 import (
+	"cmp"
 	"encoding/base64"
 	"maps"
 	"net/http"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -25,7 +27,7 @@ type filter struct {
 	namespace  string // "" is all
 	attributes map[string]string
 	healthy    *bool
-	after      proxy.Key // the last of the page before
+	from       position
 	limit      int
 }
 
@@ -68,18 +70,15 @@ func (f *filter) set(name, value string) error {
 			return invalid("limit must be a whole number from 1 to %d, not %q", maxLimit, value)
 		}
 	case "continue":
-		if f.after, err = readContinue(value); err != nil {
+		if f.from, err = readContinue(value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// matches reports whether the filter selects p.
+// matches reports whether p has the requested health and attributes.
 func (f *filter) matches(p *proxy.Proxy) bool {
-	if f.namespace != "" && p.Namespace != f.namespace {
-		return false
-	}
 	if f.healthy != nil && *f.healthy != leasable(p) {
 		return false
 	}
@@ -94,32 +93,69 @@ func (f *filter) matches(p *proxy.Proxy) bool {
 // leasable reports whether the record of p allows leases.
 func leasable(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Ready && !p.Deleting }
 
-// page returns the requested page and the token of the next one.
-func (f *filter) page(matching []*proxy.Proxy) (page []*proxy.Proxy, next string) {
-	first, found := slices.BinarySearchFunc(matching, f.after, func(p *proxy.Proxy, k proxy.Key) int { return p.Key.Compare(k) })
-	if found {
-		first++
+// page returns the requested page of the sorted records, the number of matches on all pages, and the token of the next page.
+func (f *filter) page(all []*proxy.Proxy) (page []*proxy.Proxy, count int, token string) {
+	if f.namespace != "" {
+		all = all[sort.Search(len(all), func(i int) bool { return all[i].Namespace >= f.namespace }):]
+		all = all[:sort.Search(len(all), func(i int) bool { return all[i].Namespace > f.namespace })]
 	}
-	rest := matching[first:]
-	if len(rest) <= f.limit {
-		return rest, ""
+	var next position
+	count, next.count = f.count(all)
+	first := sort.Search(len(all), func(i int) bool { return all[i].Key.Compare(f.from.after) > 0 })
+	for _, p := range all[first:] {
+		switch {
+		case !f.matches(p):
+		case len(page) == f.limit:
+			return page, count, next.token()
+		default:
+			page, next.after = append(page, p), p.Key
+		}
 	}
-	page = rest[:f.limit]
-	return page, writeContinue(page[len(page)-1].Key)
+	return page, count, ""
 }
 
-// writeContinue returns the token for the page after k. It holds a key and not an offset, so that changes between pages
-// neither repeat nor skip proxies.
-func writeContinue(k proxy.Key) string {
-	return base64.RawURLEncoding.EncodeToString([]byte(k.String()))
+// count returns the number of matches. If counting costs more than a page, it also returns the number for later pages to reuse.
+func (f *filter) count(all []*proxy.Proxy) (n, reuse int) {
+	switch {
+	case f.healthy == nil && len(f.attributes) == 0:
+		return len(all), 0
+	case f.from.count > 0:
+		return f.from.count, f.from.count
+	}
+	for _, p := range all {
+		if f.matches(p) {
+			n++
+		}
+	}
+	if len(all) > maxLimit {
+		return n, n
+	}
+	return n, 0
 }
 
-func readContinue(token string) (proxy.Key, error) {
+// position is where a page begins. It holds a key and not an offset, so that changes between pages neither repeat nor skip
+// proxies.
+type position struct {
+	after proxy.Key // the last of the page before
+	count int       // the matches that the first page counted, or 0
+}
+
+func (p position) token() string {
+	text := p.after.String()
+	if p.count > 0 {
+		text += " " + strconv.Itoa(p.count)
+	}
+	return base64.RawURLEncoding.EncodeToString([]byte(text))
+}
+
+func readContinue(token string) (position, error) {
 	text, err := base64.RawURLEncoding.DecodeString(token)
-	namespace, name, _ := strings.Cut(string(text), "/")
-	k := proxy.Key{Namespace: namespace, Name: name}
-	if err != nil || proxy.ValidateKey(k) != nil {
-		return proxy.Key{}, invalid("continue must be what an earlier list returned as continue")
+	key, number, _ := strings.Cut(string(text), " ")
+	namespace, name, _ := strings.Cut(key, "/")
+	count, countErr := strconv.ParseUint(cmp.Or(number, "0"), 10, 31)
+	p := position{proxy.Key{Namespace: namespace, Name: name}, int(count)}
+	if cmp.Or(err, countErr, proxy.ValidateKey(p.after)) != nil {
+		return position{}, invalid("continue must be what an earlier list returned as continue")
 	}
-	return k, nil
+	return p, nil
 }

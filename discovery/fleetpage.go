@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -59,22 +58,22 @@ func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
 
 // renderFleet renders the fleet's page.
 func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
-	all, err := a.Proxies.List(r.Context())
+	all, err := proxy.View(r.Context(), a.Proxies)
 	if err != nil {
 		return nil, err
 	}
-	shown := mostUrgent(all, a.active())
+	counts, active := summarize(all), a.active()
 	view := &fleetPage{
 		frame:     frame{Root: rootPath(r), Refresh: 5},
 		Warnings:  a.warnings(),
-		Tallies:   q.tallies(shown),
-		Figures:   a.figures(shown),
-		Providers: a.providerTable(shown),
-		List:      q.table(shown),
+		Tallies:   q.tallies(counts),
+		Figures:   a.figures(counts, active),
+		Providers: a.providerTable(counts),
+		List:      q.table(all, active),
 	}
-	ready := countPhase(shown, proxy.Ready)
-	view.Headline = headline(ready, len(shown))
-	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(len(shown)))
+	ready := counts.phases[proxy.Ready]
+	view.Headline = headline(ready, len(all))
+	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(len(all)))
 	if a.Leader != nil {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}
@@ -82,17 +81,6 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 		view.Headline, view.Title, view.Lede = "Not ready", "Not ready", clip(err.Error(), 300)
 	}
 	return a.pages.render("fleet.html", view)
-}
-
-// mostUrgent returns what the API shows of proxies, the most urgent first.
-func mostUrgent(all []*proxy.Proxy, active map[string]int) []wire.Proxy {
-	shown := make([]wire.Proxy, len(all))
-	for i, p := range all {
-		shown[i] = show(p, active)
-		shown[i].Phase = phaseOf(p)
-	}
-	slices.SortStableFunc(shown, func(a, b wire.Proxy) int { return cmp.Compare(rank(a.Phase), rank(b.Phase)) })
-	return shown
 }
 
 // phaseOf returns the displayed phase: Deleting for a deleted proxy, whatever its status.
@@ -105,16 +93,6 @@ func phaseOf(p *proxy.Proxy) string {
 
 // rank returns the position of a phase in urgency. Unknown phases sort first.
 func rank(phase string) int { return slices.Index(urgency[:], proxy.Phase(phase)) }
-
-func countPhase(shown []wire.Proxy, phase proxy.Phase) int {
-	n := 0
-	for _, p := range shown {
-		if p.Phase == string(phase) {
-			n++
-		}
-	}
-	return n
-}
 
 func headline(ready, total int) string {
 	switch {
@@ -148,28 +126,18 @@ func tone(phase string) string {
 }
 
 // figures returns the headline numbers.
-func (a *api) figures(shown []wire.Proxy) []figure {
-	var open, room int
-	var latencies []int64
-	for _, p := range shown {
-		if p.ActiveLeases != nil {
-			open += *p.ActiveLeases
-		}
-		if p.Phase != string(proxy.Ready) {
-			continue
-		}
-		room += int(p.MaxLeases)
-		if p.LatencyMillis > 0 {
-			latencies = append(latencies, p.LatencyMillis)
-		}
+func (a *api) figures(s summary, active map[string]int) []figure {
+	open := 0
+	for _, n := range active {
+		open += n
 	}
-	slices.Sort(latencies)
+	slices.Sort(s.latencies)
 	var figures []figure
 	if a.ActiveLeases != nil {
-		figures = append(figures, figure{"Open leases", grouped(open), "of " + grouped(room)})
+		figures = append(figures, figure{"Open leases", grouped(open), "of " + grouped(s.capacity)})
 	}
-	if n := len(latencies); n > 0 {
-		value, unit, _ := strings.Cut(millis(latencies[n/2]), " ")
+	if n := len(s.latencies); n > 0 {
+		value, unit, _ := strings.Cut(millis(s.latencies[n/2]), " ")
 		figures = append(figures, figure{"Median latency", value, unit})
 	}
 	if a.Cooldowns != nil {
@@ -179,12 +147,12 @@ func (a *api) figures(shown []wire.Proxy) []figure {
 }
 
 // tallies counts the proxies by phase, least urgent first.
-func (q fleetQuery) tallies(shown []wire.Proxy) []tally {
+func (q fleetQuery) tallies(s summary) []tally {
 	var all []tally
 	var parts []float64
 	for i := len(urgency) - 1; i >= 0; i-- {
 		phase := urgency[i]
-		n := countPhase(shown, phase)
+		n := s.phases[phase]
 		if n == 0 && q.phase != string(phase) {
 			continue
 		}

@@ -7,9 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/provider/monitor"
-	"github.com/proxyfleet/fleet/proxy"
 )
 
 // The bounds of the table of providers.
@@ -29,26 +27,18 @@ type providerRow struct {
 }
 
 // providerTable lists the configured providers, and those that only a proxy names.
-func (a *api) providerTable(shown []wire.Proxy) []providerRow {
+func (a *api) providerTable(s summary) []providerRow {
 	results := map[string]monitor.Result{}
 	if a.Providers != nil {
 		for _, r := range a.Providers() {
 			results[r.Provider] = r
 		}
 	}
-	all, ready := map[string]int{}, map[string]int{}
+	all := map[string]int{}
 	for name := range results {
 		all[name] = 0
 	}
-	for _, p := range shown {
-		if p.Provider == "" {
-			continue
-		}
-		all[p.Provider]++
-		if p.Phase == string(proxy.Ready) {
-			ready[p.Provider]++
-		}
-	}
+	maps.Copy(all, s.proxies)
 	held := map[string]int{}
 	if a.Held != nil {
 		held = a.Held()
@@ -57,7 +47,7 @@ func (a *api) providerTable(shown []wire.Proxy) []providerRow {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		row := providerRow{
 			Name: clip(name, 63), Href: "./?q=" + url.QueryEscape(clip(name, 63)) + "#proxies",
-			Ready: grouped(ready[name]), Proxies: grouped(all[name]),
+			Ready: grouped(s.ready[name]), Proxies: grouped(all[name]),
 		}
 		if n := held[name]; n > 0 {
 			row.Held = plural(n, "instance")

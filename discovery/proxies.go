@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -29,13 +28,12 @@ func (a *api) listProxies(w http.ResponseWriter, r *http.Request) error {
 
 // list returns an encoded page of proxies.
 func (a *api) list(ctx context.Context, f filter) ([]byte, error) {
-	all, err := a.Proxies.List(ctx)
+	all, err := proxy.View(ctx, a.Proxies)
 	if err != nil {
 		return nil, err
 	}
-	matching := slices.DeleteFunc(all, func(p *proxy.Proxy) bool { return !f.matches(p) })
-	page, next := f.page(matching)
-	list := wire.ProxyList{Proxies: make([]wire.Proxy, 0, len(page)), Count: len(matching), Continue: next, Warnings: a.warnings()}
+	page, count, next := f.page(all)
+	list := wire.ProxyList{Proxies: make([]wire.Proxy, 0, len(page)), Count: count, Continue: next, Warnings: a.warnings()}
 	active := a.active()
 	for _, p := range page {
 		list.Proxies = append(list.Proxies, show(p, active))

@@ -95,21 +95,14 @@ func (q fleetQuery) href() string {
 }
 
 // table returns the requested page, or the last one if there are fewer.
-func (q fleetQuery) table(shown []wire.Proxy) proxyTable {
-	matching := slices.Collect(func(yield func(wire.Proxy) bool) {
-		words := strings.Fields(strings.ToLower(q.text))
-		for _, p := range shown {
-			if (q.phase == "" || q.phase == p.Phase) && containsAll(p, words) && !yield(p) {
-				return
-			}
-		}
-	})
+func (q fleetQuery) table(all []*proxy.Proxy, active map[string]int) proxyTable {
+	matching := q.matching(all)
 	pages := max(1, (len(matching)+tableRows-1)/tableRows)
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
 	t := proxyTable{Phase: q.phase, Text: q.text, Everything: fleetQuery{}.href(), Range: rangeOf(first, last, len(matching))}
 	for _, p := range matching[first:last] {
-		t.Rows = append(t.Rows, rowOf(p))
+		t.Rows = append(t.Rows, rowOf(showOnPage(p, active)))
 	}
 	if page > 1 {
 		t.Previous = fleetQuery{q.phase, q.text, page - 1}.href()
@@ -118,6 +111,27 @@ func (q fleetQuery) table(shown []wire.Proxy) proxyTable {
 		t.Next = fleetQuery{q.phase, q.text, page + 1}.href()
 	}
 	return t
+}
+
+// matching returns the proxies that the query selects, the most urgent first.
+func (q fleetQuery) matching(all []*proxy.Proxy) []*proxy.Proxy {
+	var byRank [1 + len(urgency)][]*proxy.Proxy
+	words := strings.Fields(strings.ToLower(q.text))
+	for _, p := range all {
+		phase := phaseOf(p)
+		if (q.phase == "" || q.phase == phase) && (len(words) == 0 || containsAll(showOnPage(p, nil), words)) {
+			i := 1 + rank(phase)
+			byRank[i] = append(byRank[i], p)
+		}
+	}
+	return slices.Concat(byRank[:]...)
+}
+
+// showOnPage is show with the displayed phase.
+func showOnPage(p *proxy.Proxy, active map[string]int) wire.Proxy {
+	shown := show(p, active)
+	shown.Phase = phaseOf(p)
+	return shown
 }
 
 func rangeOf(first, last, count int) string {
@@ -132,9 +146,6 @@ func rangeOf(first, last, count int) string {
 
 // containsAll reports whether each word occurs in a searchable field of p.
 func containsAll(p wire.Proxy, words []string) bool {
-	if len(words) == 0 {
-		return true
-	}
 	w := whyOf(p)
 	known := []string{p.Namespace + "/" + p.Name, p.Phase, p.Mode, p.Provider, p.DeclaredProvider, p.InstanceID, address(p), w.Reason, w.Message}
 	for k, v := range p.Attributes {

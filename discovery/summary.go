@@ -1,0 +1,37 @@
+package discovery
+
+import (
+	"cmp"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// summary holds the counts of the fleet's page.
+type summary struct {
+	phases map[proxy.Phase]int
+	// proxies and ready count by provider.
+	proxies, ready map[string]int
+	// capacity and latencies are those of the Ready proxies.
+	capacity  int
+	latencies []int64
+}
+
+func summarize(all []*proxy.Proxy) summary {
+	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}}
+	for _, p := range all {
+		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)
+		s.phases[proxy.Phase(phaseOf(p))]++
+		if provider != "" {
+			s.proxies[provider]++
+		}
+		if !leasable(p) {
+			continue
+		}
+		s.ready[provider]++
+		s.capacity += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
+		if p.Status.LatencyMillis > 0 {
+			s.latencies = append(s.latencies, p.Status.LatencyMillis)
+		}
+	}
+	return s
+}
