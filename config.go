@@ -36,6 +36,9 @@ type Config struct {
 	Health health.Config
 	// Lease configures the lease store. Its Failed is called beside the fleet's own.
 	Lease lease.Config
+	// ExternalWorkers is how many passes over External proxies run at once. They wait only for the store, so hundreds suit one whose
+	// concurrent writes share a commit, such as the state file. Defaults to 3.
+	ExternalWorkers int
 	// Intervals are how long the fleet waits. Each has a default.
 	Intervals Intervals
 	// Recorder counts passes and changes of phase. Health and Lease have their own. Defaults to none.
@@ -56,6 +59,9 @@ func (c Config) validate() error {
 	}
 	if c.Store == nil {
 		problems = append(problems, problem("Store", "is required"))
+	}
+	if c.ExternalWorkers < 0 {
+		problems = append(problems, problem("ExternalWorkers", "must not be negative, but is %d", c.ExternalWorkers))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Providers)) {
 		if c.Providers[name] == nil {

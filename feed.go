@@ -94,7 +94,7 @@ func (f *feed) leasable(p *proxy.Proxy, source loginSource) bool {
 // endpointEdited reports whether spec and status of an External proxy name different endpoints. Until the next pass, the new
 // scheme and credentials would be sent to the old address.
 func (f *feed) endpointEdited(p *proxy.Proxy, in proxy.Inputs) bool {
-	return p.Spec.Mode == proxy.External && p.Status.Instance.Incarnation != f.hasher.Endpoint(p.UID, *p.Spec.Endpoint, in.Username)
+	return p.Spec.Mode == proxy.External && p.Status.Instance.Incarnation != f.hasher.Incarnation(p, in)
 }
 
 // probe registers the instance with the health engine, and reports whether that succeeded.

@@ -131,6 +131,7 @@ func (f *Fleet) waitUntilListening(ctx context.Context) bool {
 // startQueue creates the queue and publishes it to Queued and Explain.
 func (f *Fleet) startQueue() *queue {
 	q := newQueue(f.tracker, slices.Collect(maps.Keys(f.cfg.Providers)), f.cfg.Intervals, f.cfg.Logger)
+	q.workers = map[string]int{"": f.cfg.ExternalWorkers}
 	f.queue.Store(q)
 	return q
 }

@@ -34,6 +34,8 @@ type queue struct {
 	lanes   map[string]workqueue.TypedInterface[proxy.Key] // by provider; "" for those of none
 	runner  passRunner
 	log     *slog.Logger
+	// workers replaces laneWorkers for some lanes. It is set before run.
+	workers map[string]int
 
 	mu     sync.Mutex
 	passes map[proxy.Key]Pass // the last one of each record
@@ -70,8 +72,8 @@ func (q *queue) add(k proxy.Key) { q.work.Add(k) }
 // run makes passes until ctx ends, and returns when the last one has.
 func (q *queue) run(ctx context.Context) error {
 	var workers sync.WaitGroup
-	for _, lane := range q.lanes {
-		for range laneWorkers {
+	for name, lane := range q.lanes {
+		for range cmp.Or(q.workers[name], laneWorkers) {
 			workers.Go(func() { q.serve(ctx, lane) })
 		}
 	}

@@ -58,7 +58,7 @@ func (r *readiness) listOnce(ctx context.Context) error {
 	if r.listed {
 		return nil
 	}
-	records, err := r.store.List(ctx)
+	records, err := proxy.View(ctx, r.store)
 	if err != nil {
 		return err
 	}

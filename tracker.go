@@ -9,6 +9,9 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
+// maxQueued bounds the snapshots that wait for a pass. Further passes read their records again.
+const maxQueued = 1024
+
 // tracker reads a record once for each change, and shares that snapshot: with the feed, the change filter, the choice of a lane
 // and the pass that follows. The feed comes first, so a proxy is closed to new leases before a pass deletes its instance.
 type tracker struct {
@@ -33,7 +36,7 @@ func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) bool {
 	s := t.read(ctx, k)
 	changed := t.filter.changed(s)
 	if _, waits := t.queued[k]; changed || waits {
-		t.queued[k] = s
+		t.keep(s)
 	}
 	return changed
 }
@@ -42,7 +45,14 @@ func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) bool {
 func (t *tracker) verdictChanged(ctx context.Context, k proxy.Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.queued[k] = t.read(ctx, k)
+	t.keep(t.read(ctx, k))
+}
+
+// keep saves a snapshot for the next pass, if there is room. It always replaces an older one. The caller holds mu.
+func (t *tracker) keep(s reconcile.Snapshot) {
+	if _, waits := t.queued[s.Key]; waits || len(t.queued) < maxQueued {
+		t.queued[s.Key] = s
+	}
 }
 
 // instanceChanged handles a report of a provider. If it returns a proxy, the caller must queue a pass.

@@ -30,7 +30,7 @@ func (r *Reconciler) desiredState(p *proxy.Proxy, in proxy.Inputs) desired {
 	if spec.Mode == proxy.External {
 		d := desired{err: errExternal}
 		if spec.Endpoint != nil {
-			d.incarnation = r.Hasher.Endpoint(p.UID, *spec.Endpoint, in.Username)
+			d.incarnation = r.Hasher.Incarnation(p, in)
 		}
 		return d
 	}

@@ -84,6 +84,15 @@ func (h *Hasher) Endpoint(uid string, e proxy.Endpoint, username secret.Text) st
 	}{e.Scheme, e.Host, e.Port, h.stretch(uid, username)})
 }
 
+// Incarnation is [Hasher.Endpoint] for a record with an endpoint. It omits the user of a listed proxy: the name already depends
+// on it, and PBKDF2 would delay each start of a long list by minutes.
+func (h *Hasher) Incarnation(p *proxy.Proxy, in proxy.Inputs) string {
+	if p.Annotations[proxy.ListedAnnotation] != "" {
+		in.Username = secret.Text{}
+	}
+	return h.Endpoint(p.UID, *p.Spec.Endpoint, in.Username)
+}
+
 // stretch returns a digest of secrets that is expensive to guess, "" when there are none.
 // More iterations would delay the start of 10,000 proxies by minutes. A keyed hash would need a key that can be lost.
 func (h *Hasher) stretch(uid string, secrets ...secret.Text) string {

@@ -134,7 +134,7 @@ func (l *rolloutLimiter) resync(ctx context.Context, store proxy.Store) error {
 	if time.Now().Before(l.resyncAt) {
 		return nil
 	}
-	records, err := store.List(ctx)
+	records, err := proxy.View(ctx, store)
 	if err != nil {
 		return fmt.Errorf("count the proxies of the provider: %w", err)
 	}

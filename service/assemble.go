@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -9,7 +10,11 @@ import (
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
+	"github.com/proxyfleet/fleet/proxy"
 )
+
+// stateFileWriters is how many statuses of External proxies can share a commit of the state file.
+const stateFileWriters = 512
 
 // assemble makes the parts of the service, each after those that it uses.
 func (s *Service) assemble() (err error) {
@@ -71,18 +76,23 @@ func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metri
 		}
 	}
 	c.Health.Recorder, c.Lease.Recorder = m, m
+	var writers int
+	if c.StateFile != "" {
+		writers = stateFileWriters
+	}
 	return fleet.New(fleet.Config{
-		Fleet:          c.Fleet,
-		Store:          c.Store,
-		Providers:      providers,
-		MaxInstances:   limits,
-		HealthCheck:    c.HealthCheck,
-		Health:         c.Health,
-		Lease:          c.Lease,
-		Intervals:      c.Intervals,
-		Recorder:       m,
-		Logger:         c.Logger,
-		TracerProvider: c.TracerProvider,
+		Fleet:           c.Fleet,
+		Store:           c.Store,
+		Providers:       providers,
+		MaxInstances:    limits,
+		HealthCheck:     c.HealthCheck,
+		Health:          c.Health,
+		Lease:           c.Lease,
+		ExternalWorkers: writers,
+		Intervals:       c.Intervals,
+		Recorder:        m,
+		Logger:          c.Logger,
+		TracerProvider:  c.TracerProvider,
 	})
 }
 
@@ -122,7 +132,7 @@ func (s *Service) warnings() []string {
 func (s *Service) metricSources() metrics.Sources {
 	leases := s.fleet.Leases()
 	return metrics.Sources{
-		Proxies:   s.cfg.Store.List,
+		Proxies:   func(ctx context.Context) ([]*proxy.Proxy, error) { return proxy.View(ctx, s.cfg.Store) },
 		Leases:    leases.Counts,
 		Cooldowns: leases.Cooldowns,
 		Queued:    s.fleet.Queued,

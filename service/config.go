@@ -122,7 +122,7 @@ func (c Config) withDefaults(f files) Config {
 		c.TracerProvider = noop.NewTracerProvider()
 	}
 	if f.state != nil {
-		c.Store, c.Fleet = f.state, f.state.Fleet()
+		c.Store, c.Fleet = f.state.Memory, f.state.Fleet() // proxy.View copies no record of a Memory
 		if c.API.Backup == nil {
 			c.API.Backup = f.state.Backup
 		}
