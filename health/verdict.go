@@ -11,8 +11,8 @@ const (
 	Unknown Verdict = ""
 	// Healthy follows SuccessThreshold successes in a row. An unstable proxy also needs 9 successes in its last 10 probes.
 	Healthy Verdict = "healthy"
-	// Unhealthy follows FailureThreshold failures in a row, or 8 failures in the last 20 probes. If successes lie between
-	// these 8, the proxy is unstable.
+	// Unhealthy follows FailureThreshold failures in a row. It also follows 8 failures in the last 20 probes with successes
+	// between them; the proxy is then unstable.
 	Unhealthy Verdict = "unhealthy"
 )
 
@@ -57,8 +57,8 @@ func (t *tally) fail(threshold int, party Party) {
 		return // one long outage, such as a boot, must not delay the recovery
 	}
 	t.window = t.window<<1 | 1
-	if n := t.window.last(unstableWindow).failures(); n >= unstableFailures {
-		t.verdict, t.unstable = Unhealthy, t.unstable || n > t.failed
+	if n := t.window.last(unstableWindow).failures(); n >= unstableFailures && n > t.failed {
+		t.verdict, t.unstable = Unhealthy, true
 	}
 	if t.failed >= threshold {
 		t.verdict = Unhealthy

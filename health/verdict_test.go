@@ -32,16 +32,29 @@ func TestUnstableProxy(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := script(t, 1, func(t *health.Target) { t.FailureThreshold = 3 })
-				var got strings.Builder
-				for _, letter := range c.results {
-					got.WriteString(s.probe(string(letter)))
-				}
-				if got.String() != c.verdicts {
-					t.Errorf("\nresults %s\ngive    %s\nwant    %s", c.results, &got, c.verdicts)
-				}
-			})
+			synctest.Test(t, func(t *testing.T) { checkVerdicts(t, 3, c.results, c.verdicts) })
 		})
+	}
+}
+
+// Only FailureThreshold decides about an unbroken series of failures, even if it is above 8.
+func TestHighFailureThreshold(t *testing.T) {
+	for _, c := range []struct{ results, verdicts string }{
+		{".dddddddddddd.", "HHHHHHHHHHHHUH"},
+		{".dddd.dddd.", "HHHHHHHHHUU"},
+	} {
+		synctest.Test(t, func(t *testing.T) { checkVerdicts(t, 12, c.results, c.verdicts) })
+	}
+}
+
+func checkVerdicts(t *testing.T, failureThreshold int, results, want string) {
+	t.Helper()
+	s := script(t, 1, func(t *health.Target) { t.FailureThreshold = failureThreshold })
+	var got strings.Builder
+	for _, letter := range results {
+		got.WriteString(s.probe(string(letter)))
+	}
+	if got.String() != want {
+		t.Errorf("\nresults %s\ngive    %s\nwant    %s", results, &got, want)
 	}
 }
