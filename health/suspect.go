@@ -32,14 +32,14 @@ type refusalGroup struct {
 // refusals are the groups that a target joined with its last probe.
 type refusals struct {
 	groups []*refusalGroup
-	all    bool      // every URL refused the probe
+	failed bool      // a refusal decided the probe
 	before tally     // the target's tally without the probes that were refused since then
 	since  time.Time // at most an interval before the last probe
 }
 
-// excused reports whether the probe failed only because of suspect URLs.
+// excused reports whether a refusal decided the probe, and all URLs that refused it are suspect.
 func (r *refusals) excused() bool {
-	return r != nil && r.all && !slices.ContainsFunc(r.groups, func(g *refusalGroup) bool { return !g.suspect })
+	return r != nil && r.failed && !slices.ContainsFunc(r.groups, func(g *refusalGroup) bool { return !g.suspect })
 }
 
 // warning describes the first suspect URL. It is empty if there is none.
@@ -94,8 +94,8 @@ func (t urlTable) record(p *probe, results []Result, now time.Time) {
 	if groups == nil {
 		return
 	}
-	e.refusals = &refusals{groups: groups, all: len(groups) == len(results), before: e.tally, since: now}
-	if earlier != nil && earlier.all && now.Sub(earlier.since) < e.target.Interval {
+	e.refusals = &refusals{groups: groups, failed: decisive(results).Party == PartyStatus, before: e.tally, since: now}
+	if earlier != nil && earlier.failed && now.Sub(earlier.since) < e.target.Interval {
 		e.refusals.before, e.refusals.since = earlier.before, earlier.since
 	}
 }

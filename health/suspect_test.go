@@ -37,8 +37,8 @@ func resultOf(letter byte) health.Result {
 	}[letter]
 }
 
-// spareURL answers every probe of a scripted engine.
-const spareURL = "https://spare.example/"
+// In a scripted engine, spareURL answers every probe, and silentURL none.
+const spareURL, silentURL = "https://spare.example/", "https://silent.example/"
 
 // script starts n targets. Before the first call of probe, their results do not count.
 func script(t *testing.T, n int, change func(*health.Target)) *scripted {
@@ -65,6 +65,8 @@ func (s *scripted) Probe(_ context.Context, t health.Target) health.Result {
 		return bad(health.PartyLocal)
 	case t.URL == spareURL:
 		return ok(0)
+	case t.URL == silentURL:
+		return bad(health.PartyTimeout)
 	default:
 		return resultOf(s.letters[i])
 	}
@@ -113,6 +115,8 @@ func TestSuspectURL(t *testing.T) {
 		"unverified TLS":               {func(t *health.Target) { t.TLS = &tls.Config{InsecureSkipVerify: true} }, "rrr", "UUU"},
 		"different URLs":               {func(t *health.Target) { t.URL += t.Key }, "rrr", "UUU"},
 		"a spare URL works":            {func(t *health.Target) { t.URL, t.URLs = "", []string{t.URL, spareURL} }, "rtd rrr ...", "HHU SSS HHH"},
+		"the first URL is down":        {func(t *health.Target) { t.URL, t.URLs = "", []string{silentURL, t.URL} }, "r... rrrt", "UHHH SSSU"},
+		"the spare URL is down":        {func(t *health.Target) { t.URL, t.URLs = "", []string{t.URL, silentURL} }, "r... rrrt", "UHHH SSSU"},
 		"both URLs refuse":             {func(t *health.Target) { t.URL, t.URLs = "", []string{t.URL, t.URL + "2"} }, "r.. rrr", "UHH SSS"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -79,6 +79,17 @@ func (e *Engine) probe(ctx context.Context, t Target) (results []Result) {
 	return results
 }
 
+// decisive returns the result that counts for a probe. That is the last, except that an unexpected status says more about the proxy
+// than another URL's failure to answer.
+func decisive(results []Result) Result {
+	for _, r := range slices.Backward(results) {
+		if r.OK || r.Party == PartyStatus || !dependsOnURL(r.Party) {
+			return r
+		}
+	}
+	return results[len(results)-1]
+}
+
 // dependsOnURL reports whether the URL can be the cause of a failure.
 func dependsOnURL(p Party) bool {
 	return !slices.Contains([]Party{PartyConfig, PartyDial, PartyProxyTLS, PartyProxyAuth, PartyLocal}, p)
@@ -101,7 +112,7 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 	return r
 }
 
-// finish counts the results of a probe, of which the last decides, and puts the target back into the schedule.
+// finish counts the results of a probe, and puts the target back into the schedule.
 func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []logLine) {
 	p.cancel()
 	e.mu.Lock()
@@ -110,7 +121,7 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []
 	if p.abandoned || ctx.Err() != nil {
 		return nil
 	}
-	known, r, now := p.entry, results[len(results)-1], time.Now()
+	known, r, now := p.entry, decisive(results), time.Now()
 	known.planNext(p.started, now)
 	if r.Party == PartyLocal {
 		known.history.add(newSample(r))
