@@ -82,10 +82,15 @@ func (s *Service) Close() (err error) {
 	return err
 }
 
-// Ready returns why the service cannot grant leases, or nil. It is the answer of /readyz.
+// Ready returns why the service cannot grant leases, or nil. It is the answer of /readyz. It fails once Run begins to stop.
 func (s *Service) Ready(ctx context.Context) error {
 	if err := s.files.err(); err != nil {
 		return err
+	}
+	select {
+	case <-s.ending:
+		return errors.New("service: it has stopped, and its proxies are no longer probed")
+	default:
 	}
 	if ready := s.cfg.API.Ready; ready != nil {
 		if err := ready(ctx); err != nil {

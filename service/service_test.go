@@ -166,6 +166,23 @@ func TestRestart(t *testing.T) {
 	})
 }
 
+// A program may serve the handler after Run has returned, when the proxies are no longer probed.
+func TestStoppedServiceGrantsNoLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, newConfig(t, &providertest.Memory{}))
+		check(t, declare(t, s))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		check(t, s.Run(ctx))
+		if s.Ready(t.Context()) == nil {
+			t.Error("the service is ready")
+		}
+		if w := request(s.Handler(), http.MethodPost, "/v1/leases", "{}"); w.Code != http.StatusServiceUnavailable {
+			t.Errorf("a lease request gets %d, want 503", w.Code)
+		}
+	})
+}
+
 // A refused configuration names its field, and holds neither files nor series afterwards.
 func TestRefusedConfig(t *testing.T) {
 	store := proxy.NewMemory(proxy.MemoryConfig{})
