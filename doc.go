@@ -12,6 +12,9 @@
 //	go f.Run(ctx)
 //	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com"})
 //
+// Package discovery serves the leases over HTTP. Package service assembles a Fleet with that API, files, garbage collection and
+// metrics, and package command is the command line over it.
+//
 // Every contract has a package of its own and accepts other implementations: stores in package proxy, providers in
 // package provider, probers in package health, policies in package lease.
 package fleet

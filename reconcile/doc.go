@@ -11,7 +11,8 @@
 // For example, when the VM of a Ready proxy vanishes:
 //
 //  1. Within [Intervals.DriftPoll] a pass gets NotFound from the provider. decideManaged calls decideAbsent, and the step is
-//     forget: the proxy becomes Pending with the reason InstanceGone, and is no longer leased.
+//     forget: the proxy becomes Pending with the reason InstanceGone, and is no longer leased. Failed probes may have
+//     stopped its leases earlier.
 //  2. The next pass finds no ID in the status. decideCreate records the intent, and the step is create: Provisioning.
 //  3. Later passes find the instance, and decidePresent keeps it: Probing once it runs, Ready once probes succeed.
 //

@@ -4,8 +4,8 @@ import "github.com/proxyfleet/fleet/proxy"
 
 // The reasons of conditions. They are stable: scripts match on them.
 //
-// To add one, declare it here, set it in a decide function, and explain it in docs/phases.md. If it is no failure, or implies a
-// phase, list it in IsProgress or phaseOf below.
+// To add one, declare it here, set it in a decide function, and explain it in docs/phases.md. Then check the functions below:
+// IsProgress keeps it from becoming a Kubernetes warning, needsOperator has it logged, and phaseOf gives it a phase.
 const (
 	// Provisioned is True.
 
