@@ -59,6 +59,9 @@ func (p *plan) checkDeletions(allow int) error {
 	for _, d := range p.set.Proxies {
 		after[groupOf(d)]++
 	}
+	// External proxies may move between documents and lists.
+	gained := func(g group) int { return max(0, after[g]-before[g]) }
+	after[externalGroup], after[listedGroup] = after[externalGroup]+gained(listedGroup), after[listedGroup]+gained(externalGroup)
 	var problems []error
 	for _, g := range []group{managedGroup, externalGroup, listedGroup} {
 		if n := len(deleted[g]); g.exceedsLimit(before[g], after[g], n) {

@@ -86,6 +86,27 @@ func TestEditsOfAList(t *testing.T) {
 	}
 }
 
+func TestProxiesMoveBetweenDocumentsAndLists(t *testing.T) {
+	f := newFixture(t, "")
+	for _, step := range []struct {
+		text            string
+		isList, refused bool
+	}{
+		{externals("a", 10), false, false},
+		{list("a", 4), true, true},
+		{list("a", 10), true, false},
+		{externals("a", 4), false, true},
+		{externals("a", 10), false, false},
+	} {
+		f.isList = step.isList
+		f.write(step.text)
+		if err := f.apply(); (err != nil) != step.refused {
+			t.Fatalf("got %v, want a refusal: %v", err, step.refused)
+		}
+		f.count(10)
+	}
+}
+
 func BenchmarkList(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
