@@ -28,6 +28,9 @@ type stateCheck struct {
 
 // check returns the reasons for a refusal, or errStateUnavailable. A missing state file refuses nothing.
 func (c stateCheck) check(ctx context.Context, set *manifest.Set) error {
+	if _, err := os.Stat(filepath.Dir(c.path)); err != nil {
+		return fmt.Errorf("%w: run needs the directory of --state: %w", errStateUnavailable, err)
+	}
 	if _, err := os.Stat(c.path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -58,6 +58,18 @@ func TestValidateComparesWithTheState(t *testing.T) {
 	}
 }
 
+func TestValidateWarnsOfAMissingStateDirectory(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "fleet.yaml")
+	replaceFile(t, file, fleetDocuments("one", 0))
+	for state, warns := range map[string]bool{"new.db": false, "missing/new.db": true} {
+		code, out := invoke(t, "validate", "-f", file, "--state", filepath.Join(dir, state))
+		if code != 0 || strings.Contains(out, errStateUnavailable.Error()) != warns {
+			t.Errorf("%s: exit code %d, want 0 and a warning: %v: %s", state, code, warns, out)
+		}
+	}
+}
+
 func TestValidateLeavesTheStateFileAlone(t *testing.T) {
 	released, err := os.ReadFile("../cmd/proxyfleet/testdata/released/fleet.db")
 	if err != nil {
