@@ -77,9 +77,11 @@ var house = rules{
 			"a provider knows its contract and its backend"},
 		{"./provider/pod", "./secret ./provider ./nocloud k8s.io/...",
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},
-		{"./provider/gcp", "./secret ./provider ./nocloud cloud.google.com/... google.golang.org/... github.com/googleapis/... " +
+		{"./provider/gcp", "./secret ./provider ./nocloud ./provider/gcp/internal/compute cloud.google.com/go/auth/... google.golang.org/api/googleapi " +
 			"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp go.opentelemetry.io/otel/metric/noop go.opentelemetry.io/otel/propagation" + tracing,
 			"a provider knows its contract and its backend; what otelhttp would take from global state it is given"},
+		{"./provider/gcp/internal/compute", "",
+			"it declares the JSON that the provider uses, so that no program links the generated client"},
 		{"./provider/gcp/gcptest", "cloud.google.com/go/compute/apiv1/computepb google.golang.org/protobuf/...",
 			"a backend to test against knows the messages of the API and nothing of the provider"},
 		{"./provider/kvm", "./secret ./provider ./nocloud ./provider/internal/libvirt golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/...",
@@ -159,7 +161,7 @@ var house = rules{
 			why: "they make no spans"},
 		{who: "./...", except: "./provider/gcp ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
 			why: "the global package is state that a library must not touch, and it brings net/http and the propagators along; " +
-				"gcp wraps the transport of its SDK"},
+				"gcp wraps its HTTP transport"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
 		{who: "./...", except: suites + " ./internal/testenv ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",

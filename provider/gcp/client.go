@@ -1,19 +1,26 @@
 package gcp
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
-	"log/slog"
+	"io"
 	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
 	"time"
 
-	compute "cloud.google.com/go/compute/apiv1"
-	"cloud.google.com/go/compute/apiv1/computepb"
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
-	"google.golang.org/api/option"
+	"google.golang.org/api/googleapi"
+
+	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 const (
@@ -30,30 +37,25 @@ var errUnexpectedResponse = errors.New("no answer of the Compute Engine API")
 // so that it finds credentials that are added later.
 type client struct {
 	settings settings
+	root     string // the URL of the API, with a final slash
 	tracers  trace.TracerProvider
 	base     http.RoundTripper
 
 	opening chan struct{} // holds a token while a call connects
-	opened  *connection
-}
-
-// connection holds the authenticated API clients.
-type connection struct {
-	http       *http.Client
-	instances  *compute.InstancesClient
-	disks      *compute.DisksClient
-	operations *compute.ZoneOperationsClient
-	options    []option.ClientOption
+	opened  *http.Client
 }
 
 func newClient(s settings, tracers trace.TracerProvider) *client {
 	base := http.DefaultTransport.(*http.Transport).Clone()
 	base.MaxIdleConnsPerHost = 8
-	return &client{settings: s, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
+	// Google's auth library reads the same variable, and refuses credentials of another universe.
+	endpoint := cmp.Or(s.Endpoint, "https://compute."+cmp.Or(os.Getenv("GOOGLE_CLOUD_UNIVERSE_DOMAIN"), "googleapis.com"))
+	root := strings.TrimSuffix(endpoint, "/") + "/compute/v1/"
+	return &client{settings: s, root: root, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
 }
 
-// open returns the connection, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
-func (c *client) open(ctx context.Context) (*connection, error) {
+// open returns the authenticated HTTP client, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
+func (c *client) open(ctx context.Context) (*http.Client, error) {
 	select {
 	case c.opening <- struct{}{}:
 	case <-ctx.Done():
@@ -64,7 +66,7 @@ func (c *client) open(ctx context.Context) (*connection, error) {
 		return c.opened, nil
 	}
 	done := make(chan error, 1)
-	var conn *connection
+	var conn *http.Client
 	go func() {
 		defer func() { <-c.opening }()
 		var err error
@@ -81,27 +83,13 @@ func (c *client) open(ctx context.Context) (*connection, error) {
 	}
 }
 
-func (c *client) connect() (*connection, error) {
+func (c *client) connect() (*http.Client, error) {
 	authorized, err := c.settings.authorized(traced(c.base, c.tracers))
 	if err != nil {
 		return nil, err
 	}
 	authorized.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	conn := &connection{http: authorized, options: []option.ClientOption{
-		// Without a logger of ours, an environment variable would make the library print requests, secrets included.
-		option.WithLogger(slog.New(slog.DiscardHandler)),
-	}}
-	if c.settings.Endpoint != "" {
-		conn.options = append(conn.options, option.WithEndpoint(c.settings.Endpoint))
-	}
-	if conn.instances, err = conn.instancesOver(authorized); err != nil {
-		return nil, err
-	}
-	if conn.disks, err = conn.disksOver(authorized); err != nil {
-		return nil, err
-	}
-	conn.operations, err = conn.operationsOver(authorized)
-	return conn, err
+	return authorized, nil
 }
 
 // traced records a span per request. It disables the global propagator and meter, which are of no use here.
@@ -110,192 +98,141 @@ func traced(base http.RoundTripper, tracers trace.TracerProvider) http.RoundTrip
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()))
 }
 
-// The library retries reads for up to ten minutes and loses the cause. Clearing its call options leaves retries to the fleet.
+// request is a request to the API.
+type request struct {
+	method string
+	path   string // below the API's root, escaped
+	query  url.Values
+	body   []byte
+}
 
-func (c *connection) instancesOver(h *http.Client) (*compute.InstancesClient, error) {
-	all, err := compute.NewInstancesRESTClient(context.Background(), append(c.options, option.WithHTTPClient(h))...)
+// call sends r once, because retries belong to the reconciler, and decodes the response. An error response is a [googleapi.Error].
+func call[T any](ctx context.Context, c *client, r request) (T, error) {
+	var zero T
+	body, err := c.send(ctx, r)
+	if err != nil {
+		return zero, err
+	}
+	var result *T
+	if json.Unmarshal(body, &result) != nil || result == nil {
+		return zero, errUnexpectedResponse // the cause might quote metadata
+	}
+	return *result, nil
+}
+
+func (c *client) send(ctx context.Context, r request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	conn, err := c.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	*all.CallOptions = compute.InstancesCallOptions{}
-	return all, nil
-}
-
-func (c *connection) disksOver(h *http.Client) (*compute.DisksClient, error) {
-	all, err := compute.NewDisksRESTClient(context.Background(), append(c.options, option.WithHTTPClient(h))...)
+	req, err := http.NewRequestWithContext(ctx, r.method, c.root+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
 	}
-	*all.CallOptions = compute.DisksCallOptions{}
-	return all, nil
-}
-
-func (c *connection) operationsOver(h *http.Client) (*compute.ZoneOperationsClient, error) {
-	all, err := compute.NewZoneOperationsRESTClient(context.Background(), append(c.options, option.WithHTTPClient(h))...)
+	req.URL.RawQuery = r.query.Encode()
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := conn.Do(req)
 	if err != nil {
 		return nil, err
 	}
-	*all.CallOptions = compute.ZoneOperationsCallOptions{}
-	return all, nil
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, err
+	}
+	return body, googleapi.CheckResponseWithBody(resp, body)
 }
 
-// within returns an HTTP client bound to ctx, because the library's list methods drop their context.
-func (c *connection) within(ctx context.Context) *http.Client {
-	h := *c.http
-	h.Transport = contextual{ctx, c.http.Transport}
-	return &h
+// zonal returns the path of a collection or a resource in a zone.
+func zonal(project, zone string, names ...string) string {
+	parts := append([]string{"projects", project, "zones", zone}, names...)
+	for i, part := range parts {
+		parts[i] = url.PathEscape(part)
+	}
+	return strings.Join(parts, "/")
+}
+
+// paging returns the query for a page. The first page has no token.
+func paging(size int, token string) url.Values {
+	query := url.Values{"maxResults": {strconv.Itoa(size)}}
+	if token != "" {
+		query.Set("pageToken", token)
+	}
+	return query
+}
+
+// aggregated returns the request for a page of a collection in all zones. An unreachable zone does not make it fail.
+func (c *client) aggregated(collection, filter string, size int, token string) request {
+	query := paging(size, token)
+	query.Set("returnPartialSuccess", "true")
+	if filter != "" {
+		query.Set("filter", filter)
+	}
+	return request{method: http.MethodGet, path: "projects/" + c.settings.Project + "/aggregated/" + collection, query: query}
 }
 
 // insert asks for a machine, and returns the operation that makes it.
-func (c *client) insert(ctx context.Context, zone, requestID string, vm *computepb.Instance) (*computepb.Operation, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
+func (c *client) insert(ctx context.Context, zone, requestID string, vm compute.Instance) (compute.Operation, error) {
+	body, err := json.Marshal(vm)
 	if err != nil {
-		return nil, err
+		return compute.Operation{}, err
 	}
-	op, err := conn.instances.Insert(ctx, &computepb.InsertInstanceRequest{
-		Project: c.settings.Project, Zone: zone, RequestId: new(requestID), InstanceResource: vm,
+	op, err := call[compute.Operation](ctx, c, request{
+		method: http.MethodPost, path: zonal(c.settings.Project, zone, "instances"), query: url.Values{"requestId": {requestID}}, body: body,
 	})
-	if err != nil {
-		return nil, err
+	if err == nil && op.Name == "" {
+		return compute.Operation{}, errUnexpectedResponse
 	}
-	if op.Name() == "" {
-		return nil, errUnexpectedResponse
-	}
-	return op.Proto(), nil
+	return op, err
 }
 
 // get returns a machine.
-func (c *client) get(ctx context.Context, at place) (*computepb.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	vm, err := conn.instances.Get(ctx, &computepb.GetInstanceRequest{Project: at.project, Zone: at.zone, Instance: at.name})
-	if err == nil && (vm.GetName() != at.name || vm.GetId() == 0) {
-		return nil, errUnexpectedResponse
+func (c *client) get(ctx context.Context, at place) (compute.Instance, error) {
+	vm, err := call[compute.Instance](ctx, c, request{method: http.MethodGet, path: zonal(at.project, at.zone, "instances", at.name)})
+	if err == nil && (vm.Name != at.name || vm.ID == 0) {
+		return compute.Instance{}, errUnexpectedResponse
 	}
 	return vm, err
 }
 
 // delete begins the deletion of the machine that has a numeric id, and returns the name of the operation that deletes it.
 func (c *client) delete(ctx context.Context, at place, id string) (operation string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return "", err
-	}
-	op, err := conn.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: at.project, Zone: at.zone, Instance: id})
-	if err != nil {
-		return "", err
-	}
-	return op.Name(), nil
+	op, err := call[compute.Operation](ctx, c, request{method: http.MethodDelete, path: zonal(at.project, at.zone, "instances", id)})
+	return op.Name, err
 }
 
 // operation returns an operation on the machine in a place.
-func (c *client) operation(ctx context.Context, at place, name string) (*computepb.Operation, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	op, err := conn.operations.Get(ctx, &computepb.GetZoneOperationRequest{Project: at.project, Zone: at.zone, Operation: name})
-	if err == nil && op.GetName() != name {
-		return nil, errUnexpectedResponse
+func (c *client) operation(ctx context.Context, at place, name string) (compute.Operation, error) {
+	op, err := call[compute.Operation](ctx, c, request{method: http.MethodGet, path: zonal(at.project, at.zone, "operations", name)})
+	if err == nil && op.Name != name {
+		return compute.Operation{}, errUnexpectedResponse
 	}
 	return op, err
 }
 
-// operationsPage returns a page of the operations of a zone, the youngest first, and the token of the next page.
-func (c *client) operationsPage(ctx context.Context, zone, token string) ([]*computepb.Operation, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return nil, "", err
-	}
-	operations, err := conn.operationsOver(conn.within(ctx))
-	if err != nil {
-		return nil, "", err
-	}
-	it := operations.List(ctx, &computepb.ListZoneOperationsRequest{
-		Project: c.settings.Project, Zone: zone, OrderBy: new("creationTimestamp desc"),
-	})
-	return it.InternalFetch(pageSize, token)
+// operationsPage returns a page of the operations of a zone, the youngest first.
+func (c *client) operationsPage(ctx context.Context, zone, token string) (compute.OperationPage, error) {
+	query := paging(pageSize, token)
+	query.Set("orderBy", "creationTimestamp desc")
+	return call[compute.OperationPage](ctx, c, request{method: http.MethodGet, path: zonal(c.settings.Project, zone, "operations"), query: query})
 }
 
 // instancesPage returns a page of the matching machines of all zones. Unreachable zones are reported in the page, not as an error.
-func (c *client) instancesPage(ctx context.Context, filter string, size uint32, token string) (*computepb.InstanceAggregatedList, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	instances, err := conn.instancesOver(conn.within(ctx))
-	if err != nil {
-		return nil, err
-	}
-	// Versions 1.74.1 and 1.75 of the library have no ReturnPartialSuccess.
-	request := &computepb.AggregatedListInstancesRequest{Project: c.settings.Project, ReturnPartialSuccess: new(true)}
-	if filter != "" {
-		request.Filter = new(filter)
-	}
-	// Page by page: a page without machines may still say that a zone could not be reached.
-	it := instances.AggregatedList(ctx, request)
-	if _, _, err := it.InternalFetch(int(size), token); err != nil {
-		return nil, err
-	}
-	page, ok := it.Response.(*computepb.InstanceAggregatedList)
-	if !ok {
-		return nil, errors.New("the library answered with no list")
-	}
-	return page, nil
+func (c *client) instancesPage(ctx context.Context, filter string, size int, token string) (compute.InstancePage, error) {
+	return call[compute.InstancePage](ctx, c, c.aggregated("instances", filter, size, token))
 }
 
-// disksPage returns a page of the matching disks of all reachable zones, and the next page token.
-func (c *client) disksPage(ctx context.Context, filter, token string) ([]compute.DisksScopedListPair, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return nil, "", err
-	}
-	disks, err := conn.disksOver(conn.within(ctx))
-	if err != nil {
-		return nil, "", err
-	}
-	it := disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{
-		Project: c.settings.Project, Filter: new(filter), ReturnPartialSuccess: new(true),
-	})
-	return it.InternalFetch(pageSize, token)
+// disksPage returns a page of the matching disks of all reachable zones.
+func (c *client) disksPage(ctx context.Context, filter, token string) (compute.DiskPage, error) {
+	return call[compute.DiskPage](ctx, c, c.aggregated("disks", filter, pageSize, token))
 }
 
 // deleteDisk begins the deletion of a disk. One that a machine uses is refused.
 func (c *client) deleteDisk(ctx context.Context, zone, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
-	conn, err := c.open(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = conn.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.settings.Project, Zone: zone, Disk: name})
+	_, err := call[compute.Operation](ctx, c, request{method: http.MethodDelete, path: zonal(c.settings.Project, zone, "disks", name)})
 	return err
-}
-
-// contextual replaces the context of every request.
-type contextual struct {
-	ctx  context.Context
-	next http.RoundTripper
-}
-
-func (t contextual) RoundTrip(r *http.Request) (*http.Response, error) {
-	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
 // bounded limits the size of responses.

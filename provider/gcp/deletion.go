@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"cloud.google.com/go/compute/apiv1/computepb"
-
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -62,13 +60,13 @@ func (p *machines) deleting(ctx context.Context, op string, at place, incarnatio
 		return false, nil
 	}
 	now, err := p.client.operation(ctx, at, sent.operation)
-	failures := now.GetError().GetErrors()
+	failures := now.Error.Errors
 	switch {
-	case err == nil && now.GetStatus() != computepb.Operation_DONE:
+	case err == nil && !now.Done():
 		return true, nil
-	case err == nil && len(failures) > 0 && failures[0].GetCode() != "RESOURCE_NOT_FOUND":
+	case err == nil && len(failures) > 0 && failures[0].Code != "RESOURCE_NOT_FOUND":
 		return false, &provider.Error{Op: op, Class: provider.ErrTransient, Reason: deleteFailed,
-			Err: fmt.Errorf("%s: %s", failures[0].GetCode(), sanitize(failures[0].GetMessage()))}
+			Err: fmt.Errorf("%s: %s", failures[0].Code, sanitize(failures[0].Message))}
 	}
 	// The operation has succeeded, and reads lag behind it, or it cannot be read.
 	return time.Since(sent.sent) < p.settings.delays.Settle, nil

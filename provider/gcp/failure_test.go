@@ -334,7 +334,7 @@ func TestNotFoundIsProof(t *testing.T) {
 	}
 }
 
-// The library would repeat a read for ten minutes, and lose its cause.
+// Retries belong to the reconciler.
 func TestNothingIsRepeated(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)
