@@ -11,10 +11,11 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/record"
 )
 
 // format is the version of what the buckets hold.
-const format = 2
+const format = record.Format
 
 // bucketRecords holds the records by key. All values but the format are sealed.
 const (
@@ -91,8 +92,8 @@ func parse(k, v []byte) (lease.Record, error) {
 	if err != nil {
 		return lease.Record{}, err
 	}
-	r, err := decode(b)
-	if err == nil && string(keyOf(r)) != string(k) {
+	r, err := record.Decode(b)
+	if err == nil && string(record.Key(r)) != string(k) {
 		err = errors.New("it is of something else")
 	}
 	return r, err
@@ -123,12 +124,12 @@ func (f *file) commit(records []lease.Record) error {
 
 // put stores or deletes a record, and returns the change in the number of records.
 func put(b *bbolt.Bucket, r lease.Record, values *[]byte) (change int, err error) {
-	k := keyOf(r)
+	k := record.Key(r)
 	known := b.Get(k) != nil
 	switch {
 	case !r.Gone:
 		from := len(*values)
-		*values = encode(reserve(*values), r)
+		*values = record.Append(reserve(*values), r)
 		seal((*values)[from:])
 		if !known {
 			change = 1

@@ -18,6 +18,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/record"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -38,7 +39,7 @@ func kept(t testing.TB, l *Log) map[string]lease.Record {
 	t.Helper()
 	all := map[string]lease.Record{}
 	err := l.Load(func(r lease.Record) error {
-		k := string(keyOf(r))
+		k := string(record.Key(r))
 		if _, ok := all[k]; ok {
 			t.Errorf("%x is remembered twice", k)
 		}
@@ -70,7 +71,7 @@ func closed(t testing.TB, l *Log) {
 func keyed(records ...lease.Record) map[string]lease.Record {
 	all := map[string]lease.Record{}
 	for _, r := range records {
-		all[string(keyOf(r))] = r
+		all[string(record.Key(r))] = r
 	}
 	return all
 }
@@ -392,7 +393,7 @@ func TestRefusals(t *testing.T) {
 			}
 		}
 	}
-	record := func(k string, v []byte) func(*testing.T, string) {
+	withRecord := func(k string, v []byte) func(*testing.T, string) {
 		return edit(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketRecords)).Put([]byte(k), v) })
 	}
 	sealed := func(b []byte) []byte {
@@ -400,7 +401,7 @@ func TestRefusals(t *testing.T) {
 		seal(v)
 		return v
 	}
-	one := string(keyOf(lease.Record{Lease: "1"}))
+	one := string(record.Key(lease.Record{Lease: "1"}))
 	for _, c := range []struct {
 		name string
 		make func(t *testing.T, path string)
@@ -428,9 +429,9 @@ func TestRefusals(t *testing.T) {
 		{"a record that vanished", edit(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketRecords)).Delete([]byte(one)) }),
 			[]string{"damaged", "should hold 2 records and holds 1"}},
 		{"all records vanished", edit(func(tx *bbolt.Tx) error { return tx.DeleteBucket([]byte(bucketRecords)) }), []string{"damaged", "no records"}},
-		{"a record without its checksum", record(one, encode(nil, lease.Record{Lease: "1"})), []string{"damaged", "checksum"}},
-		{"a record with a field of a later release", record(one, sealed([]byte{200})), []string{"damaged", "field 200"}},
-		{"a record under another's name", record(one, sealed(encode(nil, lease.Record{Lease: "2"}))), []string{"damaged", "something else"}},
+		{"a record without its checksum", withRecord(one, record.Append(nil, lease.Record{Lease: "1"})), []string{"damaged", "checksum"}},
+		{"a record with a field of a later release", withRecord(one, sealed([]byte{200})), []string{"damaged", "field 200"}},
+		{"a record under another's name", withRecord(one, sealed(record.Append(nil, lease.Record{Lease: "2"}))), []string{"damaged", "something else"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := newPath(t)
@@ -477,7 +478,7 @@ func TestDamagedFile(t *testing.T) {
 		}
 		got = map[string]lease.Record{}
 		err = l.Load(func(r lease.Record) error {
-			got[string(keyOf(r))] = r
+			got[string(record.Key(r))] = r
 			return nil
 		})
 		closed(t, l)
@@ -576,5 +577,22 @@ func TestNoCredentials(t *testing.T) {
 		if strings.Contains(string(content), word) != want {
 			t.Errorf("%q in the file: %v, want %v", word, !want, want)
 		}
+	}
+}
+
+func at(seconds, nanoseconds int64) time.Time { return time.Unix(seconds, nanoseconds) }
+
+// examples have every field of format 1 between them, and names that are no text.
+func examples() []lease.Record {
+	return []lease.Record{
+		{Lease: "L1", Key: "default/a", Incarnation: "i-1", Target: "shop\xff", Expires: at(1e9, 1), TTL: time.Minute, Place: 1, Moved: true,
+			Request: &lease.Request{ID: "r-1", Selector: map[string]string{"region": "eu", "": ""}, Target: "shop\xff", TTL: time.Minute,
+				Wait: time.Second, Session: "s", Count: 2}},
+		{Lease: "L2", Key: "default/a", Expires: at(-1, 999), TTL: 1, Request: &lease.Request{}},
+		{Lease: "L3", Key: "default/b", Ended: at(1<<40, 0)},
+		{Session: "s", Key: "default/a", Incarnation: "i-1", Until: at(1e9, 2)},
+		{Key: "default/a", Incarnation: "i-1", Target: "shop", Until: at(1e9, 3), Window: time.Hour, Steps: 3, Trial: "L1", Opened: true,
+			Change: at(1e9, 4), Bans: []string{"L1", "L2"}},
+		{Key: "default/a"},
 	}
 }

@@ -1,4 +1,5 @@
-package boltlog
+// Package record encodes the records of a [lease.Log]. All logs of this module share the format.
+package record
 
 import (
 	"crypto/sha256"
@@ -12,6 +13,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+// Format is the version of the encoding. A log stores it, and refuses a later one.
+const Format = 2
+
 // The first byte of a key is the kind of its record.
 const (
 	aboutLease    = 'l'
@@ -23,8 +27,8 @@ const (
 	digest = '#' // second byte of such a key
 )
 
-// keyOf returns the key of a record.
-func keyOf(r lease.Record) []byte {
+// Key returns the key of a record.
+func Key(r lease.Record) []byte {
 	k := make([]byte, 0, 64)
 	switch {
 	case r.Lease != "":
@@ -94,8 +98,17 @@ func fields(r *lease.Record) []any {
 	return all
 }
 
-// encode appends a record that is not gone. The format is binary because names may hold bytes that JSON would change.
-func encode(b []byte, r lease.Record) []byte {
+// Shift moves all times of a record by d.
+func Shift(r *lease.Record, d time.Duration) {
+	for _, field := range fields(r) {
+		if t, ok := field.(*time.Time); ok && !t.IsZero() {
+			*t = t.Add(d)
+		}
+	}
+}
+
+// Append appends a record that is not gone. The format is binary because names may hold bytes that JSON would change.
+func Append(b []byte, r lease.Record) []byte {
 	for tag, field := range fields(&r) {
 		b = appendField(b, byte(tag), field)
 	}
@@ -160,8 +173,8 @@ func appendMoment(b []byte, tag byte, t time.Time) []byte {
 	return binary.AppendVarint(binary.AppendVarint(append(b, tag), t.Unix()), int64(t.Nanosecond()))
 }
 
-// decode reads what encode has written. An unknown field is an error, because ignoring it would lose data.
-func decode(b []byte) (r lease.Record, err error) {
+// Decode reads what Append has written. An unknown field is an error, because ignoring it would lose data.
+func Decode(b []byte) (r lease.Record, err error) {
 	d := decoder{rest: b}
 	all := fields(&r)
 	for d.err == nil && len(d.rest) > 0 {

@@ -1,4 +1,4 @@
-package boltlog
+package record
 
 import (
 	"fmt"
@@ -33,7 +33,7 @@ func TestRecords(t *testing.T) {
 	set := map[string]bool{}
 	format2 := lease.Record{Key: "default/a", Since: at(1e9, 5), Outcome: lease.RateLimited, RetryAfter: time.Second}
 	for _, want := range append(examples(), format2) {
-		got, err := decode(encode(nil, want))
+		got, err := Decode(Append(nil, want))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestFormat(t *testing.T) {
 		"63000964656661756c742f61 030964656661756c742f61",
 	}
 	for i, r := range examples() {
-		if diff := cmp.Diff(want[i], fmt.Sprintf("%x %x", keyOf(r), encode(nil, r))); diff != "" {
+		if diff := cmp.Diff(want[i], fmt.Sprintf("%x %x", Key(r), Append(nil, r))); diff != "" {
 			t.Errorf("record %d in the file (-format 1 +now):\n%s", i, diff)
 		}
 	}
@@ -94,18 +94,18 @@ func TestFormat(t *testing.T) {
 
 func TestDamagedRecords(t *testing.T) {
 	for _, r := range examples() {
-		whole := encode(nil, r)
+		whole := Append(nil, r)
 		for n := range whole {
-			_, _ = decode(whole[:n]) // which may be a shorter record
+			_, _ = Decode(whole[:n]) // which may be a shorter record
 		}
-		if _, err := decode(append(whole, 200)); err == nil || !strings.Contains(err.Error(), "field 200") {
+		if _, err := Decode(append(whole, 200)); err == nil || !strings.Contains(err.Error(), "field 200") {
 			t.Errorf("a field of a later release: %v", err)
 		}
 	}
-	if _, err := decode([]byte{tagRequestID, 1, 'x'}); err == nil {
+	if _, err := Decode([]byte{tagRequestID, 1, 'x'}); err == nil {
 		t.Error("a request's field without a request is taken")
 	}
-	if _, err := decode([]byte{tagLease, 255, 255, 255, 255, 255, 255, 255, 255, 127, 'x'}); err == nil {
+	if _, err := Decode([]byte{tagLease, 255, 255, 255, 255, 255, 255, 255, 255, 127, 'x'}); err == nil {
 		t.Error("a text that is longer than everything is taken")
 	}
 }
@@ -119,7 +119,7 @@ func TestKeys(t *testing.T) {
 	}
 	seen := map[string]string{}
 	for i, r := range records {
-		k := string(keyOf(r))
+		k := string(Key(r))
 		if other, ok := seen[k]; ok {
 			t.Errorf("record %d has the key of %s", i, other)
 		}
@@ -132,14 +132,14 @@ func TestKeys(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	for _, r := range examples() {
-		f.Add(encode(nil, r))
+		f.Add(Append(nil, r))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := decode(b)
+		r, err := Decode(b)
 		if err != nil {
 			return
 		}
-		again, err := decode(encode(nil, r))
+		again, err := Decode(Append(nil, r))
 		if diff := cmp.Diff(r, again); err != nil || diff != "" {
 			t.Errorf("%v, %s", err, diff)
 		}

@@ -1,4 +1,4 @@
-package boltlog
+package record
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ var lastTag = map[int]int{1: 25, 2: 28}
 
 func TestTagsOfFormat(t *testing.T) {
 	known := len(fields(&lease.Record{Request: &lease.Request{}})) - 1
-	if known != lastTag[format] {
-		t.Errorf("records have %d tags, and format %d has %d: raise the format, add its migration, and note its last tag here", known, format, lastTag[format])
+	if known != lastTag[Format] {
+		t.Errorf("records have %d tags, and format %d has %d: raise the format, add its migration, and note its last tag here", known, Format, lastTag[Format])
 	}
 }
