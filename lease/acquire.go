@@ -22,7 +22,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if r.TTL, err = m.config.ttl(r.TTL, m.config.DefaultTTL); err != nil {
 		return Grant{}, err
 	}
-	if err := m.sync(ctx, maxBacklog); err != nil {
+	if err := m.awaitLog(ctx); err != nil {
 		return Grant{}, err
 	}
 	a, w := m.answerOrEnqueue(&r)

@@ -62,7 +62,7 @@ func (m *Memory) Renew(ctx context.Context, id string, ttl time.Duration) (Lease
 	if err != nil {
 		return Lease{}, err
 	}
-	if err := m.sync(ctx, maxBacklog); err != nil {
+	if err := m.awaitLog(ctx); err != nil {
 		return Lease{}, err
 	}
 	l, err := m.renew(id, ttl)

@@ -21,9 +21,19 @@ type Log interface {
 	Append(records ...Record) (n uint64)
 
 	// Sync returns nil once all records up to number n are durable. Concurrent callers share one write. If ctx ends first, Sync
-	// returns its error. Any other error is final: unconfirmed records may be lost, no later one is confirmed, and the store
-	// stops.
+	// returns its error. Any other error is final, except in an outage of a [RemoteLog]: unconfirmed records may be lost, no later
+	// one is confirmed, and the store stops.
 	Sync(ctx context.Context, n uint64) error
+}
+
+// RemoteLog is a [Log] whose storage can have an outage. During one, Sync returns an error that wraps [ErrNotReady], and the
+// log keeps the queued records to write them later. The store goes on afterwards.
+type RemoteLog interface {
+	Log
+
+	// Ready returns an error that wraps ErrNotReady while the log cannot confirm records, and otherwise nil. The store then
+	// refuses grants and renewals with that error. Ready must not block.
+	Ready() error
 }
 
 // Record is the stored state of a lease, a session or a cooldown. It holds no credentials. Fields that do not apply are zero.

@@ -169,11 +169,21 @@ func (m *Memory) unlock() {
 	m.mu.Unlock()
 }
 
+// awaitLog waits until the log has room for a grant or a renewal, and refuses it during an outage.
+func (m *Memory) awaitLog(ctx context.Context) error {
+	if remote, ok := m.config.Log.(RemoteLog); ok {
+		if err := remote.Ready(); err != nil {
+			return err
+		}
+	}
+	return m.sync(ctx, maxBacklog)
+}
+
 // sync waits, without the lock, until at most pending records are not durable. If the log fails, the store stops, because its
 // state is ahead of what a crash would leave.
 func (m *Memory) sync(ctx context.Context, pending uint64) error {
 	err := m.log.sync(ctx, pending)
-	if err == nil || errors.Is(err, ctx.Err()) {
+	if err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, ErrNotReady) {
 		return err
 	}
 	m.mu.Lock()
