@@ -66,6 +66,7 @@ test: ## Run every test under the race detector.
 test-slow: export KILLS ?= 500
 test-slow: export CONFORMANCE ?= all
 test-slow: export GUESTS ?= 1
+test-slow: export OUTAGES ?= all
 test-slow: WALK ?= 20000
 test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all of CONFORMANCE on machines that boot, and the GUESTS that take minutes.
 	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...

@@ -30,6 +30,7 @@ need jq jq
 need /usr/lib/python3/dist-packages/scrapy python3-scrapy
 need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
+need redis-server redis-server
 need strace strace
 need libvirtd libvirt-daemon-system
 need /usr/lib/libvirt/virt-aa-helper libvirt-daemon-system
@@ -93,7 +94,7 @@ apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
 
 # Nor shall they start with the machine.
 if command -v systemctl >/dev/null; then
-	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd; do
+	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd redis-server:redis-server; do
 		if [[ " ${missing[*]} " == *" ${service%:*} "* ]]; then
 			systemctl --quiet disable "${service#*:}"
 		fi

@@ -9,23 +9,29 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
-// packages are those of conda-forge that have the programs. The parts of Kubernetes have one version.
-var packages = [...]string{
-	"kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16",
-	"kubernetes-helm=4.1.3", "kustomize=5.8.1",
+// packagesOf returns the packages of conda-forge that have some programs. The parts of Kubernetes have one version.
+func packagesOf(names []string) []string {
+	if slices.Contains(names, "valkey-server") {
+		return []string{"valkey-server=9.1.0"}
+	}
+	return []string{
+		"kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16",
+		"kubernetes-helm=4.1.3", "kustomize=5.8.1",
+	}
 }
 
 // installTime bounds one installation: some 200 MB.
 const installTime = 10 * time.Minute
 
-// install returns the folder of the programs of [packages], which it installs once in the user's cache. Processes that install at the same
+// install returns the folder of the programs of some packages, which it installs once in the user's cache. Processes that install at the same
 // time wait for each other.
-func install(ctx context.Context) (string, error) {
+func install(ctx context.Context, packages []string) (string, error) {
 	micromamba, err := exec.LookPath("micromamba")
 	if err != nil {
 		return "", errors.New("micromamba, which installs them, is missing")
@@ -43,23 +49,23 @@ func install(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	version := sha256.Sum256([]byte(strings.Join(packages[:], " ")))
+	version := sha256.Sum256([]byte(strings.Join(packages, " ")))
 	dir := filepath.Join(cache, "programs-"+hex.EncodeToString(version[:8]))
 	if _, err := os.Stat(dir); err == nil {
 		return filepath.Join(dir, "bin"), nil
 	}
-	return filepath.Join(dir, "bin"), create(ctx, micromamba, dir)
+	return filepath.Join(dir, "bin"), create(ctx, micromamba, dir, packages)
 }
 
 // create installs the packages into dir, which exists only when all of them are there.
-func create(ctx context.Context, micromamba, dir string) error {
+func create(ctx context.Context, micromamba, dir string, packages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, installTime)
 	defer cancel()
 	unfinished := dir + ".new"
 	if err := os.RemoveAll(unfinished); err != nil {
 		return err
 	}
-	args := append([]string{"create", "--yes", "--quiet", "--prefix", unfinished, "--override-channels", "--channel", "conda-forge"}, packages[:]...)
+	args := append([]string{"create", "--yes", "--quiet", "--prefix", unfinished, "--override-channels", "--channel", "conda-forge"}, packages...)
 	command := exec.CommandContext(ctx, micromamba, args...)
 	command.WaitDelay = time.Second
 	if out, err := command.CombinedOutput(); err != nil {

@@ -1,4 +1,4 @@
-// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm and kustomize. It compiles none of them.
+// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm, kustomize and Valkey. It compiles none of them.
 package programs
 
 import (
@@ -40,7 +40,7 @@ func Find(ctx context.Context, names ...string) (map[string]string, error) {
 	if found := search(names, exec.LookPath); found != nil {
 		return found, nil
 	}
-	dir, err := install(ctx)
+	dir, err := install(ctx, packagesOf(names))
 	if err != nil {
 		return nil, &MissingError{Names: names, Err: err}
 	}
