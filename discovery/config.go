@@ -25,6 +25,8 @@ type Config struct {
 	// ActiveLeases returns the number of open leases by namespace/name. Defaults to none; with Leader, the API and the pages then
 	// omit the numbers.
 	ActiveLeases func() map[string]int
+	// OpenLeases returns the open leases of the proxy namespace/name, by ID. Defaults to none: GET /v1/leases then answers 501.
+	OpenLeases func(key string) map[string]lease.Open
 	// Leader makes this the handler of a replica that does not lead. It returns the URL of the leader's API, such as
 	// https://192.0.2.7:8090, or "" if no leader is known. The handler serves the proxies itself, and forwards /v1/leases, /v1/gc,
 	// /v1/providers and explanations, at most once. It forwards pages while the leader answers. Defaults to none: this process

@@ -29,14 +29,15 @@ type filter struct {
 	healthy    *bool
 	from       position
 	limit      int
+	ids        bool // a list of leases shows their IDs
 }
 
 // readFilter parses the query of a list. It refuses an empty parameter, which is usually an unset shell variable and must not
-// match everything.
-func readFilter(r *http.Request) (filter, error) {
+// match everything. Extra names the parameters that only this route takes.
+func readFilter(r *http.Request, extra ...string) (filter, error) {
 	query, err := readQuery(r, func(name string) bool {
 		return strings.HasPrefix(name, attrPrefix) && name != attrPrefix ||
-			slices.Contains([]string{"continue", "healthy", "limit", "namespace"}, name)
+			slices.Contains([]string{"continue", "healthy", "limit", "namespace"}, name) || slices.Contains(extra, name)
 	})
 	if err != nil {
 		return filter{}, err
@@ -61,20 +62,25 @@ func (f *filter) set(name, value string) error {
 		}
 		f.namespace = value
 	case "healthy":
-		if value != "true" && value != "false" {
-			return invalid("healthy must be true or false, not %q", value)
-		}
-		f.healthy = new(value == "true")
+		f.healthy = new(bool)
+		*f.healthy, err = readBool(name, value)
+	case "ids":
+		f.ids, err = readBool(name, value)
 	case "limit":
 		if f.limit, err = strconv.Atoi(value); err != nil || f.limit < 1 || f.limit > maxLimit {
 			return invalid("limit must be a whole number from 1 to %d, not %q", maxLimit, value)
 		}
 	case "continue":
-		if f.from, err = readContinue(value); err != nil {
-			return err
-		}
+		f.from, err = readContinue(value)
 	}
-	return nil
+	return err
+}
+
+func readBool(name, value string) (bool, error) {
+	if value != "true" && value != "false" {
+		return false, invalid("%s must be true or false, not %q", name, value)
+	}
+	return value == "true", nil
 }
 
 // matches reports whether p has the requested health and attributes.

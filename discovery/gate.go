@@ -117,9 +117,9 @@ func (g *gate) crossOrigin(r *http.Request) bool {
 	return g.origins.Check(r) != nil
 }
 
-// sensitive reports whether a request changes something, reads the whole state or lists all instances.
+// sensitive reports whether a request changes something, reads the whole state, or lists all instances or leases.
 func sensitive(r *http.Request) bool {
-	return !readOnly(r) || r.Pattern == backupRoute || r.Pattern == planRoute
+	return !readOnly(r) || r.Pattern == backupRoute || r.Pattern == planRoute || r.Pattern == leasesRoute
 }
 
 // loopback reports whether hostport is localhost or a loopback address. It resolves no names: a foreign site can point its own

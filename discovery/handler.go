@@ -18,6 +18,7 @@ const (
 	renewRoute   = "POST /v1/leases/{id}/renew"
 	reportRoute  = "POST /v1/leases/{id}/report"
 	releaseRoute = "DELETE /v1/leases/{id}"
+	leasesRoute  = "GET /v1/leases"
 	backupRoute  = "GET /v1/backup"
 	planRoute    = "GET /v1/gc/plan"
 )
@@ -62,6 +63,7 @@ func New(c Config) (http.Handler, error) {
 		"POST /v1/proxies/{namespace}/{name}/retry":        withoutQuery(a.retry),
 		"GET /v1/proxies/{namespace}/{name}/explain":       a.onLeader(explainTimeout, withoutQuery(a.explain)),
 		"POST /v1/leases":                                  a.onLeader(0, withoutQuery(a.acquire)),
+		leasesRoute:                                        a.onLeader(0, a.listLeases),
 		renewRoute:                                         a.onLeader(0, withoutQuery(a.renew)),
 		reportRoute:                                        a.onLeader(0, withoutQuery(a.report)),
 		releaseRoute:                                       a.onLeader(0, withoutQuery(a.release)),

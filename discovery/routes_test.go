@@ -203,8 +203,8 @@ func TestRoutes(t *testing.T) {
 		{name: "no such path", target: "GET /v2/proxies", status: 404, want: failure("not_found", "the API has no such path")},
 		{name: "the root, for more than a look", target: "POST /", status: 405, want: failure("method_not_allowed", "this path takes GET, HEAD only")},
 		{
-			name: "no such method", target: "PUT /v1/leases", status: 405, want: failure("method_not_allowed", "this path takes POST only"),
-			headers: map[string]string{"Allow": "POST", "Content-Type": "application/json"},
+			name: "no such method", target: "PUT /v1/leases", status: 405, want: failure("method_not_allowed", "this path takes GET, HEAD, POST only"),
+			headers: map[string]string{"Allow": "GET, HEAD, POST", "Content-Type": "application/json"},
 		},
 		{
 			name: "no such method of a list", target: "DELETE /v1/proxies", status: 405, want: failure("method_not_allowed", "this path takes GET, HEAD only"),

@@ -66,6 +66,22 @@ func (m *Memory) View(key string) View {
 	return v
 }
 
+// OpenLeases returns the open leases of a proxy by ID. An ID allows ending the lease; [Memory.View] has none.
+func (m *Memory) OpenLeases(key string) map[string]Open {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
+	p := m.members[key]
+	if p == nil {
+		return nil
+	}
+	open := make(map[string]Open, p.open.Len())
+	for _, h := range p.open.items {
+		open[h.id] = Open{h.target, h.since, h.expires}
+	}
+	return open
+}
+
 // Cooldowns returns how many pairs of proxy and target are cooling or half open.
 func (m *Memory) Cooldowns() int {
 	m.mu.Lock()

@@ -109,6 +109,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api, leases := s.cfg.API, s.fleet.Leases()
 	api.Name, api.Proxies, api.Ready = s.cfg.Fleet, s.cfg.Store, s.Ready
 	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
+	api.OpenLeases = leases.OpenLeases
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
