@@ -83,7 +83,8 @@ Most other commands are clients of a running server:
 	if p.Cluster != nil {
 		root.AddCommand(p.Cluster.Commands()...)
 	}
-	root.AddCommand(newRun(p), newValidate(p.Providers), newVersion())
+	root.AddCommand(newRun(p), newValidate(p.Providers))
+	addVersion(root)
 	root.AddCommand(remote.Commands()...)
 	return root
 }

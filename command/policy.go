@@ -24,14 +24,18 @@ func policies() map[policy]lease.Policy {
 	}
 }
 
+func policyNames() []string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(policies())) {
+		names = append(names, string(name))
+	}
+	return names
+}
+
 // UnmarshalText reads the name of a policy.
 func (p *policy) UnmarshalText(text []byte) error {
 	if policies()[policy(text)] == nil {
-		var names []string
-		for _, name := range slices.Sorted(maps.Keys(policies())) {
-			names = append(names, string(name))
-		}
-		return fmt.Errorf("must be one of %s, not %q", strings.Join(names, ", "), text)
+		return fmt.Errorf("must be one of %s, not %q", strings.Join(policyNames(), ", "), text)
 	}
 	*p = policy(text)
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 )
 
@@ -68,6 +69,7 @@ func newRun(p Program) *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	o.addFlags(cmd.Flags())
+	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
 	return cmd
 }
 

@@ -24,6 +24,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.PersistentPreRun = func(*cobra.Command, []string) { parsed = true }
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
+	root.SetFlagErrorFunc(suggestFlags)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
@@ -84,9 +85,5 @@ func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(f
 // RequireSubcommand is the RunE of a command that only groups others. It fails, so that a script with an empty variable does
 // not appear to succeed.
 func RequireSubcommand(cmd *cobra.Command, _ []string) error {
-	var names []string
-	for _, sub := range cmd.Commands() {
-		names = append(names, sub.Name())
-	}
-	return Usagef("%s what? It takes one of: %s", cmd.Name(), strings.Join(names, ", "))
+	return Usagef("%s what? It takes one of: %s", cmd.Name(), subcommands(cmd))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -23,7 +24,7 @@ func newBackup() *cobra.Command {
 no Secrets in it, and no leases, which would all be over when it is needed. To restore it, stop the fleet and put
 the file in the place of its state file; the lease file stays as it is.`,
 		Example: `  proxyfleet backup fleet-2026-01-31.db`,
-		Args:    cobra.ExactArgs(1),
+		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := args[0]
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !force {

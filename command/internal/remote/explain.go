@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -18,15 +19,17 @@ func newExplain() *cobra.Command {
 	var namespace namespace
 	var output format
 	cmd := &cobra.Command{
-		Use:   "explain NAME",
-		Short: "Say why a proxy is in its phase, and what happens next",
+		Use:        "explain NAME",
+		SuggestFor: []string{"describe", "inspect", "why"},
+		Short:      "Say why a proxy is in its phase, and what happens next",
 		Long: `explain prints on one page why a proxy is in its phase and what happens next: its conditions, its instance as it is
 recorded and as its provider sees it now, its last probes, its leases and cooldowns, and the last pass that the
 fleet made over it.`,
 		Example: `  proxyfleet explain one
   proxyfleet explain crawl/one
   proxyfleet explain one -o json | jq .lastPass`,
-		Args: cobra.ExactArgs(1),
+		Args:              cli.Args,
+		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, name, err := namespace.of(args[0])
 			if err != nil {
@@ -37,8 +40,8 @@ fleet made over it.`,
 				if err != nil {
 					return err
 				}
-				if output == asJSON {
-					return printJSON(cmd.OutOrStdout(), e)
+				if output.isDocument() {
+					return output.print(cmd.OutOrStdout(), e)
 				}
 				return explanation{e}.print(cmd.OutOrStdout())
 			})
@@ -46,7 +49,7 @@ fleet made over it.`,
 	}
 	c.addFlags(cmd)
 	namespace.addFlag(cmd.Flags())
-	output.addFlag(cmd.Flags())
+	output.addFlag(cmd)
 	return cmd
 }
 

@@ -40,7 +40,7 @@ gc exits with 1, also with --dry-run, if a provider could not be listed, the lim
 		Example: `  proxyfleet gc --dry-run
   proxyfleet gc
   proxyfleet gc --allow cloud --max 12`,
-		Args: cobra.NoArgs,
+		Args: cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.validate(cmd.Flags().Changed); err != nil {
 				return err
@@ -54,7 +54,8 @@ gc exits with 1, also with --dry-run, if a provider could not be listed, the lim
 	flags.StringVar(&o.allow, "allow", "", "lift the deletion limit of `PROVIDER` for one sweep")
 	flags.IntVar(&o.most, "max", 0, "how many instances that sweep may delete: if it finds more than `N`, it deletes none")
 	flags.BoolVar(&o.all, "all", false, "list each instance that is kept, and not only how many are")
-	o.output.addFlag(flags)
+	o.output.addFlag(cmd)
+	cli.CompleteFlag(cmd, "allow", c.completeProviders())
 	return cmd
 }
 
@@ -78,8 +79,8 @@ func (o *gcOptions) run(cmd *cobra.Command, fleet *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if o.output == asJSON {
-		err = printJSON(cmd.OutOrStdout(), plan)
+	if o.output.isDocument() {
+		err = o.output.print(cmd.OutOrStdout(), plan)
 	} else {
 		err = o.print(cmd.OutOrStdout(), plan)
 	}

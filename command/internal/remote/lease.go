@@ -25,7 +25,7 @@ stops leasing that proxy for that target for a while.`,
   proxyfleet lease acquire --target example.com
   proxyfleet lease report ID banned
   proxyfleet lease release ID`,
-		Args: cobra.NoArgs,
+		Args: cli.Args,
 		RunE: cli.RequireSubcommand,
 	}
 	c.addFlags(cmd)
@@ -47,8 +47,11 @@ you are done. "proxyfleet lease run" does both.`,
 		Example: `  P=$(proxyfleet lease acquire --target example.com) && curl -x "$P" https://example.com/
   proxyfleet lease acquire --target example.com --session alice --wait 30s
   proxyfleet lease acquire --selector region=eu --ttl 1m -o json`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cli.Usagef("acquire takes no arguments: use --target %.100s", args[0])
+			}
 			return c.call(func(fleet *client.Client) error {
 				grant, err := acquire(cmd.Context(), fleet, r)
 				if err != nil {
@@ -62,7 +65,7 @@ you are done. "proxyfleet lease run" does both.`,
 	addRequestFlags(flags, &r)
 	flags.StringVar(&r.ID, "request-id", "", "`ID` under which the same request gets the same lease again")
 	flags.IntVar(&r.Count, "count", 1, "how many leases, each of another proxy: all `N` or none")
-	output.addFlag(flags)
+	output.addFlag(cmd)
 	return cmd
 }
 
@@ -90,7 +93,7 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 	case none.Considered == 0 && len(r.Selector) == 0:
 		return "the fleet has no proxies: declare some in its documents"
 	case none.Considered == 0:
-		return fmt.Sprintf(`no proxy matches the selector %s; "proxyfleet get proxies -A -o json" shows their attributes`, formatAttributes(r.Selector))
+		return fmt.Sprintf(`no proxy matches the selector %s; "proxyfleet get proxies -A -o wide" shows their attributes`, formatAttributes(r.Selector))
 	case r.Count > none.Considered:
 		return fmt.Sprintf("--count %d is above the number of matching proxies (%d): each lease needs a different proxy", r.Count, none.Considered)
 	case none.Eligible > 0 && r.Count > 1:
@@ -111,10 +114,10 @@ func printGrant(cmd *cobra.Command, g lease.Grant, output format, several bool) 
 		documents = append(documents, documentOf(l))
 	}
 	switch {
-	case output == asJSON && several:
-		return printJSON(cmd.OutOrStdout(), documents)
-	case output == asJSON:
-		return printJSON(cmd.OutOrStdout(), documents[0])
+	case output.isDocument() && several:
+		return output.print(cmd.OutOrStdout(), documents)
+	case output.isDocument():
+		return output.print(cmd.OutOrStdout(), documents[0])
 	}
 	if g.Moved {
 		fmt.Fprintln(cmd.ErrOrStderr(), "the session had another proxy before")
@@ -133,15 +136,15 @@ func newLeaseRenew(c *connection) *cobra.Command {
 		Use:     "renew ID",
 		Short:   "Let a lease last longer, from now on",
 		Example: `  proxyfleet lease renew ID --ttl 10m`,
-		Args:    cobra.ExactArgs(1),
+		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.call(func(fleet *client.Client) error {
 				l, err := fleet.Renew(cmd.Context(), args[0], ttl)
 				if err != nil {
 					return err
 				}
-				if output == asJSON {
-					return printJSON(cmd.OutOrStdout(), documentOf(l))
+				if output.isDocument() {
+					return output.print(cmd.OutOrStdout(), documentOf(l))
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "lease %s of %s/%s until %s\n", l.ID, l.Proxy.Namespace, l.Proxy.Name, stamp(l.Expires))
 				return nil
@@ -149,7 +152,7 @@ func newLeaseRenew(c *connection) *cobra.Command {
 		},
 	}
 	cli.DurationVar(cmd.Flags(), &ttl, "ttl", 0, "how long it lasts from now on (default: as long as it was granted for)")
-	output.addFlag(cmd.Flags())
+	output.addFlag(cmd)
 	return cmd
 }
 
@@ -157,7 +160,7 @@ func newLeaseRelease(c *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "release ID",
 		Short: "End a lease",
-		Args:  cobra.ExactArgs(1),
+		Args:  cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.call(func(fleet *client.Client) error {
 				unknown := isUnknown(cmd.Context(), fleet, args[0])
@@ -182,14 +185,20 @@ func isUnknown(ctx context.Context, store lease.Store, id string) bool {
 
 func newLeaseReport(c *connection) *cobra.Command {
 	var target string
+	outcomes := []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed)}
 	cmd := &cobra.Command{
 		Use:   "report ID RESULT",
 		Short: "Tell what came back: ok, rate_limited, banned or failed",
 		Long: `report tells what came back from a target. rate_limited and banned keep the proxy from that target for a while;
 failed has the proxy probed at once.`,
-		Example:   `  proxyfleet lease report ID banned --target example.com`,
-		Args:      cobra.ExactArgs(2),
-		ValidArgs: []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed)},
+		Example: `  proxyfleet lease report ID banned --target example.com`,
+		Args:    cli.Args,
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) != 1 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return outcomes, cobra.ShellCompDirectiveNoFileComp
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.call(func(fleet *client.Client) error {
 				return fleet.Report(cmd.Context(), args[0], lease.Report{Outcome: lease.Outcome(args[1]), Target: target})

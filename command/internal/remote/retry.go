@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -16,8 +17,9 @@ func newRetry() *cobra.Command {
 		Short: "Try at once to make a proxy, whatever failed before",
 		Long: `retry asks for another attempt at a proxy that could not be made, without waiting for the backoff.
 Use it after you have fixed the cause.`,
-		Example: `  proxyfleet retry one`,
-		Args:    cobra.ExactArgs(1),
+		Example:           `  proxyfleet retry one`,
+		Args:              cli.Args,
+		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, name, err := namespace.of(args[0])
 			if err != nil {

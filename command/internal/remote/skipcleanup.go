@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -16,8 +17,9 @@ func newSkipCleanup() *cobra.Command {
 		Short: "Forget a proxy that is deleted, without deleting its instance",
 		Long: `skip-cleanup lets the fleet forget a proxy whose instance it cannot delete, because its provider is gone for
 good. It takes effect once the proxy is deleted. What is left of the instance is for you to remove.`,
-		Example: `  proxyfleet skip-cleanup one`,
-		Args:    cobra.ExactArgs(1),
+		Example:           `  proxyfleet skip-cleanup one`,
+		Args:              cli.Args,
+		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, name, err := namespace.of(args[0])
 			if err != nil {

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Args requires exactly the arguments that the command's Use names, such as ID and RESULT in "report ID RESULT".
+func Args(cmd *cobra.Command, args []string) error {
+	names := strings.Fields(cmd.Use)[1:]
+	switch {
+	case len(args) == len(names):
+		return nil
+	case cmd.HasSubCommands():
+		return Usagef("unknown command %.100q for %q; it takes one of: %s", args[0], cmd.CommandPath(), subcommands(cmd))
+	case len(args) < len(names):
+		return Usagef("%s is missing; usage: %s", names[len(args)], cmd.UseLine())
+	}
+	return Usagef("unexpected argument %.100q; usage: %s", args[len(names)], cmd.UseLine())
+}
+
+func subcommands(cmd *cobra.Command) string {
+	var names []string
+	for _, sub := range cmd.Commands() {
+		names = append(names, sub.Name())
+	}
+	return strings.Join(names, ", ")
+}
+
+// OneOf returns the word that text spells in any case, or an error that lists the words.
+func OneOf(text string, words []string) (string, error) {
+	if i := slices.IndexFunc(words, func(word string) bool { return strings.EqualFold(word, text) }); i >= 0 {
+		return words[i], nil
+	}
+	return "", fmt.Errorf("must be one of %s, not %.100q", strings.Join(words, ", "), text)
+}
+
+// suggestFlags adds the flags with similar names to the error about an unknown one.
+func suggestFlags(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return err
+	}
+	typed := unknown.GetSpecifiedName()
+	if group := unknown.GetSpecifiedShortnames(); group != "" { // such as -server
+		typed, _, _ = strings.Cut(group, "=")
+	}
+	// Cobra measures the similarity of commands only, so each flag becomes one.
+	flags := cobra.Command{SuggestionsMinimumDistance: 2}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		flags.AddCommand(&cobra.Command{Use: f.Name, SuggestFor: strings.Split(f.Name, "-"), Hidden: f.Hidden, RunE: RequireSubcommand})
+	})
+	similar := slices.Compact(flags.SuggestionsFor(typed))
+	if len(similar) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; did you mean --%s?", err, strings.Join(similar, " or --"))
+}
+
+// CompleteFlag makes the shell complete the value of a flag. It panics if cmd has no such flag.
+func CompleteFlag(cmd *cobra.Command, name string, complete cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(name, complete); err != nil {
+		panic(err)
+	}
+}
+
+// Words completes fixed words.
+func Words(words ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
+}

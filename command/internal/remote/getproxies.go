@@ -1,0 +1,238 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+)
+
+// proxyQuery holds the flags of "get proxies" and "get proxy".
+type proxyQuery struct {
+	listFlags
+	scope
+	phases   []string
+	provider string
+}
+
+func phases() []string {
+	return []string{"Pending", "Provisioning", "Probing", "Ready", "Unhealthy", "Replacing", "Deleting", "Failed"}
+}
+
+func newGetProxies(c *connection) *cobra.Command {
+	var q proxyQuery
+	cmd := &cobra.Command{
+		Use:   "proxies",
+		Short: "List the proxies, with the reason if one is not Ready",
+		Long: `proxies lists the proxies. At a terminal, long cells are cut to its width unless -o wide is given, and phases have
+colours unless NO_COLOR is set.`,
+		Example: `  proxyfleet get proxies --watch
+  proxyfleet get proxies --all-namespaces -l region=eu -o wide
+  proxyfleet get proxies --phase Failed -o name | xargs -n1 proxyfleet retry`,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cli.Usagef(`"get proxies" takes no name: use "%s proxy %.253s"`, cmd.Parent().CommandPath(), args[0])
+			}
+			return q.run(cmd, c, q.list)
+		},
+	}
+	q.listFlags.add(cmd)
+	q.scope.add(cmd)
+	cmd.Flags().Func("phase", "only proxies in one of these `PHASES`, such as Failed,Unhealthy", q.addPhases)
+	cmd.Flags().StringVar(&q.provider, "provider", "", "only proxies of the provider `NAME`")
+	cli.CompleteFlag(cmd, "phase", cli.Words(phases()...))
+	cli.CompleteFlag(cmd, "provider", c.completeProviders())
+	return cmd
+}
+
+func newGetProxy(c *connection) *cobra.Command {
+	var q proxyQuery
+	cmd := &cobra.Command{
+		Use:               "proxy NAME",
+		Short:             "Show one proxy with its conditions",
+		Example:           `  proxyfleet get proxy one`,
+		Args:              cli.Args,
+		ValidArgsFunction: c.completeProxies(&q.namespace),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			in, name, err := q.namespace.of(args[0])
+			if err != nil {
+				return err
+			}
+			if q.output != people || q.watch {
+				return q.run(cmd, c, q.one(in, name))
+			}
+			return c.call(func(fleet *client.Client) error {
+				p, err := fleet.GetProxy(cmd.Context(), in, name)
+				if err != nil {
+					return err
+				}
+				return printProxy(cmd.OutOrStdout(), p)
+			})
+		},
+	}
+	q.listFlags.add(cmd)
+	q.namespace.addFlag(cmd.Flags())
+	return cmd
+}
+
+func (q *proxyQuery) addPhases(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		phase, err := cli.OneOf(text, phases())
+		if err != nil {
+			return err
+		}
+		q.phases = append(q.phases, phase)
+	}
+	return nil
+}
+
+func (q *proxyQuery) excludes(p client.Proxy) bool {
+	return len(q.phases) > 0 && !slices.Contains(q.phases, p.Phase) || q.provider != "" && q.provider != cmp.Or(p.Provider, p.Mode)
+}
+
+func (q *proxyQuery) list(ctx context.Context, fleet *client.Client) (listing, error) {
+	list, err := fleet.ListProxiesWithWarnings(ctx, q.filter())
+	if err != nil {
+		return listing{}, err
+	}
+	empty := q.none("proxies")
+	if list.Count > 0 {
+		empty = "No proxies match --phase and --provider."
+	}
+	list.Proxies = append([]client.Proxy{}, slices.DeleteFunc(list.Proxies, q.excludes)...) // never null
+	list.Count = len(list.Proxies)
+	l := q.listing(list, list.Proxies...)
+	l.empty, l.warnings = empty, list.Warnings
+	return l, nil
+}
+
+// one returns a function that reads one proxy. Once the proxy has been found, its absence is a change and no error.
+func (q *proxyQuery) one(namespace, name string) func(context.Context, *client.Client) (listing, error) {
+	found := false
+	return func(ctx context.Context, fleet *client.Client) (listing, error) {
+		p, err := fleet.GetProxy(ctx, namespace, name)
+		if answer, ok := errors.AsType[*client.APIError](err); ok && found && answer.Code == "unknown_proxy" {
+			return q.listing(nil), nil
+		}
+		if err != nil {
+			return listing{}, err
+		}
+		found = true
+		return q.listing(p, p), nil
+	}
+}
+
+func (q *proxyQuery) listing(document any, proxies ...client.Proxy) listing {
+	l := listing{document: document}
+	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "REASON"})
+	counts := map[string]int{}
+	for _, p := range proxies {
+		counts[p.Phase]++
+		cells := []string{p.Namespace, p.Name, p.Phase, cmp.Or(p.Provider, p.Mode), address(p), latency(p),
+			fmt.Sprintf("%s/%d", openLeases(p), p.MaxLeases), cmp.Or(p.InstanceID, "-"), cmp.Or(formatAttributes(p.Attributes), "-"), why(p)}
+		l.items = append(l.items, item{
+			key: row(p.Namespace, p.Name), name: p.Namespace + "/" + p.Name, state: row(cells...), rows: [][]string{q.row(cells)},
+			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "no longer listed"}),
+		})
+	}
+	l.summary = fmt.Sprintf("%d proxies: %s", len(proxies), formatCounts(counts))
+	return l
+}
+
+// row returns those of all cells that the flags ask for.
+func (q *proxyQuery) row(cells []string) []string {
+	const instance, reason = 7, 9
+	if q.output != wide {
+		cells = slices.Concat(cells[:instance], cells[reason:])
+	}
+	return q.withNamespace(cells[0], cells[1:])
+}
+
+// openLeases formats the number of open leases, which only the leader has.
+func openLeases(p client.Proxy) string {
+	if p.ActiveLeases == nil {
+		return "-"
+	}
+	return strconv.Itoa(*p.ActiveLeases)
+}
+
+// printProxy prints all that is known of a proxy.
+func printProxy(w io.Writer, p client.Proxy) error {
+	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	line := func(name, value string) { fmt.Fprintln(table, row(name+":", value)) }
+	line("Name", p.Namespace+"/"+p.Name)
+	line("UID", p.UID)
+	line("Phase", p.Phase)
+	line("Mode", p.Mode)
+	line("Provider", providerOf(p))
+	line("Instance", cmp.Or(p.InstanceID, "-"))
+	line("Address", address(p))
+	line("Latency", latency(p))
+	line("Leases", fmt.Sprintf("%s of %d", openLeases(p), p.MaxLeases))
+	line("Attributes", cmp.Or(formatAttributes(p.Attributes), "-"))
+	fmt.Fprintln(table, "\nCONDITION\tSTATUS\tSINCE\tREASON")
+	for _, c := range p.Conditions {
+		fmt.Fprintln(table, row(c.Type, c.Status, stamp(c.LastTransitionTime), reason(c)))
+	}
+	return table.Flush()
+}
+
+// providerOf names the provider of the instance, and that of the spec if it differs.
+func providerOf(p client.Proxy) string {
+	if p.DeclaredProvider != "" {
+		return p.Provider + ", declared: " + p.DeclaredProvider
+	}
+	return cmp.Or(p.Provider, "-")
+}
+
+func address(p client.Proxy) string {
+	if p.Host == "" {
+		return "-"
+	}
+	return net.JoinHostPort(p.Host, strconv.Itoa(int(p.Port)))
+}
+
+func latency(p client.Proxy) string {
+	if p.LatencyMillis == 0 {
+		return "-"
+	}
+	return millis(p.LatencyMillis)
+}
+
+func millis(n int64) string { return (time.Duration(n) * time.Millisecond).String() }
+
+func formatAttributes(attributes map[string]string) string {
+	var all []string
+	for _, k := range slices.Sorted(maps.Keys(attributes)) {
+		all = append(all, k+"="+attributes[k])
+	}
+	return strings.Join(all, ",")
+}
+
+// why returns the condition that best explains a proxy's phase.
+func why(p client.Proxy) string {
+	for _, aspect := range []string{"Resolved", "Provisioned", "Healthy"} {
+		for _, c := range p.Conditions {
+			if c.Type == aspect && (c.Status != "True" || c.Message != "") {
+				return reason(c)
+			}
+		}
+	}
+	return ""
+}
+
+func reason(c client.Condition) string { return joined(c.Reason, c.Message) }

@@ -1,0 +1,184 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+)
+
+// listing is a result of get, in the forms that the output formats need.
+type listing struct {
+	document any // for JSON and YAML
+	header   []string
+	items    []item
+	summary  string // stands above a long table
+	empty    string // stands in for a table without rows
+	warnings []string
+}
+
+// item is one proxy, provider or lease.
+type item struct {
+	key   string // identifies and orders it
+	name  string // for -o name
+	state string // a watch prints the item again when this changes
+	rows  [][]string
+	gone  []string // the row that a watch prints when the item disappears
+}
+
+const (
+	// longList is the number of items above which a terminal shows a summary.
+	longList = 20
+	// watchInterval is the shortest pause between two requests of a watch.
+	watchInterval = 2 * time.Second
+)
+
+// listFlags are the flags that all forms of get share.
+type listFlags struct {
+	output format
+	watch  bool
+}
+
+func (f *listFlags) add(cmd *cobra.Command) {
+	f.output.addFlag(cmd, wide, asName)
+	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep running, and print what has changed every two seconds")
+}
+
+// run prints what read returns, once or until the command is interrupted.
+func (f *listFlags) run(cmd *cobra.Command, c *connection, read func(context.Context, *client.Client) (listing, error)) error {
+	p := listPrinter{output: f.output, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), table: table{screen: screenOf(cmd.OutOrStdout())}}
+	if f.output == wide {
+		p.table.width = 0
+	}
+	return c.call(func(fleet *client.Client) error {
+		first, err := read(cmd.Context(), fleet)
+		if err != nil {
+			return err
+		}
+		if err := p.print(first); err != nil || !f.watch {
+			return err
+		}
+		return p.watch(cmd.Context(), func() (listing, error) { return read(cmd.Context(), fleet) })
+	})
+}
+
+// listPrinter prints a listing, and then the differences of later ones.
+type listPrinter struct {
+	output         format
+	stdout, stderr io.Writer
+	table          table
+	printed        map[string]item // by key; nil before the first listing
+	warned         []string
+}
+
+// watch prints changes until ctx ends. It outlasts a restart of the server.
+func (p *listPrinter) watch(ctx context.Context, read func() (listing, error)) error {
+	for pause, failing := watchInterval, false; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+		start := time.Now()
+		l, err := read()
+		switch {
+		case err == nil:
+			pause = min(max(watchInterval, 4*time.Since(start)), time.Minute) // spares the server of a large fleet
+			if err := p.print(l); err != nil {
+				return err
+			}
+		case !failing && ctx.Err() == nil:
+			cli.PrintError(p.stderr, fmt.Errorf("retrying: %w", err))
+		}
+		failing = err != nil
+	}
+}
+
+func (p *listPrinter) print(l listing) error {
+	p.warn(l.warnings)
+	first := p.printed == nil
+	changed := p.changes(l.items)
+	switch {
+	case !first && len(changed) == 0:
+		return nil
+	case p.output.isDocument():
+		if !first && p.output == asYAML {
+			fmt.Fprintln(p.stdout, "---")
+		}
+		return p.output.print(p.stdout, l.document)
+	case len(changed) == 0:
+		fmt.Fprintln(p.stderr, cli.Printable(l.empty))
+		return nil
+	case p.output == asName:
+		return p.printNames(changed)
+	}
+	return p.printRows(l, changed)
+}
+
+// warn prints the warnings that the last listing did not have.
+func (p *listPrinter) warn(warnings []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(p.warned, warning) {
+			fmt.Fprintln(p.stderr, "warning:", cli.Printable(warning))
+		}
+	}
+	p.warned = warnings
+}
+
+// changes returns the items that are new, changed or gone since the last call, in natural order.
+func (p *listPrinter) changes(items []item) []item {
+	var changed []item
+	before := p.printed
+	p.printed = make(map[string]item, len(items))
+	for _, it := range items {
+		if old, ok := before[it.key]; !ok || old.state != it.state {
+			changed = append(changed, it)
+		}
+		p.printed[it.key] = it
+		delete(before, it.key)
+	}
+	for _, it := range before {
+		it.rows = [][]string{it.gone}
+		changed = append(changed, it)
+	}
+	slices.SortFunc(changed, func(a, b item) int { return compareNatural(a.key, b.key) })
+	return changed
+}
+
+func (p *listPrinter) printNames(items []item) error {
+	for _, it := range items {
+		if _, err := fmt.Fprintln(p.stdout, cli.Printable(it.name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *listPrinter) printRows(l listing, items []item) error {
+	if p.table.terminal && len(items) > longList { // scripts expect the header in the first line
+		fmt.Fprintf(p.stdout, "%s\n\n", cli.Printable(l.summary))
+	}
+	var rows [][]string
+	for _, it := range items {
+		rows = append(rows, it.rows...)
+	}
+	p.table.header = l.header
+	return p.table.print(p.stdout, rows)
+}
+
+// formatCounts returns a text such as "2 Failed, 40 Ready".
+func formatCounts(counts map[string]int) string {
+	var parts []string
+	for _, word := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[word], word))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,55 @@
+package remote
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proxyfleet/fleet/discovery/client"
+)
+
+func TestTableAtATerminal(t *testing.T) {
+	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer terminal.Close()
+	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 24}); err != nil {
+		t.Fatal(err)
+	}
+	name, message := strings.Repeat("n", 30), strings.Repeat("ü", 200)
+	var proxies []client.Proxy
+	for i := range 30 {
+		proxies = append(proxies, client.Proxy{Name: fmt.Sprint(name, i), Phase: "Failed", Conditions: []client.Condition{{Type: "Healthy", Message: message}}})
+	}
+	printed := func(s screen) string {
+		var out strings.Builder
+		p := listPrinter{stdout: &out, table: table{screen: s}}
+		if err := p.print(new(proxyQuery).listing(nil, proxies...)); err != nil {
+			t.Fatal(err)
+		}
+		return out.String()
+	}
+	t.Setenv("TERM", "xterm")
+	t.Setenv("NO_COLOR", "")
+	if got := printed(screenOf(terminal)); !strings.Contains(got, red+"Failed"+reset) {
+		t.Errorf("no colours:\n%s", got)
+	}
+	if got := printed(screenOf(&strings.Builder{})); !strings.HasPrefix(got, "NAME") || !strings.Contains(got, message) || strings.Contains(got, red) {
+		t.Errorf("a pipe gets:\n%s", got)
+	}
+	t.Setenv("NO_COLOR", "1")
+	got := printed(screenOf(terminal))
+	if strings.Contains(got, red) || !strings.Contains(got, "30 Failed\n\nNAME") || !strings.Contains(got, name+"29") {
+		t.Errorf("want a summary, whole names and no colours:\n%s", got)
+	}
+	for line := range strings.SplitSeq(got, "\n") {
+		if utf8.RuneCountInString(line) > 100 {
+			t.Fatalf("too wide: %q", line)
+		}
+	}
+}
