@@ -14,8 +14,8 @@ type Config struct {
 	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes such as
 	// "127.0.0.16/28", of which every address is used. Required.
 	Addresses []string `json:"addresses"`
-	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. Defaults
-	// to the host's choice.
+	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. A loopback
+	// address applies only to loopback destinations. Defaults to the host's choice.
 	SourceAddresses []string `json:"sourceAddresses,omitempty"`
 	// AllowNonLoopback lets Addresses be ones that other hosts can reach. Each proxy then needs credentials. Defaults to
 	// false.

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/forward"
@@ -101,27 +100,4 @@ func refuse(w http.ResponseWriter, err error) {
 		text = fmt.Sprintf("%s: %v", text, err)
 	}
 	http.Error(w, text, status)
-}
-
-// dialer connects to destinations.
-type dialer struct {
-	guard  guard
-	source netip.Addr
-	conns  *conns
-}
-
-func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	nd := net.Dialer{Timeout: dialTimeout, ControlContext: d.guard.control}
-	if d.source.IsValid() {
-		nd.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.source, 0))
-		network = map[bool]string{true: "tcp4", false: "tcp6"}[d.source.Is4()]
-	}
-	raw, err := nd.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	if c := d.conns.add(raw, false); c != nil {
-		return c, nil
-	}
-	return nil, net.ErrClosed
 }
