@@ -34,11 +34,12 @@ image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 	$(BUILDER) build --platform linux/$(ARCH) --tag $(IMAGE) .
 
 .PHONY: quickstart
-quickstart: build ## Run a fleet of three local proxies, and a target to crawl, in the foreground.
-	$(GOBUILD) -o bin/quickstart-target ./examples/quickstart/target
-	mkdir -p -m 700 examples/quickstart/state
-	bin/quickstart-target -ca-file examples/quickstart/state/target-ca.pem \
-		bin/proxyfleet run -f examples/quickstart/fleet.yaml --state examples/quickstart/state/fleet.db
+quickstart: ## Run a fleet of three local proxies, and a site to crawl, in the foreground.
+	@echo 'Building bin/proxyfleet with only the provider local; "make build" adds the others and Kubernetes.'
+	@echo 'The first build takes about a minute, and lists the packages that it compiles.'
+	@$(GOBUILD) -v -o bin/proxyfleet ./examples/quickstart
+	@$(GOBUILD) -o bin/quickstart-target ./examples/quickstart/target
+	@examples/quickstart/run.sh
 
 .PHONY: deps
 deps: ## Install what the tests need besides Go (Debian, as root).

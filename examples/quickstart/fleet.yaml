@@ -14,6 +14,7 @@ providers:
   type: local
   config:
     # One proxy per address. Its requests leave from there too, so that the target can tell the proxies apart.
+    # Sites on other hosts see the address of this machine.
     addresses: [127.0.0.21-127.0.0.29]
     sourceAddresses: [127.0.0.21-127.0.0.29]
     # Proxies relay to no loopback address, unless they are told to: here the target is on one. The ports keep them from the API
