@@ -44,8 +44,9 @@ type attribute struct{ key, value string }
 
 // group holds the proxies with an attribute, and lanes whose selectors ask for it. Each lane is in exactly one group.
 type group struct {
-	members map[*member]struct{}
-	lanes   map[*lane]struct{}
+	members  map[*member]struct{}
+	lanes    map[*lane]struct{}
+	interned map[string]string // the attributes of a recent member
 }
 
 func newIndex() index {
@@ -116,6 +117,17 @@ func (x *index) narrowest(selector map[string]string) (rarest attribute) {
 		}
 	}
 	return rarest
+}
+
+// intern returns a copy of attributes that must not be modified. Many proxies have equal ones, so it tries that of another proxy.
+func (x *index) intern(attributes map[string]string) map[string]string {
+	if g := x.groups[x.narrowest(attributes)]; g != nil && len(attributes) > 0 {
+		if !maps.Equal(g.interned, attributes) {
+			g.interned = maps.Clone(attributes)
+		}
+		return g.interned
+	}
+	return maps.Clone(attributes)
 }
 
 // having returns how many proxies have an attribute.

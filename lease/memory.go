@@ -92,7 +92,7 @@ func (m *Memory) Set(c Candidate) {
 	}
 	moves := !p.known || !maps.Equal(p.candidate.Attributes, c.Attributes)
 	if moves {
-		c.Attributes = maps.Clone(c.Attributes)
+		c.Attributes = m.index.intern(c.Attributes)
 	} else {
 		c.Attributes = p.candidate.Attributes
 	}

@@ -122,7 +122,7 @@ func tally(all []*proxy.Proxy) (phases map[proxy.Phase]int, leasable int) {
 		}
 		phases[phase]++
 		if phase == proxy.Ready && !p.Deleting {
-			leasable += int(p.Spec.Canonical().MaxLeases)
+			leasable += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
 		}
 	}
 	return phases, leasable

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 )
 
 // Record is a proxy with the fields that only its store uses.
@@ -60,20 +59,4 @@ func (r *Record) redeclared(d Declaration) *Record {
 // declaresSame reports whether two states of a record have the same spec and annotations.
 func (r *Record) declaresSame(o *Record) bool {
 	return r.Generation == o.Generation && maps.Equal(r.Declared, o.Declared) && maps.Equal(r.Annotations, o.Annotations)
-}
-
-// shareWith replaces parts of r by equal parts of other. Records that are written in a row tend to be alike, and these parts are
-// more than half of their memory.
-func (r *Record) shareWith(other *Record) {
-	share := func(m *map[string]string, with map[string]string) {
-		if len(with) > 0 && maps.Equal(*m, with) {
-			*m = with
-		}
-	}
-	share(&r.Annotations, other.Annotations)
-	share(&r.Declared, r.Annotations)
-	share(&r.Spec.Attributes, other.Spec.Attributes)
-	if with := other.Status.Conditions; len(with) > 0 && slices.Equal(r.Status.Conditions, with) {
-		r.Status.Conditions = with
-	}
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"hash/maphash"
 	"maps"
 	"slices"
 )
@@ -12,23 +13,21 @@ type table struct {
 	// refs holds the records that refer to each Secret, except the one with the name of the Secret: a list of proxies has
 	// such a Secret for each line.
 	refs   map[Key]map[Key]bool
-	latest *Record // the argument of the last set
+	sharer sharer
 
 	sorted []*Proxy // by key; nil after a key was added or removed
 	lent   bool     // a reader has sorted, so a change needs a copy
 }
 
 func newTable() table {
-	return table{records: map[Key]*Record{}, refs: map[Key]map[Key]bool{}}
+	return table{records: map[Key]*Record{}, refs: map[Key]map[Key]bool{}, sharer: sharer{seed: maphash.MakeSeed()}}
 }
 
 // set adds or replaces a record, and takes ownership of it.
 func (t *table) set(r *Record) {
-	if t.latest != nil {
-		r.shareWith(t.latest)
-	}
+	t.sharer.share(r)
 	t.removeRefs(r.Key)
-	t.records[r.Key], t.latest = r, r
+	t.records[r.Key] = r
 	t.addRefs(r)
 
 	i, found := slices.BinarySearchFunc(t.sorted, r.Key, func(p *Proxy, k Key) int { return p.Key.Compare(k) })

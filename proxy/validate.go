@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func Validate(s Spec) error {
 
 // ValidateUpdate checks that a valid spec may become another. Its error has a [FieldError] and [ErrImmutable] in its tree.
 func ValidateUpdate(old, updated Spec) error {
-	was, is := old.Canonical().Mode, updated.Canonical().Mode
+	was, is := cmp.Or(old.Mode, Managed), cmp.Or(updated.Mode, Managed)
 	if was == is {
 		return nil
 	}
