@@ -111,6 +111,7 @@ func (a *Applier) Apply(ctx context.Context, set *Set) error {
 	} else {
 		p.changedSecrets = a.cfg.Secrets.changes(set.Secrets)
 	}
+	p.dropUnchanged()
 	a.logWarnings(set)
 	a.applied = &Set{Configuration: set.Configuration, lists: set.lists}
 	a.pending, a.decided, a.refusal = p, set.version, nil

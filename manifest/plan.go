@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -34,6 +35,7 @@ type record struct {
 	generation  int64
 	annotations map[string]string
 	refusal     error // of the edit that the set makes
+	unchanged   bool
 }
 
 // refusedError is the reason why a set must not be applied. A retry does not help.
@@ -90,6 +92,8 @@ func newRecord(p *proxy.Proxy, set *Set) record {
 		r.annotations, r.refusal = p.Annotations, proxy.ValidateUpdate(p.Spec, d.Spec)
 		if maps.Equal(p.Annotations, d.Annotations) {
 			r.annotations = d.Annotations // saves a map for each proxy
+			// Get does not show which annotations were declared, but those of a listed proxy are always the same.
+			r.unchanged = r.group == listedGroup && len(d.Annotations) == 1 && reflect.DeepEqual(p.Spec, d.Spec.Canonical())
 		}
 	}
 	return r
@@ -104,6 +108,14 @@ func (p *plan) checkUpdates() error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// dropUnchanged removes the writes that are known to change nothing.
+func (p *plan) dropUnchanged() {
+	p.put = slices.DeleteFunc(p.put, func(k proxy.Key) bool {
+		_, own := slices.BinarySearchFunc(p.before.declared, k, proxy.Key.Compare)
+		return own && p.before.records[k].unchanged && !p.usesChangedSecret(k)
+	})
 }
 
 // execute tries each remaining write until ctx ends, and returns the failures. A proxy whose name is still being deleted
@@ -158,15 +170,18 @@ func withoutKey(k proxy.Key, err error) error {
 // count counts a declared proxy as created or changed. A change of one of its Secrets is a change of the proxy.
 func (p *plan) count(after *proxy.Proxy) {
 	before, existed := p.before.records[after.Key]
-	secretChanged := slices.ContainsFunc(usesOf(after.Spec), func(u use) bool {
-		return p.changedSecrets[proxy.Key{Namespace: after.Namespace, Name: u.secret}]
-	})
 	switch {
 	case !existed:
 		p.created.Add(1)
-	case secretChanged || before.generation != after.Generation || !maps.Equal(before.annotations, after.Annotations):
+	case p.usesChangedSecret(after.Key) || before.generation != after.Generation || !maps.Equal(before.annotations, after.Annotations):
 		p.changed.Add(1)
 	}
+}
+
+func (p *plan) usesChangedSecret(k proxy.Key) bool {
+	return slices.ContainsFunc(usesOf(p.set.Proxies[k].Spec), func(u use) bool {
+		return p.changedSecrets[proxy.Key{Namespace: k.Namespace, Name: u.secret}]
+	})
 }
 
 func (p *plan) remaining() int { return len(p.put) + len(p.remove) }
