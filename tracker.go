@@ -79,16 +79,16 @@ func (t *tracker) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.queued, k) // a snapshot from during the pass may predate its writes
-	if s.Err == nil && ctx.Err() == nil && withdrawn(s.Record.Status, out.Record.Status) {
-		t.read(ctx, k) // stop leases now: the watch may be far behind
+	if s.Err == nil && ctx.Err() == nil && affectsFeed(s.Record.Status, out.Record.Status) {
+		t.read(ctx, k) // the watch may be far behind
 	}
 	return out
 }
 
-// withdrawn reports whether an address that could be leased is no longer valid.
-func withdrawn(before, after proxy.Status) bool {
+// affectsFeed reports whether a new status begins or ends probes or leases.
+func affectsFeed(before, after proxy.Status) bool {
 	a, b := before.Instance, after.Instance
-	return before.Phase == proxy.Ready && (after.Phase != proxy.Ready || a.Incarnation != b.Incarnation || a.Host != b.Host || a.Port != b.Port)
+	return before.Phase != after.Phase || a.Incarnation != b.Incarnation || a.Host != b.Host || a.Port != b.Port
 }
 
 // take returns the snapshot of the event that caused a pass. For a pass that a timer caused, it reads one.

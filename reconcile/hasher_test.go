@@ -259,3 +259,15 @@ func FuzzHash(f *testing.F) {
 		}
 	})
 }
+
+func TestIncarnationOfAListedProxy(t *testing.T) {
+	h, in := NewHasher("test"), proxy.Inputs{Username: secret.New("user")}
+	p := &proxy.Proxy{UID: "uid-1", Spec: proxy.Spec{Endpoint: &proxy.Endpoint{Host: "192.0.2.7"}}}
+	if h.Incarnation(p, in) != h.Endpoint(p.UID, *p.Spec.Endpoint, in.Username) {
+		t.Error("the user of a document does not count")
+	}
+	p.Annotations = map[string]string{proxy.ListedAnnotation: "true"}
+	if h.Incarnation(p, in) != h.Incarnation(p, proxy.Inputs{}) {
+		t.Error("the user of a listed proxy is hashed")
+	}
+}
