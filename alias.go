@@ -11,9 +11,9 @@ type (
 	Proxy = proxy.Proxy
 	// Key names a proxy; see [proxy.Key].
 	Key = proxy.Key
-	// Spec is what a proxy is declared to be; see [proxy.Spec].
+	// Spec is the desired state of a proxy; see [proxy.Spec].
 	Spec = proxy.Spec
-	// Status is what the fleet knows of a proxy; see [proxy.Status].
+	// Status is the observed state of a proxy; see [proxy.Status].
 	Status = proxy.Status
 )
 

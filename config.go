@@ -29,12 +29,12 @@ type Config struct {
 	Providers map[string]provider.Provider
 	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
 	MaxInstances map[string]int
-	// HealthCheck is used for what a spec leaves out. Its fields default to those that [proxy.HealthCheck] names.
+	// HealthCheck supplies the fields that a spec omits. Its fields default to those that [proxy.HealthCheck] names.
 	HealthCheck proxy.HealthCheck
 	// Health configures the probing engine. Its Prober defaults to [health.HTTPProber], its Logger and TracerProvider to
 	// those of the fleet.
 	Health health.Config
-	// Lease configures the lease store. Its Failed is called beside the fleet's own.
+	// Lease configures the lease store. Its Failed is called in addition to the fleet's own.
 	Lease lease.Config
 	// ExternalWorkers is how many passes over External proxies run at once. They wait only for the store, so hundreds suit one whose
 	// concurrent writes share a commit, such as the state file. Defaults to 3.
@@ -45,7 +45,7 @@ type Config struct {
 	Recorder Recorder
 	// Logger gets one line for each event that an operator would act on. Defaults to none.
 	Logger *slog.Logger
-	// TracerProvider makes the spans. Defaults to one that makes none.
+	// TracerProvider makes the spans. Defaults to no tracing.
 	TracerProvider trace.TracerProvider
 }
 

@@ -1,8 +1,8 @@
 // Package fleet keeps a fleet of forward proxies for web crawlers.
 //
-// A program declares proxies in a [proxy.Store]; the [Fleet] makes them exist through providers, probes each through itself,
-// and hands the healthy ones to crawlers as leases. The state machine is package reconcile. This package schedules its passes
-// (queue.go) and passes each change of a record (tracker.go) to the health engine and the lease store (feed.go).
+// A program declares proxies in a [proxy.Store]; the [Fleet] creates their instances through providers, probes each through
+// itself, and hands the healthy ones to crawlers as leases. The state machine is package reconcile. This package schedules its
+// passes (queue.go) and passes each change of a record (tracker.go) to the health engine and the lease store (feed.go).
 //
 // [New] takes one [Config], and [Fleet.Run] runs everything until its context ends:
 //

@@ -20,7 +20,7 @@ import (
 
 // A fleet of proxies that exist already: they are declared, probed and leased.
 func Example() {
-	// A proxy that answers for every site itself; yours has an address of its own.
+	// This stand-in proxy answers every request itself.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	defer server.Close()
 	address := netip.MustParseAddrPort(server.Listener.Addr().String())
@@ -77,7 +77,7 @@ func acquire(ctx context.Context, leases lease.Store, r lease.Request) (lease.Le
 	}
 }
 
-// Store, provider, prober and policy are contracts: a fleet takes any that fulfil them.
+// A fleet accepts any implementation of store, provider, prober and policy.
 func Example_contracts() {
 	store := audited{proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), make(chan fleet.Status, 100)}
 	f, err := fleet.New(fleet.Config{
@@ -125,7 +125,7 @@ func Example_contracts() {
 	// <nil>
 }
 
-// audited is a store that shows each status that is written to another store.
+// audited wraps a store and prints each status that is written.
 type audited struct {
 	*proxy.Memory
 	written chan fleet.Status
@@ -139,14 +139,14 @@ func (a audited) UpdateStatus(ctx context.Context, p *fleet.Proxy) (*fleet.Proxy
 	return p, err
 }
 
-// fullestFirst is a policy that uses one proxy up before it touches the next.
+// fullestFirst is a policy that fills one proxy before it uses the next.
 type fullestFirst struct{}
 
 func (fullestFirst) Rank(s lease.Standing) lease.Rank {
 	return lease.Rank{A: uint64(s.MaxLeases - s.Active)}
 }
 
-// ping is a prober that believes whatever has an address.
+// ping is a prober for which every proxy with an address is healthy.
 func ping(_ context.Context, t health.Target) health.Result {
 	if t.Host == "" {
 		return health.Result{Party: health.PartyConfig, Message: "there is no address"}
@@ -154,7 +154,7 @@ func ping(_ context.Context, t health.Target) health.Result {
 	return health.Result{OK: true, Latency: 5 * time.Millisecond}
 }
 
-// rack is a provider of machines that stand in a rack: to make an instance is to take the next one that is free.
+// rack is a provider with a fixed set of machines. Create takes the next free one.
 type rack struct {
 	mu        sync.Mutex
 	hosts     []string // that are free
@@ -231,7 +231,7 @@ func (r *rack) List(ctx context.Context) (all []provider.Instance, err error) {
 	return all, nil
 }
 
-// A configuration's error names everything that is wrong with it.
+// The error of a configuration lists all its problems.
 func ExampleNew() {
 	_, err := fleet.New(fleet.Config{Fleet: "Crawl", MaxInstances: map[string]int{"rack": 10}})
 	for line := range strings.Lines(err.Error()) {
@@ -243,7 +243,7 @@ func ExampleNew() {
 	// MaxInstances["rack"]: must be a positive number for a configured provider
 }
 
-// An explanation says why a proxy is as it is: here nothing can be made, for its provider is a slip of the pen.
+// An explanation shows why a proxy is in its phase. Here the name of its provider is misspelled.
 func ExampleFleet_Explain() {
 	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
 	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: map[string]provider.Provider{"rack": &rack{}}})

@@ -136,8 +136,8 @@ func (f *Fleet) startQueue() *queue {
 	return q
 }
 
-// Queued returns how many proxies wait for a pass, by provider; "" stands for those of none. It is cheap, and empty until
-// Run runs.
+// Queued returns how many proxies wait for a pass, by provider; the key "" counts proxies without a provider. It is cheap, and
+// empty until Run starts.
 func (f *Fleet) Queued() map[string]int {
 	q := f.queue.Load()
 	if q == nil {
