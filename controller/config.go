@@ -18,15 +18,15 @@ const FleetAnnotation = "crawl.example.com/fleet"
 
 // Config configures a [Store].
 type Config struct {
-	// REST is how the API server is reached. Without QPS there, at most 500 requests are sent per second, and 1000 at once:
-	// what client-go does by itself would take half an hour to write down 10,000 proxies. Required.
+	// REST configures the connection to the API server. If its QPS is zero, the limit is 500 requests per second with a burst of
+	// 1000, because client-go's default would take half an hour to write 10,000 proxies. Required.
 	REST *rest.Config
-	// Namespace is the only one whose proxies and Secrets are visible. Defaults to all.
+	// Namespace restricts the store to the proxies and Secrets of one namespace. Defaults to all.
 	Namespace string
-	// Fleet is the identity of the fleet that the proxies are for. Those that another one keeps, as their annotation
-	// [FleetAnnotation] says, are hidden from this one. Defaults to none: all proxies are visible.
+	// Fleet is the identity of the fleet. The store hides proxies whose [FleetAnnotation] names another fleet. Defaults to none:
+	// all proxies are visible.
 	Fleet string
-	// Timeout bounds each request, except for watches: those the API server ends, and a connection that died is found out.
+	// Timeout bounds each request except watches, which last until the API server ends them or the connection is found dead.
 	// Defaults to 30s.
 	Timeout time.Duration
 	// Logger gets a line when requests begin to fail, and when they succeed again. Defaults to none.

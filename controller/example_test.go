@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/controller"
 )
 
-// A replica shows the proxies of a cluster, and says so for as long as it leads.
+// A replica reads the proxies of a cluster, and reports when it leads.
 func Example() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
