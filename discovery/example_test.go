@@ -14,7 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// A program of one's own serves the API over stores in memory. A crawler then leases a proxy with plain HTTP and JSON.
+// A program serves the API over stores in memory. A crawler then leases a proxy with plain HTTP and JSON.
 func ExampleNew() {
 	leases, err := lease.NewMemory(lease.Config{})
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 	maxSwept = 10_000
 )
 
-// ErrUnknownProvider says that no provider of a name is configured.
+// ErrUnknownProvider means that no provider of that name is configured.
 var ErrUnknownProvider = errors.New("no such provider")
 
 // Sweeper deletes orphans: instances of this fleet without a record. The deletion limit stops all deletions at a provider with
@@ -46,7 +46,7 @@ type SweepPlan struct {
 	Providers []ProviderSweep
 }
 
-// ProviderSweep is the part of one provider.
+// ProviderSweep is the part of a plan that concerns one provider.
 type ProviderSweep struct {
 	// Provider is its name.
 	Provider string
@@ -77,15 +77,15 @@ const (
 
 // InstanceSweep is the verdict on one instance.
 type InstanceSweep struct {
-	// ID is the provider's, and Incarnation the backend's for this very instance.
+	// ID is the provider's ID of the instance, and Incarnation the backend's.
 	ID, Incarnation string
-	// UID is that of the proxy that it was made for.
+	// UID identifies the proxy for which the instance was created.
 	UID string
 	// Proxy is the namespace/name of the record that has this UID. Empty if none has.
 	Proxy string
-	// Created is when it was made. Zero if that is not known.
+	// Created is the creation time, or zero if unknown.
 	Created time.Time
-	// Action is what happens to it, and Reason the stable word for why.
+	// Action is what happens to the instance, and Reason is a stable word that explains it.
 	Action SweepAction
 	Reason string
 	// Err is why a deletion failed. Its text is shown.

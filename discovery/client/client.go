@@ -18,13 +18,12 @@ import (
 
 // Config configures a [Client].
 type Config struct {
-	// BaseURL is where the API is, such as http://127.0.0.1:8090. It may have a path, below which the API then is.
-	// Required.
+	// BaseURL is the URL of the API, such as http://127.0.0.1:8090. It may include a path prefix. Required.
 	BaseURL string
 	// Token authenticates the client. Defaults to none.
 	Token secret.Text
-	// HTTPClient sends the requests. Defaults to one of its own. Redirects are not followed, as the API has none, unless its
-	// CheckRedirect says otherwise. A Timeout that it has applies beside those of the client.
+	// HTTPClient sends the requests. Defaults to a new client. Redirects are not followed, as the API has none, unless its
+	// CheckRedirect says otherwise. Its Timeout applies in addition to the deadlines of [Client].
 	//
 	// Without a Transport, requests to an http:// server ignore the proxy variables of the environment: these often name a
 	// leased proxy, which could read the token. Set Transport to [http.DefaultTransport] to use them.

@@ -13,7 +13,7 @@ type (
 	Explanation = wire.Explanation
 	// Instance is an instance as it was recorded.
 	Instance = wire.Instance
-	// Observed is what a provider says of an instance.
+	// Observed is an instance as its provider reports it.
 	Observed = wire.Observed
 	// Probe is the result of one probe.
 	Probe = wire.Probe

@@ -7,16 +7,16 @@ import (
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
-// ProviderList is all providers of the fleet, by name.
+// ProviderList holds all providers of the fleet, sorted by name.
 type ProviderList = wire.ProviderList
 
-// Provider is what the last check of a provider found.
+// Provider is the result of a provider's latest check.
 type Provider = wire.Provider
 
-// Target is one place that a provider works with.
+// Target is a part of a provider's backend, such as a host.
 type Target = wire.Target
 
-// ListProviders returns what the checks of each provider found the last time.
+// ListProviders returns the result of each provider's latest check.
 func (c *Client) ListProviders(ctx context.Context) (ProviderList, error) {
 	var list ProviderList
 	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/providers", into: &list})

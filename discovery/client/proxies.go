@@ -28,11 +28,11 @@ type ProxyList = wire.ProxyList
 // Condition is one aspect of a [Proxy].
 type Condition = wire.Condition
 
-// Filter says which proxies to list. The zero value is all of them.
+// Filter selects proxies. The zero value selects all.
 type Filter struct {
-	// Namespace is where they are. Defaults to all namespaces.
+	// Namespace selects one namespace. Defaults to all namespaces.
 	Namespace string
-	// Attributes are those that a proxy must have, each with that very value.
+	// Attributes are those that a proxy must have, each with exactly that value.
 	Attributes map[string]string
 	// Healthy is true for those that can be leased and false for the others. Defaults to both.
 	Healthy *bool
@@ -52,7 +52,7 @@ func (f Filter) query() url.Values {
 	return q
 }
 
-// ListProxies returns the proxies that match, ordered by namespace and name, asking for as many pages as there are.
+// ListProxies returns the matching proxies of all pages, ordered by namespace and name.
 func (c *Client) ListProxies(ctx context.Context, f Filter) ([]Proxy, error) {
 	list, err := c.ListProxiesWithWarnings(ctx, f)
 	return list.Proxies, err
@@ -87,7 +87,7 @@ func (c *Client) SkipCleanup(ctx context.Context, namespace, name string) (Proxy
 	return c.proxy(ctx, http.MethodPost, namespace, name, "/skip-cleanup")
 }
 
-// Retry asks for an attempt at a proxy at once, whatever failed before.
+// Retry requests an immediate attempt to create a proxy's instance, regardless of backoff.
 func (c *Client) Retry(ctx context.Context, namespace, name string) (Proxy, error) {
 	return c.proxy(ctx, http.MethodPost, namespace, name, "/retry")
 }
@@ -109,8 +109,8 @@ func proxyPath(namespace, name string) (string, error) {
 	return "/v1/proxies/" + segment(namespace) + "/" + segment(name), nil
 }
 
-// Backup writes a consistent copy of the fleet's state to w. It is asked for once, and takes at most an hour. After an
-// error, what was written is of no use.
+// Backup writes a consistent copy of the fleet's state to w. It is not retried, and takes at most an hour. After an error,
+// discard the output.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()

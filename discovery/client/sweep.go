@@ -15,7 +15,7 @@ const sweepTime = 6 * time.Minute
 type (
 	// SweepPlan is what a sweep would do, or did.
 	SweepPlan = wire.SweepPlan
-	// ProviderSweep is the part of one provider.
+	// ProviderSweep is the part of a plan that concerns one provider.
 	ProviderSweep = wire.ProviderSweep
 	// InstanceSweep is the verdict on one instance.
 	InstanceSweep = wire.InstanceSweep
@@ -37,8 +37,8 @@ func (c *Client) PlanSweep(ctx context.Context) (SweepPlan, error) {
 	return plan, err
 }
 
-// Sweep deletes the orphans, and returns what it did with each. It may take minutes, and stops when
-// ctx ends; what was deleted by then is in the log of the fleet.
+// Sweep deletes the orphans, and returns what it did with each. It may take minutes, and stops when ctx ends; the server's log
+// lists the deletions until then.
 func (c *Client) Sweep(ctx context.Context) (SweepPlan, error) {
 	var plan SweepPlan
 	err := c.do(ctx, call{method: http.MethodPost, path: "/v1/gc/sweep", into: &plan, wait: sweepTime, once: true})
