@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/internal/crawltest"
 )
 
-// asProgram lets the binary of the test be the program.
+// asProgram makes the test binary run main.
 const asProgram = "CRAWLER_AS_PROGRAM"
 
 func TestMain(m *testing.M) {

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Fetches a page through a leased proxy with curl and jq, and through another one if that is of no use.
+# Fetches a page through a leased proxy with curl and jq, and through another one if that fails.
 #
 #   crawl.sh URL TARGET
 #

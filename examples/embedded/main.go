@@ -1,5 +1,5 @@
-// Command embedded fetches pages through proxies that it knows itself: the lease store is in the process, and there is no
-// fleet and no API.
+// Command embedded fetches pages through a fixed list of proxies: the lease store is in the process, and there is no fleet and no
+// API.
 //
 //	embedded -proxies URL,URL,… PAGE…
 //

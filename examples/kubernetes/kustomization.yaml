@@ -1,5 +1,5 @@
-# An installation of one's own: the shipped one, with an image that the cluster can pull, a configuration, and the rights for
-# proxies that are pods.
+# A customised installation: the shipped one, with an image that the cluster can pull, a configuration, and the rights for the
+# provider pod.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-# A proxy that exists already, and one that the fleet makes: a pod. Both want a password.
+# An External proxy and a Managed one that runs as a pod. Both require a password.
 apiVersion: v1
 kind: Secret
 metadata:

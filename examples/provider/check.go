@@ -13,8 +13,8 @@ import (
 
 var _ provider.Checker = (*Provider)(nil)
 
-// Check asks each zone for the first page of our instances: what List needs, and no more. The zones are the targets, for one
-// can fail while the others work, and they are asked at once, so that one that hangs leaves the others their time.
+// Check requests the first page of our instances from each zone, which needs the same permissions as List. Each zone is a target
+// because zones fail independently. The requests run concurrently, so a zone that hangs does not delay the others.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	verdicts := make([]provider.TargetStatus, len(p.Zones))
 	var group sync.WaitGroup

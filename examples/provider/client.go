@@ -87,7 +87,7 @@ func (o operation) failure(notFound error) error {
 	return &provider.Error{Op: "get", Class: class, CreateFailed: true, Err: fmt.Errorf("the create came to nothing: %q", o.Error)}
 }
 
-// one makes a call that is answered by an instance. A 200 without one is of some other server.
+// one makes a call that returns an instance. A 200 without an instance comes from some other server.
 func (p *Provider) one(ctx context.Context, op, method, path string, in any) (instance, error) {
 	var i instance
 	if err := p.call(ctx, op, method, path, "", in, &i); err != nil {
@@ -99,7 +99,7 @@ func (p *Provider) one(ctx context.Context, op, method, path string, in any) (in
 	return i, nil
 }
 
-// call sends one request and reads the answer into out. The match, if there is one, is the only instance that it may hit.
+// call sends one request and reads the answer into out. A non-empty match restricts the request to that incarnation.
 func (p *Provider) call(ctx context.Context, op, method, path, match string, in, out any) error {
 	var body io.Reader
 	if in != nil {
@@ -145,8 +145,8 @@ func transportError(ctx context.Context, op string, err error) error {
 	return &provider.Error{Op: op, Class: provider.ErrTransient, Err: err}
 }
 
-// refusal is an answer that says no. It has the code and not the message: servers repeat requests in their messages, and
-// a request may hold a password.
+// refusal is an error response. It has the code and not the message: servers repeat requests in their messages, and a request may
+// hold a password.
 type refusal struct {
 	status int
 	code   string

@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// The documents of the tutorial are understood by all who read them, down to the provider.
+// The tutorial's documents are valid, including the provider's settings.
 func TestTutorialDocuments(t *testing.T) {
 	set, err := manifest.Load(manifest.Sources{Files: []string{"fleet.yaml"}})
 	if err != nil {

@@ -55,8 +55,7 @@ func New(env provider.Environment, config json.RawMessage) (provider.Provider, e
 	return p, nil
 }
 
-// Delays are short, for the cloud is on this machine. Settle is Call, plus the cloud's lag, plus a margin for the
-// network.
+// Delays are short because the cloud is on this machine. Settle is Call, plus the cloud's lag, plus a margin for the network.
 func (p *Provider) Delays() provider.Delays {
 	return provider.Delays{Call: 2 * time.Second, Settle: 5 * time.Second}
 }

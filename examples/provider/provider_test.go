@@ -89,7 +89,7 @@ func request(zone string) provider.Request {
 	}
 }
 
-// inject says how this cloud does what the suite asks for.
+// inject translates a fault of the suite for this cloud.
 func inject(t testing.TB, c *cloud.Cloud, f providertest.Fault) bool {
 	t.Helper()
 	faults := map[providertest.Fault]cloud.Fault{
@@ -187,7 +187,7 @@ func TestPlanNeedsNoZoneWhereThereIsOne(t *testing.T) {
 	}
 }
 
-// known is what an instance would be called whose proxy has the UID u.
+// known is the name of the instance of the proxy with UID u.
 var known = provider.Ref{ID: "zones/a/instances/proxy-x", UID: "u"}
 
 func TestAPlaceThatIsNoLongerConfigured(t *testing.T) {
@@ -202,7 +202,7 @@ func TestAPlaceThatIsNoLongerConfigured(t *testing.T) {
 	}
 }
 
-// What a fault of the cloud means to the fleet.
+// Each fault of the cloud maps to an error class.
 func TestClasses(t *testing.T) {
 	c, url := cloudtest.Start(t, cloud.Config{})
 	p := open(t, "f", url)
@@ -239,7 +239,7 @@ func TestClasses(t *testing.T) {
 	}
 }
 
-// No room is another thing than too many requests: the fleet waits for minutes.
+// An exhausted quota differs from a rate limit: the fleet waits for minutes.
 func TestNoRoom(t *testing.T) {
 	c, url := cloudtest.Start(t, cloud.Config{Conditions: cloud.Conditions{Capacity: 1}})
 	p, one, two := open(t, "f", url), request("a"), request("a")
@@ -255,7 +255,7 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-// A status that the provider does not know, or none, says nothing against an instance.
+// An unknown or missing status does not make an instance Stopped.
 func TestUnknownStatus(t *testing.T) {
 	for _, tt := range []struct {
 		status, host string
@@ -279,7 +279,7 @@ func TestUnknownStatus(t *testing.T) {
 	}
 }
 
-// A check says which zone cannot be used, and why, in a word that says what kind of trouble it is.
+// Check names the unusable zone, with a reason for the kind of failure.
 func TestCheck(t *testing.T) {
 	tests := map[string]struct {
 		handler http.HandlerFunc
@@ -318,7 +318,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A create that was accepted and came to nothing is told by Get, until a later one succeeds.
+// Get reports an accepted create that failed, until a later one succeeds.
 func TestCreateFailed(t *testing.T) {
 	for word, class := range map[string]provider.Class{
 		"quota_exceeded": provider.ErrQuotaExceeded, "internal": provider.ErrTransient, "image_broken": provider.ErrPermanent,
@@ -376,7 +376,7 @@ func await(t *testing.T, p provider.Provider, classes ...provider.Class) error {
 	}
 }
 
-// Between the look and the delete another instance may take the name: the cloud is told which one is meant.
+// Another instance may take the name between the read and the delete, so the delete names the incarnation.
 func TestDeleteIsFenced(t *testing.T) {
 	tests := []struct {
 		name, state, incarnation string
@@ -419,7 +419,7 @@ func TestDeleteIsFenced(t *testing.T) {
 	}
 }
 
-// Whatever a server answers, a call ends with a transient error at most, and never with what is not there.
+// A malformed response causes at most a transient error, and never a false result.
 func TestStrangeAnswers(t *testing.T) {
 	tests := map[string]http.HandlerFunc{
 		"no JSON":         func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) },

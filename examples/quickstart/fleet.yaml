@@ -17,8 +17,8 @@ providers:
     # Sites on other hosts see the address of this machine.
     addresses: [127.0.0.21-127.0.0.29]
     sourceAddresses: [127.0.0.21-127.0.0.29]
-    # Proxies relay to no loopback address, unless they are told to: here the target is on one. The ports keep them from the API
-    # of the fleet, which is on the same.
+    # Proxies refuse loopback destinations by default, and the target is one. Naming its ports keeps the proxies from the fleet's
+    # API on the same address.
     allowedDestinations: ["127.0.0.1:28480", "127.0.0.1:28443"]
 ---
 apiVersion: v1

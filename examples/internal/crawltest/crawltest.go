@@ -1,5 +1,5 @@
-// Package crawltest lets a crawler crawl a small site through a fleet that has a bad day, and compares what the three of them
-// have seen of it: the crawler, the site, and the fleet that granted the leases.
+// Package crawltest runs a crawler against a small site while proxies fail, and compares the records of the crawler, the site and
+// the fleet.
 package crawltest
 
 import (
@@ -20,16 +20,16 @@ import (
 	"time"
 )
 
-// pages is how many there are to crawl.
+// pages is the number of pages to crawl.
 const pages = 300
 
-// patience bounds whatever is waited for. It is for machines that have other things to do.
+// patience bounds every wait. It is long enough for a loaded machine.
 const patience = 90 * time.Second
 
-// Trial is a site and a fleet. The fleet is the binary, with proxies of its own and others that exist already.
+// Trial is a site and a fleet. The fleet is the binary, with Managed and External proxies.
 //
-// While the crawler is at work, one proxy of each kind is banned, one of each is killed, one is asked to slow down, one is
-// taken for a robot, and two are added.
+// During the crawl, one proxy of each kind is banned, one of each is killed, one is rate-limited, one gets a CAPTCHA, and two are
+// added.
 type Trial struct {
 	t      testing.TB
 	ctx    context.Context // ends with the test
@@ -37,11 +37,11 @@ type Trial struct {
 	net    string // a prefix of loopback addresses, such as 127.7.8.
 	site   *site
 	ledger *ledger
-	own    map[string]*forward // those that exist already, by name
+	own    map[string]*forward // the External proxies, by name
 	log    bytes.Buffer
 }
 
-// New starts one, and returns when all proxies are ready. Everything ends with the test.
+// New starts a trial, and returns when all proxies are ready. Everything ends with the test.
 func New(t testing.TB) *Trial {
 	t.Helper()
 	r := &Trial{t: t, ctx: t.Context(), dir: t.TempDir(), net: fmt.Sprintf("127.%d.%d.", 2+rand.IntN(250), rand.IntN(256)), site: newSite(pages), own: map[string]*forward{}}
@@ -67,7 +67,7 @@ func (r *Trial) Start() string { return r.site.url(1) }
 // Fleet is the URL of the fleet's API.
 func (r *Trial) Fleet() string { return r.ledger.server.URL }
 
-// start starts a proxy that exists already, as far as the fleet knows.
+// start starts an External proxy.
 func (r *Trial) start(name string, i int) {
 	f, err := newForward(fmt.Sprintf("%s%d", r.net, 100+i))
 	if err != nil {
@@ -77,7 +77,7 @@ func (r *Trial) start(name string, i int) {
 	r.own[name] = f
 }
 
-// declare writes the documents of the fleet, with these proxies that the fleet makes itself.
+// declare writes the documents of the fleet, with these Managed proxies.
 func (r *Trial) declare(made ...string) {
 	addresses := fmt.Sprintf("%s1-%s20", r.net, r.net)
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
@@ -168,7 +168,7 @@ func (r *Trial) await(names ...string) {
 // known is a proxy as the fleet shows it. Host is where it listens, and where its requests come from.
 type known struct{ Name, Phase, Host string }
 
-// list asks the fleet for its proxies. It has none as long as it does not answer.
+// list returns the fleet's proxies, or none if the server does not answer.
 func (r *Trial) list() []known {
 	req, err := http.NewRequestWithContext(r.ctx, http.MethodGet, r.ledger.server.URL+"/v1/proxies", nil)
 	if err != nil {
@@ -193,7 +193,7 @@ func (r *Trial) addresses() map[string]string {
 	return found
 }
 
-// plan says what happens to the proxies, and when.
+// plan schedules the bans, failures and additions of proxies.
 func (r *Trial) plan() {
 	made := r.addresses()
 	s := r.site
@@ -209,7 +209,7 @@ func (r *Trial) plan() {
 		r.declare("made-1", "made-3", "made-4", "new-2")
 		r.await("new-1", "new-2")
 		for name, address := range r.addresses() {
-			if name == "old-3" || name == "made-4" { // so that those that are new have work to do
+			if name == "old-3" || name == "made-4" { // so that the new proxies get requests
 				s.banned[address] = http.StatusForbidden
 			}
 		}
@@ -299,8 +299,8 @@ func (r *Trial) pages(printed string) map[string]string {
 // killed are the proxies that die with requests under way.
 func killed() []string { return []string{"default/old-1", "default/old-4", "default/made-2"} }
 
-// leased reports whether a lease of the proxy was open when a request came through it. What a proxy sent before it died may come
-// after its crawler has noticed and given the lease back.
+// leased reports whether a lease of the proxy was open when a request came through it. The last request of a killed proxy may
+// arrive after the crawler has released the lease.
 func (r *Trial) leased(h hit) bool {
 	for _, e := range r.ledger.entries {
 		ended := e.ended
@@ -317,7 +317,7 @@ func (r *Trial) leased(h hit) bool {
 // tally compares how often each proxy was leased with how often it was used, and logs it.
 func (r *Trial) tally(hits map[string]int, hosts map[string]string) {
 	leases, reports := map[string]int{}, map[string]map[string]int{}
-	granted := map[string]int{} // by address, which one that is new may have from one that is gone
+	granted := map[string]int{} // by address; a new proxy may reuse that of a removed one
 	for _, e := range r.ledger.entries {
 		leases[e.name]++
 		granted[e.host]++
@@ -346,7 +346,7 @@ func (r *Trial) tally(hits map[string]int, hosts map[string]string) {
 	}
 }
 
-// BanAll has the site ban all proxies that there are.
+// BanAll makes the site ban all current proxies.
 func (r *Trial) BanAll() {
 	addresses := r.addresses()
 	r.site.mu.Lock()

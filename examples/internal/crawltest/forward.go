@@ -10,8 +10,7 @@ import (
 	"sync"
 )
 
-// forward is a forward proxy of our own, so that it can die as a machine does. Its requests leave from the address on which it
-// listens.
+// forward is an in-process forward proxy that a test can kill. Its requests leave from the address on which it listens.
 type forward struct {
 	address string // host:port
 	server  *http.Server
@@ -37,7 +36,7 @@ func newForward(host string) (*forward, error) {
 	served := make(chan struct{})
 	go func() { _ = f.server.Serve(l); close(served) }()
 	f.kill = sync.OnceFunc(func() {
-		_ = f.server.Close() // and all connections, whatever is under way
+		_ = f.server.Close() // also closes active connections
 		transport.CloseIdleConnections()
 		<-served
 	})

@@ -21,7 +21,7 @@ type entry struct {
 	reports        []string
 }
 
-// ledger stands between a crawler and the API of its fleet, and notes what is leased when.
+// ledger relays a crawler's calls to the API, and records the time of each lease.
 type ledger struct {
 	server *httptest.Server
 
@@ -47,7 +47,7 @@ func newLedger(fleet string) (*ledger, error) {
 	return l, nil
 }
 
-// asked notes a release when it is asked for: nothing may be sent under the lease from then on.
+// asked records a release when the request arrives. The crawler must not use the lease afterwards.
 func (l *ledger) asked(r *http.Request) {
 	id, report := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/leases/"), "/report")
 	l.mu.Lock()
@@ -66,7 +66,7 @@ func (l *ledger) asked(r *http.Request) {
 	}
 }
 
-// answered notes what was granted, before the crawler knows.
+// answered records a grant before the crawler receives it.
 func (l *ledger) answered(resp *http.Response) error {
 	if resp.Request.URL.Path != "/v1/leases" || resp.StatusCode != http.StatusCreated {
 		return nil

@@ -23,10 +23,10 @@ type site struct {
 	server *httptest.Server
 	pages  int
 
-	mu     sync.Mutex // also while something happens: no caller is served meanwhile
+	mu     sync.Mutex // also held during an event, which pauses the site
 	hits   []hit
-	banned map[string]int // the status for whom, by source
-	events map[int]func() // what happens before which hit
+	banned map[string]int // the status to answer, by source
+	events map[int]func() // by the number of the hit that they precede
 }
 
 func newSite(pages int) *site {
@@ -55,7 +55,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// captcha is not sent: the page then asks with status 200 whether one is human.
+// captcha is a pseudo-status: the site sends a CAPTCHA page with status 200.
 const captcha = 1
 
 // see notes a request, and returns the status for it.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// adminRoutes adds what no real cloud has. No fault ever hits these.
+// adminRoutes adds the routes for tests. Faults never affect them.
 func (c *Cloud) adminRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /admin/history", admin(func(*http.Request, []byte) (any, error) {
 		return map[string]any{"instances": c.History()}, nil
@@ -40,7 +40,7 @@ func admin(do func(*http.Request, []byte) (any, error)) http.HandlerFunc {
 	}
 }
 
-// apply decodes a document and hands it on. What is refused is the caller's mistake.
+// apply decodes a document and passes it on. A refusal is a client error.
 func apply[T any](body []byte, to func(T) error) error {
 	var document T
 	if err := decode(body, &document); err != nil {

@@ -47,7 +47,7 @@ type instanceAnswer struct {
 	Created time.Time         `json:"created"`
 }
 
-// answer shows an instance as it is at a moment. It has an address from when on it runs.
+// answer describes an instance at a time. The address is set once it runs.
 func (i *Instance) answer(t time.Time) instanceAnswer {
 	a := instanceAnswer{ID: i.ID, Zone: i.Zone, Name: i.Name, Labels: i.Labels, State: i.State(t), Created: i.Created}
 	if reached(t, i.Running) {
@@ -56,7 +56,7 @@ func (i *Instance) answer(t time.Time) instanceAnswer {
 	return a
 }
 
-// show is the answer under the conditions of now. The caller holds the mutex.
+// show describes an instance under the current conditions. The caller holds the mutex.
 func (c *Cloud) show(i *Instance, t time.Time) instanceAnswer {
 	a := i.answer(t)
 	if a.State == Running {
@@ -65,7 +65,7 @@ func (c *Cloud) show(i *Instance, t time.Time) instanceAnswer {
 	return a
 }
 
-// etag is what If-Match holds for this very instance.
+// etag returns the If-Match value of this incarnation.
 func (i *Instance) etag() string { return `"` + strconv.FormatInt(i.ID, 10) + `"` }
 
 // page is a part of a list. Its token is where the next one begins; empty at the end.
@@ -74,13 +74,13 @@ type page struct {
 	NextPageToken int64            `json:"nextPageToken,omitzero,string"`
 }
 
-// operation tells what became of the creation of an instance.
+// operation is the result of a create.
 type operation struct {
 	InstanceID int64             `json:"instanceID,string"`
 	Name       string            `json:"name"`
 	Labels     map[string]string `json:"labels,omitempty"`
 	Done       bool              `json:"done"`
-	// Error is why it came to nothing, in a word.
+	// Error is the error code of a failed create.
 	Error string `json:"error,omitempty"`
 }
 
@@ -103,7 +103,7 @@ func (c *Cloud) routes() http.Handler {
 	mux.HandleFunc("GET "+instances+"/{name}", c.call("get", c.get))
 	mux.HandleFunc("DELETE "+instances+"/{name}", c.call("delete", c.delete))
 	mux.HandleFunc("GET /v1/zones/{zone}/operations", c.call("operations", c.operations))
-	// Something that a proxy can be probed with.
+	// A target for probes.
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	c.adminRoutes(mux)
 	return http.NewCrossOriginProtection().Handler(mux)
@@ -112,8 +112,8 @@ func (c *Cloud) routes() http.Handler {
 // ServeHTTP serves both APIs.
 func (c *Cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.mux.ServeHTTP(w, r) }
 
-// call serves an operation, with what goes wrong. The body is read before anything is delayed, and a delayed effect comes
-// also when its caller has gone, as in real clouds.
+// call serves an operation and applies its fault. It reads the body before any delay, and a delayed effect happens even if the
+// client has gone, as in real clouds.
 func (c *Cloud) call(op string, do func(request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -277,7 +277,7 @@ func (c *Cloud) delete(r request) (any, error) {
 	})
 }
 
-// operations tells of the creations of a name, the youngest first.
+// operations lists the creates of a name, newest first.
 func (c *Cloud) operations(r request) (any, error) {
 	answer := operations{Operations: []operation{}}
 	name := r.URL.Query().Get("name")
@@ -297,7 +297,7 @@ func (c *Cloud) operations(r request) (any, error) {
 	return answer, err
 }
 
-// look reads the world as it was a moment ago.
+// look reads the state with the configured lag.
 func (c *Cloud) look(read func(t time.Time) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,13 +1,12 @@
-// Package cloud is a small cloud: the other side of the tutorial for authors of providers, and a test bed for crashes.
+// Package cloud is a small cloud: the backend of the provider tutorial and of crash tests.
 //
-// Its instances are real forward proxies, detached tinyproxy processes that outlive both the fleet and the cloud. Its REST
-// API has what real clouds have: zones, labels, pages, names that are unique, numeric ids that never come again, request
-// ids that make a repeated create harmless, and operations that tell what became of one. Its admin API makes it misbehave
-// as real clouds do, by script or at random, and remembers every instance that ever was, so that a test can prove that
-// there were never two where one belonged. The README beside this folder lists both APIs.
+// Its instances are detached tinyproxy processes that outlive both the fleet and the cloud. Like real clouds, its REST API has
+// zones, labels, pages, unique names, numeric IDs that are never reused, idempotency keys and operations. Its admin API injects
+// scripted or random faults and lists all past instances, so that a test can prove that none was duplicated. The README beside
+// this folder lists both APIs.
 //
-// It is safe to run on any machine: the proxies listen on 127.0.0.1, take clients from there, and relay to loopback only.
-// It needs Linux, for it finds its processes again in /proc.
+// It is safe to run on any machine: the proxies listen on 127.0.0.1, take clients from there, and relay to loopback only. It
+// needs Linux because it finds its processes again in /proc.
 package cloud
 
 import (
@@ -27,10 +26,10 @@ import (
 
 // Config configures a cloud. Only Dir is required.
 type Config struct {
-	// Dir holds the state of the cloud and the files of its instances. It is made when it is missing, for its owner alone.
-	// One cloud at a time may use it; the next one takes over what runs.
+	// Dir holds the state of the cloud and the files of its instances. It is created if missing, readable only by its owner. One
+	// cloud at a time may use it; the next adopts the running instances.
 	Dir string
-	// Zones are the places for instances. Defaults to a and b.
+	// Zones are the names of the zones. Defaults to a and b.
 	Zones []string
 	// Boot is how long an instance is provisioning. Defaults to 100 ms.
 	Boot time.Duration
@@ -79,7 +78,7 @@ func (c Config) validate() error {
 // errClosed is the error of calls after Close.
 var errClosed = &apiError{Status: 503, Code: "unavailable", Message: "the cloud is closed"}
 
-// Cloud is a cloud. It is an [http.Handler] for both of its APIs. All methods may be called concurrently.
+// Cloud is an [http.Handler] for both of its APIs. All methods may be called concurrently.
 type Cloud struct {
 	config    Config
 	tinyproxy string
@@ -94,7 +93,7 @@ type Cloud struct {
 	injector  injector
 }
 
-// Open takes over the directory and what runs in it, or begins an empty cloud there.
+// Open loads the directory and adopts its running instances, or starts an empty cloud there.
 func Open(config Config) (*Cloud, error) {
 	config = config.withDefaults()
 	if err := config.validate(); err != nil {
@@ -128,9 +127,8 @@ func (c *Cloud) open() (err error) {
 	return nil
 }
 
-// takeOver brings the processes in line with the state: one whose instance is to run is adopted, any other is killed. An
-// instance without a process has died: its predecessor's cloud was killed between the record and the start, or the process
-// ended while no cloud ran.
+// takeOver adopts the processes of instances that should run, and kills all others. An instance without a process has died: the
+// previous cloud was killed between saving and starting it, or the process ended while no cloud ran.
 func (c *Cloud) takeOver() error {
 	if err := c.state.load(c.statePath()); err != nil {
 		return err
@@ -178,7 +176,7 @@ func (c *Cloud) isClosed() bool {
 	}
 }
 
-// History returns all instances that ever were, those that are gone too, in the order of their making.
+// History returns all instances, including deleted ones, in order of creation.
 func (c *Cloud) History() []Instance {
 	c.mu.Lock()
 	defer c.mu.Unlock()

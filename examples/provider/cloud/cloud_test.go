@@ -23,7 +23,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
 )
 
-// patience is how long a test waits for what has to come.
+// patience bounds every wait.
 const patience = 20 * time.Second
 
 // caller calls a cloud for a test.
@@ -107,7 +107,7 @@ const (
 // one is the body of a create of the instance one.
 const one = `{"name": "one", "requestID": "r1", "labels": {"owner": "me"}}`
 
-// await polls until an answer is as it is to be.
+// await polls until it gets the expected answer.
 func (c caller) await(path string, is func(answer) bool) answer {
 	c.Helper()
 	deadline := time.After(patience)

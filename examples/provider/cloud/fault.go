@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Fault is what goes wrong with a call. Its fields go together: an answer may be late and then lost.
+// Fault describes a failure to inject into calls. Its fields combine: an answer may be late and then lost.
 type Fault struct {
 	// Op is the operation that it hits: create, get, list, delete or operations. Empty: any.
 	Op string `json:"op,omitempty"`
@@ -17,18 +17,18 @@ type Fault struct {
 	Skip int `json:"skip,omitempty"`
 	// Times is how many calls it hits. Defaults to 1.
 	Times int `json:"times,omitempty"`
-	// Status is answered instead of doing anything. Zero: the call is done.
+	// Status is returned instead of executing the call. Zero executes it.
 	Status int `json:"status,omitempty"`
 	// RetryAfterSeconds is the Retry-After header of that answer. Zero: none.
 	RetryAfterSeconds int `json:"retryAfterSeconds,omitempty"`
-	// EffectDelayMillis is how long after its arrival the call is done, also when its caller has gone.
+	// EffectDelayMillis delays the execution of the call, which happens even if the client has gone.
 	EffectDelayMillis int `json:"effectDelayMillis,omitempty"`
-	// AnswerDelayMillis is how long after it was done the call is answered.
+	// AnswerDelayMillis delays the answer after the execution.
 	AnswerDelayMillis int `json:"answerDelayMillis,omitempty"`
 	// LoseAnswer closes the connection instead of answering.
 	LoseAnswer bool `json:"loseAnswer,omitempty"`
-	// FailCreate lets a create be accepted and come to nothing after the time of a boot, with this word as the error of its
-	// operation. Empty: it does not fail.
+	// FailCreate makes an accepted create fail after the boot time, with this error code in its operation. Defaults to no
+	// failure.
 	FailCreate string `json:"failCreate,omitempty"`
 }
 
@@ -52,8 +52,8 @@ func (f Fault) validate() error {
 // hits reports whether the fault is for an operation.
 func (f Fault) hits(op string) bool { return f.Op == "" || f.Op == op }
 
-// refusal is the answer instead of an effect, if there is to be one. It repeats the request as careless servers do, so that
-// a client that passes on what it was told gives itself away.
+// refusal returns the fault's error response, if any. It echoes the request, as some servers do, to expose clients that pass
+// messages on.
 func (f Fault) refusal(body []byte) error {
 	if f.Status == 0 {
 		return nil
@@ -68,10 +68,10 @@ func (f Fault) refusal(body []byte) error {
 	}
 }
 
-// Conditions are what the cloud is like for all calls.
+// Conditions apply to all calls.
 type Conditions struct {
-	// LagMillis is how old the answers of get, list and operations can be: each is as of a random moment up to so long ago,
-	// so that they also go back and forth.
+	// LagMillis is the maximum age of the answers of get, list and operations. Each has a random age, so an answer may be older
+	// than the previous one.
 	LagMillis int `json:"lagMillis,omitempty"`
 	// Status is what answers show as the state of instances that run, such as one that clients do not know. Empty: RUNNING.
 	Status State `json:"status,omitempty"`
@@ -79,10 +79,10 @@ type Conditions struct {
 	Capacity int `json:"capacity,omitempty"`
 	// Probability is the share of calls that a random fault hits, from 0 to 1.
 	Probability float64 `json:"probability,omitempty"`
-	// Seed is that of all randomness.
+	// Seed seeds all random choices.
 	Seed uint64 `json:"seed,omitempty"`
-	// Faults are those that are drawn from, evenly. Of their delays a random part is taken; Skip and Times mean nothing.
-	// Defaults to those that a client gets over by itself: 500, 503 and lost or late effects and answers.
+	// Faults are the random faults, all equally likely. Their delays are upper bounds; Skip and Times are ignored. Defaults to
+	// transient faults: 500, 503, and lost or late effects and answers.
 	Faults []Fault `json:"faults,omitempty"`
 }
 
@@ -122,8 +122,7 @@ func (w *injector) set(c Conditions) {
 	w.random = rand.New(rand.NewPCG(c.Seed, 0))
 }
 
-// draw returns what goes wrong with the next call of an operation: the first of the script that is for it, or something
-// random.
+// draw returns the fault for the next call of an operation: the first matching one in the script, or a random one.
 func (w *injector) draw(op string) Fault {
 	n := slices.IndexFunc(w.script, func(f Fault) bool { return f.hits(op) })
 	if n < 0 {
@@ -167,7 +166,7 @@ func (c *Cloud) draw(op string) Fault {
 	return c.injector.draw(op)
 }
 
-// Inject adds a fault to the script. Calls of its operation take the faults in the order of their coming.
+// Inject adds a fault to the script. Calls of its operation take the faults in order.
 func (c *Cloud) Inject(f Fault) error {
 	if err := f.validate(); err != nil {
 		return err
@@ -178,7 +177,7 @@ func (c *Cloud) Inject(f Fault) error {
 	return nil
 }
 
-// SetConditions replaces the conditions, beginning with their seed.
+// SetConditions replaces the conditions and reseeds the random choices.
 func (c *Cloud) SetConditions(next Conditions) error {
 	if err := next.validate(); err != nil {
 		return err

@@ -55,7 +55,7 @@ func TestTheAnswerIsLostAfterTheEffect(t *testing.T) {
 	}
 }
 
-// outcome is what a call came to.
+// outcome is the result of a call.
 type outcome struct {
 	answer
 	err error
@@ -162,7 +162,7 @@ func TestCapacity(t *testing.T) {
 	c.want(200, http.MethodPost, zoneA, two)
 }
 
-// With a lag of a day, the chance that an answer is recent enough to show what was made just now is next to nothing.
+// With a lag of a day, an answer almost never shows an instance that was just created.
 func TestAnswersLag(t *testing.T) {
 	_, c := start(t, cloud.Config{})
 	c.want(204, http.MethodPut, "/admin/conditions", `{"lagMillis": 86400000}`)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// State is what an instance does.
+// State is the lifecycle state of an instance.
 type State string
 
 // The states, in their order. From Running an instance may also go to Stopped, when its process dies, and from any to
@@ -19,13 +19,13 @@ const (
 	Gone         State = "GONE"
 )
 
-// word is what zones, names, ids of requests and labels consist of.
+// word matches zones, names, request IDs and labels.
 var word = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// Instance is one instance for ever: what is gone stays in the history. It is a record of moments, from which its state at
-// any other moment follows; nothing has to happen for time to pass, and an answer that lags is one as of an earlier moment.
+// Instance is the record of one instance, and stays in the history after its deletion. Its state at any time follows from its
+// timestamps, so the cloud needs no timers, and a lagging answer uses an earlier time.
 type Instance struct {
-	// ID is a number that no other instance ever has.
+	// ID is never reused.
 	ID        int64             `json:"id,string"`
 	Zone      string            `json:"zone"`
 	Name      string            `json:"name"`
@@ -33,7 +33,7 @@ type Instance struct {
 	RequestID string            `json:"requestID,omitempty"`
 	// Port is where its proxy listens, on 127.0.0.1.
 	Port int `json:"port"`
-	// Failure is why its creation comes to nothing, in a word. Empty: it does not.
+	// Failure is the error code of a create that fails, or empty.
 	Failure string `json:"failure,omitempty"`
 
 	Created time.Time `json:"created"`
@@ -43,19 +43,19 @@ type Instance struct {
 	Died time.Time `json:"died,omitzero"`
 	// Stopping is when its deletion began, or zero.
 	Stopping time.Time `json:"stopping,omitzero"`
-	// Ended is from when on it does not exist; zero while nothing ends it.
+	// Ended is when it ceases to exist, or zero if no end is scheduled.
 	Ended time.Time `json:"ended,omitzero"`
 }
 
 // exists reports whether there is such an instance at a moment.
 func (i *Instance) exists(t time.Time) bool { return !t.Before(i.Created) && !reached(t, i.Ended) }
 
-// runs reports whether there is to be a process at a moment.
+// runs reports whether the instance should have a process at a time.
 func (i *Instance) runs(t time.Time) bool {
 	return i.exists(t) && i.Failure == "" && !reached(t, i.Died) && !reached(t, i.Stopping)
 }
 
-// State returns what the instance does at a moment at or after its making.
+// State returns the state at a time, which must not precede the creation.
 func (i *Instance) State(t time.Time) State {
 	switch {
 	case reached(t, i.Ended):
@@ -87,15 +87,14 @@ func (i *Instance) has(labels map[string]string) bool {
 type Spec struct {
 	Name   string            `json:"name"`
 	Labels map[string]string `json:"labels"`
-	// RequestID makes a repeated create harmless: it is answered by what the first one made.
+	// RequestID is an idempotency key: a repeated create returns the instance of the first.
 	RequestID string `json:"requestID"`
-	// Username and Password are what the proxy asks its clients for. It asks for nothing when both are empty.
+	// Username and Password are the login that the proxy requires. If both are empty, it requires none.
 	Username string `json:"username"`
 	Password string `json:"password"`
 }
 
-// validate refuses among others whatever tinyproxy could not read from its configuration, or would read as more than
-// credentials.
+// validate checks the spec. It refuses credentials that tinyproxy could not parse, or would parse as further directives.
 func (s Spec) validate() error {
 	var bad []string
 	check := func(field, value string, optional bool) {

@@ -23,8 +23,8 @@ const (
 // loopbackOnly is tinyproxy's list of the destinations that may be reached.
 const loopbackOnly = "^localhost$\n^127\\.[0-9.]*$\n"
 
-// process is a tinyproxy. A pid alone says nothing, for it is used again after a process has ended. So no pid is ever stored:
-// a process is known by its command line, which names the file of one instance, whose id never comes again.
+// process is a tinyproxy. PIDs are reused, so none is stored. A process is identified by its command line, which names the
+// configuration file of its instance.
 type process struct {
 	*os.Process
 	conf string
@@ -36,7 +36,7 @@ func (p *process) alive() bool {
 	return err == nil && confOf(line) == p.conf
 }
 
-// ended reports whether nothing of the process is left but perhaps a zombie. It loses its command line before its listener.
+// ended reports whether the process is gone or a zombie. Its command line disappears before its listener closes.
 func (p *process) ended() bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 	if err != nil {
@@ -46,8 +46,8 @@ func (p *process) ended() bool {
 	return bytes.HasPrefix(state, []byte("Z")) || bytes.HasPrefix(state, []byte("X"))
 }
 
-// kill ends the process. The handle was taken before alive looks, and where the kernel has handles for processes it means
-// the same one for ever.
+// kill ends the process. The handle was taken before alive is called, so on kernels with process handles a reused PID is never
+// signalled.
 func (p *process) kill() {
 	if p.alive() {
 		_ = p.Kill() // It may have ended just now.
@@ -82,15 +82,15 @@ func (c *Cloud) startProcess(i *Instance, s Spec) error {
 	}
 	p := &process{Process: cmd.Process, conf: conf}
 	c.processes[i.ID] = p
-	// It ends with the process, which would otherwise stay a zombie.
+	// Reap the process when it ends.
 	go func() { _ = cmd.Wait() }()
-	for !p.alive() && !p.ended() { // the kernel shows a command line a moment after it has begun
+	for !p.alive() && !p.ended() { // the command line appears shortly after the start
 		<-time.After(100 * time.Microsecond)
 	}
 	return nil
 }
 
-// configuration is of a tinyproxy that is of use on this machine alone. What of it comes from a caller is a word.
+// configuration returns a tinyproxy configuration for loopback only. All values from clients match word.
 func (c *Cloud) configuration(i *Instance, s Spec) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Listen 127.0.0.1\nPort %d\nAllow 127.0.0.1\n", i.Port)

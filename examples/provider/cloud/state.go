@@ -14,14 +14,14 @@ import (
 
 // state is what outlives the process of the cloud. Credentials are not in it.
 type state struct {
-	// LastID is the last id that was given away.
+	// LastID is the last assigned ID.
 	LastID int64 `json:"lastID,string"`
-	// Instances are all that ever were, by ascending id.
+	// Instances holds all instances, including deleted ones, by ascending ID.
 	Instances []*Instance `json:"instances"`
 }
 
-// load reads the file of an earlier cloud. A new cloud begins with an id from the clock, so that not even a cloud whose
-// directory was lost gives an id away again.
+// load reads the file of an earlier cloud. A new cloud begins with an id from the clock, so that none is reused even if the
+// directory was lost.
 func (s *state) load(path string) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +53,7 @@ func (s *state) byID(id int64) *Instance {
 	return s.last(func(i *Instance) bool { return i.ID == id })
 }
 
-// last returns the youngest instance that matches, or nil.
+// last returns the newest instance that matches, or nil.
 func (s *state) last(match func(*Instance) bool) *Instance {
 	for _, i := range slices.Backward(s.Instances) {
 		if match(i) {
@@ -76,8 +76,8 @@ func (s *state) count(t time.Time) int {
 
 func (c *Cloud) statePath() string { return filepath.Join(c.config.Dir, "state.json") }
 
-// save replaces the file at once. It does not sync it: the file is to survive the death of the process, not of the machine,
-// which ends the instances as well.
+// save replaces the file atomically. It does not sync it: the file must survive a crash of the process, not of the machine, which
+// ends the instances as well.
 func (c *Cloud) save() error {
 	data, err := json.Marshal(c.state)
 	if err != nil {

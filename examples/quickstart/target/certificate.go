@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// newTLSConfig makes a certificate for loopback addresses, which is its own CA, and writes it to a file for those who are
-// to trust it.
+// newTLSConfig makes a certificate for loopback addresses, which is its own CA, and writes it to a file for clients.
 func newTLSConfig(caFile string) (*tls.Config, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

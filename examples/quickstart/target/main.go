@@ -1,5 +1,5 @@
-// Command target is the web site that the quickstart crawls: it says from which address it was called, over http and over
-// https, for as long as the command runs that it is given.
+// Command target is the web site that the quickstart crawls. It answers with the client's address, over http and https, while the
+// command in its arguments runs.
 //
 //	target [flags] COMMAND [ARGUMENT...]
 //
@@ -51,7 +51,7 @@ func serveDuring(o options, command []string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	config, err := newTLSConfig(o.caFile) // not before the addresses are ours, for it replaces the file of the process that has them
+	config, err := newTLSConfig(o.caFile) // after listening, so that a second process cannot overwrite the first one's file
 	if err != nil {
 		return 0, err
 	}
@@ -64,8 +64,7 @@ func serveDuring(o options, command []string) (int, error) {
 	return run(command, failed)
 }
 
-// run runs a command, and returns its exit code. A SIGTERM is passed on; of an interrupt the terminal tells the command
-// itself, and when that has ended, so do we.
+// run runs a command and returns its exit code. It forwards SIGTERM; the terminal sends interrupts to the command directly.
 func run(command []string, failed <-chan error) (int, error) {
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -90,7 +89,7 @@ func run(command []string, failed <-chan error) (int, error) {
 	}
 }
 
-// site is what there is to crawl.
+// site serves the pages.
 func site() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })

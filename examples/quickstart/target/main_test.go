@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// asCommand lets the binary of the test be the command.
+// asCommand makes the test binary run main.
 const asCommand = "TARGET_AS_COMMAND"
 
 func TestMain(m *testing.M) {
@@ -52,7 +52,7 @@ func free() string {
 	}
 }
 
-// It serves http and https while the command runs, tells it of a SIGTERM, and ends as it does.
+// The target serves http and https while the command runs, forwards SIGTERM, and exits with the command's code.
 func TestServesDuringACommand(t *testing.T) {
 	cmd, plain, secure, caFile := command(t, "sh", "-c", `trap "exit 7" TERM; echo begun; while :; do sleep 0.1; done`)
 	stdout, err := cmd.StdoutPipe()

@@ -34,7 +34,7 @@ func main() {
 	}
 }
 
-// options are what the flags say.
+// options holds the flags.
 type options struct {
 	listen string
 	purge  bool

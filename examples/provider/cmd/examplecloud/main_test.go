@@ -17,7 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
 )
 
-// asCommand lets the binary of the test be the command, so that a test can kill it.
+// asCommand makes the test binary run main, so that a test can kill it.
 const asCommand = "EXAMPLECLOUD_AS_COMMAND"
 
 func TestMain(m *testing.M) {
