@@ -37,9 +37,9 @@ type Config struct {
 	Restricted bool
 	// AllowRestricted declares that Live, although Restricted, sees every record that has an instance of this fleet. Defaults to false.
 	AllowRestricted bool
-	// Logger gets a line for each deletion, and for what could not be swept or is held back. Defaults to none.
+	// Logger gets a line for each deletion, each failure, and deletions that the limit holds back. Defaults to none.
 	Logger *slog.Logger
-	// TracerProvider makes a span of each sweep. Defaults to one that makes none.
+	// TracerProvider makes a span of each sweep. Defaults to no tracing.
 	TracerProvider trace.TracerProvider
 	// Recorder receives the metrics of sweeps. Defaults to none.
 	Recorder Recorder

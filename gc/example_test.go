@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/providertest"
 )
 
-// A provider has two instances of this fleet, and one of the two proxies is in no record.
+// A provider has two instances of this fleet, and one of the two proxies has no record.
 func Example() {
 	cloud := new(providertest.Memory)
 	for _, uid := range []string{"uid-of-berlin", "uid-of-no-proxy"} {
@@ -23,7 +23,7 @@ func Example() {
 		Fleet:     "acme",
 		Providers: map[string]provider.Provider{"cloud": cloud.Open("acme")},
 		Live:      records,
-		MinAge:    time.Nanosecond, // for this example: what it made a moment ago is old
+		MinAge:    time.Nanosecond, // so that the example need not wait
 	})
 	if err != nil {
 		fmt.Println(err)
