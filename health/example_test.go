@@ -13,8 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// An engine is fed with targets and tells when there is something new about one. This one probes by a function of its
-// own.
+// An engine probes its targets and sends an event when one changes. This one uses a function as its prober.
 func ExampleEngine() {
 	engine, err := health.New(health.Config{
 		Prober: health.ProberFunc(func(_ context.Context, t health.Target) health.Result {
@@ -51,9 +50,9 @@ func ExampleEngine() {
 	// Output: default/paris is healthy at 30ms
 }
 
-// The prober tells a wrong password from an expected answer that does not come.
+// The prober distinguishes a wrong password from an unexpected response.
 func ExampleHTTPProber() {
-	// A proxy that answers itself what it is asked for, if the user is the right one.
+	// This stand-in proxy answers requests itself if the login is right.
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		user := &http.Request{Header: http.Header{"Authorization": r.Header["Proxy-Authorization"]}}
 		if _, password, _ := user.BasicAuth(); password != "sesame" {

@@ -18,18 +18,17 @@ import (
 
 // HTTPProber probes a proxy with one GET request for the target's URL. The zero value is ready for use.
 //
-// Through an http or https proxy, an http URL is requested from the proxy in absolute form, and an https URL through a
-// CONNECT tunnel. Through a SOCKS5 proxy both go through a tunnel. Names of probed hosts are resolved by the proxy.
-// Credentials go to an HTTP proxy as Basic, unasked, and to a SOCKS5 proxy by user name and password.
+// Through an http or https proxy, an http URL is requested from the proxy in absolute form, and an https URL through a CONNECT
+// tunnel. Through a SOCKS5 proxy both go through a tunnel. Names of probed hosts are resolved by the proxy. An HTTP proxy gets
+// Basic credentials without a challenge, and a SOCKS5 proxy gets user name and password.
 //
-// The status of the answer decides; its body is not read. Where an HTTP proxy passes on the answer to an http URL, the
-// answer may be the proxy's own. Only 407 is that beyond doubt, and a 401 that bears tinyproxy's name, which is how
-// tinyproxy refuses wrong credentials; both are PartyProxyAuth. A 403, 502, 503 or 504 may as well come from the target or
-// from something in front of it, whatever headers it bears, and is PartyStatus like any other. Probing an https URL
-// leaves no such doubt. Requests ask caches on the way for a fresh answer.
+// The status of the response decides; the body is not read. For an http URL through an HTTP proxy, the response may come from the
+// proxy itself. That is certain only for 407, and for a 401 that names tinyproxy, which refuses wrong credentials that way; both
+// are PartyProxyAuth. A 403, 502, 503 or 504 may also come from the target or its gateway, whatever the headers say, and is
+// PartyStatus. An https URL has no such ambiguity. Requests ask caches for a fresh response.
 //
-// It dials and speaks by itself, for two reasons: each phase has a name when it fails, and a probe costs less than a
-// request of net/http with a transport of its own.
+// HTTPProber does not use an [net/http.Transport], so that it can name the phase that failed. That is also cheaper than a new
+// transport per probe.
 type HTTPProber struct{}
 
 var _ Prober = HTTPProber{}
@@ -37,7 +36,7 @@ var _ Prober = HTTPProber{}
 // userAgent is what the proxy and the target see.
 const userAgent = "proxyfleet"
 
-// Probe implements [Prober]. Besides the context's deadline it keeps the target's Timeout.
+// Probe implements [Prober]. It honours both the context's deadline and the target's Timeout.
 func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	start := time.Now()
 	a := &attempt{target: t, protocol: alpnHTTP1}

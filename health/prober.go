@@ -7,18 +7,17 @@ import "context"
 type Prober interface {
 	// Probe makes one probe of the target and returns what it found.
 	//
-	// The one deadline spans all of it: resolving, connecting, handshakes, the request and the answer. Probe returns when
-	// it passes or when the context is canceled, late by no more than scheduling takes; a Probe that overruns keeps its
-	// worker from other targets. It opens fresh connections and keeps none, for a tunnel that is kept would hide that the
-	// proxy no longer makes new ones. TLS is verified inside the tunnel. What it reads from a peer is bounded in bytes, and
-	// no text of a peer and no credential gets into the result. It sends no trace headers.
+	// One deadline covers resolving, connecting, handshakes, request and response. Probe must return as soon as the context ends;
+	// otherwise it keeps a worker from other targets. It opens new connections and keeps none, because a reused tunnel would hide
+	// that the proxy refuses new ones. It verifies TLS inside the tunnel, bounds what it reads, and sends no trace headers. The
+	// result holds no credential and no text from a peer.
 	//
 	// Failing is a result, never an error or a panic. The engine counts every result except those of [PartyLocal], which it
 	// logs, and those of probes that it canceled itself. Probe is called from several goroutines at once, but never for two probes of one key.
 	Probe(ctx context.Context, t Target) Result
 }
 
-// ProberFunc makes a Prober of a function.
+// ProberFunc adapts a function to [Prober].
 type ProberFunc func(context.Context, Target) Result
 
 // Probe calls f.

@@ -7,6 +7,6 @@ type Recorder interface {
 	// Probed is called once for each probe with the result of its last URL, also if that URL is suspect. It is not
 	// called for removed or replaced targets, nor for PartyLocal.
 	Probed(key string, r Result)
-	// Forgotten is called when a key was removed: what was recorded under it can go.
+	// Forgotten is called when a key is removed, so that the recorder can delete its data.
 	Forgotten(key string)
 }

@@ -4,12 +4,12 @@ import "time"
 
 // Result is what one probe found.
 type Result struct {
-	// OK reports whether an answer with an expected status came.
+	// OK reports whether a response with an expected status arrived.
 	OK bool
 	// Party is who failed. It is empty if OK.
 	Party Party
-	// Message says in a sentence what failed and in which phase of the probe. It is empty if OK. It is made of the
-	// prober's own words alone and never quotes what a peer sent, for a peer can send back the password that it got.
+	// Message describes the failure and its phase in one sentence. It is empty if OK. It never quotes a peer, because a peer can
+	// echo the password.
 	Message string
 	// Latency is the time from the start of the probe to its end: the last header of the answer, or the failure.
 	Latency time.Duration
@@ -22,7 +22,7 @@ type Result struct {
 // Party is who failed in a probe. The set is closed, so that it can be a metric label and a condition's reason.
 type Party string
 
-// The parties. Whatever ran out of time is PartyTimeout, and the message names the phase.
+// The parties. Every timeout is PartyTimeout, and the message names the phase.
 const (
 	// PartyConfig: the target as described cannot be probed.
 	PartyConfig Party = "config"
@@ -30,17 +30,17 @@ const (
 	PartyDial Party = "dial"
 	// PartyProxyTLS: the TLS handshake with an https proxy failed.
 	PartyProxyTLS Party = "proxy_tls"
-	// PartyProxyAuth: the proxy wants other credentials, or some at all.
+	// PartyProxyAuth: the credentials are wrong or missing.
 	PartyProxyAuth Party = "proxy_auth"
 	// PartyProxyRefusal: the proxy understood and declined to connect to the target, or could not.
 	PartyProxyRefusal Party = "proxy_refusal"
-	// PartyProxyProtocol: the proxy hung up or answered what its protocol does not allow.
+	// PartyProxyProtocol: the proxy closed the connection or violated its protocol.
 	PartyProxyProtocol Party = "proxy_protocol"
 	// PartyTLS: the TLS handshake inside the tunnel failed.
 	PartyTLS Party = "tls"
-	// PartyTarget: inside the tunnel, the target hung up or answered what HTTP does not allow.
+	// PartyTarget: inside the tunnel, the target closed the connection or sent invalid HTTP.
 	PartyTarget Party = "target"
-	// PartyStatus: an answer came, with a status that was not expected.
+	// PartyStatus: the response had an unexpected status.
 	PartyStatus Party = "status"
 	// PartyTimeout: the deadline of the probe passed.
 	PartyTimeout Party = "timeout"

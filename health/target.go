@@ -13,13 +13,13 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Target is one proxy and how to probe it. Fields are required unless their comment says what zero means; the package
-// has no defaults of its own for them, because the health check of a proxy is declared elsewhere, defaults included.
+// Target is one proxy and how to probe it. Fields are required unless their comment says what zero means. The caller supplies the
+// defaults of a health check.
 type Target struct {
 	// Key names the proxy: "namespace/name".
 	Key string
-	// Incarnation tells one proxy under a key from the next. A target whose incarnation changed is another proxy: it
-	// starts without counters, verdict or latency. Empty is an incarnation like any other.
+	// Incarnation distinguishes successive instances with the same key. A new incarnation starts without counters, verdict or
+	// latency. The empty string is a valid incarnation.
 	Incarnation string
 
 	// Scheme is the protocol that the proxy speaks: "http", "https" (HTTP inside TLS), "socks5" or "socks5h".
@@ -30,7 +30,7 @@ type Target struct {
 	Port int
 	// User is the name to log in with, in any characters. Without User and Password no credentials are offered.
 	User secret.Text
-	// Password goes with User, in any characters.
+	// Password is the password of User. Every character is allowed.
 	Password secret.Text
 	// ProxyTLS is used towards a proxy whose scheme is "https". Nil verifies the proxy's certificate against the system's
 	// roots. Without a ServerName in it, the certificate must be valid for Host.
@@ -56,14 +56,14 @@ type Target struct {
 	// FailureThreshold is how many probes in a row must fail for the verdict Unhealthy, at least 1.
 	FailureThreshold int
 
-	// Seed is the verdict that an earlier process reached on this incarnation. It counts only when the engine does not
-	// know the key; its counters are zero, so that turning it takes a full run of a threshold. Unknown seeds nothing.
+	// Seed is the verdict that an earlier process reached on this incarnation. It counts only when the engine does not know the
+	// key; its counters are zero, so changing the verdict takes a full threshold of probes. Unknown seeds nothing.
 	Seed Verdict
 	// SeedLatency is the latency that was reported with Seed. It may be zero.
 	SeedLatency time.Duration
 }
 
-// Validate returns everything that is wrong with the target, joined, or nil. No text in it is a credential.
+// Validate returns all problems of the target, joined, or nil. The error holds no credential.
 func (t Target) Validate() error {
 	var problems []error
 	check := func(ok bool, format string, args ...any) {
