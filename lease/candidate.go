@@ -10,7 +10,7 @@ type Candidate struct {
 	// on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the same
 	// address.
 	Incarnation string
-	// Endpoint is what a lease of the proxy carries, except that its Attributes are replaced by those below.
+	// Endpoint is copied into each lease, with its Attributes replaced by those below.
 	Endpoint Endpoint
 	// Attributes are what selectors match.
 	Attributes map[string]string
@@ -19,7 +19,7 @@ type Candidate struct {
 	// Healthy reports whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is
 	// counted as unhealthy when a request finds nothing.
 	Healthy bool
-	// Latency is the time that the proxy takes, as its probes last reported it.
+	// Latency is the latency that the probes last reported.
 	Latency time.Duration
 	// Probed is when the latest successful probe began. The penalty for reports of [Failed] ends when the proxy is set healthy
 	// with a probe that is newer than the last of them, or after it was set unhealthy. Defaults to never.

@@ -24,8 +24,8 @@ type Config struct {
 	Policy Policy
 	// Targets are the rules for single targets. [Memory.SetTargets] replaces them. Defaults to none.
 	Targets []Rule
-	// Failed is called with the key of a proxy when a report says [Failed] of it, at most once per 5 seconds and proxy,
-	// by the goroutine that reports and without any lock. Defaults to nothing.
+	// Failed is called with the key of a proxy that is reported as [Failed], at most once per 5 seconds and proxy. It runs on the
+	// reporting goroutine, without any lock. Defaults to none.
 	Failed func(key string)
 	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder

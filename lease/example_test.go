@@ -80,7 +80,7 @@ func (cheapest) Rank(s lease.Standing) lease.Rank {
 	return lease.Rank{A: cents, B: uint64(s.Active)}
 }
 
-// A policy of one's own is an ordinary value: here the cheapest proxy is used up before the next one is touched.
+// This custom policy fills the cheapest proxy before it uses the next.
 func ExamplePolicy() {
 	store, err := lease.NewMemory(lease.Config{Policy: cheapest{}})
 	if err != nil {

@@ -18,8 +18,7 @@ type NoMatch struct {
 	InCooldown int
 	// Eligible is the number of those that are free, but too few for the count that was asked for.
 	Eligible int
-	// RetryAfter is how long it takes until one of them comes free if nothing else happens: no release, no renewal, no
-	// change of health. 0 means that it is not known.
+	// RetryAfter is the time until one of them comes free, assuming no release, renewal or change of health. It is 0 if unknown.
 	RetryAfter time.Duration
 	// Paced is the part of AtCapacity that only Rule.MaxPerProxy or Rule.Interval holds back. A session that waits for its
 	// proxy considers only that one.
@@ -29,7 +28,7 @@ type NoMatch struct {
 	OverRate bool
 }
 
-// Error says how many proxies were considered and what kept them.
+// Error says how many proxies were considered and why they were not free.
 func (e *NoMatch) Error() string {
 	if e.Considered == 0 {
 		return "lease: no proxy matches the selector"

@@ -7,8 +7,8 @@ import "time"
 type Recorder interface {
 	// LeaseGranted is called for each new lease.
 	LeaseGranted()
-	// LeaseRefused is called for each request that found no proxy. The reason is what kept most of those that match:
-	// unhealthy, at_capacity or in_cooldown, and no_proxy if none matches, or if those that are free are too few.
+	// LeaseRefused is called for each request that found no proxy. The reason is the most frequent obstacle among the matching
+	// proxies: unhealthy, at_capacity or in_cooldown, and no_proxy if none matches, or if those that are free are too few.
 	LeaseRefused(reason string)
 	// LeaseWaited is called when a request stops waiting, whatever the result. Unlike the other methods it is called concurrently,
 	// without the lock.

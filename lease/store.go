@@ -25,7 +25,7 @@ import (
 	"time"
 )
 
-// Store hands out leases.
+// Store grants leases.
 //
 // A lease is the right to send requests through one proxy. It is open from its grant until it is released or its time to live
 // (TTL) has passed; then it has ended. A target names the site that a lease is for, usually by its registrable domain. The
@@ -39,25 +39,23 @@ import (
 // A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
 // If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving.
 //
-// All methods may be called by many goroutines at once, and each takes effect at one instant between its call and its
-// return. Any of them may answer [ErrNotReady], or the error of its context; what it was asked for may then have happened
-// or not. It is safe to call Renew, Release and Report again; it is safe to call Acquire again with the same Request.ID.
+// All methods are safe for concurrent use, and each takes effect at one instant between its call and its return. Any of them may
+// return [ErrNotReady] or the error of its context; the call may then have taken effect or not. Renew, Release and Report are
+// safe to repeat, and so is Acquire with the same Request.ID.
 type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
 	// Request.Wait has passed or ctx ends. Requests with the same selector, target and count are served in the order of arrival. A
 	// grant to a caller that has gone is revoked.
 	//
-	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks
-	// for less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] tell of a request that will never be granted as it
-	// is.
+	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
+	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.
 	Acquire(ctx context.Context, r Request) (Grant, error)
 
-	// Renew lets an open lease last for ttl from now on, even where that is shorter than what was left of it. A ttl of 0
-	// is the TTL that the lease had so far.
+	// Renew makes an open lease last for ttl from now, even if that shortens it. A ttl of 0 reuses the lease's TTL.
 	//
-	// The error is [ErrUnknown] if the lease has ended or was never granted, and [ErrProxyGone] if its proxy exists no
-	// more or was replaced by another one of the same name; the caller acquires a new lease in either case. It is
-	// [ErrTTL] if the ttl is negative or above the store's maximum.
+	// The error is [ErrUnknown] if the lease has ended or was never granted, and [ErrProxyGone] if its proxy no longer exists or
+	// was replaced by another one of the same name; the caller acquires a new lease in either case. It is [ErrTTL] if the ttl is
+	// negative or above the store's maximum.
 	Renew(ctx context.Context, id string, ttl time.Duration) (Lease, error)
 
 	// Release ends a lease. It is no error if the lease has ended or is unknown.
@@ -76,19 +74,18 @@ type Store interface {
 	Report(ctx context.Context, id string, r Report) error
 }
 
-// Request says what kind of lease is wanted. The zero value asks for any proxy, for the store's default TTL.
+// Request describes the leases to acquire. The zero value asks for any proxy, for the store's default TTL.
 type Request struct {
 	// ID makes the request idempotent: while its leases are open, the same request with the same ID gets them again. Use a unique
 	// value, such as [crypto/rand.Text]. Defaults to none.
 	ID string
-	// Selector lists the attributes that a proxy must have, each with that very value. An empty one matches every proxy.
+	// Selector lists the attributes that a proxy must have, each with exactly that value. An empty one matches every proxy.
 	Selector map[string]string
-	// Target is what the lease will be used for: a proxy that cools down for it is not granted.
+	// Target is the site that the lease is for. A proxy in cooldown for it is not granted.
 	Target string
-	// TTL is how long the lease lasts unless it is renewed. Defaults to what the store is configured with.
+	// TTL is how long the lease lasts unless it is renewed. Defaults to the store's default.
 	TTL time.Duration
-	// Wait is how long to wait for a proxy to come free. Defaults to not at all. A store that cannot wait answers
-	// [ErrNotSupported].
+	// Wait is how long to wait for a proxy to come free. Defaults to no wait. A store that cannot wait answers [ErrNotSupported].
 	Wait time.Duration
 	// Session names a series of requests that should go through one proxy for as long as that is possible. Defaults to
 	// none. A store without sessions answers [ErrNotSupported].
@@ -98,9 +95,9 @@ type Request struct {
 	Count int
 }
 
-// Grant is what a request got.
+// Grant is the result of a successful request.
 type Grant struct {
-	// Leases are as many as were asked for.
+	// Leases holds the requested number of leases.
 	Leases []Lease
 	// Moved means that the request's session had another proxy before.
 	Moved bool
@@ -112,7 +109,7 @@ type Lease struct {
 	ID string
 	// Proxy is where to send requests.
 	Proxy Endpoint
-	// Target is the request's.
+	// Target is the target of the request.
 	Target string
 	// Expires is when the lease ends unless it is renewed or released before.
 	Expires time.Time
@@ -145,7 +142,7 @@ type Report struct {
 	RetryAfter time.Duration
 }
 
-// The errors of a [Store], beside [*NoMatch] and those of the context.
+// The errors of a [Store], besides [*NoMatch] and those of the context.
 var (
 	// ErrUnknown means that there is no such lease: it was never granted, or has ended.
 	ErrUnknown = errors.New("lease: unknown lease")

@@ -16,17 +16,17 @@ type View struct {
 	SuspendedUntil time.Time
 }
 
-// Open is a lease that is open.
+// Open describes an open lease.
 type Open struct {
-	// Target is what it is for; empty where its request named none.
+	// Target is the target of the request, or empty.
 	Target string
 	// Granted is when it was granted, zero where an earlier process did; Expires is when it ends unless it is renewed.
 	Granted, Expires time.Time
 }
 
-// Cooldown is a target that a proxy is kept from.
+// Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
-	// Target is the target; empty for all of them.
+	// Target is empty for a cooldown that covers all targets.
 	Target string
 	// Until is when the window ends, or ended.
 	Until time.Time

@@ -35,7 +35,7 @@ func Example() {
 	// Output: berlin 1 <nil>
 }
 
-// open opens a store, and tells it of all proxies before any caller leases.
+// open opens a store, and sets all proxies before the first request.
 func open(path string) (*boltlog.Log, *lease.Memory) {
 	kept, err := boltlog.Open(boltlog.Config{Path: path})
 	if err != nil {

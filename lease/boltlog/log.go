@@ -25,8 +25,7 @@ import (
 
 // Config configures a [Log].
 type Config struct {
-	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
-	// Required.
+	// Path is the path of the file. A missing file is created, readable only by its owner; its directory must exist. Required.
 	Path string
 	// Timeout is how long to wait for another process that holds the file. Defaults to 1s.
 	Timeout time.Duration
@@ -79,7 +78,7 @@ func (b *batch) end(err error) {
 
 var errClosed = errors.New("boltlog: the log is closed")
 
-// Open opens the file, or makes it. The file is held until [Log.Close]; no other process can open it meanwhile.
+// Open opens or creates the file, and locks it against other processes until [Log.Close].
 func Open(c Config) (*Log, error) {
 	if err := c.validate(); err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 // them, or an [*Error]. It must not use the response's Body, and must be safe for concurrent use.
 type Classifier func(resp *http.Response, body []byte, err error) Verdict
 
-// Verdict is what a [Classifier] says.
+// Verdict is the result of a [Classifier].
 type Verdict struct {
 	// Outcome is what is reported to the store. Nothing is reported if it is empty.
 	Outcome lease.Outcome
@@ -21,11 +21,11 @@ type Verdict struct {
 	Retry bool
 }
 
-// Signs are the marks of a site's block pages, beside status 403.
+// Signs identify a site's block pages, in addition to status 403.
 type Signs struct {
 	// Statuses are those that mean a ban.
 	Statuses []int
-	// Texts are found in the body of a ban, such as the name of a form to prove that one is human.
+	// Texts mean a ban if one occurs in the body, such as the name of a CAPTCHA form.
 	Texts []string
 }
 

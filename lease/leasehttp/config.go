@@ -15,15 +15,14 @@ import (
 type Config struct {
 	// Store grants the leases: a [lease.Memory], or a client of a fleet's API.
 	Store lease.Store
-	// Target names what a request is for: proxies are kept from a target that has banned them. Defaults to [Domain].
+	// Target returns the target of a request. A proxy is not leased for a target that has banned them. Defaults to [Domain].
 	Target func(*http.Request) string
 	// Selector lists the attributes that a proxy must have. Defaults to none.
 	Selector map[string]string
 	// Session names a series of requests that should go through one proxy for as long as that is possible, such as those
 	// of one host or of one cookie jar. An empty name is no session. Defaults to no sessions.
 	Session func(*http.Request) string
-	// TTL is for how long a proxy is leased at a time. What takes longer renews. Defaults to what the store is configured
-	// with.
+	// TTL is the lifetime of each lease. Longer requests renew it. Defaults to the store's default.
 	TTL time.Duration
 	// Wait is how long a request may wait for proxies, over all its attempts. Defaults to 1 minute; below zero it does not
 	// wait.
@@ -38,9 +37,9 @@ type Config struct {
 	Buffer int
 	// Classify judges each attempt. Defaults to that of empty [Signs].
 	Classify Classifier
-	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each
-	// attempt uses a clone, which has no TLS sessions in common with another; Base itself is not used, nor is its Proxy.
-	// Defaults to 10 seconds for dialling and for each TLS handshake, and HTTP/2 where the target speaks it.
+	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each attempt uses
+	// a clone, which shares no TLS sessions; Base itself is not used, nor is its Proxy. Defaults to 10 seconds for dialling and
+	// for each TLS handshake, and HTTP/2 where the target speaks it.
 	Base *http.Transport
 	// Logger receives failed attempts at level debug, and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger

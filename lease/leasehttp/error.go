@@ -12,21 +12,21 @@ import (
 type Party string
 
 const (
-	// Proxy failed: it could not be reached, did not let the caller in, refused the target or hung up.
+	// Proxy failed: it was unreachable, rejected the client or the target, or closed the connection.
 	Proxy Party = "proxy"
-	// Target failed: the proxy could not reach it, its certificate is bad, it did not answer in time or broke off. Behind a
-	// proxy the two cannot always be told apart; this is where the proxy has done what can be seen of its work.
+	// Target failed: the proxy could not reach it, its certificate is invalid, or its response was late or incomplete. Failures
+	// of proxy and target cannot always be distinguished; Target means that the proxy showed no fault.
 	Target Party = "target"
 	// Client failed: the request cannot be sent, its body could not be read, or its context has ended.
 	Client Party = "client"
-	// Fleet had no proxy for the request. The error has the store's in its tree, such as [*lease.NoMatch].
+	// Fleet had no proxy for the request. The error wraps the store's error, such as [*lease.NoMatch].
 	Fleet Party = "fleet"
 )
 
-// Error is why there is no response, or no more of its body.
+// Error describes a failed request, or a failed read of a response body.
 type Error struct {
 	By Party
-	// Doing is what was being done, for people.
+	// Doing describes the failed step, for display.
 	Doing string
 	// Proxy is the name of the last proxy that was tried, as namespace/name. Empty where there was none.
 	Proxy string
@@ -34,13 +34,13 @@ type Error struct {
 	Target string
 	// Attempts is how many proxies were tried, this one included.
 	Attempts int
-	// Status is the HTTP status by which the proxy refused. 0 where it did not.
+	// Status is the HTTP status of the proxy's refusal, or 0.
 	Status int
 	// Err is the cause.
 	Err error
 }
 
-// Error says who failed at what, and why.
+// Error returns the party, the failed step and the cause.
 func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "leasehttp: the %s failed, %s", e.By, e.Doing)
@@ -57,7 +57,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Timeout reports whether something took too long, as in [net.Error].
+// Timeout reports whether the error is a timeout, as in [net.Error].
 func (e *Error) Timeout() bool { return timedOut(e.Err) }
 
 // refusal is a proxy's answer that is not the target's.

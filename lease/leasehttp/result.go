@@ -28,9 +28,9 @@ func Served(resp *http.Response) string {
 	return ""
 }
 
-// VerdictOf returns what [Config.Classify] said of a response. When no other proxy does better, the caller gets the last
-// response, which may be a block page with status 200: its Outcome is then [lease.Banned]. The verdict is zero for a
-// response that did not come from a [Transport].
+// VerdictOf returns the verdict of [Config.Classify] on a response. When no other proxy does better, the caller gets the last
+// response, which may be a block page with status 200: its Outcome is then [lease.Banned]. The verdict is zero for a response
+// that did not come from a [Transport].
 func VerdictOf(resp *http.Response) Verdict {
 	if r := resultOf(resp); r != nil {
 		return r.verdict

@@ -13,8 +13,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Domain is the registrable domain of a request's host: example.co.uk for www.example.co.uk. A site bans by what it owns, so
-// its subdomains are one target. A host that has none, such as an address or a single name, is its own target.
+// Domain returns the registrable domain of a request's host: example.co.uk for www.example.co.uk. Subdomains are one target
+// because a site's bans cover all of them. An address or a single name is its own target.
 func Domain(r *http.Request) string {
 	host := strings.TrimSuffix(strings.ToLower(r.URL.Hostname()), ".")
 	if ascii, err := idna.Lookup.ToASCII(host); err == nil {

@@ -1,8 +1,8 @@
 // Package leasehttp lets an HTTP client send each request through a proxy that is leased for it.
 //
-// A [Transport] is an [http.RoundTripper] over any [lease.Store]: give it to an [http.Client], or to whatever takes one. It
-// leases a proxy for the target of a request, sends the request over a connection of its own, tells the store what came
-// back, and sends it through another proxy where that may help. The lease ends with the body of the response.
+// A [Transport] is an [http.RoundTripper] over any [lease.Store]. It leases a proxy for the target of a request, sends the
+// request over a new connection, reports the outcome, and retries through another proxy if that may help. The lease ends with the
+// response body.
 package leasehttp
 
 import (
@@ -10,17 +10,16 @@ import (
 	"net/http"
 )
 
-// Transport is an [http.RoundTripper] that leases a proxy for each request. It may be used by many goroutines at once, and
-// has no connection and no goroutine beyond the bodies of its responses: each of them must be read to its end or closed.
+// Transport is an [http.RoundTripper] that leases a proxy for each request. It is safe for concurrent use. It holds connections
+// and goroutines only for open response bodies, so read each body to its end or close it.
 //
 // Each request has its own connection to the proxy, so a target cannot link two leases. The lease lasts until the whole
 // response has arrived or the body is closed, and is renewed while the body is read. Each redirect is a request of its own.
 //
-// What came back is reported by [Config.Classify]. A request that may be repeated is sent through another proxy, at most
-// [Config.Retries] times: one that never left may always be; one that did, if its method is idempotent (GET, HEAD, OPTIONS,
-// TRACE, PUT and DELETE, or any with the header Idempotency-Key). A body is sent again if the request has GetBody, which
-// [http.NewRequest] sees to where the body is in memory, and never otherwise. When there are no more attempts, or no other
-// proxy comes free, the caller gets what came back last.
+// [Config.Classify] decides the reported outcome. The transport retries through another proxy, at most [Config.Retries] times, if
+// the request was never sent or is idempotent (GET, HEAD, OPTIONS, TRACE, PUT, DELETE, or any method with the header
+// Idempotency-Key). Resending a body requires GetBody, which [http.NewRequest] sets for bodies in memory. If the attempts are
+// used up or no other proxy comes free, the caller gets the last result.
 //
 // A rotating proxy may be tried again, and so may one whose Retry-After has passed. If a proxy answers that it cannot reach the
 // target, it is reported as failed only when another proxy gets the page.
@@ -28,7 +27,7 @@ import (
 // The errors are of type [*Error] and say who failed.
 type Transport struct{ cfg Config }
 
-// New makes a transport. The error names everything that is wrong with the configuration.
+// New returns a transport. The error lists all problems of the configuration.
 func New(c Config) (*Transport, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
