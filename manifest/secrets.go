@@ -26,7 +26,7 @@ func NewSecrets() *Secrets {
 	return &Secrets{secrets: map[proxy.Key]proxy.Secret{}, watchers: map[*secretsWatcher]bool{}}
 }
 
-// Get returns the Secret of that name, or an error with [proxy.ErrSecretNotFound] in its tree.
+// Get returns the Secret of that name, or an error that wraps [proxy.ErrSecretNotFound].
 func (s *Secrets) Get(_ context.Context, namespace, name string) (proxy.Secret, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
