@@ -26,8 +26,7 @@ const namespace = "proxyfleet"
 // scrapesAtOnce is how many scrapes are answered at the same time; they share one collection.
 const scrapesAtOnce = 8
 
-// Metrics counts the events of a fleet's components. It is their Recorder, one for all, and may be used concurrently. Besides
-// the Recorders named below it implements the one of the fleet.
+// Metrics counts the events of a fleet. It implements the fleet's Recorder and those named below, and is safe for concurrent use.
 type Metrics struct {
 	*Process
 	*leases
@@ -51,8 +50,8 @@ var (
 type Config struct {
 	// Version is that of the program, for proxyfleet_build_info. Defaults to "unknown".
 	Version string
-	// Providers are the names of the configured ones: the values of the label provider. Others that a proxy's spec may name
-	// count as "(unknown)". Defaults to none.
+	// Providers are the names of the configured providers: the values of the label provider. Other names count as "(unknown)".
+	// Defaults to none.
 	Providers []string
 	// Registry is where the series are registered. Defaults to a new one, which also has those of the Go runtime and of the
 	// process.
@@ -61,8 +60,7 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// New makes the metrics of a process that keeps a fleet all the time. It fails when the registry has some of the series
-// already.
+// New returns the metrics of a process that runs one fleet for its whole life. It fails if a series is already registered.
 func New(c Config) (*Metrics, error) {
 	p, err := NewProcess(c)
 	if err != nil {
@@ -80,8 +78,8 @@ type Process struct {
 	known    providers
 }
 
-// NewProcess makes the metrics of a process that keeps a fleet at times only, such as a replica that leads for a term. It
-// fails when the registry has some of the series already.
+// NewProcess returns the metrics of a process that runs a fleet only at times, such as a replica while it leads. It fails if a
+// series is already registered.
 func NewProcess(c Config) (*Process, error) {
 	p := &Process{requests: newRequests(), registry: c.Registry, log: c.Logger, known: newProviders(c.Providers)}
 	series := []prometheus.Collector{p.requests, buildInfo(c.Version)}
@@ -95,8 +93,8 @@ func NewProcess(c Config) (*Process, error) {
 	return p, p.register(series...)
 }
 
-// NewFleet adds the series of a fleet, which begin at zero. There is one fleet at a time: that before is to be forgotten
-// first.
+// NewFleet adds the series of a fleet, which begin at zero. There is one fleet at a time: call [Metrics.Forget] on the previous
+// one first.
 func (p *Process) NewFleet() (*Metrics, error) {
 	m := &Metrics{
 		Process: p,
@@ -115,7 +113,7 @@ func (m *Metrics) add(series ...prometheus.Collector) error {
 	return m.register(series...)
 }
 
-// Forget takes the series of the fleet away, and what is read for them at each scrape. Those of the process stay.
+// Forget removes the series of the fleet and their sources. The series of the process stay.
 func (m *Metrics) Forget() {
 	for _, s := range m.fleet {
 		m.registry.Unregister(s)
@@ -137,9 +135,8 @@ func (p *Process) register(series ...prometheus.Collector) error {
 	return errors.Join(problems...)
 }
 
-// Handler answers scrapes. What cannot be read is missing from the answer, logged, and counted in
-// promhttp_metric_handler_errors_total; the rest is there. Scrapes that come at once share one collection, and more
-// than 8 of them are refused with 503.
+// Handler serves scrapes. A series that cannot be read is omitted, logged, and counted in promhttp_metric_handler_errors_total.
+// Concurrent scrapes share one collection; those beyond 8 get status 503.
 func (p *Process) Handler() http.Handler {
 	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{
 		ErrorLog:            slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),

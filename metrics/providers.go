@@ -1,6 +1,6 @@
 package metrics
 
-// The values of the label provider that are no provider's. No name of one has parentheses.
+// The special values of the label provider. A provider's name cannot contain parentheses.
 const (
 	noProvider      = "(none)"    // External proxies, and what else has none
 	unknownProvider = "(unknown)" // a spec names a provider that is not configured
