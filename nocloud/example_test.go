@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// A machine that turns into a proxy when it boots, with a document of its user's beside.
+// A machine becomes a proxy at its first boot, and also runs the user's document.
 func Example() {
 	setup, err := nocloud.VendorData(nocloud.Proxy{
 		Name:     "proxy-kq3v7y2m5n4x6z7a",
