@@ -51,7 +51,7 @@ func ExampleClassOf() {
 	// Output: true
 }
 
-// Decorators hide no ability: As looks through them.
+// As finds an optional interface behind decorators.
 func ExampleAs() {
 	p := provider.WithRecorder(runner{}, "cloud", discard{})
 	if r, ok := provider.As[provider.Runner](p); ok {

@@ -15,10 +15,10 @@ import (
 
 // Config holds the settings of this provider. Choices that cost money have no default.
 type Config struct {
-	// Project is the ID of the Google Cloud project in which machines are made. Those that were made in another one stay there.
+	// Project is the ID of the Google Cloud project in which machines are created. Changing it does not move existing machines.
 	// Required.
 	Project string `json:"project"`
-	// Provisioning is how machines are paid for: "onDemand", or "spot", which is cheaper and may be taken away at any moment.
+	// Provisioning is how machines are paid for: "onDemand", or "spot", which is cheaper and may be preempted at any moment.
 	// Required.
 	Provisioning string `json:"provisioning"`
 	// Address selects a machine's addresses: "ipv4" or "ipv6" for an external one, "dual" for both (clients connect over IPv4), or
@@ -41,8 +41,8 @@ type Config struct {
 	// DiskType is the type of the boot disk, such as "pd-balanced". Defaults to that of Compute Engine.
 	DiskType string `json:"diskType,omitempty"`
 
-	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
-	// proxies without one.
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without
+	// credentials.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
 	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`

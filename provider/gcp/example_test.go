@@ -12,7 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// A machine on a Compute Engine that is only on paper.
+// This example creates a machine on a simulated Compute Engine.
 func Example() {
 	cloud := httptest.NewServer(gcptest.New(gcptest.Config{Project: "my-project"}))
 	defer cloud.Close()

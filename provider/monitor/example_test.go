@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/monitor"
 )
 
-// printer prints what it is told, and ends the program's context after the last provider.
+// printer prints each result, and ends the program's context after the last provider.
 type printer struct{ done context.CancelFunc }
 
 func (p printer) Report(_ context.Context, r monitor.Result) error {
@@ -21,7 +21,7 @@ func (p printer) Report(_ context.Context, r monitor.Result) error {
 	return nil
 }
 
-// A monitor asks the providers of a fleet, logs what turned, and hands the results on.
+// A monitor checks the providers of a fleet, logs changes, and passes the results to a sink.
 func Example() {
 	ctx, done := context.WithCancel(context.Background())
 	defer done()

@@ -32,7 +32,7 @@ type Config struct {
 	Timeout time.Duration
 	// Logger receives changes of status. Defaults to one that discards.
 	Logger *slog.Logger
-	// TracerProvider makes a span "providerhealth.check" of each round. Defaults to one that makes none.
+	// TracerProvider makes a span "providerhealth.check" of each round. Defaults to no tracing.
 	TracerProvider trace.TracerProvider
 	// Sink receives every result. Defaults to none.
 	Sink Sink
@@ -81,7 +81,7 @@ type Monitor struct {
 	running  sync.Mutex // held by Run
 }
 
-// New makes a monitor that has checked nothing yet. The error names everything wrong with cfg.
+// New returns a monitor without starting it. The error lists all problems of cfg.
 func New(cfg Config) (*Monitor, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {

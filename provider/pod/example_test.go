@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// What can be said without a cluster: where a pod will be, and what is wrong with a request.
+// Plan needs no cluster to return the ID of a pod or the problem of a request.
 func Example() {
 	p, err := pod.New(provider.Environment{Name: "cluster", Fleet: "my-fleet"}, []byte(`{
 		"namespace": "proxies",

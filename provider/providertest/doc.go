@@ -1,7 +1,7 @@
-// Package providertest is the conformance suite of [provider.Provider], and an in-memory provider for the tests of
-// those who use one.
+// Package providertest is the conformance suite of [provider.Provider], and an in-memory provider for tests of code that uses
+// providers.
 //
-// A provider's test says how to reach a backend and hands that to [Run]:
+// A provider's test passes a [Harness] for its backend to [Run]:
 //
 //	func TestConformance(t *testing.T) {
 //		providertest.Run(t, func(t testing.TB) providertest.Harness {
@@ -15,7 +15,6 @@
 //		})
 //	}
 //
-// Each case has a backend of its own. A case that needs what the harness does not offer is skipped, and says what it
-// would have needed. The suite waits on the clock of package time, so it also runs in a testing/synctest bubble where the
-// backend does.
+// Each case has its own backend. A case that needs a feature which the harness does not offer is skipped with the reason. The
+// suite uses package time, so it runs in a testing/synctest bubble if the backend does.
 package providertest

@@ -39,23 +39,22 @@ type Harness struct {
 	Count func(t testing.TB) int
 }
 
-// Fault is something that goes wrong at a backend.
+// Fault is a failure of a backend.
 type Fault string
 
-// The faults. Those of a call hit the next call of that kind that changes or reads an instance, once. The others last.
+// The faults. The fault of a call affects only the next call of that kind that changes or reads an instance. The others persist.
 const (
-	// CreateFails: it has no effect and answers like a server in trouble.
+	// CreateFails: the call has no effect and gets a server error.
 	CreateFails Fault = "create fails"
 	// CreateUnanswered: it takes effect, and the answer is lost.
 	CreateUnanswered Fault = "create unanswered"
-	// GetFails: it answers like a server in trouble.
+	// GetFails: the call gets a server error.
 	GetFails Fault = "get fails"
-	// DeleteFails: it has no effect and answers like a server in trouble.
+	// DeleteFails: the call has no effect and gets a server error.
 	DeleteFails Fault = "delete fails"
 	// DeleteUnanswered: it takes effect, and the answer is lost.
 	DeleteUnanswered Fault = "delete unanswered"
-	// ListFails: one part of it, such as a page or a host, answers like a server in trouble; or the whole where there are no
-	// parts.
+	// ListFails: one part of the list, such as a page or a host, gets a server error. Without parts, the whole list does.
 	ListFails Fault = "list fails"
 	// CheckFails: from now on a part of the backend, or the whole, cannot be used, which a check can see.
 	CheckFails Fault = "check fails"

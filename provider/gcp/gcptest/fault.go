@@ -12,9 +12,9 @@ import (
 
 // Fault describes a failure to inject into requests.
 type Fault struct {
-	// Method is which requests it hits, such as "instances.insert". Defaults to all.
+	// Method selects the affected requests, such as "instances.insert". Defaults to all.
 	Method string
-	// Skip is how many of them it lets pass first, and Times how many it hits then. Times defaults to 1.
+	// Skip is the number of requests that pass first, and Times the number that are then affected. Times defaults to 1.
 	Skip, Times int
 
 	// Status and Body are the answer of a request that has no effect. Body defaults to one that fits the status.
@@ -32,13 +32,13 @@ type Fault struct {
 	// Late lets an insert take effect only after that long, and hangs until then.
 	Late time.Duration
 
-	// Fails lets the operation of an insert or a delete fail when it ends: its error, in the JSON of the API. Vanishes says that
-	// the machine that was to be made is not visible even while the operation goes on.
+	// Fails is the error, in the API's JSON, with which the operation of an insert or a delete ends. Vanishes hides the new
+	// machine even while the operation runs.
 	Fails    string
 	Vanishes bool
 	// FailStatus is the HTTP status of the failed operation. Defaults to 503.
 	FailStatus int
-	// Hidden makes a machine that reads see only after that long. It has its name from the beginning.
+	// Hidden hides a new machine from reads for that long. Its name is taken at once.
 	Hidden time.Duration
 	// LeavesDisk lets the boot disk of the machine that is made outlive it.
 	LeavesDisk bool

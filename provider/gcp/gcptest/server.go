@@ -15,23 +15,23 @@ import (
 
 // Config configures a [Server]. The zero value is ready to use.
 type Config struct {
-	// Project is the only one. Defaults to "test-project".
+	// Project is the ID of the server's only project. Defaults to "test-project".
 	Project string
 	// Zones are those that exist. Defaults to us-central1-a, -b and europe-west1-b.
 	Zones []string
 	// Boot, Insert and Stop are the durations of a machine's start, its insert operation and its deletion. They default to zero.
 	Boot, Insert, Stop time.Duration
-	// Linger is how long a machine that is being deleted still shows the status that it had. Defaults to nothing.
+	// Linger is how long a machine that is being deleted still shows the status that it had. Defaults to zero.
 	Linger time.Duration
 	// PageSize is the most that a page of a list holds. Defaults to 500, as at the real API.
 	PageSize int
 	// Address returns the external address of a new machine. Defaults to addresses of a network for documentation.
 	Address func(name string) string
-	// Token is what requests must be authorized with. Defaults to none, which asks for nothing.
+	// Token is the token that requests must carry. Defaults to no authentication.
 	Token string
 }
 
-// Server is the cloud. All methods may be called concurrently.
+// Server simulates Compute Engine. All methods may be called concurrently.
 type Server struct {
 	config Config
 	mux    *http.ServeMux
@@ -49,7 +49,7 @@ type Server struct {
 	counts     map[string]int
 }
 
-// New makes an empty cloud.
+// New returns a server without machines.
 func New(c Config) *Server {
 	c.Project = cmp.Or(c.Project, "test-project")
 	c.PageSize = cmp.Or(c.PageSize, 500)
@@ -88,7 +88,7 @@ func (m *Machine) leave(deleted, stopping, gone time.Time) {
 // seen reports whether reads see a machine at a moment.
 func (m *Machine) seen(at time.Time) bool { return m.there(at) && !m.Seen.After(at) }
 
-// Status is the machine's at a moment, "" when it is not there.
+// Status returns the machine's status at a time, or "" if it does not exist then.
 func (m *Machine) Status(at time.Time) string {
 	passed := func(moment time.Time) bool { return !moment.IsZero() && !moment.After(at) }
 	switch {
@@ -219,7 +219,7 @@ func (s *Server) Plant(zone string, vm *computepb.Instance) {
 	s.machines = append(s.machines, &Machine{Zone: zone, Name: vm.GetName(), ID: cmp.Or(vm.GetId(), s.nextID()), Resource: vm, Created: now, Runs: now})
 }
 
-// Preempt takes a spot machine away: it is TERMINATED from now on. It reports whether the machine was there.
+// Preempt makes a spot machine TERMINATED. It reports whether the machine existed.
 func (s *Server) Preempt(zone, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -258,7 +258,7 @@ func (s *Server) Unreachable(zones ...string) {
 	}
 }
 
-// Deny takes permissions away from now on, such as "compute.instances.get".
+// Deny revokes permissions, such as "compute.instances.get".
 func (s *Server) Deny(permissions ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
