@@ -1,5 +1,4 @@
-// Package proxy is the model: what a forward proxy is declared to be, what is known of it, and the contracts of the
-// stores that keep both.
+// Package proxy is the model: the desired and observed state of a forward proxy, and the contracts of the stores that keep both.
 //
 // A [Proxy] is a record with a [Spec], written by the user, and a [Status], written by the fleet. The
 // fleet reads and writes records through a [Store]; users declare proxies through a [Declarer]. [Memory] is

@@ -4,9 +4,9 @@ package proxy
 // readers; when one fails the change does not happen, and its caller gets the error. Reads do not wait for it. A journal
 // neither keeps nor changes what it is given.
 type Journal interface {
-	// Save keeps a record in the place of an earlier one of its key.
+	// Save stores a record, replacing any with the same key.
 	Save(r Record) error
-	// Remove forgets a record.
+	// Remove deletes a record.
 	Remove(k Key) error
 }
 

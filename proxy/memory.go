@@ -22,7 +22,7 @@ type MemoryConfig struct {
 	Secrets Secrets
 	// Journal makes records durable. Concurrent writes share a commit if it is a [BatchJournal]. Defaults to none.
 	Journal Journal
-	// Records are what the journal kept.
+	// Records are the initial records, as loaded from the journal.
 	Records []Record
 }
 

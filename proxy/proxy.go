@@ -6,14 +6,14 @@ import (
 	"maps"
 )
 
-// Names that the fleet gives a meaning to, on records and on Secrets.
+// The finalizer, annotations and labels that the fleet uses on records and Secrets.
 const (
 	// FinalizerName is the finalizer that keeps a record until its instance is gone.
 	FinalizerName = "crawl.example.com/instance"
 	// SkipCleanupAnnotation, with the value "true", removes a record that is being deleted without deleting its
 	// instance.
 	SkipCleanupAnnotation = "crawl.example.com/skip-cleanup"
-	// RetryAnnotation asks for an attempt at once, whatever failed before; each new value asks again.
+	// RetryAnnotation requests an immediate attempt, regardless of backoff. Each new value requests another.
 	RetryAnnotation = "crawl.example.com/retry"
 	// InstanceIDAnnotation holds the full ID of the instance, where the status has an older and shorter one. The fleet sets it,
 	// and removes it when it gives the instance up.
@@ -36,7 +36,7 @@ type Key struct {
 // String returns namespace/name, the form that logs, metrics and APIs use.
 func (k Key) String() string { return k.Namespace + "/" + k.Name }
 
-// LogValue is what a log in whatever format shows: namespace/name.
+// LogValue returns namespace/name, for every log format.
 func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
 // Compare orders keys by namespace, then name.
@@ -47,10 +47,10 @@ func (k Key) Compare(o Key) int {
 // Proxy is one record.
 type Proxy struct {
 	Key
-	// UID is this life of the name. A store that derives it from the name gives a name that is declared again the UID of
-	// its earlier life.
+	// UID identifies the record from its declaration to its removal. A store that derives it from the name reuses it when the
+	// name is declared again.
 	UID string `json:"uid"`
-	// Created is when this life was declared; zero in records from before it was kept.
+	// Created is when the record was declared. It is zero in records that are older than this field.
 	Created Time `json:"created,omitzero"`
 	// Generation rises by one whenever the canonical spec changes.
 	Generation int64 `json:"generation"`

@@ -9,7 +9,7 @@ import (
 // Record is a proxy with the fields that only its store uses.
 type Record struct {
 	Proxy
-	// Source is who declared it.
+	// Source names the caller that declared the proxy; see [Declarer].
 	Source string `json:"source,omitempty"`
 	// Declared are the annotations that the source declared last.
 	Declared map[string]string `json:"declared,omitempty"`

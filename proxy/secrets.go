@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// ErrSecretNotFound is in the tree of the error of [Secrets] for a Secret that is not there.
+// ErrSecretNotFound means that a Secret does not exist. [Secrets] may wrap it.
 var ErrSecretNotFound = errors.New("secret not found")
 
 // Secret is named data that does not print.
@@ -20,12 +20,12 @@ type Secret struct {
 
 // Secrets resolve the references of a spec. All methods may be called concurrently.
 type Secrets interface {
-	// Get returns the Secret of that name, or an error with [ErrSecretNotFound] in its tree. What it returns is not
-	// modified afterwards.
+	// Get returns the Secret of that name, or an error that wraps [ErrSecretNotFound]. The returned Secret is not modified
+	// afterwards.
 	Get(ctx context.Context, namespace, name string) (Secret, error)
-	// Watch calls fn with the name of each Secret that is there, then of each that appeared, changed or went, until ctx
-	// ends (then nil) or the watch is lost for good. The calls at the start leave no gap for a caller that read a Secret just
-	// before. Changes coalesce; fn does not block.
+	// Watch calls fn with the name of each existing Secret, then of each that is added, changed or removed, until ctx ends (then
+	// nil) or the watch is lost for good. The calls at the start leave no gap for a caller that read a Secret just before.
+	// Changes coalesce; fn does not block.
 	Watch(ctx context.Context, fn func(namespace, name string)) error
 }
 

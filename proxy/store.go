@@ -12,8 +12,8 @@ import (
 var (
 	// ErrNotFound: there is no such record.
 	ErrNotFound = errors.New("proxy not found")
-	// ErrConflict: the record changed since the version at hand, or it has another UID now. Nothing was written; the
-	// caller reads again.
+	// ErrConflict: the record changed since the caller read it, or it has another UID now. Nothing was written; the caller reads
+	// again.
 	ErrConflict = errors.New("proxy changed meanwhile")
 	// ErrTerminating: the name's earlier proxy is still being deleted. The caller tries again when it is gone.
 	ErrTerminating = errors.New("the earlier proxy of that name is still being deleted")
@@ -27,13 +27,13 @@ var (
 // one record; it is opaque, and each write that changes anything gives the record another. All methods may be called
 // concurrently, and what they return belongs to the caller.
 type Store interface {
-	// Get returns a record, or [ErrNotFound]. It may be stale, because it may come from a cache, but within one process it
-	// never goes back behind what this store answered or wrote before.
+	// Get returns a record, or [ErrNotFound]. It may be stale, because it may come from a cache, but within one process it is
+	// never older than a version that this store has returned or written.
 	Get(ctx context.Context, k Key) (*Proxy, error)
 	// List returns all records in the order of their keys, as stale as Get.
 	List(ctx context.Context) ([]*Proxy, error)
-	// Live returns what each UID holds, complete and no older than the call, or an error. What is not in it may be deleted
-	// by its caller, so a cache cannot answer it.
+	// Live returns what each UID holds, complete and no older than the call, or an error. The caller may delete the instances of
+	// omitted records, so the result must not come from a cache.
 	Live(ctx context.Context) (map[string]Held, error)
 	// Watch calls fn with the key of each record that exists, then once or more after each change of a record or of a
 	// Secret that it refers to, and after its removal, until ctx ends (then nil) or the watch is lost for good. Changes
@@ -43,15 +43,14 @@ type Store interface {
 	// being deleted removes the record. For versions see UpdateStatus.
 	UpdateMeta(ctx context.Context, p *Proxy) (*Proxy, error)
 	// UpdateStatus writes the status of p and nothing else. Both writes compare p.UID and p.Version with what is stored and
-	// return [ErrConflict] when they differ, [ErrNotFound] when there is no record; they return the record as it is stored
-	// then. A write that would change nothing still compares, and keeps the version: so a caller makes sure that what it
-	// read is what is stored.
+	// return [ErrConflict] when they differ, [ErrNotFound] when there is no record; they return the record as it is stored then.
+	// A write that would change nothing still compares, and keeps the version, so a caller can verify that its copy is current.
 	UpdateStatus(ctx context.Context, p *Proxy) (*Proxy, error)
 	// Inputs resolves what the spec of p refers to. An unresolved reference is an [InputError].
 	Inputs(ctx context.Context, p *Proxy) (Inputs, error)
 }
 
-// Held is what the record of a UID holds.
+// Held describes a record and the instance that it holds.
 type Held struct {
 	Key
 	Mode     Mode
@@ -60,7 +59,7 @@ type Held struct {
 	Instance Instance
 }
 
-// HeldBy is what a record holds.
+// HeldBy returns the [Held] of a record.
 func HeldBy(p *Proxy) Held {
 	return Held{Key: p.Key, Mode: cmp.Or(p.Spec.Mode, Managed), Phase: p.Status.Phase, Deleting: p.Deleting, Instance: p.Status.Instance}
 }
@@ -79,10 +78,10 @@ type Declarer interface {
 	// is set when the source declares it for the first time or with another value than before, and removed when the source
 	// leaves it out and no other writer has changed it since; otherwise it stays as it is.
 	//
-	// A spec that [Validate] or [ValidateUpdate] refuses is their error, a name that is still being deleted
-	// [ErrTerminating], one of another source [ErrOtherSource]; none of them changes anything.
+	// Put returns the error of [Validate] or [ValidateUpdate] for an invalid spec, [ErrTerminating] for a name that is still
+	// being deleted, and [ErrOtherSource] for a name of another source. It then changes nothing.
 	Put(ctx context.Context, k Key, d Declaration, source string) (*Proxy, error)
-	// Delete removes a record, or marks it as being deleted where it has a finalizer. Of an unknown name it is nil.
+	// Delete removes a record, or marks it as being deleted if it has a finalizer. It returns nil for an unknown name.
 	Delete(ctx context.Context, k Key) error
 	// Declared returns the keys that belong to a source, in order, without those that are being deleted.
 	Declared(ctx context.Context, source string) ([]Key, error)

@@ -14,7 +14,7 @@ import (
 // 1970 cannot be distinguished from it. It is written as RFC 3339 in UTC.
 type Time struct{ unix int64 }
 
-// At returns t to the second below.
+// At returns t rounded down to a second.
 func At(t time.Time) Time {
 	if t.IsZero() {
 		return Time{}
@@ -52,8 +52,8 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	return json.Marshal(t.Std().Format(time.RFC3339))
 }
 
-// UnmarshalJSON reads RFC 3339 or null, and drops what is finer than a second. The year in UTC must have four digits, or
-// it could not be written again.
+// UnmarshalJSON reads RFC 3339 or null, and drops fractions of a second. The year in UTC must have four digits, or it could not
+// be written again.
 func (t *Time) UnmarshalJSON(b []byte) error {
 	if string(b) == "null" {
 		*t = Time{}

@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Benchmark measures a store that holds nothing yet: one write of a status, one Get and one List of 10,000 records.
+// Benchmark measures an initially empty store: one write of a status, one Get and one List of 10,000 records.
 func Benchmark(b *testing.B, s Store) {
 	b.Helper()
 	const records = 10_000

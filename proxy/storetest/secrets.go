@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Secrets are [proxy.Secrets] in memory, for the tests of stores that are given theirs.
+// Secrets are [proxy.Secrets] in memory, for the tests of stores that take their Secrets from the caller.
 type Secrets struct {
 	mu       sync.Mutex
 	secrets  map[proxy.Key]proxy.Secret
@@ -37,7 +37,7 @@ func (s *Secrets) Set(namespace, name string, to proxy.Secret) {
 	s.touch(k)
 }
 
-// Remove takes a Secret away.
+// Remove deletes a Secret.
 func (s *Secrets) Remove(namespace, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Store is what is tested: both contracts over the same records.
+// Store is the store under test. It implements both contracts over the same records.
 type Store interface {
 	proxy.Store
 	proxy.Declarer
@@ -29,7 +29,7 @@ type Store interface {
 type SecretWriter interface {
 	// Set makes a Secret or replaces the one of that name.
 	Set(namespace, name string, s proxy.Secret)
-	// Remove takes a Secret away.
+	// Remove deletes a Secret.
 	Remove(namespace, name string)
 }
 
@@ -39,17 +39,16 @@ type Subject struct {
 	Secrets SecretWriter
 }
 
-// Harness makes what is tested. The cases use the namespaces crawl and other.
+// Harness creates the stores under test. The cases use the namespaces crawl and other.
 type Harness struct {
 	// New returns a store without records or Secrets that lasts until t ends.
 	New func(t testing.TB) Subject
-	// Reopen ends a store and opens what it kept again, as a restart of the process does; Secrets may be new. Defaults to
-	// none: then what is kept over a restart is not tested.
+	// Reopen closes a store and opens its data again, as a restart does; Secrets may be new. Defaults to none: durability is not
+	// tested.
 	Reopen func(t testing.TB, s Subject) Subject
 }
 
-// Run tests a store: each case in a subtest of its own, on a store of its own. What a case that fails is about is logged
-// with it.
+// Run runs each case as a subtest on a new store. A failed case logs its description.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
 	for _, c := range cases() {
