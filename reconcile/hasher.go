@@ -58,7 +58,7 @@ func (h *Hasher) Hash(uid string, spec proxy.Spec, in proxy.Inputs) string {
 }
 
 // Matches reports whether an instance with that mark was made from these inputs. A mark of a version that a later release
-// introduced cannot be compared and counts as matching: to go back to an earlier release must replace nothing.
+// introduced cannot be compared and counts as matching: a downgrade must replace nothing.
 func (h *Hasher) Matches(mark, uid string, spec proxy.Spec, in proxy.Inputs) bool {
 	return markMatches(mark, h.Hash(uid, spec, in))
 }
