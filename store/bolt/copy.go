@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/boltfile"
 )
 
-// ErrInUse is in the tree of the error of [Copy] for a state file that another process has open.
+// ErrInUse means that another process has the state file open. [Copy] wraps it.
 var ErrInUse = errors.New("is in use by another process")
 
 // Copy writes the state file at path to w, as [Store.Backup] does. Unlike [Open], it neither creates nor migrates the file.

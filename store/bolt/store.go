@@ -1,7 +1,7 @@
 // Package bolt keeps the records of proxies in one file: the store of a fleet on one machine.
 //
 // The file is a bbolt database. A write is acknowledged when it is on disk, and a crash at any moment leaves the last
-// acknowledged state or the one after it. What cannot be read is refused by name and never taken for an empty fleet,
+// acknowledged state or the one after it. Unreadable data is an error that names it, and is never treated as an empty fleet,
 // because instances whose records are gone would be leaked. Secrets are not in the file.
 package bolt
 
@@ -24,8 +24,7 @@ import (
 
 // Config configures a [Store].
 type Config struct {
-	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
-	// Required.
+	// Path is the path of the file. A missing file is created, readable only by its owner; its directory must exist. Required.
 	Path string
 	// Fleet is the declared identity of the fleet, 1 to 63 of a-z, 0-9 and -. A file of another fleet is refused. Defaults
 	// to the identity that is kept in the file, and in a new file to a random one.
@@ -59,7 +58,7 @@ type Store struct {
 	fleet   string
 }
 
-// Open opens the file, or makes it. The file is held until [Store.Close]; no other process can open it meanwhile.
+// Open opens or creates the file, and locks it against other processes until [Store.Close].
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -117,7 +116,7 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 // Fleet returns the identity of the fleet that the file belongs to.
 func (s *Store) Fleet() string { return s.fleet }
 
-// Backup writes a copy of the file as it is at one moment. The store works on meanwhile, however slow w is.
+// Backup writes a consistent copy of the file. A slow w does not block the store.
 func (s *Store) Backup(w io.Writer) error {
 	// The file cannot grow while it is read: so it is copied first, and then written.
 	var file bytes.Buffer
