@@ -16,7 +16,8 @@
 //  2. The next pass finds no ID in the status. decideCreate records the intent, and the step is create: Provisioning.
 //  3. Later passes find the instance, and decidePresent keeps it: Probing once it runs, Ready once probes succeed.
 //
-// An absence is settled once no earlier Create can still take effect; see [provider.Delays]. Only then does a pass forget an ID.
+// A pass forgets an ID only when the absence is settled: no earlier Create can still take effect. See [provider.Delays].
+//
 // All state that matters is in the store and at the providers, so a process may be killed at any point of a pass. Package fleet
 // schedules the passes and adds probes and leases; a [Reconciler] also works alone.
 package reconcile
