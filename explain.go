@@ -46,6 +46,8 @@ type Explanation struct {
 	Leases []lease.Open
 	// Cooldowns are the targets for which the proxy is not offered.
 	Cooldowns []lease.Cooldown
+	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
+	SuspendedUntil time.Time
 	// Pass is the last one; nil when this process has not made one yet.
 	Pass *Pass
 }
@@ -90,7 +92,7 @@ func (f *Fleet) Explain(ctx context.Context, k proxy.Key) (Explanation, error) {
 	}
 	e.Probes = f.engine.Recent(key, incarnation)
 	view := f.leases.View(key)
-	e.Leases, e.Cooldowns = view.Leases, view.Cooldowns
+	e.Leases, e.Cooldowns, e.SuspendedUntil = view.Leases, view.Cooldowns, view.SuspendedUntil
 	e.Pass = f.lastPass(k)
 	return e, nil
 }

@@ -62,7 +62,11 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	if !probed {
 		f.engine.Remove(s.Key.String())
 	}
-	f.leases.Set(candidate(p, in, probed && f.leasable(p, source) && !f.watched.ended(p)))
+	c := candidate(p, in, probed && f.leasable(p, source) && !f.watched.ended(p))
+	if known, _ := f.engine.Snapshot(c.Key, c.Incarnation); known.Last.OK {
+		c.Probed = known.Last.At.Add(-known.Last.Latency)
+	}
+	f.leases.Set(c)
 }
 
 // login returns the inputs that the instance was created with, as far as they are known.
@@ -119,7 +123,7 @@ func endpoint(p *proxy.Proxy, in proxy.Inputs) lease.Endpoint {
 		scheme = p.Spec.Endpoint.Scheme
 	}
 	return lease.Endpoint{Namespace: p.Namespace, Name: p.Name, Scheme: string(scheme), Host: p.Status.Instance.Host,
-		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password}
+		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password, Rotating: p.Spec.Rotating}
 }
 
 // candidate returns the entry of a proxy in the lease store. Only a Ready proxy is offered.

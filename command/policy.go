@@ -1,13 +1,6 @@
 package command
 
-import (
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
-
-	"github.com/proxyfleet/fleet/lease"
-)
+import "github.com/proxyfleet/fleet/lease"
 
 // policy is the value of the flag that names the order in which proxies are leased.
 type policy string
@@ -15,30 +8,21 @@ type policy string
 // fewestActive is the default.
 const fewestActive policy = "fewest-active"
 
-func policies() map[policy]lease.Policy {
-	return map[policy]lease.Policy{
-		fewestActive: lease.FewestActive{},
-		"spread":     lease.Spread{},
-		"fastest":    lease.Fastest{},
-		"random":     lease.Random{},
-	}
-}
-
-func policyNames() []string {
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(policies())) {
-		names = append(names, string(name))
-	}
-	return names
-}
+// policyNames returns the names for shell completion.
+func policyNames() []string { return []string{"fastest", "fewest-active", "random", "spread"} }
 
 // UnmarshalText reads the name of a policy.
 func (p *policy) UnmarshalText(text []byte) error {
-	if policies()[policy(text)] == nil {
-		return fmt.Errorf("must be one of %s, not %q", strings.Join(policyNames(), ", "), text)
+	if _, err := lease.ParsePolicy(string(text)); err != nil {
+		return err
 	}
 	*p = policy(text)
 	return nil
+}
+
+func (p policy) value() lease.Policy {
+	parsed, _ := lease.ParsePolicy(string(p)) // UnmarshalText has checked it
+	return parsed
 }
 
 // MarshalText returns the name of a policy.

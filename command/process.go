@@ -26,6 +26,7 @@ const maxScrapers = 64
 // process has what a standalone server and a replica both keep from start to end: settings, listeners, log, metrics and spans.
 type process struct {
 	options       runOptions
+	targets       targetRules
 	configuration *manifest.Configuration
 	access        access
 
@@ -41,7 +42,7 @@ type process struct {
 
 // openProcess sets up spans and metrics, and binds the addresses.
 func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Configuration, log *slog.Logger) (_ *process, err error) {
-	p := &process{options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}
+	p := &process{targets: targetRules{c, log}, options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}
 	names := make([]string, len(c.Providers))
 	for i, configured := range c.Providers {
 		names[i] = configured.Name
@@ -86,7 +87,7 @@ func (p *process) listen() (err error) {
 // serviceConfig returns the configuration of a service as flags and documents give it. The caller adds the storage.
 func (p *process) serviceConfig() service.Config {
 	c := p.options.service
-	c.Lease.Policy = policies()[p.options.policy]
+	c.Lease.Policy, c.Lease.Targets = p.options.policy.value(), p.targets.current.Rules()
 	c.Checks.Off = c.Checks.Interval == 0
 	c.Fleet, c.HealthCheck = p.configuration.FleetID, p.configuration.HealthCheck
 	c.Providers, c.ProviderTypes = providerConfigs(p.configuration), constructors(p.options.program.Providers)

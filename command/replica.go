@@ -152,5 +152,5 @@ func (r *replica) campaign(ctx context.Context) error {
 }
 
 func (r *replica) reload() {
-	r.log.Info("ignored SIGHUP: the objects of the cluster are watched, and a changed FleetConfiguration needs a restart")
+	r.log.Info("ignored SIGHUP: the objects of the cluster and the targets are watched, and other changes of the FleetConfiguration need a restart")
 }

@@ -53,7 +53,8 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 		return err
 	}
 	s.applier, err = manifest.NewApplier(manifest.ApplierConfig{Sources: o.sources(), Store: s.service.State(), Secrets: secrets,
-		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll})
+		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll,
+		Accepted: func(set *manifest.Set) { s.targets.apply(set, s.service.Fleet().Leases()) }})
 	if err != nil {
 		return err
 	}

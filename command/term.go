@@ -59,6 +59,7 @@ func (t *term) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() { t.publish(ctx) })
+	parts.Go(func() { t.followTargets(ctx) })
 	parts.Go(func() { t.pruneChecks(ctx) })
 	err := t.service.Run(ctx)
 	stop()
@@ -87,6 +88,11 @@ func (t *term) publish(ctx context.Context) {
 	case <-ctx.Done():
 		r.setHandler(r.follower)
 	}
+}
+
+func (t *term) followTargets(ctx context.Context) {
+	r := t.replica
+	r.targets.follow(ctx, r.options.sources(), r.options.documentsPoll, t.service.Fleet().Leases())
 }
 
 // pruneChecks removes the results of providers that are no longer checked.

@@ -84,6 +84,8 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 		InCooldown: e.InCooldown,
 		Unhealthy:  e.Unhealthy,
 		Eligible:   e.Eligible,
+		Paced:      e.Paced,
+		OverRate:   e.OverRate,
 
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),
 	}

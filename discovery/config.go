@@ -29,8 +29,8 @@ type Config struct {
 	OpenLeases func(key string) map[string]lease.Open
 	// Leader makes this the handler of a replica that does not lead. It returns the URL of the leader's API, such as
 	// https://192.0.2.7:8090, or "" if no leader is known. The handler serves the proxies itself, and forwards /v1/leases, /v1/gc,
-	// /v1/providers and explanations, at most once. It forwards pages while the leader answers. Defaults to none: this process
-	// leads.
+	// /v1/cooldowns, /v1/providers and explanations, at most once. It forwards pages while the leader answers. Defaults to none:
+	// this process leads.
 	Leader func() string
 	// Transport sends forwarded requests, which hold the client's token. It must verify that the peer is a replica, and have a
 	// short dial timeout. Required with Leader.
@@ -55,6 +55,8 @@ type Config struct {
 	Name string
 	// Cooldowns returns the number of cooldowns for the status page. Defaults to none: the page omits it.
 	Cooldowns func() int
+	// Targets returns the statistics of the rules for targets, for the status page. Defaults to none.
+	Targets func() []lease.TargetStats
 	// Held returns, by provider, how many instances the deletion limit held in the last sweep, for the status page. Defaults to
 	// none.
 	Held func() map[string]int

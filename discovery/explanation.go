@@ -37,6 +37,8 @@ type Explanation struct {
 	Leases []OpenLease
 	// Cooldowns are those that have not ended.
 	Cooldowns []Cooldown
+	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
+	SuspendedUntil time.Time
 	// LastPass is the last one of the reconciler. Nil if this process has not made one yet.
 	LastPass *Pass
 }
@@ -116,20 +118,21 @@ func (a *api) explain(w http.ResponseWriter, r *http.Request) error {
 		e.At = time.Now()
 	}
 	writeJSON(w, http.StatusOK, wire.Explanation{
-		At:            instant(e.At),
-		Proxy:         show(e.Proxy, a.active()),
-		Problem:       textOf(e.Problem),
-		Outdated:      e.Outdated,
-		Backoff:       instant(e.Backoff),
-		Instance:      showInstance(e.Proxy.Status.Instance),
-		Observed:      showObservation(e.Observed),
-		Verdict:       e.Verdict,
-		Probes:        showEach(e.Probes, showProbe),
-		Leases:        showEach(firstN(e.Leases, maxExplained), showOpenLease),
-		Cooldowns:     showEach(firstN(e.Cooldowns, maxExplained), showCooldown),
-		LeaseCount:    len(e.Leases),
-		CooldownCount: len(e.Cooldowns),
-		LastPass:      showPass(e.LastPass),
+		At:             instant(e.At),
+		Proxy:          show(e.Proxy, a.active()),
+		Problem:        textOf(e.Problem),
+		Outdated:       e.Outdated,
+		Backoff:        instant(e.Backoff),
+		Instance:       showInstance(e.Proxy.Status.Instance),
+		Observed:       showObservation(e.Observed),
+		Verdict:        e.Verdict,
+		Probes:         showEach(e.Probes, showProbe),
+		Leases:         showEach(firstN(e.Leases, maxExplained), showOpenLease),
+		Cooldowns:      showEach(firstN(e.Cooldowns, maxExplained), showCooldown),
+		LeaseCount:     len(e.Leases),
+		CooldownCount:  len(e.Cooldowns),
+		SuspendedUntil: instant(e.SuspendedUntil),
+		LastPass:       showPass(e.LastPass),
 	})
 	return nil
 }

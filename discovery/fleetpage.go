@@ -26,6 +26,7 @@ type fleetPage struct {
 	Tallies   []tally
 	Figures   []figure
 	Providers []providerRow
+	Targets   targetTable
 	List      proxyTable
 }
 
@@ -69,6 +70,7 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 		Tallies:   q.tallies(counts),
 		Figures:   a.figures(counts, active),
 		Providers: a.providerTable(counts),
+		Targets:   a.targetTable(),
 		List:      q.table(all, active),
 	}
 	ready := counts.phases[proxy.Ready]

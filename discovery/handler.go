@@ -67,6 +67,8 @@ func New(c Config) (http.Handler, error) {
 		renewRoute:                                         a.onLeader(0, withoutQuery(a.renew)),
 		reportRoute:                                        a.onLeader(0, withoutQuery(a.report)),
 		releaseRoute:                                       a.onLeader(0, withoutQuery(a.release)),
+		"GET /v1/cooldowns":                                a.onLeader(0, a.listCooldowns),
+		"DELETE /v1/cooldowns":                             a.onLeader(0, a.clearCooldowns),
 		"GET /v1/providers":                                a.onLeader(0, withoutQuery(a.listProviders)),
 		planRoute:                                          a.onLeader(sweepTimeout, withoutQuery(a.planSweep)),
 		"POST /v1/gc/sweep":                                a.onLeader(sweepTimeout, withoutQuery(a.sweep)),

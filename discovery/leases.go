@@ -160,13 +160,16 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	if err := readBody(r, &body); err != nil {
 		return err
 	}
+	if body.RetryAfterSeconds < 0 {
+		return invalid("retryAfterSeconds must not be negative, but is %d", body.RetryAfterSeconds)
+	}
 	if err := checkText("target", body.Target); err != nil {
 		return err
 	}
 	if err := a.ready(w, r); err != nil {
 		return err
 	}
-	report := lease.Report{Outcome: lease.Outcome(body.Result), Target: body.Target}
+	report := lease.Report{Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds)}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)
 	if errors.Is(err, lease.ErrInvalidResult) {
 		return &problem{http.StatusBadRequest, wire.InvalidResult, "result must be ok, rate_limited, banned or failed"}
@@ -216,6 +219,7 @@ func showLease(l lease.Lease) wire.Lease {
 			Name:       p.Name,
 			Namespace:  p.Namespace,
 			Attributes: p.Attributes,
+			Rotating:   p.Rotating,
 		},
 		Target:     l.Target,
 		ExpiresAt:  l.Expires.UTC().Truncate(time.Millisecond),

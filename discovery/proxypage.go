@@ -93,6 +93,9 @@ func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
 		view.Cooldowns = append(view.Cooldowns, cooldownRowOf(c))
 	}
 	view.MoreLeases, view.MoreCooldowns = len(e.Leases)-len(view.Leases), len(e.Cooldowns)-len(view.Cooldowns)
+	if !e.SuspendedUntil.IsZero() {
+		view.Cooldowns = append(view.Cooldowns, cooldownRow{targetOf(""), "suspended after failures", at(e.SuspendedUntil)})
+	}
 	return a.pages.write(w, http.StatusOK, "proxy.html", view)
 }
 

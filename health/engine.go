@@ -96,6 +96,9 @@ func (e *Engine) update(known *entry, t Target, now time.Time) {
 }
 
 // Remove forgets a target and drops the result of its running probe. It ignores an unknown key.
+//
+// The next two successful probes each send an event, so that the caller learns that the target works: the hurried one, and the
+// regular one after it, which covers failures that the caller has seen in between.
 func (e *Engine) Remove(key string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -123,7 +126,7 @@ func (e *Engine) Hurry(key string) {
 	defer e.mu.Unlock()
 	if known, ok := e.lookup(key); ok {
 		e.schedule.remove(known)
-		known.hurried = true
+		known.hurried, known.confirm = true, 2
 		known.dueBy(time.Now())
 		e.schedule.add(known)
 	}

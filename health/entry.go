@@ -18,6 +18,7 @@ type entry struct {
 	probe    *probe    // the running one, or nil
 	index    int       // in its queue of the schedule
 	priority priority  // of that queue
+	confirm  int       // successful probes that send an event even if nothing has changed
 	hurried  bool      // Hurry was called since the last probe started
 	removed  bool      // Remove was called during the running probe
 }

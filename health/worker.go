@@ -137,6 +137,10 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []
 		log = append(log, e.suspicionChanged(g, now)...)
 	}
 	known.count(r)
+	if r.OK && known.confirm > 0 {
+		known.confirm--
+		e.events.push(p.target.Key, false)
+	}
 	e.cfg.Recorder.Probed(p.target.Key, r)
 	return append(log, e.publish(known, now)...)
 }

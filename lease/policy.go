@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"fmt"
 	"math"
 	"time"
 )
@@ -12,6 +13,21 @@ import (
 // depend only on the standing. It is called with the store locked: it must return at once and must not call the store.
 type Policy interface {
 	Rank(s Standing) Rank
+}
+
+// ParsePolicy returns the policy with a name: fewest-active, spread, fastest or random.
+func ParsePolicy(name string) (Policy, error) {
+	switch name {
+	case "fewest-active":
+		return FewestActive{}, nil
+	case "spread":
+		return Spread{}, nil
+	case "fastest":
+		return Fastest{}, nil
+	case "random":
+		return Random{}, nil
+	}
+	return nil, fmt.Errorf("must be one of fastest, fewest-active, random, spread, not %.64q", name)
 }
 
 // Standing is all that a policy may know about a proxy. Nothing in it depends on a target, a session or an instant.

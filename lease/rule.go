@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Rule describes what a target allows. One rule applies to a target: that with its exact name, or else that with the longest
@@ -69,7 +70,7 @@ func ValidateRules(rules []Rule) error {
 
 func validRuleName(name string) bool {
 	rest := strings.TrimPrefix(name, "*.")
-	return name == "*" || rest != "" && !strings.Contains(rest, "*") && len(name) <= maxRuleName
+	return name == "*" || rest != "" && !strings.Contains(rest, "*") && len(name) <= maxRuleName && utf8.ValidString(name)
 }
 
 func unsetOrWithin[T time.Duration | float64](v, low, high T) bool {

@@ -39,6 +39,8 @@ type ApplierConfig struct {
 	AllowDelete int
 	// Poll is the time between two reads of the sources. A change is applied when two reads in a row agree. Defaults to 1s.
 	Poll time.Duration
+	// Accepted is called with each set that is not refused, before its proxies are written. Defaults to none.
+	Accepted func(*Set)
 }
 
 // Applier keeps a store and its [Secrets] in step with the sources. Reload and Problems may be called at any time; the
@@ -113,6 +115,9 @@ func (a *Applier) Apply(ctx context.Context, set *Set) error {
 	}
 	p.dropUnchanged()
 	a.logWarnings(set)
+	if a.cfg.Accepted != nil {
+		a.cfg.Accepted(set)
+	}
 	a.applied = &Set{Configuration: set.Configuration, lists: set.lists}
 	a.pending, a.decided, a.refusal = p, set.version, nil
 	a.poller.reset(set.version)
@@ -123,8 +128,9 @@ func (a *Applier) logWarnings(set *Set) {
 	for _, warning := range set.Warnings {
 		a.cfg.Logger.Warn("a file has a likely mistake", "problem", warning.Error())
 	}
-	if c := set.Configuration; !reflect.DeepEqual(c, a.running) && !reflect.DeepEqual(c, a.applied.Configuration) {
-		a.cfg.Logger.Warn("the FleetConfiguration changed, which takes effect when the process starts again; proxies and Secrets are applied now")
+	c := set.Configuration.withoutTargets()
+	if !reflect.DeepEqual(c, a.running.withoutTargets()) && !reflect.DeepEqual(c, a.applied.Configuration.withoutTargets()) {
+		a.cfg.Logger.Warn("the FleetConfiguration changed, which takes effect when the process starts again; targets, proxies and Secrets are applied now")
 	}
 }
 

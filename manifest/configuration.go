@@ -17,6 +17,8 @@ type Configuration struct {
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
 	// Providers are the providers that Managed proxies may use.
 	Providers []Provider `json:"providers,omitempty"`
+	// Targets are the rules for single targets. Unlike the other fields they may change while the fleet runs.
+	Targets []Target `json:"targets,omitempty"`
 }
 
 // Provider is one configured provider.
@@ -68,5 +70,5 @@ func (c *Configuration) validate() []error {
 			add(field+".config", "must be an object")
 		}
 	}
-	return all
+	return append(all, c.validateTargets()...)
 }

@@ -135,6 +135,7 @@ func (b *builder) addConfiguration(at place, object map[string]any) {
 	}
 	if len(problems) == 0 {
 		problems = c.validate()
+		b.warnings.add(at, c.targetWarnings()...)
 	}
 	b.problems.add(at, problems...)
 	if b.claim(at) {

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
@@ -117,6 +118,9 @@ func sources() metrics.Sources {
 		Leases:    func() map[string]int { return map[string]int{"default/a": 2, "default/b": 1} },
 		Cooldowns: func() int { return 4 },
 		Queued:    func() map[string]int { return map[string]int{"": 0, "cloud": 5, "typo": 1, "slip": 2} },
+		Targets: func() []lease.TargetStats {
+			return []lease.TargetStats{{Name: "*.example.com", Grants: 9, Bans: 2, RateLimits: 3, Waits: 4, Waited: 5 * time.Second, Cooling: []string{"default/a"}}}
+		},
 		Checks: func() []monitor.Result {
 			up := monitor.Target{TargetStatus: provider.TargetStatus{Target: "host-1", Ready: true}, Checked: checked, Took: 250 * time.Millisecond}
 			down := monitor.Target{TargetStatus: provider.TargetStatus{Target: "host-2", Reason: "Timeout"}, Checked: checked, Took: 15 * time.Second}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -22,6 +23,8 @@ type Sources struct {
 	Leases func() map[string]int
 	// Cooldowns returns how many pairs of proxy and target are cooling or on trial.
 	Cooldowns func() int
+	// Targets returns the statistics of the rules for targets.
+	Targets func() []lease.TargetStats
 	// Queued returns how many proxies wait for a pass of the reconciler, by provider; "" stands for none.
 	Queued func() map[string]int
 	// Checks returns the last check of each provider.
@@ -51,6 +54,9 @@ func (m *Metrics) Read(s Sources) error {
 			Namespace: namespace, Name: "cooldowns_active",
 			Help: "Pairs of proxy and target that are kept apart after a ban, or tried again after one.",
 		}, func() float64 { return float64(s.Cooldowns()) }))
+	}
+	if s.Targets != nil {
+		all = append(all, newTargets(s.Targets))
 	}
 	if s.Queued != nil {
 		all = append(all, newQueued(s.Queued, m.Process.known))

@@ -31,6 +31,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.placement) || self.placement.?zone.orValue('') == '' && self.placement.?machineType.orValue('') == '' && self.placement.?image.orValue('') == '' && self.placement.?diskSizeGb.orValue(0) == 0",message="is for mode Managed only: an External proxy exists already",fieldPath=".placement"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.cloudInit)",message="is for mode Managed only: an External proxy exists already",fieldPath=".cloudInit"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.port) || self.port == 0",message="is for mode Managed only: an External proxy exists already",fieldPath=".port"
+// +kubebuilder:validation:XValidation:rule="self.mode == 'External' || !has(self.rotating) || !self.rotating",message="is for mode External only: a Managed proxy has one address",fieldPath=".rotating"
 
 // Spec is what a proxy is declared to be. A field that is left out has the default that its comment gives.
 type Spec struct {
@@ -56,6 +57,9 @@ type Spec struct {
 	Port int32 `json:"port,omitempty"`
 	// Endpoint is where an External proxy listens; required there and forbidden elsewhere.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
+	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and "{session}" in
+	// its user name is replaced by the session or the ID of each lease. External only. Defaults to false.
+	Rotating bool `json:"rotating,omitempty"`
 	// Attributes are what selectors match: at most 64 of them.
 	//
 	// +kubebuilder:validation:MaxProperties=64

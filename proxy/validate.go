@@ -148,6 +148,9 @@ func (p *problems) managed(s Spec) {
 	if s.Port < 0 || s.Port > 65535 {
 		p.add("spec.port", "must be 1 to 65535, or left out for 3128, not %d", s.Port)
 	}
+	if s.Rotating {
+		p.add("spec.rotating", "is for mode External only: a Managed proxy has one address")
+	}
 	if s.Endpoint != nil {
 		p.add("spec.endpoint", "is for mode External only: a Managed proxy gets its endpoint from its provider")
 	}

@@ -110,6 +110,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Name, api.Proxies, api.Ready = s.cfg.Fleet, s.cfg.Store, s.Ready
 	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
 	api.OpenLeases = leases.OpenLeases
+	api.Targets = leases.Targets
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
@@ -136,6 +137,7 @@ func (s *Service) metricSources() metrics.Sources {
 		Proxies:   func(ctx context.Context) ([]*proxy.Proxy, error) { return proxy.View(ctx, s.cfg.Store) },
 		Leases:    leases.Counts,
 		Cooldowns: leases.Cooldowns,
+		Targets:   leases.Targets,
 		Queued:    s.fleet.Queued,
 		Checks:    s.monitor.Results,
 	}

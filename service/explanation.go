@@ -29,6 +29,7 @@ func explain(f *fleet.Fleet) func(context.Context, proxy.Key) (discovery.Explana
 		for _, c := range e.Cooldowns {
 			shown.Cooldowns = append(shown.Cooldowns, discovery.Cooldown(c))
 		}
+		shown.SuspendedUntil = e.SuspendedUntil
 		if e.Pass != nil {
 			pass := discovery.Pass(*e.Pass)
 			shown.LastPass = &pass

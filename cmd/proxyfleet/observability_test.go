@@ -93,6 +93,7 @@ func (w *watched) declare(names ...string) {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 fleetID: watched
+targets: [{name: "*"}]
 healthCheck: {url: %q, interval: 1s, timeout: 5s}
 providers:
 - name: toy

@@ -65,6 +65,8 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			AtCapacity: said.AtCapacity,
 			InCooldown: said.InCooldown,
 			Eligible:   said.Eligible,
+			Paced:      said.Paced,
+			OverRate:   said.OverRate,
 			RetryAfter: e.RetryAfter,
 		}
 	case wire.UnknownLease:

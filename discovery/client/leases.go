@@ -123,7 +123,13 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
-	return c.notify(ctx, notice{leaseID: id, report: wire.ReportRequest{Result: string(r.Outcome), Target: r.Target}})
+	report := wire.ReportRequest{Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0))}
+	err := c.notify(ctx, notice{leaseID: id, report: report})
+	if refused, ok := errors.AsType[*APIError](err); ok && refused.Code == wire.InvalidRequest && report.RetryAfterSeconds > 0 {
+		report.RetryAfterSeconds = 0 // a server of the first release does not know the field
+		return c.notify(ctx, notice{leaseID: id, report: report})
+	}
+	return err
 }
 
 // read converts a lease from its JSON form.
@@ -142,6 +148,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 			Host:       w.Proxy.Host,
 			Port:       w.Proxy.Port,
 			Attributes: w.Proxy.Attributes,
+			Rotating:   w.Proxy.Rotating,
 		},
 		Target:  w.Target,
 		Expires: w.ExpiresAt,

@@ -88,7 +88,7 @@ func newTransport(fleet string) (http.RoundTripper, error) {
 	}
 	return leasehttp.New(leasehttp.Config{
 		Store: leases,
-		// What this site shows to those whom it takes for a robot. A crawler looks for the like on each of its sites.
+		// A text on this site's block page. Each site has its own.
 		Classify: leasehttp.Signs{Texts: []string{"Are you human?"}}.Classify,
 	})
 }

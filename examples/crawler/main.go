@@ -50,9 +50,14 @@ func run(ctx context.Context, fleet string, workers int, args []string, out io.W
 	if err != nil {
 		return err
 	}
+	defer func() { // releases that the server has missed are still being retried
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		_ = leases.Flush(ctx)
+	}()
 	transport, err := leasehttp.New(leasehttp.Config{
 		Store: leases,
-		// What this site shows to those whom it takes for a robot. A crawler looks for the like on each of its sites.
+		// A text on this site's block page. Each site has its own.
 		Classify: leasehttp.Signs{Texts: []string{"Are you human?"}}.Classify,
 	})
 	if err != nil {

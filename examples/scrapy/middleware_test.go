@@ -149,3 +149,44 @@ func TestReportAndReleaseSurviveRestart(t *testing.T) {
 	f.crawl("http://shop/")
 	f.wantCooldowns("a", "shop")
 }
+
+func TestRetryAfterAndBadGateway(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Date", "Mon, 02 Jan 2006 15:00:00 GMT")
+		w.Header().Set("Retry-After", map[string]string{"seconds": "3600", "date": "Mon, 02 Jan 2006 16:00:00 GMT"}[r.Host])
+		w.WriteHeader(http.StatusTooManyRequests)
+	})
+	f.crawl("http://seconds/", "http://date/")
+	f.wantCooldowns("a", "seconds", "date")
+	for _, c := range f.store.ListCooldowns(lease.CooldownFilter{}) {
+		if got := c.Until.Sub(c.Since); got != time.Hour {
+			t.Errorf("the cooldown for %s lasts %v, want an hour", c.Target, got)
+		}
+	}
+
+	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+	f.add("b", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") })
+	f.crawl("http://shop/")
+	if g, err := f.store.Acquire(t.Context(), lease.Request{}); err != nil || g.Leases[0].Proxy.Name != "b" {
+		t.Errorf("the proxy that answers 502 is still offered first: %v, %v", g, err)
+	}
+}
+
+func TestRotatingProxyIsTriedAgain(t *testing.T) {
+	f := newFixture(t)
+	var seen sync.Map
+	c := f.add("a", func(w http.ResponseWriter, r *http.Request) {
+		login := r.Header.Get("Proxy-Authorization")
+		if first, _ := seen.LoadOrStore("first", login); first == login {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		fmt.Fprint(w, "<html>")
+	})
+	c.Endpoint.Rotating, c.Endpoint.User = true, secret.New("{session}")
+	f.store.Set(c)
+	if !strings.Contains(f.crawl("http://shop/"), "200 http://shop/") {
+		t.Error("the page was not fetched")
+	}
+	f.wantCooldowns("a")
+}

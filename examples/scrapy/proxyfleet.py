@@ -13,8 +13,9 @@ import os
 import re
 import uuid
 import zlib
+from email.utils import mktime_tz, parsedate_tz
 from io import BytesIO
-from time import monotonic
+from time import monotonic, time
 from urllib.parse import quote
 
 import tldextract
@@ -72,19 +73,22 @@ class LeaseMiddleware:
 
     async def process_request(self, request, spider):
         tried = request.meta.setdefault("proxyfleet_tried", [])
+        attempts = request.meta.get("proxyfleet_attempts", 0)
         try:
             lease = await self._another(self._target(request), tried)
         except NoProxy as e:
             await self._conclude(request, None)
-            if tried:
-                raise NoProxy(f"{e}; {tried[-1]} got {request.meta['proxyfleet_reason']}") from e
+            if attempts:
+                raise NoProxy(f"{e}; {request.meta['proxyfleet_proxy']} got {request.meta['proxyfleet_reason']}") from e
             raise
         proxy = lease["proxy"]
         name = name_of(proxy)
         if not proxy["url"].startswith(("http://", "https://")):
             await self._end(lease["leaseID"])
             raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
-        tried.append(name)
+        if not proxy.get("rotating"):
+            tried.append(name)
+        request.meta["proxyfleet_attempts"] = attempts + 1
         request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
         request.meta["proxyfleet_proxy"] = name
         request.meta["proxyfleet_lease"] = lease["leaseID"]
@@ -109,7 +113,9 @@ class LeaseMiddleware:
         if lease is None:
             return None
         outcome, again, never_left = classify_failure(exception)
-        await self._end(lease, self._judge(request, lease, outcome))
+        if outcome is None and isinstance(exception, TunnelError):
+            suspect(request, lease, {"result": "failed"})
+        await self._end(lease, {"result": outcome} if outcome else None)
         if again and (never_left or self._repeatable(request)) and self._attempts_left(request):
             return self._retry(request, exception)
         await self._conclude(request, outcome)
@@ -120,20 +126,28 @@ class LeaseMiddleware:
             await self._end(lease)
         await self.fleet.close()
 
-    def _judge(self, request, lease, outcome, response=None):
+    def _judge(self, request, lease, outcome, response):
         """Returns what to report of an attempt at once, and records what is true only if another proxy does better."""
         report = {"result": outcome} if outcome else None
         if outcome == "ok" and response.status in REDIRECTS:
             return None  # it may lead to a block page, and must not end a series of bans
+        if outcome is None and response.status == 502:
+            suspect(request, lease, {"result": "failed"})
+        seconds = retry_after(response) if outcome in ("banned", "rate_limited") else None
+        if seconds:
+            report["retryAfterSeconds"] = seconds
         if outcome == "banned" and "proxyfleet_hops" in request.meta:
-            request.meta.setdefault("proxyfleet_suspicions", []).append((lease, report))
+            suspect(request, lease, report)
             return None
+        if seconds and request.meta["proxyfleet_proxy"] in request.meta["proxyfleet_tried"]:
+            request.meta["proxyfleet_tried"].remove(request.meta["proxyfleet_proxy"])  # usable again after that time
         return report
 
     async def _conclude(self, request, outcome):
         """Sends the reports that depend on the outcome of the last attempt. A page that refuses every proxy after a redirect
         is a block page: the site that redirected has banned the proxy that it saw."""
         request.meta.pop("proxyfleet_tried", None)
+        request.meta.pop("proxyfleet_attempts", None)
         deadline = monotonic() + self.ttl
         for lease, report in request.meta.pop("proxyfleet_suspicions", []):
             if outcome == "ok":
@@ -171,7 +185,7 @@ class LeaseMiddleware:
         return any(text in body for text in self.ban_texts)
 
     def _attempts_left(self, request):
-        return len(request.meta["proxyfleet_tried"]) <= self.retries
+        return request.meta["proxyfleet_attempts"] <= self.retries
 
     def _repeatable(self, request):
         return request.method in IDEMPOTENT and self._attempts_left(request)
@@ -187,7 +201,10 @@ class LeaseMiddleware:
         deadline = monotonic() + self.wait
         for count in range(1, len(tried) + 2):
             chosen = None
-            for lease in await self._acquire(target, count, deadline):
+            leases = await self._acquire(target, count, deadline)
+            if len(leases) < count:  # see _acquire
+                return leases[0]
+            for lease in leases:
                 if chosen is None and name_of(lease["proxy"]) not in tried:
                     chosen = lease
                 else:
@@ -214,6 +231,8 @@ class LeaseMiddleware:
                 raise NoProxy(f"the fleet answers {status}: {answer.get('message')}")
             if status == 409 and count > 1 and answer.get("atCapacity", 0) + answer.get("eligible", 0) < count:
                 raise NoProxy(f"there is no other proxy for {target}: {answer.get('message')}")
+            if answer.get("paced"):  # under a rule proxies come free one at a time, so the next one must do
+                count = body["count"] = 1
             pause = answer.get("retryAfterSeconds") or DEFAULT_PAUSE
             if status == 409 and monotonic() - began >= wait:
                 pause = 0  # the server has waited
@@ -227,6 +246,25 @@ class LeaseMiddleware:
         if expires is not None:
             calls = [report_call(lease, report)] if report else []
             await self.fleet.deliver([*calls, ("DELETE", path_of(lease), None)], expires)
+
+
+def suspect(request, lease, report):
+    """Postpones a report until the last attempt of the request."""
+    request.meta.setdefault("proxyfleet_suspicions", []).append((lease, report))
+
+
+def retry_after(response):
+    """Returns the seconds in the Retry-After header, at least 1, or None if there is no valid one."""
+    value, date = ((response.headers.get(name) or b"").decode("latin-1").strip() for name in ("Retry-After", "Date"))
+    try:
+        if value.isdecimal():
+            seconds = int(value)
+        else:
+            now = parsedate_tz(date)  # the target's clock may differ from ours
+            seconds = mktime_tz(parsedate_tz(value)) - (mktime_tz(now) if now else time())
+    except (TypeError, ValueError, OverflowError):
+        return None
+    return max(1, min(math.ceil(seconds), 2**31 - 1))
 
 
 def name_of(proxy):
@@ -280,8 +318,8 @@ def classify_failure(exception):
     """Returns the outcome of a failure or None, whether another proxy may do better, and whether the request never left."""
     if isinstance(exception, TunnelError):
         status = re.search(r"'status': (\d+)", str(exception))
-        target_is_down = status is not None and int(status.group(1)) >= 500
-        return (None if target_is_down else "failed"), True, True
+        may_be_target = status is not None and (status[1] == "403" or int(status[1]) >= 500)
+        return (None if may_be_target else "failed"), True, True
     if isinstance(exception, error.ConnectError):  # every connection is to a proxy
         return "failed", True, True
     if isinstance(exception, (ResponseFailed, error.ConnectionLost, error.ConnectionDone, error.TimeoutError, defer.TimeoutError)):

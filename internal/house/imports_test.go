@@ -68,8 +68,8 @@ var house = rules{
 			"two files are bbolt's, and both need the same checks, whatever they hold"},
 		{"./manifest/internal/proxylist", "./proxy",
 			"the syntax of lists needs only the endpoint of the model"},
-		{"./manifest", "./secret ./proxy ./manifest/internal/proxylist go.yaml.in/yaml/v3",
-			"documents become declarations and secrets of the model; it works without the reconciler"},
+		{"./manifest", "./secret ./proxy ./lease golang.org/x/net/idna golang.org/x/net/publicsuffix ./manifest/internal/proxylist go.yaml.in/yaml/v3",
+			"documents become declarations, secrets and rules for targets; it works without the reconciler"},
 
 		{"./internal/forward ./internal/destination", "",
 			"the provider local and the gateway relay and refuse by the same rules"},

@@ -31,6 +31,7 @@ var reveals = []reveal{
 	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
+	{"lease/endpoint.go", "Endpoint.WithSession", "puts the session into the user name of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"lease/leasehttp/attempt.go", "attempt.transport", "shows the proxy that is leased its own credentials"},
 	{"nocloud/seed.go", "Seed.write", "writes the documents to the disk that the machine boots with"},

@@ -390,6 +390,11 @@ invalid:
     cloudInit: {}
     endpoint: {scheme: http, host: proxy.example, port: 3128}
   fields: [spec.cloudInit]
+- name: a rotating gateway
+  spec: {mode: External, rotating: true, endpoint: {scheme: http, host: proxy.example, port: 3128}}
+- name: a Managed proxy that rotates
+  spec: {provider: cloud, rotating: true}
+  fields: [spec.rotating]
 - name: empty TLS on a socks5 endpoint
   spec: {mode: External, endpoint: {scheme: socks5, host: proxy.example, port: 3128, tls: {}}}
   fields: [spec.endpoint.tls]

@@ -392,6 +392,11 @@ spec:
                   only, and required there. An edit replaces the instance.
                 maxLength: 63
                 type: string
+              rotating:
+                description: |-
+                  Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and "{session}" in
+                  its user name is replaced by the session or the ID of each lease. External only. Defaults to false.
+                type: boolean
             type: object
             x-kubernetes-validations:
             - fieldPath: .provider
@@ -420,6 +425,9 @@ spec:
             - fieldPath: .port
               message: 'is for mode Managed only: an External proxy exists already'
               rule: self.mode != 'External' || !has(self.port) || self.port == 0
+            - fieldPath: .rotating
+              message: 'is for mode External only: a Managed proxy has one address'
+              rule: self.mode == 'External' || !has(self.rotating) || !self.rotating
           status:
             description: Status is what the fleet knows of a proxy. Only the reconciler
               writes it.

@@ -96,11 +96,16 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 		return fmt.Sprintf(`no proxy matches the selector %s; "proxyfleet get proxies -A -o wide" shows their attributes`, formatAttributes(r.Selector))
 	case r.Count > none.Considered:
 		return fmt.Sprintf("--count %d is above the number of matching proxies (%d): each lease needs a different proxy", r.Count, none.Considered)
+	case none.OverRate:
+		return "the rate of the target allows no lease now; use --wait, or try again in " + cli.FormatDuration(none.RetryAfter)
 	case none.Eligible > 0 && r.Count > 1:
 		text = fmt.Sprintf("too few proxies are free for --count %d", r.Count)
 	}
 	text += fmt.Sprintf(": of %d that match, %d are not ready, %d at capacity, %d in cooldown and %d eligible",
 		none.Considered, none.Unhealthy, none.AtCapacity, none.InCooldown, none.Eligible)
+	if none.Paced > 0 {
+		text += fmt.Sprintf("; the rule of the target holds back %d", none.Paced)
+	}
 	if none.RetryAfter > 0 {
 		text += "; try again in " + cli.FormatDuration(none.RetryAfter)
 	}
@@ -185,12 +190,13 @@ func isUnknown(ctx context.Context, store lease.Store, id string) bool {
 
 func newLeaseReport(c *connection) *cobra.Command {
 	var target string
+	var retryAfter time.Duration
 	outcomes := []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed)}
 	cmd := &cobra.Command{
 		Use:   "report ID RESULT",
 		Short: "Tell what came back: ok, rate_limited, banned or failed",
 		Long: `report tells what came back from a target. rate_limited and banned keep the proxy from that target for a while;
-failed has the proxy probed at once.`,
+failed has the proxy probed at once and offered last; three in a row suspend it.`,
 		Example: `  proxyfleet lease report ID banned --target example.com`,
 		Args:    cli.Args,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -201,11 +207,12 @@ failed has the proxy probed at once.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.call(func(fleet *client.Client) error {
-				return fleet.Report(cmd.Context(), args[0], lease.Report{Outcome: lease.Outcome(args[1]), Target: target})
+				return fleet.Report(cmd.Context(), args[0], lease.Report{Outcome: lease.Outcome(args[1]), Target: target, RetryAfter: retryAfter})
 			})
 		},
 	}
 	cmd.Flags().StringVar(&target, "target", "", "`NAME` of what answered (default: the target of the lease)")
+	cli.DurationVar(cmd.Flags(), &retryAfter, "retry-after", 0, "how long the target has asked to wait (default: the cooldown of the fleet)")
 	return cmd
 }
 
@@ -227,6 +234,7 @@ type leaseEndpoint struct {
 	Name       string            `json:"name"`
 	Namespace  string            `json:"namespace"`
 	Attributes map[string]string `json:"attributes"`
+	Rotating   bool              `json:"rotating,omitempty"`
 }
 
 // documentOf returns a lease with the credentials of its proxy, for the one who holds it.
@@ -234,7 +242,7 @@ func documentOf(l lease.Lease) leaseDocument {
 	p := l.Proxy
 	return leaseDocument{
 		LeaseID:    l.ID,
-		Proxy:      leaseEndpoint{p.RevealURL().String(), p.User.Reveal(), p.Password.Reveal(), p.Host, p.Port, p.Name, p.Namespace, p.Attributes},
+		Proxy:      leaseEndpoint{p.RevealURL().String(), p.User.Reveal(), p.Password.Reveal(), p.Host, p.Port, p.Name, p.Namespace, p.Attributes, p.Rotating},
 		Target:     l.Target,
 		ExpiresAt:  l.Expires,
 		TTLSeconds: int64(l.TTL / time.Second),

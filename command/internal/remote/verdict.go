@@ -74,6 +74,9 @@ func (e explanation) readiness() string {
 	if e.Verdict == "unhealthy" {
 		return "its probes fail by now, so it is not leased, and its phase follows" + e.lastProbe()
 	}
+	if !e.SuspendedUntil.IsZero() {
+		return "it is suspended because crawlers have reported failures, and is leased again after a successful probe or " + until(e.At, e.SuspendedUntil)
+	}
 	for _, c := range e.Cooldowns {
 		if c.Target == "" && c.State == "cooling" {
 			return fmt.Sprintf("its probes succeed, but it is in cooldown for every target, and is leased again %s", until(e.At, c.Until))

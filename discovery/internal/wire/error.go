@@ -8,7 +8,7 @@ type Error struct {
 	Message string `json:"message"`
 }
 
-// NoMatch is the body of the answer to a request that found no proxy. Considered is the sum of the other numbers.
+// NoMatch is the body of the answer to a request that found no proxy. Considered is the sum of the next four numbers.
 type NoMatch struct {
 	Error
 	Considered int `json:"considered"`
@@ -18,6 +18,10 @@ type NoMatch struct {
 	Eligible   int `json:"eligible"`
 	// RetryAfterSeconds is when the next of them comes free by itself at the earliest, as in Retry-After. 0 is not known.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
+	// Paced is the part of AtCapacity that only the rule of the target holds back.
+	Paced int `json:"paced,omitempty"`
+	// OverRate reports whether the rate of the target has refused the request.
+	OverRate bool `json:"overRate,omitempty"`
 }
 
 // The codes of errors.

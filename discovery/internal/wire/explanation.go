@@ -26,6 +26,8 @@ type Explanation struct {
 	// LeaseCount and CooldownCount are the totals. Leases and Cooldowns hold the first 1,000.
 	LeaseCount    int `json:"leaseCount"`
 	CooldownCount int `json:"cooldownCount"`
+	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
+	SuspendedUntil time.Time `json:"suspendedUntil,omitzero"`
 	// LastPass is the last one of the reconciler. Left out before the first.
 	LastPass *Pass `json:"lastPass,omitempty"`
 }

@@ -124,6 +124,8 @@ type Endpoint struct {
 	Name       string            `json:"name"`
 	Namespace  string            `json:"namespace"`
 	Attributes map[string]string `json:"attributes"`
+	// Rotating marks a gateway that sends each request from another address, so that a retry may use it again.
+	Rotating bool `json:"rotating,omitempty"`
 }
 
 // Grant is the first of the leases that a request got, and all of them where it asked for several.
@@ -142,6 +144,8 @@ type RenewRequest struct {
 type ReportRequest struct {
 	Result string `json:"result"`
 	Target string `json:"target,omitempty"`
+	// RetryAfterSeconds is how long the target has asked to wait.
+	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
 }
 
 // Seconds returns d in whole seconds, rounded away from zero, so that a TTL never shrinks and a negative one stays negative.

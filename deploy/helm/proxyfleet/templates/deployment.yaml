@@ -15,7 +15,7 @@ spec:
       labels:
         {{- include "proxyfleet.labels" . | nindent 8 }}
       annotations:
-        checksum/fleet: {{ include "proxyfleet.fleet" . | sha256sum }} # a configuration is read once, so a new one takes new pods
+        checksum/fleet: {{ omit .Values.fleet "targets" | toYaml | sha256sum }} # all but the targets is read once, so a change needs new pods
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+type (
+	// CooldownList holds the first 1,000 cooldowns that match, and their total number.
+	CooldownList = wire.CooldownList
+	// ProxyCooldown is a cooldown with its proxy and its cause.
+	ProxyCooldown = wire.ProxyCooldown
+)
+
+// ListCooldowns returns the selected cooldowns. The key of a proxy is namespace/name, or a name in the namespace default.
+func (c *Client) ListCooldowns(ctx context.Context, f lease.CooldownFilter) (CooldownList, error) {
+	var list CooldownList
+	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/cooldowns", query: cooldownQuery(f), into: &list})
+	return list, err
+}
+
+// ClearCooldowns deletes the selected cooldowns, and returns their number. The zero filter selects all.
+func (c *Client) ClearCooldowns(ctx context.Context, f lease.CooldownFilter) (int, error) {
+	var answer wire.Cleared
+	err := c.do(ctx, call{method: http.MethodDelete, path: "/v1/cooldowns", query: cooldownQuery(f), into: &answer, once: true})
+	return answer.Cleared, err
+}
+
+func cooldownQuery(f lease.CooldownFilter) url.Values {
+	return url.Values{"proxy": {f.Key}, "target": {f.Target}}
+}

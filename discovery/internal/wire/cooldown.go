@@ -1,0 +1,29 @@
+package wire
+
+import "time"
+
+// CooldownList is the answer to a request for cooldowns.
+type CooldownList struct {
+	// At is the server's time.
+	At time.Time `json:"at"`
+	// Count is the number of cooldowns that match. Cooldowns holds the first 1,000, by proxy and target.
+	Count     int             `json:"count"`
+	Cooldowns []ProxyCooldown `json:"cooldowns"`
+}
+
+// ProxyCooldown is a cooldown with its proxy and its cause.
+type ProxyCooldown struct {
+	// Proxy is namespace/name.
+	Proxy string `json:"proxy"`
+	Cooldown
+	// Since and Result describe the report that started it. They are left out if an earlier release has stored it.
+	Since  time.Time `json:"since,omitzero"`
+	Result string    `json:"result,omitempty"`
+	// InARow is the number of cooldowns without a success in between, including this one.
+	InARow int `json:"inARow"`
+}
+
+// Cleared is the answer to a deletion of cooldowns.
+type Cleared struct {
+	Cleared int `json:"cleared"`
+}

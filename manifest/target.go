@@ -1,0 +1,97 @@
+package manifest
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/net/idna"
+	"golang.org/x/net/publicsuffix"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Target is the rule for a target in a FleetConfiguration. [lease.Rule] describes the fields and their defaults.
+type Target struct {
+	Name           string         `json:"name"`
+	MaxPerProxy    int            `json:"maxPerProxy,omitempty"`
+	Interval       proxy.Duration `json:"interval,omitempty"`
+	Rate           float64        `json:"rate,omitempty"`
+	Cooldown       proxy.Duration `json:"cooldown,omitempty"`
+	CooldownFactor float64        `json:"cooldownFactor,omitempty"`
+	MaxCooldown    proxy.Duration `json:"maxCooldown,omitempty"`
+	// RetryAfter is honour (also honor) or ignore. Defaults to honour.
+	RetryAfter string `json:"retryAfter,omitempty"`
+	// Policy is a name that [lease.ParsePolicy] accepts. Defaults to the policy of the fleet.
+	Policy string `json:"policy,omitempty"`
+}
+
+// Rules returns the targets as rules for a lease store.
+func (c *Configuration) Rules() []lease.Rule {
+	var rules []lease.Rule
+	for _, t := range c.Targets {
+		policy, _ := lease.ParsePolicy(t.Policy) // nil if there is none; validateTargets reports an unknown one
+		rules = append(rules, lease.Rule{
+			Name: t.Name, MaxPerProxy: t.MaxPerProxy, Interval: time.Duration(t.Interval), Rate: t.Rate,
+			Cooldown: time.Duration(t.Cooldown), CooldownFactor: t.CooldownFactor, MaxCooldown: time.Duration(t.MaxCooldown),
+			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy,
+		})
+	}
+	return rules
+}
+
+func (c *Configuration) validateTargets() (problems []error) {
+	if err := lease.ValidateRules(c.Rules()); err != nil {
+		problems = append(problems, err)
+	}
+	for i, t := range c.Targets {
+		if !slices.Contains([]string{"", "honour", "honor", "ignore"}, t.RetryAfter) {
+			problems = append(problems, fmt.Errorf("targets[%d].retryAfter: must be honour or ignore, not %.64q", i, t.RetryAfter))
+		}
+		if _, err := lease.ParsePolicy(t.Policy); err != nil && t.Policy != "" {
+			problems = append(problems, fmt.Errorf("targets[%d].policy: %w", i, err))
+		}
+	}
+	return problems
+}
+
+// targetWarnings returns a warning for each rule that clients with their default settings never match.
+func (c *Configuration) targetWarnings() (warnings []error) {
+	for i, t := range c.Targets {
+		name := strings.TrimPrefix(t.Name, "*.")
+		if domain := registrableDomain(name); domain != name {
+			warnings = append(warnings, fmt.Errorf("targets[%d].name: %q matches only if clients choose their targets themselves; "+
+				"by default they send the registrable domain, so write %q", i, t.Name, domain))
+		}
+	}
+	return warnings
+}
+
+// registrableDomain returns the registrable domain of a host name or URL, and any other name as it is.
+func registrableDomain(name string) string {
+	u, err := url.Parse("//" + strings.TrimPrefix(strings.TrimPrefix(name, "https://"), "http://"))
+	if err != nil {
+		return name
+	}
+	host, err := idna.Lookup.ToASCII(strings.TrimSuffix(u.Hostname(), "."))
+	if _, notAddress := netip.ParseAddr(host); err != nil || notAddress == nil {
+		return name
+	}
+	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil {
+		return domain
+	}
+	return name
+}
+
+// withoutTargets returns the part of a configuration, which may be nil, that applies only at the start.
+func (c *Configuration) withoutTargets() (rest Configuration) {
+	if c != nil {
+		rest = *c
+		rest.Targets = nil
+	}
+	return rest
+}
