@@ -30,6 +30,9 @@ type loss struct {
 // losses of rights that show in a replica that runs already.
 func running() []loss {
 	one := func(i *installation) { i.declare("one") }
+	remove := func(resource string) func(*installation) {
+		return func(i *installation) { i.kubectl("delete", resource, "--all", "--namespace=proxies") }
+	}
 	return []loss{
 		{"patch proxies", nil, one, func(i *installation, _ *server) string { return i.nothingMade("{.metadata.finalizers}") }},
 		{"patch proxies/status", nil, one, func(i *installation, _ *server) string { return i.nothingMade("{.status.phase}") }},
@@ -37,6 +40,10 @@ func running() []loss {
 		{"get pods", nil, one, forbidden},
 		{"patch pods", nil, one, forbidden},
 		{"create secrets of pods", nil, one, forbidden},
+		{"get configmaps", nil, nil, says("kubectl drain", "Forbidden")},
+		{"create configmaps", nil, remove("configmaps"), says("kubectl drain", "Forbidden")},
+		{"patch poddisruptionbudgets", nil, nil, says("kubectl drain", "Forbidden")},
+		{"create poddisruptionbudgets", nil, remove("poddisruptionbudgets"), says("kubectl drain", "Forbidden")},
 		{
 			right: "delete pods",
 			first: func(i *installation) { one(i); i.awaitMade("one") },
@@ -72,6 +79,7 @@ func starting() []loss {
 		{"get providerhealths", nil, nil, shows("")},
 		{"create providerhealths", nil, nil, shows("")},
 		{"patch providerhealths/status", nil, nil, shows("pods/")},
+		{"watch pods", nil, nil, says("pods are not watched", "Forbidden")},
 		{"list pods", nil, nil, shows("pods/0/1")},
 	}
 }
@@ -231,7 +239,7 @@ func (i *installation) await(r right, granted bool) {
 	switch rest {
 	case "secrets of pods":
 		resource, namespace = "secrets", "proxies"
-	case "pods":
+	case "pods", "configmaps", "poddisruptionbudgets":
 		namespace = "proxies"
 	case "leases", "namespaces":
 		namespace = "proxyfleet"
@@ -257,6 +265,8 @@ func groupOf(resource string) string {
 	switch resource {
 	case "proxies", "providerhealths":
 		return "crawl.example.com"
+	case "poddisruptionbudgets":
+		return "policy"
 	case "leases":
 		return "coordination.k8s.io"
 	}

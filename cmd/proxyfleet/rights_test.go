@@ -55,13 +55,14 @@ func newInstallation(t *testing.T) *installation {
 	}
 	for name, text := range map[string]string{
 		"token": "known",
-		"fleet.yaml": fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
+		// The provider names no kubeconfig, so it must use that of --kubeconfig.
+		"fleet.yaml": `apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 providers:
 - name: pods
   type: pod
-  config: {namespace: proxies, kubeconfig: %q, settle: 3s}
-`, i.kubeconfig)} {
+  config: {namespace: proxies, settle: 3s}
+`} {
 		if err := os.WriteFile(filepath.Join(i.dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

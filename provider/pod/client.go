@@ -2,6 +2,7 @@ package pod
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,10 +10,13 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 )
@@ -20,6 +24,8 @@ import (
 const (
 	// requestTime is how long one request may take.
 	requestTime = 30 * time.Second
+	// watchTime is how long one watch may last.
+	watchTime = 5 * time.Minute
 	// maxAnswer bounds an answer. The largest is a page of 500 pods.
 	maxAnswer = 64 << 20
 	// perSecond and burst limit the request rate. They are generous, because the API server enforces its own limits with 429.
@@ -165,6 +171,66 @@ func (c *client) createSecret(ctx context.Context, s *corev1.Secret) error {
 	return c.do(ctx, func(r rest.Interface) *rest.Request {
 		return r.Post().Namespace(s.Namespace).Resource("secrets").Body(s)
 	}, nil)
+}
+
+// watchPods delivers the changes after a resource version. It returns nil if the watch has expired.
+func (c *client) watchPods(ctx context.Context, namespace, selector, version string, deliver func(watch.EventType, *corev1.Pod)) error {
+	ctx, cancel := context.WithTimeout(ctx, watchTime)
+	defer cancel()
+	conn, err := c.open()
+	if err != nil {
+		return err
+	}
+	events, err := conn.Get().Namespace(namespace).Resource("pods").Param("watch", "true").
+		Param("labelSelector", selector).Param("resourceVersion", version).MaxRetries(0).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	defer events.Stop()
+	for event := range events.ResultChan() {
+		if pod, ok := event.Object.(*corev1.Pod); ok {
+			deliver(event.Type, pod)
+		} else if err := apierrors.FromObject(event.Object); ctx.Err() == nil && !apierrors.IsResourceExpired(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// ensureConfigMap returns the ConfigMap with the name of want, and creates it if there is none.
+func (c *client) ensureConfigMap(ctx context.Context, want *corev1.ConfigMap) (*corev1.ConfigMap, error) {
+	got := &corev1.ConfigMap{}
+	return got, c.doOrCreate(ctx, func(r rest.Interface) *rest.Request {
+		return r.Get().Namespace(want.Namespace).Resource("configmaps").Name(want.Name)
+	}, func(r rest.Interface) *rest.Request {
+		return r.Post().Namespace(want.Namespace).Resource("configmaps").Body(want)
+	}, got)
+}
+
+// putBudget sets the spec of a PodDisruptionBudget, and creates it if there is none.
+func (c *client) putBudget(ctx context.Context, want *policyv1.PodDisruptionBudget) error {
+	whole, wholeErr := json.Marshal(want)
+	patch, patchErr := json.Marshal(map[string]any{"spec": want.Spec})
+	if err := errors.Join(wholeErr, patchErr); err != nil {
+		return err
+	}
+	path := "/apis/policy/v1/namespaces/" + want.Namespace + "/poddisruptionbudgets"
+	return c.doOrCreate(ctx, func(r rest.Interface) *rest.Request {
+		return r.Patch(types.MergePatchType).AbsPath(path, want.Name).Body(patch)
+	}, func(r rest.Interface) *rest.Request {
+		return r.Post().AbsPath(path).SetHeader("Content-Type", runtime.ContentTypeJSON).Body(whole)
+	}, nil)
+}
+
+// doOrCreate sends a request, and create if its object is missing. If another writer created it first, it repeats the request.
+func (c *client) doOrCreate(ctx context.Context, request, create func(rest.Interface) *rest.Request, into runtime.Object) error {
+	if err := c.do(ctx, request, into); !apierrors.IsNotFound(err) {
+		return err
+	}
+	if err := c.do(ctx, create, into); !exists(err) {
+		return err
+	}
+	return c.do(ctx, request, into)
 }
 
 // bounded limits the size of responses.

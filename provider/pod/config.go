@@ -21,7 +21,8 @@ import (
 type Config struct {
 	// Namespace is where pods are created and listed. Required.
 	Namespace string `json:"namespace"`
-	// Kubeconfig is the path of a kubeconfig file. Defaults to the cluster in which this process runs, or else to kubectl's default.
+	// Kubeconfig is the path of a kubeconfig file. Defaults to that of the [provider.Environment], else to the cluster in which
+	// this process runs, else to kubectl's default.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// Context names a context of the kubeconfig. Defaults to the current one, which kubectl can change.
 	Context string `json:"context,omitempty"`
@@ -37,6 +38,11 @@ type Config struct {
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
 	// Tolerations are for taints of nodes. Defaults to none.
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
+	// PriorityClassName names the PriorityClass of the pods. Defaults to the cluster's default.
+	PriorityClassName string `json:"priorityClassName,omitempty"`
+	// TopologySpreadConstraints spread the pods. One without a label selector counts the pods of this fleet. Defaults to a
+	// preference for different nodes, which an empty list turns off.
+	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitzero"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
 	// proxies without one.
@@ -67,8 +73,12 @@ const defaultSettle = 90 * time.Second
 // settings is a validated Config with defaults.
 type settings struct {
 	Config
-	delays provider.Delays
+	delays   provider.Delays
+	revision string
 }
+
+// period is the time after which background work is repeated.
+func (s settings) period() time.Duration { return min(s.delays.Call, 30*time.Second) }
 
 func decode(raw json.RawMessage) (settings, error) {
 	c := Config{Image: defaultImage}
@@ -79,8 +89,12 @@ func decode(raw json.RawMessage) (settings, error) {
 		corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
 	})
 	c.Resources.Limits = withDefaults(c.Resources.Limits, corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("256Mi")})
-	s := settings{Config: c, delays: delaysOf(defaultSettle)}
-	problems := append(c.placeProblems(), c.podProblems()...)
+	revision, err := revisionOf(c)
+	if err != nil {
+		return settings{}, err
+	}
+	s := settings{Config: c, delays: delaysOf(defaultSettle), revision: revision}
+	problems := slices.Concat(c.placeProblems(), c.podProblems(), c.schedulingProblems())
 	if c.Settle != "" {
 		settle, err := time.ParseDuration(c.Settle)
 		if err != nil || settle < 3*time.Second || settle > time.Hour {
@@ -135,6 +149,26 @@ func (c Config) podProblems() []error {
 		if request, ok := c.Resources.Requests[name]; ok && request.Cmp(limit) > 0 {
 			problems = append(problems, fmt.Errorf("resources.requests.%s: %s is more than the limit, %s", name, &request, &limit))
 		}
+	}
+	return problems
+}
+
+// schedulingProblems validates the priority class and the required fields of the topology spread constraints.
+func (c Config) schedulingProblems() []error {
+	var problems []error
+	if texts := validation.IsDNS1123Subdomain(c.PriorityClassName); c.PriorityClassName != "" && len(texts) > 0 {
+		problems = append(problems, fmt.Errorf("priorityClassName: %s", strings.Join(texts, "; ")))
+	}
+	for i, spread := range c.TopologySpreadConstraints {
+		check := func(ok bool, text string) {
+			if !ok {
+				problems = append(problems, fmt.Errorf("topologySpreadConstraints[%d].%s", i, text))
+			}
+		}
+		check(spread.MaxSkew > 0, "maxSkew: want at least 1")
+		check(len(validation.IsQualifiedName(spread.TopologyKey)) == 0, "topologyKey: want a label of nodes, such as "+corev1.LabelTopologyZone)
+		check(spread.WhenUnsatisfiable == corev1.DoNotSchedule || spread.WhenUnsatisfiable == corev1.ScheduleAnyway,
+			"whenUnsatisfiable: want DoNotSchedule or ScheduleAnyway")
 	}
 	return problems
 }

@@ -22,6 +22,8 @@ func TestConfig(t *testing.T) {
 		"an unknown field": {config: `{"namespace":"p","tolerations":[{"kee":"k"}]}`, want: []string{"config.tolerations[0].kee"}},
 		"all at once": {config: `{"namespace":"No","image":"","imagePullSecrets":["S s"],"nodeSelector":{"a b":"c"},"resources":{"requests":{"memory":"1Gi"}},"settle":"1s"}`,
 			want: []string{"namespace: ", "image: ", "imagePullSecrets[0]: ", "nodeSelector.a b: ", "resources.requests.memory: 1Gi is more than the limit, 256Mi", "settle: "}},
+		"scheduling": {config: `{"namespace":"p","priorityClassName":"No","topologySpreadConstraints":[{}]}`,
+			want: []string{"priorityClassName: ", "[0].maxSkew: ", "[0].topologyKey: ", "[0].whenUnsatisfiable: "}},
 		"no quantity":                   {config: `{"namespace":"p","resources":{"limits":{"cpu":"much"}}}`, want: []string{"quantit"}},
 		"a fleet that fits in no label": {config: `{"namespace":"p"}`, fleet: "-x", want: []string{"fleetID: "}},
 	}

@@ -19,6 +19,7 @@ const (
 	noAddress       = "NoAddress"       // it runs and has no address yet
 	nodeLost        = "NodeLost"        // the node does not confirm that the pod has ended
 	heldByFinalizer = "HeldByFinalizer" // a finalizer blocks the deletion
+	reconfigured    = "Reconfigured"    // it has not started, and the configuration has changed
 	imagePull       = "ImagePullBackOff"
 )
 
@@ -34,6 +35,9 @@ type condition struct {
 // instance converts a pod to an instance.
 func (s settings) instance(pod *corev1.Pod, now time.Time) provider.Instance {
 	c := s.conditionOf(pod, now)
+	if c.state == provider.Provisioning && !gated(pod) && notStarted(pod) && s.outdated(pod, now) {
+		c = condition{provider.Stopped, reconfigured, "the pod has not started, and is made again from the current configuration"}
+	}
 	in := provider.Instance{
 		ID: idOf(pod.Namespace, pod.Name), Incarnation: string(pod.UID), Marks: marksOf(pod),
 		State: c.state, Reason: c.reason, Message: provider.Clip(c.message), Created: pod.CreationTimestamp.Time,

@@ -152,6 +152,7 @@ func TestStates(t *testing.T) {
 // TestMessagesAreClipped checks that no page of a kubelet reaches a status.
 func TestMessagesAreClipped(t *testing.T) {
 	one := &corev1.Pod{Status: scheduled("Unschedulable", strings.Repeat("x", 5000))}
+	one.CreationTimestamp = metav1.NewTime(now)
 	if got := len(pod.InstanceOf(open(t, "fleet-one", nil), one, now).Message); got > 1024 {
 		t.Errorf("the message has %d bytes", got)
 	}

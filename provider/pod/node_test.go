@@ -39,11 +39,14 @@ func TestNode(t *testing.T) {
 		run("proxy", testProxy)
 		run("open to clients", testOpen)
 		run("unwell", testUnwell)
+		run("deleted under a fleet", testDeletedUnderFleet)
+		run("corrected image", testCorrectedImage)
 		run("restarts", testRestarts)
 		run("evicted by the kubelet", testEvicted)
 		run("evicted by the API", testEvictedByAPI)
 		run("deleted by another user", testDeletedExternally)
 	})
+	t.Run("drain", func(t *testing.T) { testDrain(t, &onNode{server: s, image: image, namespace: s.namespace(t, nil)}) }) // alone: it cordons the node
 }
 
 // onNode is a namespace of a cluster that has a node.

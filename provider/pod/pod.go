@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +26,8 @@ const (
 )
 
 const (
+	// managedByLabel names the program that keeps an object.
+	managedByLabel = "app.kubernetes.io/managed-by"
 	// gate keeps a pod from being scheduled until its Secret is there.
 	gate = "crawl.example.com/secret"
 	// containerName names the only container, and configVolume the volume of its Secret.
@@ -97,10 +100,15 @@ func (s settings) proxy(r provider.Request) nocloud.Proxy {
 
 func labelsOf(m provider.Marks) map[string]string {
 	return map[string]string{
-		"app.kubernetes.io/managed-by": "proxyfleet",
-		managedLabel:                   "true",
-		fleetLabel:                     m.Fleet, uidLabel: m.UID, hashLabel: m.Hash,
+		managedByLabel: "proxyfleet",
+		managedLabel:   "true",
+		fleetLabel:     m.Fleet, uidLabel: m.UID, hashLabel: m.Hash,
 	}
+}
+
+// fleetLabels returns the labels that select the pods of a fleet.
+func fleetLabels(fleet string) map[string]string {
+	return map[string]string{managedLabel: "true", fleetLabel: fleet}
 }
 
 func marksOf(o metav1.Object) provider.Marks {
@@ -108,10 +116,16 @@ func marksOf(o metav1.Object) provider.Marks {
 	return provider.Marks{Fleet: labels[fleetLabel], UID: labels[uidLabel], Hash: labels[hashLabel]}
 }
 
-// pod returns the pod for r. It passes the Pod Security Standard "restricted".
-func (s settings) pod(r provider.Request) *corev1.Pod {
+// pod returns the pod for r. It passes the Pod Security Standard "restricted". The owner may be nil.
+func (s settings) pod(r provider.Request, owner *metav1.OwnerReference) *corev1.Pod {
+	meta := metav1.ObjectMeta{Namespace: s.Namespace, Name: r.Name, Labels: labelsOf(r.Marks),
+		Annotations: map[string]string{revisionAnnotation: s.revision}}
+	if owner != nil {
+		meta.OwnerReferences = []metav1.OwnerReference{*owner}
+		meta.Annotations[safeToEvict] = "true"
+	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: r.Name, Labels: labelsOf(r.Marks)},
+		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
 			SchedulingGates:               []corev1.PodSchedulingGate{{Name: gate}},
 			RestartPolicy:                 corev1.RestartPolicyAlways,
@@ -123,20 +137,31 @@ func (s settings) pod(r provider.Request) *corev1.Pod {
 				RunAsUser:    new(int64(squidUser)), RunAsGroup: new(int64(squidUser)), FSGroup: new(int64(squidUser)),
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			ImagePullSecrets: s.pullSecrets(),
-			NodeSelector:     s.nodeSelector(r),
-			Tolerations:      s.Tolerations,
-			// Proxies on one node crawl from one address.
-			TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
-				MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
-				LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{managedLabel: "true", fleetLabel: r.Marks.Fleet}},
-			}},
-			Containers: []corev1.Container{s.container(r)},
+			ImagePullSecrets:          s.pullSecrets(),
+			NodeSelector:              s.nodeSelector(r),
+			Tolerations:               s.Tolerations,
+			PriorityClassName:         s.PriorityClassName,
+			TopologySpreadConstraints: s.spread(r.Marks.Fleet),
+			Containers:                []corev1.Container{s.container(r)},
 			Volumes: []corev1.Volume{{Name: configVolume, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 				SecretName: secretName(r), DefaultMode: new(int32(0o440)),
 			}}}},
 		},
 	}
+}
+
+// spread returns the topology spread constraints. By default pods avoid sharing a node, because they would crawl from one address.
+func (s settings) spread(fleet string) []corev1.TopologySpreadConstraint {
+	constraints := slices.Clone(s.TopologySpreadConstraints)
+	if constraints == nil {
+		constraints = []corev1.TopologySpreadConstraint{{MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway}}
+	}
+	for i, c := range constraints {
+		if c.LabelSelector == nil {
+			constraints[i].LabelSelector = &metav1.LabelSelector{MatchLabels: fleetLabels(fleet)}
+		}
+	}
+	return constraints
 }
 
 // container runs Squid instead of the image's entrypoint. The startup probe only shows when Squid listens; health is the fleet's job.

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,12 +24,17 @@ type pods struct {
 	settings settings
 	client   *client
 	log      *slog.Logger
+
+	inventory *inventory
+	owner     atomic.Pointer[metav1.OwnerReference] // the controller for new pods; nil while Run has none
 }
 
 var (
 	_ provider.Provider    = (*pods)(nil)
 	_ provider.Delayer     = (*pods)(nil)
 	_ provider.Checker     = (*pods)(nil)
+	_ provider.Watcher     = (*pods)(nil)
+	_ provider.Runner      = (*pods)(nil)
 	_ provider.Constructor = New
 )
 
@@ -43,11 +48,12 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	if err != nil {
 		return nil, err
 	}
+	s.Kubeconfig = cmp.Or(s.Kubeconfig, env.Kubeconfig)
 	log := env.Logger
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &pods{fleet: env.Fleet, settings: s, client: &client{settings: s}, log: log}, nil
+	return &pods{fleet: env.Fleet, settings: s, client: &client{settings: s}, log: log, inventory: newInventory()}, nil
 }
 
 // Delays are short, because the API server's reads do not lag.
@@ -70,7 +76,7 @@ func (p *pods) Create(ctx context.Context, r provider.Request) (provider.Instanc
 	if err := provider.Interrupted(ctx, op); err != nil {
 		return provider.Instance{}, err
 	}
-	pod, err := p.client.createPod(ctx, p.settings.pod(r))
+	pod, err := p.client.createPod(ctx, p.settings.pod(r, p.owner.Load()))
 	if exists(err) {
 		if pod, err = p.existing(ctx, op, r); err != nil {
 			return provider.Instance{}, err
@@ -243,19 +249,28 @@ func (p *pods) List(ctx context.Context) ([]provider.Instance, error) {
 		return nil, err
 	}
 	var all []provider.Instance
-	selector := strings.Join([]string{managedLabel + "=true", fleetLabel + "=" + p.fleet}, ",")
+	if _, err := p.eachPod(ctx, func(pod *corev1.Pod) { all = append(all, p.settings.instance(pod, time.Now())) }); err != nil {
+		return nil, failure(ctx, op, err)
+	}
+	return all, nil
+}
+
+// eachPod lists this fleet's pods page by page, and returns the resource version of the list.
+func (p *pods) eachPod(ctx context.Context, visit func(*corev1.Pod)) (version string, err error) {
 	for token := ""; ; {
-		page, err := p.client.podsPage(ctx, p.settings.Namespace, selector, pageSize, token)
+		page, err := p.client.podsPage(ctx, p.settings.Namespace, p.selector(), pageSize, token)
 		if err != nil {
-			return nil, failure(ctx, op, err)
+			return "", err
 		}
 		for i := range page.Items {
 			if pod := &page.Items[i]; marksOf(pod).Fleet == p.fleet {
-				all = append(all, p.settings.instance(pod, time.Now()))
+				visit(pod)
 			}
 		}
 		if token = page.Continue; token == "" {
-			return all, nil
+			return page.ResourceVersion, nil
 		}
 	}
 }
+
+func (p *pods) selector() string { return managedLabel + "=true," + fleetLabel + "=" + p.fleet }

@@ -34,6 +34,11 @@ func TestAPIServer(t *testing.T) {
 	t.Run("rights", func(t *testing.T) { testRights(t, s) })
 	t.Run("another namespace", func(t *testing.T) { testAnotherNamespace(t, s) })
 	t.Run("races", func(t *testing.T) { testRaces(t, s) })
+	t.Run("scheduling", func(t *testing.T) { testScheduling(t, s) })
+	t.Run("reconfigured", func(t *testing.T) { testReconfigured(t, s) })
+	t.Run("budget", func(t *testing.T) { testBudget(t, s) })
+	t.Run("foreign ConfigMap", func(t *testing.T) { testForeignConfigMap(t, s) })
+	t.Run("released rights", func(t *testing.T) { testReleasedRights(t, s) })
 	t.Run("stuck", func(t *testing.T) { testStuck(t, s) })
 	t.Run("deleted unseen", func(t *testing.T) { testDeletedUnseen(t, s) })
 	t.Run("unknown phase", func(t *testing.T) { testUnknownPhase(t, s) })
@@ -428,6 +433,9 @@ func testRights(t *testing.T, s *server) {
 	}
 	for i, rule := range rules {
 		for j, verb := range rule.Verbs {
+			if verb == "watch" || rule.Resources[0] == "configmaps" || rule.Resources[0] == "poddisruptionbudgets" {
+				continue // optional: see testReleasedRights
+			}
 			t.Run("without "+verb+" "+rule.Resources[0], func(t *testing.T) {
 				fewer := make([]rbacv1.PolicyRule, len(rules))
 				copy(fewer, rules)

@@ -1,0 +1,162 @@
+package pod_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/pod"
+)
+
+const (
+	sharedName  = "proxyfleet-pods-fleet-one"
+	safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+)
+
+// background records what Run and Watch of a provider report.
+type background struct {
+	states   sync.Map // the last reported one, by UID
+	warnings atomic.Int64
+}
+
+func (b *background) Write(line []byte) (int, error) {
+	b.warnings.Add(1)
+	return len(line), nil
+}
+
+func (b *background) await(t *testing.T, uid string, want provider.State) {
+	t.Helper()
+	eventually(t, func() bool { got, _ := b.states.Load(uid); return got == want })
+}
+
+// start opens the provider with the kubeconfig in its environment, and runs it until the test ends.
+func (c *place) start(t *testing.T, settle string) *background {
+	t.Helper()
+	b := &background{}
+	env := provider.Environment{Fleet: "fleet-one", Kubeconfig: kubeconfig(t, c.URL), Logger: slog.New(slog.NewTextHandler(b, nil))}
+	p, err := pod.New(env, json.RawMessage(fmt.Sprintf(`{"namespace": %q, "settle": %q}`, c.namespace, settle)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.p = p
+	inBackground(t, p.(provider.Runner).Run)
+	inBackground(t, func(ctx context.Context) error {
+		p.(provider.Watcher).Watch(ctx, func(in provider.Instance) { b.states.Store(in.Marks.UID, in.State) })
+		return nil
+	})
+	return b
+}
+
+// inBackground runs a function until stop is called or the test ends.
+func inBackground(t *testing.T, run func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := run(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	return stop
+}
+
+func (c *place) create(t *testing.T, uid string) provider.Ref {
+	t.Helper()
+	r := asked("fleet-one", uid)
+	if _, err := c.p.Create(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	return c.ref(r)
+}
+
+// minAvailable returns that of the budget, or -1.
+func (s *server) minAvailable(t *testing.T, namespace string) int {
+	budget, err := s.api.PolicyV1().PodDisruptionBudgets(namespace).Get(t.Context(), sharedName, metav1.GetOptions{})
+	if err != nil {
+		return -1
+	}
+	return int(budget.Spec.MinAvailable.IntVal)
+}
+
+// evictable counts the pods that kubectl and the autoscaler would evict.
+func (c *place) evictable(t *testing.T) (n int) {
+	for _, p := range c.pods(t) {
+		if owner := metav1.GetControllerOf(&p); owner != nil && owner.Name == sharedName && p.Annotations[safeToEvict] == "true" {
+			n++
+		}
+	}
+	return n
+}
+
+// testBudget checks, with the documented rights, that existing and new pods get a controller and that the budget follows them.
+func testBudget(t *testing.T, s *server) {
+	t.Parallel()
+	c := s.place(t, nil)
+	c.grant(t, documentedRules(t))
+	first := c.create(t, "first")
+	b := c.start(t, "3s")
+	eventually(t, func() bool { return c.evictable(t) == 1 && c.minAvailable(t, c.namespace) == 0 })
+	for i := range 10 {
+		c.create(t, fmt.Sprint("uid-", i))
+	}
+	if n := c.evictable(t); n != 11 {
+		t.Errorf("%d of 11 pods can be evicted", n)
+	}
+	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 9 })
+
+	c.deleted(t, first)
+	b.await(t, "first", provider.Terminating)
+	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 8 })
+	if n := b.warnings.Load(); n != 0 {
+		t.Errorf("%d warnings", n)
+	}
+}
+
+// testForeignConfigMap checks that pods do not depend on another program's object.
+func testForeignConfigMap(t *testing.T, s *server) {
+	t.Parallel()
+	c := s.place(t, nil)
+	foreign := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: sharedName}}
+	if _, err := c.api.CoreV1().ConfigMaps(c.namespace).Create(t.Context(), foreign, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	c.create(t, "before")
+	b := c.start(t, "3s")
+	eventually(t, func() bool { return b.warnings.Load() == 1 })
+	c.create(t, "after")
+	if n := c.evictable(t); n != 0 {
+		t.Errorf("it owns %d pods", n)
+	}
+}
+
+// testReleasedRights checks that the Role of the first release costs one warning about the watch and one about drains.
+func testReleasedRights(t *testing.T, s *server) {
+	t.Parallel()
+	c := s.place(t, nil)
+	c.grant(t, []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create", "get", "list", "patch", "delete"}},
+		{APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"create"}},
+	})
+	kubelet(t, s.api, c.namespace)
+	b := c.start(t, "3s")
+	ref := c.create(t, "uid-1")
+	b.await(t, "uid-1", provider.Running)
+	if err := c.p.Delete(t.Context(), ref); err != nil {
+		t.Fatal(err)
+	}
+	b.await(t, "uid-1", provider.Terminating)
+	eventually(t, func() bool { return len(c.requests("GET /api/v1/namespaces/"+c.namespace+"/configmaps")) > 2 })
+	if n := b.warnings.Load(); n != 2 {
+		t.Errorf("%d warnings, want 2", n)
+	}
+}
