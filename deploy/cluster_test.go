@@ -67,6 +67,7 @@ func TestOnAPIServer(t *testing.T) {
 	t.Parallel()
 	b := newTestbed(t)
 	t.Run("Helm", func(t *testing.T) { (&testbed{t, b.Cluster}).release() })
+	t.Run("Helm after kubectl", func(t *testing.T) { (&testbed{t, b.Cluster}).releaseAfterKubectl() })
 	t.Run("kustomize", func(t *testing.T) { (&testbed{t, b.Cluster}).kustomization() })
 }
 
@@ -154,6 +155,9 @@ func (b *testbed) release() {
 		b.Errorf("after the upgrade there are %s replicas", replicas)
 	}
 
+	b.releaseWithForeignCRDs("second", "crawl")
+	b.releaseWithForeignCRDs("proxyfleet", "default", "--set=namespaced=true")
+
 	b.helm("uninstall", "proxyfleet", "--namespace=crawl")
 	if after := b.kubectl("get", "proxies", "--output=name"); after != before {
 		b.Errorf("there were the proxies %s and there are %s", before, after)
@@ -166,10 +170,32 @@ func (b *testbed) release() {
 	b.kubectl("delete", "crd", "proxies.crawl.example.com", "providerhealths.crawl.example.com")
 }
 
-// helm runs Helm on the cluster.
-func (b *testbed) helm(args ...string) {
+// A release is installed where kubectl has applied the CRDs.
+func (b *testbed) releaseAfterKubectl() {
+	crds := filepath.Join(module, "api/v1alpha1/crds")
+	b.kubectl("apply", "--server-side", "-k", crds)
+	b.releaseWithForeignCRDs("proxyfleet", "default")
+	b.kubectl("delete", "-k", crds)
+}
+
+// releaseWithForeignCRDs checks that a release leaves the existing CRDs alone, and says how to upgrade them.
+func (b *testbed) releaseWithForeignCRDs(name, namespace string, flags ...string) {
+	const owners = "--output=jsonpath={.items[*].metadata.annotations}"
+	before := b.kubectl("get", "crd", owners)
+	notes := b.helm(append([]string{"install", name, "deploy/helm/proxyfleet", "--namespace=" + namespace}, flags...)...)
+	if !strings.Contains(notes, "proxyfleet crds |") {
+		b.Errorf("the notes have no command for the CRDs:\n%s", notes)
+	}
+	b.helm("uninstall", name, "--namespace="+namespace)
+	if after := b.kubectl("get", "crd", owners); after != before {
+		b.Errorf("the CRDs had %s and have %s", before, after)
+	}
+}
+
+// helm runs Helm on the cluster, and returns what it prints.
+func (b *testbed) helm(args ...string) string {
 	b.Helper()
-	tool(b.T, "helm", append([]string{"--kubeconfig=" + b.Kubeconfig()}, args...)...)
+	return tool(b.T, "helm", append([]string{"--kubeconfig=" + b.Kubeconfig()}, args...)...)
 }
 
 // columns are those that kubectl shows of a Proxy.

@@ -62,7 +62,8 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 func TestImage(t *testing.T) {
 	t.Parallel()
 	b := newBuildah(t)
-	output(t, b.command(withTimeout(t), "make", "image", "IMAGE=proxyfleet:test", "BUILDER=buildah "+strings.Join(b.storage, " ")))
+	// Only the timeout of go test bounds the build: with a cold cache it compiles every package.
+	output(t, b.command(t.Context(), "make", "image", "IMAGE=proxyfleet:test", "BUILDER=buildah "+strings.Join(b.storage, " ")))
 
 	var image struct {
 		OCIv1 struct {

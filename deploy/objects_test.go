@@ -21,7 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
-// patience bounds whatever a test waits for: the binary that is compiled for an image among it.
+// patience bounds each command of a test.
 const patience = 12 * time.Minute
 
 // module is the root of this module, seen from this package.
@@ -134,10 +134,13 @@ func (all objects) plain(t *testing.T) objects {
 	for _, o := range all {
 		drop(o, "helm.sh/resource-policy", "metadata", "annotations")
 		drop(o, "checksum/fleet", "spec", "template", "metadata", "annotations")
-		if o["kind"] != "ConfigMap" {
+		if o["kind"] == "PrometheusRule" {
+			delete(o, "spec") // see alerts_test.go
+		}
+		data, _ := o["data"].(map[string]any)
+		if data["fleet.yaml"] == nil {
 			continue
 		}
-		data := o["data"].(map[string]any)
 		var fleet map[string]any
 		if err := yaml.Unmarshal([]byte(data["fleet.yaml"].(string)), &fleet); err != nil {
 			t.Fatal(err)

@@ -36,9 +36,9 @@ func TestKustomizeAndHelmAgree(t *testing.T) {
 			name: "with TLS and for the Prometheus operator",
 			kustomization: `
 resources: [MODULE/deploy/kubernetes]
-components: [MODULE/deploy/kubernetes/components/tls, MODULE/deploy/kubernetes/components/servicemonitor]
+components: [MODULE/deploy/kubernetes/components/tls, MODULE/deploy/kubernetes/components/servicemonitor, MODULE/deploy/observability]
 `,
-			values: []string{"--set", "tls.secretName=proxyfleet-tls,serviceMonitor.enabled=true"},
+			values: []string{"--set", "tls.secretName=proxyfleet-tls,serviceMonitor.enabled=true,prometheusRule.enabled=true,dashboard.enabled=true"},
 		},
 	}
 	for _, tt := range tests {

@@ -8,3 +8,4 @@ resources:
 - namespace.yaml
 - base
 - clusterrole.yaml
+- userroles.yaml

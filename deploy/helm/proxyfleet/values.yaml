@@ -28,8 +28,12 @@ pods:
   namespaces: []
 
 crds:
-  # Install and upgrade the CRDs with the release. They stay when it is removed.
+  # Install and upgrade the CRDs with the release, unless they were installed in another way. They stay when it is removed.
   install: true
+
+userRoles:
+  # Add the ClusterRoles RELEASE-view and RELEASE-edit to view, edit and admin. Every editor of a namespace can then declare proxies.
+  aggregate: true
 
 serviceAccount:
   # Such as those that bind it to an identity of a cloud.
@@ -47,6 +51,15 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   labels: {}
+# The alerts, on the series that the ServiceMonitor of this release collects.
+prometheusRule:
+  enabled: false
+  labels: {}
+# The dashboard, as a ConfigMap for Grafana's sidecar.
+dashboard:
+  enabled: false
+  labels:
+    grafana_dashboard: "1"
 
 resources:
   requests:

@@ -24,3 +24,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
   resources: [events]
   verbs: [create, patch]
 {{- end }}
+
+{{/* Takes a list of the root context and the name of a CRD. Not empty if that CRD exists and does not belong to this release. */}}
+{{- define "proxyfleet.foreignCRD" -}}
+{{- $release := (first .).Release }}
+{{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (last .) }}
+{{- $name := dig "annotations" "meta.helm.sh/release-name" "" .metadata }}
+{{- $namespace := dig "annotations" "meta.helm.sh/release-namespace" "" .metadata }}
+{{- if or (ne $name $release.Name) (ne $namespace $release.Namespace) }}true{{ end }}
+{{- end }}
+{{- end }}

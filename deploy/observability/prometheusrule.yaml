@@ -1,0 +1,168 @@
+# Generated from alerts.yaml by hack/prometheusrule.sh. DO NOT EDIT.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: proxyfleet
+  namespace: proxyfleet
+  labels:
+    app.kubernetes.io/name: proxyfleet
+    app.kubernetes.io/instance: proxyfleet
+spec:
+  groups:
+    - name: proxyfleet
+      rules:
+        - alert: ScrapeStale
+          expr: up{job="proxyfleet"} == 0 or absent(up{job="proxyfleet"})
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "No metrics from the fleet{{ with $labels.instance }} {{ . }}{{ end }}"
+            description: "The process is down, or Prometheus cannot reach its --metrics-listen. None of the other alerts works meanwhile."
+
+        - alert: ScrapeIncomplete
+          expr: increase(promhttp_metric_handler_errors_total{job="proxyfleet"}[15m]) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Some series of the fleet {{ $labels.instance }} are missing"
+            description: "A scrape could not read all that it shows. The log says what."
+
+        - alert: NoProxyReady
+          expr: >
+            proxyfleet_proxies{phase="Ready"} == 0
+            and on (job, instance) sum by (job, instance) (proxyfleet_proxies) > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "No proxy of the fleet {{ $labels.instance }} is Ready"
+            description: "Proxies are declared, and none can be leased: crawling stands still."
+
+        - alert: ProbeURLSuspect
+          expr: proxyfleet_healthcheck_url_suspect_proxies > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "The probe URL refuses {{ $value }} proxies of {{ $labels.instance }}"
+            description: "They stay leased. Check healthCheck.url and expectedStatus."
+
+        - alert: ManyUnhealthy
+          expr: >
+            sum without (phase) (proxyfleet_proxies{phase="Unhealthy"})
+            / sum without (phase) (proxyfleet_proxies) > 0.2
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of the proxies of {{ $labels.instance }} are Unhealthy"
+            description: "Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total says who fails."
+
+        - alert: ProxiesFailed
+          expr: proxyfleet_proxies{phase="Failed"} > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} proxies of {{ $labels.instance }} cannot be made"
+            description: "The way they are declared, no instance can be made of them. proxyfleet explain NAME says why."
+
+        - alert: LeasesRefused
+          expr: >
+            sum without (outcome) (rate(proxyfleet_lease_requests_total{outcome!="granted"}[10m]))
+            / sum without (outcome) (rate(proxyfleet_lease_requests_total[10m])) > 0.1
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of the requests for a lease find no proxy in {{ $labels.instance }}"
+            description: "The label outcome of proxyfleet_lease_requests_total says what keeps the candidates."
+
+        - alert: LeasesNearCapacity
+          expr: proxyfleet_leases_active / (proxyfleet_lease_capacity > 0) > 0.9
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of what the Ready proxies of {{ $labels.instance }} can bear is leased"
+            description: "Declare more proxies, raise maxLeases, or release leases earlier."
+
+        - alert: ProviderTargetDown
+          expr: proxyfleet_provider_target_up == 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.target }} of provider {{ $labels.provider }} cannot be used"
+            description: "Its check fails. What runs there goes on; nothing can be made, repaired or deleted. proxyfleet get providers says why."
+
+        - alert: ProviderChecksStale
+          expr: time() - proxyfleet_provider_check_timestamp_seconds > 900
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.target }} of provider {{ $labels.provider }} has not been checked for {{ $value | humanizeDuration }}"
+            description: "proxyfleet_provider_target_up says nothing any more. With a --provider-check-interval above 10m, raise the limit."
+
+        - alert: ProviderFailing
+          expr: >
+            sum without (op, result) (rate(proxyfleet_provider_requests_total{result=~"transient|permanent"}[10m]))
+            / sum without (op, result) (rate(proxyfleet_provider_requests_total[10m])) > 0.5
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of the calls of provider {{ $labels.provider }} fail"
+            description: "What runs goes on; edits, repairs and deletions wait."
+
+        - alert: ReconcileErrors
+          expr: >
+            sum without (outcome) (rate(proxyfleet_reconciles_total{outcome="error"}[10m]))
+            / sum without (outcome) (rate(proxyfleet_reconciles_total[10m])) > 0.5
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value | humanizePercentage }} of the passes for provider {{ $labels.provider }} fail"
+            description: "The log has a line for each, with the proxy and the error."
+
+        - alert: ReconcileBacklog
+          expr: min_over_time(proxyfleet_reconcile_queue_depth[15m]) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Proxies of provider {{ $labels.provider }} have been waiting for a pass for 15 minutes"
+            description: "The provider is slow, or hangs. Its other figures say which; other providers are not affected."
+
+        - alert: BrakeEngaged
+          expr: proxyfleet_gc_held_instances > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "The sweeper would delete {{ $value }} instances of provider {{ $labels.provider }}, and waits for a person"
+            description: >-
+              That many orphans at once are most often records that were lost or restored, and seldom orphans. proxyfleet gc --dry-run
+              names them; proxyfleet gc --allow {{ $labels.provider }} --max {{ $value }} deletes them.
+
+        - alert: SweepFailing
+          expr: >
+            sum without (result) (increase(proxyfleet_gc_sweeps_total{result=~"unreadable|records_unreadable"}[1h])) > 0
+            unless sum without (result) (increase(proxyfleet_gc_sweeps_total{result=~"ok|braked"}[1h])) > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Nothing of provider {{ $labels.provider }} has been swept for an hour"
+            description: "Its list or the fleet's records cannot be read. Orphans stay, and may cost money. The log says what fails."
+
+        - alert: ApiErrors
+          expr: sum without (route, code) (rate(proxyfleet_api_requests_total{code="500"}[5m])) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "The API of {{ $labels.instance }} fails"
+            description: "Requests are answered with 500. The log has a line for each."
