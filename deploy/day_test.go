@@ -1,0 +1,75 @@
+package deploy
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testenv"
+)
+
+// releasedCommit is the release that the day begins with.
+const releasedCommit = "e0f43a5"
+
+// TestOperatorsDay runs hack/testenv/k8s/day.sh on a real node, where the replicas and the proxies are pods.
+func TestOperatorsDay(t *testing.T) {
+	if os.Getenv("OPERATOR") == "" {
+		t.Skip("takes minutes: set OPERATOR=1, as make test-slow does")
+	}
+	for _, name := range []string{"git", "curl", "jq", "openssl"} {
+		testenv.Installed(t, name, name)
+	}
+	squidArchive, squid, err := cluster.SquidImage(t.Context())
+	testenv.Check(t, err)
+	current, err := filepath.Abs(module)
+	testenv.Check(t, err)
+	released := releasedSources(t)
+	images := []string{squidArchive, programImage(t, released, "released"), programImage(t, current, "current")}
+	c := testenv.Cluster(t, cluster.Config{Controllers: true})
+	testenv.Check(t, c.Node(t.Context(), images...))
+
+	path := []string{filepath.Dir(c.KubectlPath()), filepath.Dir(testenv.Program(t, "helm")), os.Getenv("PATH")}
+	day := exec.CommandContext(t.Context(), filepath.Join(current, "hack/testenv/k8s/day.sh"))
+	day.Env = append(os.Environ(), "PATH="+strings.Join(path, ":"), "KUBECACHEDIR="+t.TempDir(), "DAY_KUBECONFIG="+c.Kubeconfig(),
+		"RELEASED="+released, "CURRENT="+current, "SQUID="+squid, "SITE="+startSite(t, c.Gateway()))
+	day.Dir, day.Stdout, day.Stderr, day.WaitDelay = t.TempDir(), t.Output(), t.Output(), time.Second
+	if err := day.Run(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func releasedSources(t *testing.T) string {
+	t.Helper()
+	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "sources.tar")
+	output(t, exec.CommandContext(t.Context(), "git", "-C", module, "archive", "--output="+archive, releasedCommit))
+	output(t, exec.CommandContext(t.Context(), "tar", "-C", dir, "-xf", archive))
+	return dir
+}
+
+// programImage returns the archive of an image with the program of some sources.
+func programImage(t *testing.T, sources, tag string) string {
+	t.Helper()
+	archive := filepath.Join(t.TempDir(), "image.tar")
+	output(t, exec.CommandContext(t.Context(), module+"/hack/testenv/k8s/program-image.sh", sources, "localhost/proxyfleet:"+tag, archive))
+	return archive
+}
+
+// startSite serves a page on a host, and returns its address.
+func startSite(t *testing.T, host string) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	testenv.Check(t, err)
+	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") })
+	site := &httptest.Server{Listener: listener, Config: &http.Server{Handler: page, ReadHeaderTimeout: time.Minute}}
+	site.Start()
+	t.Cleanup(site.Close)
+	return listener.Addr().String()
+}
