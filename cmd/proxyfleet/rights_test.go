@@ -176,7 +176,7 @@ func (i *installation) requests(since time.Time) (used, denied map[right]bool) {
 	}
 	used, denied = map[right]bool{}, map[right]bool{}
 	for _, e := range events {
-		if e.User != serviceAccount || e.Resource == "" || e.Time.Before(since) {
+		if e.User != serviceAccount || e.Resource == "" || e.Resource == "selfsubjectreviews" || e.Time.Before(since) {
 			continue
 		}
 		resource := e.Resource
