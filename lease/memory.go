@@ -17,7 +17,7 @@ import (
 // A grant, a refusal, a release and a change of health cost O(log n) for n proxies, however many of them are unavailable. The
 // first request with a selector or target may visit every proxy that has the rarest attribute of the selector. Frequent ones get
 // an index, which each change of a proxy in it must update. The memory for these indexes is bounded; beyond the bound, requests
-// take longer.
+// take longer. A proxy that comes free may be offered to one waiting request of each selector and target.
 type Memory struct {
 	config Config
 	jitter func(interval time.Duration) time.Duration

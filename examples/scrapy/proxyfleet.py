@@ -149,7 +149,9 @@ class LeaseMiddleware:
         request.meta.pop("proxyfleet_tried", None)
         request.meta.pop("proxyfleet_attempts", None)
         deadline = monotonic() + self.ttl
-        for lease, report in request.meta.pop("proxyfleet_suspicions", []):
+        for lease, proxy, report in request.meta.pop("proxyfleet_suspicions", []):
+            if report["result"] == "failed" and proxy == request.meta["proxyfleet_proxy"]:
+                continue  # the same proxy was tried again, so there is nothing to compare it with
             if outcome == "ok":
                 await self.fleet.deliver([report_call(lease, report)], deadline)
             elif report["result"] == "banned":
@@ -250,7 +252,7 @@ class LeaseMiddleware:
 
 def suspect(request, lease, report):
     """Postpones a report until the last attempt of the request."""
-    request.meta.setdefault("proxyfleet_suspicions", []).append((lease, report))
+    request.meta.setdefault("proxyfleet_suspicions", []).append((lease, request.meta["proxyfleet_proxy"], report))
 
 
 def retry_after(response):

@@ -104,7 +104,9 @@ func writing(b *testing.B, write func(*bbolt.DB, func(*bbolt.Tx) error) error) f
 	return func(n int) error {
 		r := lease.Record{Lease: fmt.Sprintf("%026d", n), Key: "default/1", Incarnation: "i", Target: "example.com", Expires: time.Now(), TTL: time.Minute,
 			Request: &lease.Request{ID: fmt.Sprint(n), Target: "example.com", TTL: time.Minute}}
-		put := func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketRecords)).Put(record.Key(r), record.Append(nil, r)) }
+		put := func(tx *bbolt.Tx) error {
+			return tx.Bucket([]byte(bucketRecords)).Put(record.Key(r), record.Append(nil, r))
+		}
 		if err := write(f.db, put); err != nil {
 			return err
 		}

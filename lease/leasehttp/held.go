@@ -115,6 +115,7 @@ func (h *held) beginRenewal() bool {
 // end sends the report, if it has an outcome, and releases the lease.
 func (h *held) end(r lease.Report) {
 	h.mu.Lock()
+	again := h.ended
 	h.ended = true
 	if h.timer != nil {
 		h.timer.Stop()
@@ -123,7 +124,9 @@ func (h *held) end(r lease.Report) {
 	h.stop()
 	h.renewal.Wait()
 	h.report(r)
-	h.call("release", func(ctx context.Context) error { return h.t.cfg.Store.Release(ctx, h.lease.ID) })
+	if !again {
+		h.call("release", func(ctx context.Context) error { return h.t.cfg.Store.Release(ctx, h.lease.ID) })
+	}
 }
 
 // report sends a report, if it has an outcome.

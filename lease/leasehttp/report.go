@@ -52,10 +52,12 @@ func (n *round) suspect(a *attempt, r lease.Report) lease.Report {
 
 // conclude sends the reports that depend on the verdict of the last attempt. A page that refuses every proxy after a redirect
 // is a block page: the site that redirected has banned the proxy that it saw.
-func (n *round) conclude(last Verdict) {
+func (n *round) conclude(last *attempt) {
 	for _, s := range n.suspicions {
 		switch {
-		case last.Outcome == lease.OK:
+		case s.report.Outcome == lease.Failed && nameOf(s.held.lease.Proxy) == nameOf(last.proxy):
+			// The same proxy was tried again, so there is nothing to compare it with.
+		case last.verdict.Outcome == lease.OK:
 			s.held.report(s.report)
 		case s.report.Outcome == lease.Banned:
 			n.redirector.report(s.report)

@@ -34,14 +34,17 @@ func (n *round) run() (*http.Response, error) {
 		return nil, n.unleased(err)
 	}
 	body := n.request.Body
-	var v Verdict
-	defer func() { n.conclude(v) }()
+	var a *attempt
+	defer func() { n.conclude(a) }()
 	for {
-		a := newAttempt(n, leased)
+		a = newAttempt(n, leased)
 		resp, err := a.run(body)
-		v = a.verdict
+		v := a.verdict
 		if !v.Retry || n.attempts > n.t.cfg.Retries || !n.repeatable(a) {
 			return resp, err
+		}
+		if !slices.Contains(n.tried, nameOf(a.proxy)) {
+			a.held.end(lease.Report{}) // an unread body must not keep the next attempt from this proxy
 		}
 		if body, leased, err = n.next(err); err != nil {
 			return n.lastResult(resp, err)

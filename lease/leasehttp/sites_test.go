@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -223,4 +224,46 @@ func TestDeadSiteSuspendsNoProxy(t *testing.T) {
 			t.Errorf("%s: error %v, reports %v", scheme, err, said)
 		}
 	}
+}
+
+// TestFlakyGateway has a rotating proxy with room for one lease, whose first three addresses fail.
+func TestFlakyGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore(t, nil)
+		e := lease.Endpoint{Name: "a", Scheme: "http", Host: "proxy.test", Port: 3128, Rotating: true}
+		store.Set(lease.Candidate{Key: "a", Endpoint: e, MaxLeases: 1, Healthy: true})
+		var requests atomic.Int32
+		base := newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1) <= 3 {
+				http.Error(w, "no exit", http.StatusBadGateway)
+			}
+		})
+		_, _, err := get(t, newTransport(t, leasehttp.Config{Store: store, Base: base, Buffer: -1}), "http://shop.test/")
+		if said := store.said(); err != nil || !slices.Equal(said, []string{"a ok"}) {
+			t.Errorf("error %v, reports %v", err, said)
+		}
+		store.empty(t)
+	})
+}
+
+// TestRetryWhilePaced checks that a retry does not wait for two free proxies, which a busy target with a rule never has.
+func TestRetryWhilePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore(t, nil)
+		for _, name := range []string{"a", "b"} {
+			store.set(name, lease.Endpoint{Name: name, Scheme: "http", Host: "proxy.test", Port: 3128})
+		}
+		_ = store.SetTargets([]lease.Rule{{Name: "*", MaxPerProxy: 1}})
+		_, _ = store.Acquire(t.Context(), lease.Request{Target: "shop.test"})
+		var requests atomic.Int32
+		base := newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1) == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+		resp, _, err := get(t, newTransport(t, leasehttp.Config{Store: store, Base: base, Wait: time.Minute}), "http://shop.test/")
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Errorf("%v, %v", resp, err)
+		}
+	})
 }
