@@ -3,22 +3,18 @@ package controller
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
 )
 
 // ElectorConfig configures an [Elector].
@@ -35,7 +31,8 @@ type ElectorConfig struct {
 	// RenewDeadline is how long a leader leads on after it last asked for a renewal that was granted. It is shorter than
 	// LeaseDuration: what is between them is the time for its work to end before another may begin. Defaults to 10s.
 	RenewDeadline time.Duration
-	// RetryPeriod is the time from one request to the next. Defaults to 2s.
+	// RetryPeriod is the time from one renewal to the next. The other replicas read the Lease twice as often, which
+	// bounds the takeover after a clean shutdown. Defaults to 2s.
 	RetryPeriod time.Duration
 	// Logger gets a line when a term begins or ends. Defaults to none.
 	Logger *slog.Logger
@@ -71,16 +68,15 @@ func (c ElectorConfig) withDefaults() ElectorConfig {
 // renewal, and the leader counts a shorter time from before it requested it. If another replica holds the Lease anyway, because
 // it was deleted or this replica was paused, the term ends as soon as the elector reads that.
 type Elector struct {
-	cfg      ElectorConfig
-	identity string
-	leases   coordinationv1.CoordinationV1Interface
-	failures *failureLog
+	cfg       ElectorConfig
+	lock      *lock
+	failures  *failureLog
+	key       ed25519.PrivateKey // signs credentials
+	published time.Time          // when the key was last written to the Lease
 
 	mu      sync.Mutex
-	record  resourcelock.LeaderElectionRecord // as it was last seen
-	seen    time.Time                         // when it came to be so
-	leading bool
-	terms   int // so far, this one included
+	leading func() bool // reports whether the last term still lasts
+	terms   int         // so far, this one included
 }
 
 // NewElector makes an elector. It sends no request; the error names everything that is wrong with cfg.
@@ -89,101 +85,119 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	c := rest.CopyConfig(cfg.REST)
-	c.Timeout, c.RateLimiter, c.QPS, c.Burst = cfg.RenewDeadline/2, nil, 0, 0
-	if c.Dial == nil { // client-go shares connections between clients without a dialer
-		c.Dial = (&net.Dialer{Timeout: c.Timeout}).DialContext
-	}
-	leases, err := coordinationv1.NewForConfig(c)
+	lock, err := newLock(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("elector: REST: %w", err)
 	}
-	return &Elector{cfg: cfg, leases: leases, identity: cfg.Address + "_" + strings.ToLower(rand.Text()),
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, fmt.Errorf("elector: %w", err)
+	}
+	return &Elector{cfg: cfg, lock: lock, key: key, leading: func() bool { return false },
 		failures: newFailureLog(cfg.Logger, "the Lease "+cfg.Namespace+"/"+cfg.Name)}, nil
 }
 
 // Run takes part in the election until ctx ends, and calls lead for each term of this replica, with a context that ends with
-// the term. It waits for lead before it takes part again and before it gives the Lease up: one that could not be renewed, while
-// lead ended its work, is left to run out. An error of lead ends it.
+// the term. It waits for lead before it releases the Lease or takes part again. An error of lead ends it.
 func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) error {
-	for {
-		if err := e.campaign(ctx, lead); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(e.cfg.RetryPeriod): // others come first
+	ctx = klog.NewContext(ctx, klog.New(nil)) // silence client-go: claim logs what matters
+	for wait := time.Duration(0); sleep(ctx, wait); {
+		wait = e.cfg.RetryPeriod // after a term, this lets the others come first
+		switch deadline, err := e.claim(ctx); {
+		case lostRace(err):
+			wait /= 10 // to learn the address of the winner
+		case errors.Is(err, errHeld):
+			wait /= 2
+			e.publishKey(ctx)
+		case err == nil:
+			err = e.term(ctx, deadline, lead)
+			e.release(ctx)
+			if err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }
 
-// campaign waits to be elected, and leads for one term.
-func (e *Elector) campaign(ctx context.Context, lead func(context.Context) error) error {
-	// The candidacy outlasts ctx: while lead ends its work, the Lease is held and renewed.
-	candidacy, giveUp := context.WithCancel(klog.NewContext(context.WithoutCancel(ctx), klog.New(nil)))
-	t := newTerm(e)
-	elected := make(chan context.Context, 1)
-	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: t, LeaseDuration: e.cfg.LeaseDuration, RenewDeadline: e.cfg.RenewDeadline, RetryPeriod: e.cfg.RetryPeriod,
-		ReleaseOnCancel: true, Name: e.cfg.Name,
-		Callbacks: leaderelection.LeaderCallbacks{
-			OnStartedLeading: func(lost context.Context) { elected <- lost },
-			OnStoppedLeading: func() {},
-		},
-	})
-	if err != nil {
-		giveUp()
-		return fmt.Errorf("elector: %w", err)
+// claim acquires or renews the Lease, and returns until when this replica may lead.
+func (e *Elector) claim(ctx context.Context) (deadline time.Time, err error) {
+	deadline = time.Now().Add(e.cfg.RenewDeadline)
+	switch err = e.lock.claim(ctx); {
+	case errors.Is(err, errHeld), lostRace(err):
+		e.failures.logResult(ctx, e.failures.all, nil)
+	case ctx.Err() == nil:
+		e.failures.logResult(ctx, e.failures.all, err)
 	}
-	var running sync.WaitGroup
-	running.Go(func() { elector.Run(candidacy) })
-	defer running.Wait()
-	defer giveUp()
-	select {
-	case <-ctx.Done():
+	return deadline, err
+}
+
+// lostRace reports whether another replica wrote the Lease first.
+func lostRace(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
+
+// term calls lead, and renews the Lease until lead returns, even after ctx has ended.
+func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(context.Context) error) error {
+	if ctx.Err() != nil || time.Now().After(deadline) {
 		return nil
-	case lost := <-elected:
-		ctx, end := context.WithCancel(ctx)
-		defer end()
-		defer context.AfterFunc(lost, end)()
-		defer t.begin(end)() // which ends it sooner, where the API server does not answer or another replica holds the Lease
-		return e.term(ctx, lead)
+	}
+	var renewals sync.WaitGroup
+	defer renewals.Wait()
+	held, lose := context.WithCancel(context.WithoutCancel(ctx))
+	defer lose()
+	renewals.Go(func() { e.renew(held, deadline, lose) })
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	context.AfterFunc(held, end)
+
+	e.mu.Lock()
+	e.leading = func() bool { return ctx.Err() == nil }
+	e.terms++
+	e.mu.Unlock()
+	e.cfg.Logger.InfoContext(ctx, "this replica leads", "identity", e.lock.identity)
+	defer e.cfg.Logger.InfoContext(ctx, "this replica leads no more", "identity", e.lock.identity)
+	return lead(ctx)
+}
+
+// renew renews the Lease until ctx ends. It calls lose when a deadline passes or another replica holds the Lease.
+func (e *Elector) renew(ctx context.Context, deadline time.Time, lose func()) {
+	expiry := time.AfterFunc(time.Until(deadline), lose)
+	defer expiry.Stop()
+	e.setOwner(ctx)
+	for sleep(ctx, e.cfg.RetryPeriod) {
+		switch next, err := e.claim(ctx); {
+		case errors.Is(err, errHeld):
+			lose()
+		case err == nil:
+			expiry.Reset(time.Until(next))
+			e.setOwner(ctx)
+		}
 	}
 }
 
-// term leads until ctx ends.
-func (e *Elector) term(ctx context.Context, lead func(context.Context) error) error {
-	e.begin()
-	defer context.AfterFunc(ctx, e.cease)()
-	e.cfg.Logger.InfoContext(ctx, "this replica leads", "identity", e.identity)
-	err := lead(ctx)
-	e.cease()
-	e.cfg.Logger.InfoContext(ctx, "this replica leads no more", "identity", e.identity)
-	return err
+// setOwner has a short deadline, because it delays the next renewal.
+func (e *Elector) setOwner(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.RenewDeadline/5)
+	defer cancel()
+	e.lock.setOwner(ctx)
 }
 
-func (e *Elector) begin() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.leading = true
-	e.terms++
-}
-
-func (e *Elector) cease() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.leading = false
+// release frees the Lease, even after ctx has ended. If that fails, the Lease expires.
+func (e *Elector) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.cfg.RenewDeadline/2)
+	defer cancel()
+	if err := e.lock.release(ctx); err != nil && !apierrors.IsNotFound(err) {
+		e.failures.logResult(ctx, e.failures.all, err)
+	}
 }
 
 // Leader returns the address of the leader, and whether that is this replica. The address is empty if the leader has none, or if
 // the Lease is free or expired.
 func (e *Elector) Leader() (address string, self bool) {
+	seen := e.lock.last()
+	holder := seen.holder()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	holder := e.record.HolderIdentity
-	self = holder == e.identity
-	if time.Since(e.seen) > time.Duration(e.record.LeaseDurationSeconds)*time.Second || self && !e.leading {
+	if self = holder == e.lock.identity; !seen.held() || self && !e.leading() {
 		return "", false
 	}
 	return holder[:max(0, strings.LastIndex(holder, "_"))], self
@@ -193,148 +207,14 @@ func (e *Elector) Leader() (address string, self bool) {
 func (e *Elector) Succeeds() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.record.LeaderTransitions > 0 || e.terms > 1
+	return ptr.Deref(e.lock.last().Spec.LeaseTransitions, 0) > 0 || e.terms > 1
 }
 
-// holds reports whether the Lease was this replica's when it was last seen.
-func (e *Elector) holds() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.record.HolderIdentity == e.identity
-}
-
-// observe stores the record of the Lease, and when it changed.
-func (e *Elector) observe(r *resourcelock.LeaderElectionRecord) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.seen.IsZero() || r.HolderIdentity != e.record.HolderIdentity || !r.RenewTime.Equal(&e.record.RenewTime) {
-		e.record, e.seen = *r, time.Now()
+// sleep waits for d or the end of ctx, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
 	}
+	return ctx.Err() == nil
 }
-
-// term is the lock of one candidacy. It tracks until when no other replica can acquire the Lease.
-type term struct {
-	*resourcelock.LeaseLock
-	elector *Elector
-
-	mu    sync.Mutex
-	until time.Time
-	timer *time.Timer // ends the term, nil while there is none; it stays until the work has ended
-}
-
-func newTerm(e *Elector) *term {
-	return &term{elector: e, LeaseLock: &resourcelock.LeaseLock{
-		LeaseMeta:  metav1.ObjectMeta{Namespace: e.cfg.Namespace, Name: e.cfg.Name},
-		Client:     e.leases,
-		LockConfig: resourcelock.ResourceLockConfig{Identity: e.identity},
-	}}
-}
-
-// Get reads the record.
-func (t *term) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
-	r, raw, err := t.LeaseLock.Get(ctx)
-	if !apierrors.IsNotFound(err) { // then it is made
-		t.logResult(ctx, err)
-	}
-	if err == nil {
-		t.elector.observe(r)
-		if r.HolderIdentity != "" && r.HolderIdentity != t.elector.identity {
-			t.lost()
-		}
-	}
-	return r, raw, err
-}
-
-// Create makes the record.
-func (t *term) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	return t.write(ctx, r, func(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-		err := t.LeaseLock.Create(ctx, r)
-		if apierrors.IsNotFound(err) {
-			err = fmt.Errorf("%w: create the namespace, or have the election in another one (--leader-election-namespace)", err)
-		}
-		return err
-	})
-}
-
-// Why a Lease is not given up.
-var (
-	errHeldByAnother = errors.New("the Lease is another replica's")
-	errAtWork        = errors.New("the work of the term has not ended")
-)
-
-// Update replaces the record. It refuses two releases that client-go would make: that of a Lease which another replica acquired
-// while this one was paused, and that after failed renewals while the work of the term still runs.
-func (t *term) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	if r.HolderIdentity == "" {
-		if !t.elector.holds() {
-			return errHeldByAnother
-		}
-		if t.runs() {
-			return errAtWork
-		}
-	}
-	return t.write(ctx, r, t.LeaseLock.Update)
-}
-
-func (t *term) write(ctx context.Context, r resourcelock.LeaderElectionRecord, do func(context.Context, resourcelock.LeaderElectionRecord) error) error {
-	asked := time.Now()
-	err := do(ctx, r)
-	t.logResult(ctx, err)
-	if err == nil {
-		t.elector.observe(&r)
-		t.renewed(asked)
-	}
-	return err
-}
-
-// logResult logs the result of a request. Losing a race with another replica is no failure.
-func (t *term) logResult(ctx context.Context, err error) {
-	expected := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
-	if failures := t.elector.failures; ctx.Err() == nil && !expected {
-		failures.logResult(ctx, failures.all, err)
-	}
-}
-
-// renewed puts off the end of the term.
-func (t *term) renewed(asked time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.until = asked.Add(t.elector.cfg.RenewDeadline)
-	if t.timer != nil {
-		t.timer.Reset(time.Until(t.until))
-	}
-}
-
-// lost ends the term at once: another replica holds the Lease.
-func (t *term) lost() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.until = time.Time{}
-	if t.timer != nil {
-		t.timer.Reset(0)
-	}
-}
-
-// begin arranges for end to be called when the renewal deadline passes. The caller calls done when the work of the term has
-// ended.
-func (t *term) begin(end func()) (done func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	timer := time.AfterFunc(time.Until(t.until), end)
-	t.timer = timer
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		timer.Stop()
-		t.timer = nil
-	}
-}
-
-// runs reports whether the work of a term has begun and not ended.
-func (t *term) runs() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.timer != nil
-}
-
-var _ resourcelock.Interface = (*term)(nil)

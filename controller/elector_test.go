@@ -14,7 +14,10 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
 func TestElectorConfig(t *testing.T) {
@@ -83,6 +86,10 @@ func (c *candidate) lead(ctx context.Context) error {
 		<-c.linger
 	}
 	return nil
+}
+
+func (c *candidate) leases() coordinationv1.LeaseInterface {
+	return coordinationv1.New(c.lock.leases).Leases("crawl")
 }
 
 // end ends a candidacy and returns what Run did.
@@ -199,7 +206,7 @@ func TestElectorEndsWithItsLead(t *testing.T) {
 	} else {
 		c.ended <- err
 	}
-	lease, err := c.leases.Leases("crawl").Get(t.Context(), newLease(t), metav1.GetOptions{})
+	lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil || *lease.Spec.HolderIdentity != "" {
 		t.Errorf("the Lease is still held by %v, %v", *lease.Spec.HolderIdentity, err)
 	}
@@ -212,7 +219,7 @@ func TestElectorSlept(t *testing.T) {
 	a.LeaseDuration, a.RenewDeadline, a.RetryPeriod = 60*time.Second, 40*time.Second, 20*time.Second // it does not look in between
 	c := stand(t, a)
 	until(t, "it leads", c.leads.Load)
-	leases := c.leases.Leases("crawl")
+	leases := c.leases()
 	other := "b:1_other"
 	until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile, once
 		lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
@@ -241,12 +248,12 @@ func TestElectorSeesAnother(t *testing.T) {
 	until(t, "it leads", c.leads.Load)
 	other, minutes := "b:1_other", int32(600)
 	until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile
-		lease, err := c.leases.Leases("crawl").Get(t.Context(), newLease(t), metav1.GetOptions{})
+		lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		lease.Spec.HolderIdentity, lease.Spec.LeaseDurationSeconds = &other, &minutes
-		_, err = c.leases.Leases("crawl").Update(t.Context(), lease, metav1.UpdateOptions{})
+		_, err = c.leases().Update(t.Context(), lease, metav1.UpdateOptions{})
 		return err == nil
 	})
 	taken := time.Now()
@@ -277,7 +284,7 @@ func TestElectorWorksOn(t *testing.T) {
 			t.Error(err)
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		if !bytes.Contains(body, []byte("a:1_")) {
+		if !bytes.Contains(body, []byte("a:1_")) && c.leads.Load() {
 			t.Error("the Lease is given up while lead works")
 			return false
 		}
@@ -286,8 +293,8 @@ func TestElectorWorksOn(t *testing.T) {
 	})
 	until(t, "its term ends", func() bool { return c.lost.Load() != nil })
 	until(t, "the requests have stopped", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
-	lease, err := c.leases.Leases("crawl").Get(t.Context(), newLease(t), metav1.GetOptions{})
-	if err != nil || *lease.Spec.HolderIdentity != c.identity {
+	lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
+	if err != nil || *lease.Spec.HolderIdentity != c.lock.identity {
 		t.Errorf("the Lease is held by %q, %v", *lease.Spec.HolderIdentity, err)
 	}
 }
@@ -329,4 +336,69 @@ func TestElectorHasItsOwnConnection(t *testing.T) {
 	if n := relay.Open(); n <= before {
 		t.Errorf("there are %d connections, and were %d before the elector came", n, before)
 	}
+}
+
+// The first release elects with client-go. Each waits for the other, and takes over from it.
+func TestElectorBesideClientGo(t *testing.T) {
+	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
+	cfg.LeaseDuration, cfg.RenewDeadline = 10*time.Minute, 5*time.Minute // only a release lets the test go on
+	first := stand(t, cfg)
+	until(t, "the first one leads", first.leads.Load)
+	old, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
+		Lock: &resourcelock.LeaseLock{LeaseMeta: metav1.ObjectMeta{Namespace: cfg.Namespace, Name: cfg.Name},
+			Client: coordinationv1.NewForConfigOrDie(cfg.REST), LockConfig: resourcelock.ResourceLockConfig{Identity: "old:1_x"}},
+		LeaseDuration: cfg.LeaseDuration, RenewDeadline: cfg.RenewDeadline, RetryPeriod: time.Second, ReleaseOnCancel: true,
+		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { old.Run(ctx) })
+	until(t, "client-go knows the leader", func() bool { return old.GetLeader() == first.lock.identity })
+	first.stop()
+	until(t, "client-go leads", old.IsLeader)
+
+	second := stand(t, cfg)
+	until(t, "the second one has published its key", func() bool { return len(second.lock.last().keys()) == 1 })
+	before := second.lock.last().renewed
+	until(t, "client-go renews", func() bool { return second.lock.last().renewed.After(before) })
+	knows(t, second, "old:1", false)
+	stop()
+	until(t, "the second one leads", second.leads.Load)
+}
+
+// The leader accepts the credentials of its followers, as long as they see its heartbeat.
+func TestCredentials(t *testing.T) {
+	cfg := restOf(t, sharedCluster(t).Kubeconfig())
+	leader := stand(t, short(cfg, newLease(t), "a:1"))
+	until(t, "it leads", leader.leads.Load)
+	follower := stand(t, short(cfg, newLease(t), "b:1"))
+	until(t, "the leader knows the follower", func() bool { return leader.Verify(follower.Credential()) })
+	reader, err := NewElector(follower.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := reader.lock.read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	valid := follower.Credential()
+	for what, credential := range map[string]string{
+		"nothing":                        "",
+		"a cut credential":               valid[:len(valid)-4],
+		"a key that is not in the Lease": reader.Credential(),
+		"a signature by another key":     strings.Replace(reader.Credential(), reader.publicKey(), follower.publicKey(), 1),
+	} {
+		if leader.Verify(credential) {
+			t.Errorf("the leader accepts %s", what)
+		}
+	}
+	if reader.Verify(valid) {
+		t.Error("a credential is valid at another replica than the leader")
+	}
+	until(t, "the credential expires", func() bool { return !leader.Verify(valid) })
+	until(t, "a new one is valid", func() bool { return leader.Verify(follower.Credential()) })
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
@@ -30,9 +30,9 @@ type events struct {
 func newEvents() *events { return &events{} }
 
 // run sends queued Events until ctx ends.
-func (e *events) run(ctx context.Context, core typedcorev1.CoreV1Interface, timeout time.Duration) {
+func (e *events) run(ctx context.Context, core rest.Interface, timeout time.Duration) {
 	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
-	broadcaster.StartRecordingToSink(eventSink{ctx, core.Events(""), timeout})
+	broadcaster.StartRecordingToSink(eventSink{ctx, core, timeout, map[string]time.Time{}})
 	e.setRecorder(broadcaster.NewRecorder(runtime.NewScheme(), corev1.EventSource{Component: component}))
 	<-ctx.Done()
 	e.setRecorder(nil)
@@ -128,32 +128,4 @@ func clipped(message string) string {
 		cut--
 	}
 	return message[:cut] + "…"
-}
-
-// eventSink sends Events, each with a deadline.
-type eventSink struct {
-	ctx     context.Context //nolint:containedctx // the interface passes none, and all ends with this one
-	events  typedcorev1.EventInterface
-	timeout time.Duration
-}
-
-// Create sends a new Event.
-func (s eventSink) Create(e *corev1.Event) (*corev1.Event, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return s.events.CreateWithEventNamespaceWithContext(ctx, e)
-}
-
-// Update replaces an Event.
-func (s eventSink) Update(e *corev1.Event) (*corev1.Event, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return s.events.UpdateWithEventNamespaceWithContext(ctx, e)
-}
-
-// Patch counts an Event once more.
-func (s eventSink) Patch(e *corev1.Event, data []byte) (*corev1.Event, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return s.events.PatchWithEventNamespaceWithContext(ctx, e, data)
 }

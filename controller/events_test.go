@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -95,7 +96,7 @@ func TestEvents(t *testing.T) {
 	var reasons []string
 	until(t, "all events are there", func() bool {
 		reasons = nil
-		list, err := s.core.Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
+		list, err := typedcorev1.New(s.core).Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
 		if err != nil {
 			t.Fatal(err)
 		}

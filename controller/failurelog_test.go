@@ -15,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
 // What is said of an API server is said when it begins: once for all if it cannot be reached, and in few words.
@@ -73,15 +72,10 @@ func TestElectionWithoutNamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	term := newTerm(e)
-	if _, _, err := term.Get(t.Context()); !apierrors.IsNotFound(err) || log.String() != "" {
-		t.Errorf("Get: %v\n%s", err, log)
-	}
 	for range 2 {
-		if err := term.Create(t.Context(), resourcelock.LeaderElectionRecord{}); !apierrors.IsNotFound(err) {
-			t.Errorf("Create: %v", err)
+		if _, err := e.claim(t.Context()); !apierrors.IsNotFound(err) {
+			t.Errorf("claim: %v", err)
 		}
-		_, _, _ = term.Get(t.Context())
 	}
 	if n := strings.Count(log.String(), "create the namespace"); n != 1 || !strings.Contains(log.String(), "the Lease crawl/fleet") {
 		t.Errorf("%d times:\n%s", n, log)

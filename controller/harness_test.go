@@ -19,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -109,7 +110,7 @@ func empty(t testing.TB, cfg *rest.Config) {
 		}
 	}
 	for _, namespace := range []string{"crawl", "other"} {
-		err := s.core.Secrets(namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
+		err := typedcorev1.New(s.core).Secrets(namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -310,9 +311,9 @@ func (w secretWriter) Set(namespace, name string, to proxy.Secret) {
 	for k, v := range to.Data {
 		secret.Data[k] = []byte(v.Reveal())
 	}
-	_, err := w.s.core.Secrets(namespace).Update(w.t.Context(), secret, metav1.UpdateOptions{})
+	_, err := typedcorev1.New(w.s.core).Secrets(namespace).Update(w.t.Context(), secret, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) {
-		_, err = w.s.core.Secrets(namespace).Create(w.t.Context(), secret, metav1.CreateOptions{})
+		_, err = typedcorev1.New(w.s.core).Secrets(namespace).Create(w.t.Context(), secret, metav1.CreateOptions{})
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -321,7 +322,7 @@ func (w secretWriter) Set(namespace, name string, to proxy.Secret) {
 
 func (w secretWriter) Remove(namespace, name string) {
 	w.t.Helper()
-	err := w.s.core.Secrets(namespace).Delete(w.t.Context(), name, metav1.DeleteOptions{})
+	err := typedcorev1.New(w.s.core).Secrets(namespace).Delete(w.t.Context(), name, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		w.t.Fatal(err)
 	}

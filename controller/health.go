@@ -59,16 +59,12 @@ func NewHealthWriter(cfg HealthConfig) (*HealthWriter, error) {
 	}
 	cfg.Timeout = cmp.Or(cfg.Timeout, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
-		return nil, fmt.Errorf("health writer: %w", err)
-	}
 	client, err := rest.HTTPClientFor(cfg.REST)
 	if err != nil {
 		return nil, fmt.Errorf("health writer: REST: %w", err)
 	}
 	w := &HealthWriter{cfg: cfg, warned: map[string]bool{}}
-	if w.client, err = groupClient(cfg.REST, client, scheme); err != nil {
+	if w.client, err = restClient(cfg.REST, client, v1alpha1.GroupVersion(), v1alpha1.AddToScheme); err != nil {
 		return nil, fmt.Errorf("health writer: REST: %w", err)
 	}
 	return w, nil

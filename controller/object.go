@@ -51,13 +51,12 @@ func (l *wireList) DeepCopyObject() runtime.Object {
 	return c
 }
 
-// wireScheme knows the Proxy objects in the form of this package.
-func wireScheme() *runtime.Scheme {
-	s := runtime.NewScheme()
+// addWireTypes registers the Proxy objects in the form of this package.
+func addWireTypes(s *runtime.Scheme) error {
 	s.AddKnownTypeWithName(proxyKind(), &wire{})
 	s.AddKnownTypeWithName(v1alpha1.GroupVersion().WithKind("ProxyList"), &wireList{})
 	metav1.AddToGroupVersion(s, v1alpha1.GroupVersion())
-	return s
+	return nil
 }
 
 func proxyKind() schema.GroupVersionKind { return v1alpha1.GroupVersion().WithKind("Proxy") }
@@ -66,8 +65,9 @@ func proxyKind() schema.GroupVersionKind { return v1alpha1.GroupVersion().WithKi
 type object struct {
 	metav1.ObjectMeta
 
-	spec   proxy.Spec
-	status proxy.Status
+	spec         proxy.Spec
+	status       proxy.Status // with its summary
+	copiedLabels string       // the value of labelsAnnotation
 	// unreadable says why spec or status cannot be understood, invalid why the spec cannot be followed. The API server let
 	// it pass: the schema there is another, or it cannot say what is wrong.
 	unreadable, statusUnreadable, invalid error
@@ -77,9 +77,11 @@ type object struct {
 func decodeObject(w *wire) *object {
 	o := &object{ObjectMeta: w.ObjectMeta}
 	o.ManagedFields = nil
-	if _, ok := o.Annotations[corev1.LastAppliedConfigAnnotation]; ok { // kubectl's own copy of the spec
-		o.Annotations = maps.Clone(o.Annotations)
-		delete(o.Annotations, corev1.LastAppliedConfigAnnotation)
+	o.copiedLabels, o.Annotations = o.Annotations[labelsAnnotation], maps.Clone(o.Annotations)
+	delete(o.Annotations, labelsAnnotation)
+	delete(o.Annotations, corev1.LastAppliedConfigAnnotation) // kubectl's own copy of the spec
+	if len(o.Annotations) == 0 {
+		o.Annotations = nil
 	}
 	if err := decode(w.Spec, &o.spec); err != nil {
 		o.spec, o.unreadable = proxy.Spec{}, fmt.Errorf("spec: %w", err)
@@ -129,7 +131,7 @@ func (o *object) record(fleet string) *proxy.Proxy {
 	p := &proxy.Proxy{
 		Key: o.key(), UID: string(o.UID), Created: proxy.At(o.CreationTimestamp.Time), Generation: o.Generation,
 		Version: o.ResourceVersion, Deleting: o.DeletionTimestamp != nil, Finalizer: o.ownedBy(fleet),
-		Annotations: maps.Clone(o.Annotations), Spec: o.spec.Canonical(), Status: o.status.Clone(),
+		Annotations: maps.Clone(o.Annotations), Spec: o.spec.Canonical(), Status: withoutSummary(o.status),
 	}
 	if p.Deleting {
 		p.Generation-- // Kubernetes counts the deletion as an edit

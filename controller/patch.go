@@ -40,7 +40,7 @@ func statusPatch(o *object, p *proxy.Proxy) (patch, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := jsonMap(p.Status)
+	to, err := jsonMap(withSummary(p.Status, o.status))
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -12,9 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -31,11 +27,12 @@ const bySecret = "secret"
 type Store struct {
 	cfg     Config
 	proxies rest.Interface
-	core    typedcorev1.CoreV1Interface
+	core    rest.Interface
 	events  *events
 	objects *source
 	secrets secrets
 	recent  *recent
+	derived *failureLog   // of writes of labels and of the summary
 	ended   chan struct{} // closed when Run returned
 
 	mu       sync.Mutex
@@ -55,7 +52,7 @@ func New(cfg Config) (*Store, error) {
 	if err := s.connect(); err != nil {
 		return nil, fmt.Errorf("controller: REST: %w", err)
 	}
-	s.events = newEvents()
+	s.events, s.derived = newEvents(), newFailureLog(s.cfg.Logger, "labels and conditions of Proxies")
 	if err := s.follow(); err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
@@ -68,20 +65,11 @@ func (s *Store) connect() error {
 	if err != nil {
 		return err
 	}
-	if s.proxies, err = groupClient(s.cfg.REST, client, wireScheme()); err != nil {
+	if s.proxies, err = restClient(s.cfg.REST, client, v1alpha1.GroupVersion(), addWireTypes); err != nil {
 		return err
 	}
-	s.core, err = typedcorev1.NewForConfigAndClient(s.cfg.REST, client)
+	s.core, err = restClient(s.cfg.REST, client, corev1.SchemeGroupVersion, corev1.AddToScheme)
 	return err
-}
-
-// groupClient makes a client of the objects of this project, in the types that the scheme has for them.
-func groupClient(cfg *rest.Config, client *http.Client, scheme *runtime.Scheme) (rest.Interface, error) {
-	gv := v1alpha1.GroupVersion()
-	c := rest.CopyConfig(cfg)
-	c.GroupVersion, c.APIPath = &gv, "/apis"
-	c.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	return rest.RESTClientForConfigAndClient(c, client)
 }
 
 // follow creates the caches and connects them to the watchers.
@@ -97,7 +85,7 @@ func (s *Store) follow() error {
 	if _, err := s.objects.informer.AddEventHandler(changed(s.proxyChanged)); err != nil {
 		return err
 	}
-	c.client, c.resource, c.example, c.keep, c.indexers = s.core.RESTClient(), "secrets", &corev1.Secret{}, seal, nil
+	c.client, c.resource, c.example, c.keep, c.indexers = s.core, "secrets", &corev1.Secret{}, seal, nil
 	for _, label := range []string{proxy.CloudInitLabel, proxy.CredentialsLabel} {
 		c.label, c.what = label, "Secrets labelled "+label
 		source, err := newSource(c)

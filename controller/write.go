@@ -23,14 +23,15 @@ func (s *Store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, e
 	return now.record(s.cfg.Fleet), nil
 }
 
-// UpdateStatus writes the status, and Events for a new phase or reason.
+// UpdateStatus writes the status with the derived condition Ready, Events for a new phase or reason, and labels for
+// changed attributes.
 func (s *Store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 	was, now, err := s.update(ctx, p, "status", statusPatch)
 	if err != nil {
 		return nil, err
 	}
-	stored := now.record(s.cfg.Fleet)
-	s.events.emit(stored, statusEvents(was.status, now.status)...)
+	stored := s.copyAttributes(ctx, now).record(s.cfg.Fleet)
+	s.events.emit(stored, statusEvents(was.status, stored.Status)...)
 	return stored, nil
 }
 

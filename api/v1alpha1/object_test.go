@@ -139,14 +139,17 @@ func (s *server) quotesNoPassword(t *testing.T) {
 func (s *server) showsColumns(t *testing.T) {
 	p := s.create(t, document("seen", json.RawMessage(`{"provider": "lab"}`)))
 	if _, err := s.patch(t, p, map[string]any{"status": proxy.Status{Phase: proxy.Ready, LatencyMillis: 87,
-		Conditions: []proxy.Condition{{Type: proxy.Healthy, Status: proxy.True}, {Type: proxy.Provisioned, Status: proxy.False, Message: "booting"}},
-		Instance:   proxy.Instance{Host: "192.0.2.7"}}}, "status"); err != nil {
+		Conditions:          []proxy.Condition{{Type: proxy.Healthy, Status: proxy.True}, {Type: v1alpha1.Ready, Status: proxy.False, Message: "booting"}},
+		LastHealthCheckTime: proxy.At(time.Now().Add(-30 * time.Hour)),
+		Instance:            proxy.Instance{Host: "192.0.2.7"}}}, "status"); err != nil {
 		t.Fatal(err)
 	}
 	s.createHealth(t)
 	for kind, want := range map[string][]string{
-		"proxies":               {"NAME PHASE PROVIDER IP LATENCY HEALTHY AGE", "seen Ready lab 192.0.2.7 87 True"},
-		"proxies --output=wide": {"HEALTHY AGE MESSAGE", " booting"},
+		"proxies": {"NAME PHASE PROVIDER IP LATENCY HEALTHY LAST CHECK AGE", "seen Ready lab 192.0.2.7 87 True 30h"},
+		"pxy --field-selector=spec.provider=lab,status.phase=Ready": {"seen Ready"},
+		"proxyfleet":            {"proxy.crawl.example.com/seen", "providerhealth.crawl.example.com/lab"},
+		"proxies --output=wide": {"HEALTHY LAST CHECK AGE MESSAGE", " booting"},
 		"ph":                    {"NAME TYPE READY TARGETS LAST CHECK AGE", "lab kvm False 1/2 150m"},
 	} {
 		out, err := s.Kubectl(t.Context(), append([]string{"get"}, strings.Fields(kind)...)...)

@@ -8,7 +8,7 @@ import (
 
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:resource:path=providerhealths,singular=providerhealth,shortName=ph,scope=Cluster
+// +kubebuilder:resource:path=providerhealths,singular=providerhealth,shortName=ph,categories=proxyfleet,scope=Cluster
 // +kubebuilder:printcolumn:name=Type,type=string,JSONPath=`.status.type`
 // +kubebuilder:printcolumn:name=Ready,type=string,JSONPath=`.status.ready`
 // +kubebuilder:printcolumn:name=Targets,type=string,JSONPath=`.status.targetsReady`

@@ -43,10 +43,11 @@ type crowd struct {
 	kubeconfigs []string
 	began       time.Time // when the first was declared
 
-	mu     sync.Mutex
-	phases map[string]proxy.Phase
-	turns  int // changes of objects to another phase
-	moves  int // those of one that stays Ready: its latency moved
+	mu       sync.Mutex
+	phases   map[string]proxy.Phase
+	turns    int // changes of objects to another phase
+	labelled int // changes of labels
+	moves    int // those of one that stays Ready: its latency moved
 }
 
 // The load that a fleet puts on its cluster. With few proxies the test checks the number of requests. With FIGURES=N it runs N
@@ -158,6 +159,8 @@ func (c *crowd) note(was, now *v1alpha1.Proxy) {
 	c.phases[now.Name] = now.Status.Phase
 	switch {
 	case was == nil || was.ResourceVersion == now.ResourceVersion:
+	case !maps.Equal(was.Labels, now.Labels):
+		c.labelled++
 	case now.Status.Phase == proxy.Ready && was.Status.Phase == proxy.Ready:
 		c.moves++
 	default:
@@ -218,8 +221,8 @@ func (c *crowd) declare() {
 	if n := start.sum("events"); n > 2*c.size {
 		c.t.Errorf("there are %d Events, want 2 for each proxy", n)
 	}
-	if n := start.sum("") - start.sum("events") - start.sum("patch proxies/status") - start.sum("leases"); n > 20+c.size/100 {
-		c.t.Errorf("there are %d other requests, want a few in all: %v", n, start)
+	if n := start.sum("") - start.sum("events") - start.sum("patch proxies/status") - start.sum("leases") - c.size; n > 20+c.size/100 {
+		c.t.Errorf("there are %d requests beyond statuses and labels, want a few in all: %v", n, start)
 	}
 }
 
@@ -230,8 +233,10 @@ func (c *crowd) account() {
 	eventually(c.t, func() string {
 		turns, moves := c.changes()
 		all := c.asked(c.began, time.Now())
-		writes, cut := all.sum("patch proxies")-all.sum("patch proxies/status ("), all.sum("patch proxies/status (5")
-		if changes := turns + moves; changes < writes || changes > writes+cut {
+		writes, cut := all.sum("patch proxies")-all.sum("patch proxies/status (")-all.sum("patch proxies ("), all.sum("patch proxies/status (5")
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if changes := turns + moves + c.labelled; changes < writes || changes > writes+cut {
 			return fmt.Sprintf("there are %d writes, %d cut short, and %d changes of phases and %d of latencies", writes, cut, turns, moves)
 		}
 		return ""

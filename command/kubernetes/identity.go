@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/uuid"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/metadata"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
 )
@@ -29,14 +30,14 @@ func (m *mode) identity(ctx context.Context, r clustermode.Replica, where locati
 		return "", fmt.Errorf("--fleet-id or a fleetID in the FleetConfiguration is required: instances of provider %q outlive the cluster and are found again by it; "+
 			"choose one that no other fleet there has, and never change it", r.OutsideProviders[0])
 	}
-	client, err := corev1.NewForConfig(where.rest)
+	client, err := metadata.NewForConfig(where.rest)
 	if err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()
 	name := cmp.Or(m.electionNamespace, where.namespace)
-	namespace, err := client.Namespaces().Get(ctx, name, metav1.GetOptions{})
+	namespace, err := client.Resource(schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return "", fmt.Errorf("no --fleet-id is given, and namespace %s, from which one would be made, cannot be read: %w", name, err)
 	}

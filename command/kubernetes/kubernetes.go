@@ -46,6 +46,9 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 	}
 	c.Kubeconfig, c.AllowRestrictedGC = m.kubeconfig, m.gcNamespaced
 	c.Elector, err = m.newElector(r, where)
+	if e, ok := c.Elector.(*controller.Elector); ok {
+		c.Peers = e
+	}
 	return c, err
 }
 

@@ -8,6 +8,8 @@ metadata:
 spec:
   group: crawl.example.com
   names:
+    categories:
+    - proxyfleet
     kind: ProviderHealth
     listKind: ProviderHealthList
     plural: providerhealths

@@ -8,9 +8,13 @@ metadata:
 spec:
   group: crawl.example.com
   names:
+    categories:
+    - proxyfleet
     kind: Proxy
     listKind: ProxyList
     plural: proxies
+    shortNames:
+    - pxy
     singular: proxy
   scope: Namespaced
   versions:
@@ -31,11 +35,16 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Healthy")].status
       name: Healthy
       type: string
+    - description: Age of the last reported probe. A running fleet reports one about
+        every 10 minutes.
+      jsonPath: .status.lastHealthCheckTime
+      name: Last Check
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
-    - description: What the instance waits for, or why it failed.
-      jsonPath: .status.conditions[?(@.type=="Provisioned")].message
+    - description: Why the proxy is not Ready, or not as declared.
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
       type: string
@@ -429,8 +438,10 @@ spec:
               message: 'is for mode External only: a Managed proxy has one address'
               rule: self.mode == 'External' || !has(self.rotating) || !self.rotating
           status:
-            description: Status is what the fleet knows of a proxy. Only the reconciler
-              writes it.
+            default:
+              observedGeneration: 0
+            description: Status is what the fleet knows of the proxy. Without its
+              default, GitOps tools would count a new Proxy as ready.
             properties:
               conditions:
                 description: Conditions are sorted by type; there is at most one of
@@ -565,6 +576,9 @@ spec:
         - message: 'metadata.name: must be 1 to 63 lower-case letters, digits or ''-'',
             beginning and ending with a letter or digit'
           rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+    selectableFields:
+    - jsonPath: .spec.provider
+    - jsonPath: .status.phase
     served: true
     storage: true
     subresources:
