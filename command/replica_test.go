@@ -75,6 +75,7 @@ type inMemory struct {
 }
 
 func (m *inMemory) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+func (m *inMemory) Repair(context.Context)        {}
 func (m *inMemory) Restricted() bool              { return m.restricted }
 
 func (m *inMemory) Ready() error {

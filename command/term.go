@@ -12,6 +12,8 @@ import (
 const (
 	// pruneTimeout bounds the removal of outdated check results.
 	pruneTimeout = 30 * time.Second
+	// healthRefresh is how often the time of a probe is written to an unchanged status. Its age shows whether a fleet runs.
+	healthRefresh = 10 * time.Minute
 	// readyPoll is how often a new term asks whether its fleet has read the records.
 	readyPoll = 200 * time.Millisecond
 )
@@ -44,6 +46,7 @@ func (t *term) serviceConfig() service.Config {
 	c, cluster := t.replica.serviceConfig(), t.replica.cluster
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
 	c.Kubeconfig = cluster.Kubeconfig
+	c.Health.RefreshInterval = healthRefresh
 	c.API = t.replica.apiConfig()
 	c.API.Ending = t.ending
 	c.GC.AllowRestricted = cluster.AllowRestrictedGC
@@ -61,6 +64,7 @@ func (t *term) run(ctx context.Context) error {
 	parts.Go(func() { t.publish(ctx) })
 	parts.Go(func() { t.followTargets(ctx) })
 	parts.Go(func() { t.pruneChecks(ctx) })
+	parts.Go(func() { t.replica.cluster.Store.Repair(ctx) })
 	err := t.service.Run(ctx)
 	stop()
 	parts.Wait()

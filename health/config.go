@@ -26,6 +26,9 @@ type Config struct {
 	// MinReportInterval is the least time between an event and a following one that reports only a changed latency or
 	// party. Defaults to 60s.
 	MinReportInterval time.Duration
+	// RefreshInterval is the time after an event from which the next probe that confirms the verdict causes another, so that a
+	// stored result shows that probes still run. Defaults to never.
+	RefreshInterval time.Duration
 	// TraceProbes makes a span "health.probe" for each probe, each in its own trace. Defaults to false.
 	TraceProbes bool
 	// TracerProvider makes the spans. Defaults to one that makes none.
@@ -50,6 +53,9 @@ func (c Config) validate() error {
 	}
 	if c.MinReportInterval < 0 {
 		problems = append(problems, fmt.Errorf("health: MinReportInterval: %v is negative", c.MinReportInterval))
+	}
+	if c.RefreshInterval < 0 {
+		problems = append(problems, fmt.Errorf("health: RefreshInterval: %v is negative", c.RefreshInterval))
 	}
 	return errors.Join(problems...)
 }

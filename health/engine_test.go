@@ -166,10 +166,10 @@ func TestEvents(t *testing.T) {
 			{0, ok(0), unknown, false}, {0, ok(0), healthy, true}, {later, ok(0), healthy, false},
 		}},
 		"first verdict at the failure threshold": {2, 3, []step{
-			{0, bad("dial"), unknown, false}, {0, bad("dial"), unknown, false}, {0, bad("dial"), unhealthy, true},
+			{0, bad("dial"), unknown, true}, {0, bad("dial"), unknown, false}, {0, bad("dial"), unhealthy, true},
 		}},
 		"results of the other kind start the count anew": {2, 2, []step{
-			{0, ok(0), unknown, false}, {0, bad("dial"), unknown, false}, {0, ok(0), unknown, false},
+			{0, ok(0), unknown, false}, {0, bad("dial"), unknown, true}, {0, ok(0), unknown, false},
 			{0, bad("dial"), unknown, false}, {0, bad("dial"), unhealthy, true},
 			{0, ok(0), unhealthy, false}, {0, bad("dial"), unhealthy, false}, {0, ok(0), unhealthy, false}, {0, ok(0), healthy, true},
 		}},
@@ -235,6 +235,31 @@ func TestEvents(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRefresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		f.answer(ok(0))
+		e := run(t, health.Config{Prober: f, RefreshInterval: 10 * time.Minute})
+		const n = 100
+		for i := range n {
+			seeded := target(fmt.Sprint("default/", i))
+			seeded.Interval, seeded.Seed = 30*time.Second, health.Healthy
+			set(t, e, seeded)
+		}
+		total := 0
+		for range 120 {
+			time.Sleep(30 * time.Second)
+			events := len(drain(e))
+			if total += events; events > n/2 {
+				t.Errorf("%d events in one interval", events)
+			}
+		}
+		if age := time.Since(snapshot(t, e, "default/0").Reported.At); age > 11*time.Minute || total < 5*n || total > 6*n {
+			t.Errorf("after an hour a report is %v old, and %d targets had %d events", age, n, total)
+		}
+	})
 }
 
 func TestReportedChangesOnlyWithAnEvent(t *testing.T) {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
 )
 
@@ -14,7 +15,7 @@ type Snapshot struct {
 	// Verdict is the current verdict.
 	Verdict Verdict
 	// Reported is the result to show beside Verdict. It changes only with an event, so a caller that stores it writes seldom.
-	// It is zero while the verdict is Unknown. For a seed only OK and Latency are known.
+	// While the verdict is Unknown it is the first failure, or zero. For a seed only OK and Latency are known.
 	Reported Result
 	// Last is the newest result, except for those of [PartyLocal]. It is zero before the first.
 	Last Result
@@ -37,7 +38,7 @@ func (e *entry) snapshot() Snapshot {
 
 // updateReport renews the report if an event is due, and reports whether it did. A change of latency or party waits until the
 // report is as old as pause.
-func (e *entry) updateReport(now time.Time, pause time.Duration) bool {
+func (e *entry) updateReport(now time.Time, pause, refresh time.Duration) bool {
 	next := report{verdict: e.tally.verdict, sample: e.last, at: now}
 	if next.verdict == Healthy {
 		next.suspect = e.refusals.warning()
@@ -45,6 +46,7 @@ func (e *entry) updateReport(now time.Time, pause time.Duration) bool {
 	last := e.last.result()
 	switch {
 	case next.verdict != e.report.verdict:
+	case e.firstFailure(), e.refreshDue(now, refresh):
 	case next.suspect != e.report.suspect:
 		if !last.OK && !e.refusals.excused() {
 			next.sample = e.report.sample // the duration of a failure is not the proxy's latency
@@ -59,6 +61,24 @@ func (e *entry) updateReport(now time.Time, pause time.Duration) bool {
 	}
 	e.report = next
 	return true
+}
+
+// firstFailure reports whether the last result is the first failure of a target without a verdict.
+func (e *entry) firstFailure() bool {
+	return e.tally.verdict == Unknown && e.tally.failed > 0 && e.report.at.IsZero()
+}
+
+// refreshDue reports whether the report is older than refresh, and the last result confirms it. The age of a seed is unknown;
+// seeds are refreshed at random, after a quarter of that time on average, so that a restart causes no burst of events.
+func (e *entry) refreshDue(now time.Time, refresh time.Duration) bool {
+	passed := e.last.result().OK || e.refusals.excused()
+	switch {
+	case refresh == 0, e.report.verdict == Unknown, passed != (e.report.verdict == Healthy):
+		return false
+	case e.report.at.IsZero():
+		return rand.N(refresh) < 4*e.target.Interval
+	}
+	return now.Sub(e.report.at) >= refresh
 }
 
 // outdatedBy reports whether a result confirms the verdict with a clearly different latency or another party.

@@ -178,7 +178,7 @@ func (e *Engine) suspicionChanged(g *refusalGroup, now time.Time) []logLine {
 // publish sends an event for a target if one is due. The event of a proxy that must leave the leases goes first.
 func (e *Engine) publish(known *entry, now time.Time) []logLine {
 	before, verdict := known.report.verdict, known.tally.verdict
-	if known.updateReport(now, e.cfg.MinReportInterval) {
+	if known.updateReport(now, e.cfg.MinReportInterval, e.cfg.RefreshInterval) {
 		e.events.push(known.target.Key, before == Healthy && verdict == Unhealthy)
 	}
 	if verdict == before {

@@ -68,7 +68,12 @@ func (s *status) applyHealth(h *health.Snapshot) {
 	}
 	switch h.Verdict {
 	case health.Unknown:
-		s.clearHealth()
+		if r := h.Reported; r.At.IsZero() || r.OK {
+			s.clearHealth()
+		} else {
+			s.set(proxy.Healthy, proxy.Unknown, ReasonProbeFailed, message.Join(string(r.Party), r.Message))
+			s.LatencyMillis = 0
+		}
 	case health.Healthy:
 		reason := ReasonProbeSucceeded
 		if h.Suspect != "" {

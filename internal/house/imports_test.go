@@ -155,6 +155,8 @@ var house = rules{
 			never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/client-go/rest/... cloud.google.com/... google.golang.org/api/... " +
 				"google.golang.org/grpc/... github.com/digitalocean/go-libvirt/...",
 			why: "Kubernetes, cloud SDKs and gRPC take minutes to compile, so only a program that names them links them"},
+		{who: "./cmd/... ./controller", never: "k8s.io/client-go/kubernetes/... k8s.io/client-go/informers/...",
+			why: "each typed client links the types of all API groups"},
 		{who: "./service ./command/...", never: "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2",
 			why: "provider types are parameters"},
 		{who: "./secret ./proxy ./lease", never: "go.opentelemetry.io/...",
