@@ -14,8 +14,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// BenchmarkIdle keeps 10,000 External proxies that are probed once a minute by a prober that waits and does nothing else, so
-// that what is measured is what a fleet costs beyond its probes. It takes more than a minute, however often it is to loop.
+// BenchmarkIdle measures the cost of 10,000 External proxies beyond their probes: the prober, called once a minute for each, only
+// waits. It takes over a minute, whatever the iteration count.
 func BenchmarkIdle(b *testing.B) {
 	const proxies, interval, measured = 10_000, time.Minute, time.Minute
 	empty := heap()
@@ -62,7 +62,7 @@ func BenchmarkIdle(b *testing.B) {
 	runtime.KeepAlive(store)
 }
 
-// wait takes as long as a quick proxy does.
+// wait simulates the latency of a fast proxy.
 func wait(ctx context.Context, _ health.Target) health.Result {
 	const latency = 30 * time.Millisecond
 	timer := time.NewTimer(latency)
@@ -93,7 +93,7 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// cpu returns the time that this process has computed.
+// cpu returns the CPU time of this process.
 func cpu(b *testing.B) time.Duration {
 	b.Helper()
 	var u syscall.Rusage

@@ -14,7 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// chatty is a provider that never says the same twice.
+// chatty is a provider that returns a different message on each call.
 type chatty struct {
 	provider.Provider
 	mu     sync.Mutex
@@ -35,14 +35,14 @@ func (c *chatty) Get(ctx context.Context, ref provider.Ref) (provider.Instance, 
 	return got, err
 }
 
-// says has the provider answer otherwise from now on.
+// says replaces the provider's answer.
 func (c *chatty) says(answer func(int) (string, error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.answer = answer
 }
 
-// take returns how often the provider was asked since it was last called.
+// take returns and resets the number of calls.
 func (c *chatty) take() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +61,7 @@ func newChatty(t *testing.T) (*site, *chatty) {
 	return s.run(), c
 }
 
-// A text that differs each time, by a port or the ID of a request, is written down and is no reason to ask again at once.
+// A message that varies, by a port or a request ID, is stored but causes no immediate pass.
 func TestTextThatVariesOverridesNoWait(t *testing.T) {
 	failing := func(class provider.Class, after time.Duration) func(int) (string, error) {
 		return func(n int) (string, error) {
@@ -149,7 +149,7 @@ func TestChangesWake(t *testing.T) {
 				row.change(s)
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if last := s.lastPass(one); last != nil && last.At == before { // of what is gone there is none
+				if last := s.lastPass(one); last != nil && last.At == before { // a removed proxy has no last pass
 					t.Error("no pass within a second")
 				}
 				s.ends()

@@ -23,7 +23,7 @@ var one = proxy.Key{Namespace: "default", Name: "one"}
 // hasher hashes for all tests of this package; it may be used concurrently, and its cache saves time.
 var hasher = NewHasher("test")
 
-// journal is what happened, in one order.
+// journal records events in order.
 type journal struct {
 	mu    sync.Mutex
 	lines []string
@@ -76,7 +76,7 @@ type secrets struct {
 	wakes []chan struct{}
 }
 
-// put makes a Secret what data says. Nil takes it away.
+// put sets the data of a Secret. Nil removes it.
 func (s *secrets) put(name string, data map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -103,7 +103,7 @@ func TestExplainEndpoint(t *testing.T) {
 	})
 }
 
-// TestExplainProblems is about what differs between what is there and what is declared.
+// TestExplainProblems checks the differences between observed and desired state.
 func TestExplainProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
@@ -147,7 +147,7 @@ func otherPort(p *proxy.Proxy)    { p.Spec.Port = 8080 }
 func deleting(p *proxy.Proxy)     { p.Deleting = true }
 func neverCreated(p *proxy.Proxy) { p.Status.Instance.Incarnation = "" }
 
-// TestExplainBackoff: an attempt that failed is put off, and an edit is an attempt at once.
+// TestExplainBackoff: a failed attempt is retried after a backoff, or at once after an edit.
 func TestExplainBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil)
@@ -219,8 +219,7 @@ func (d *deaf) Get(ctx context.Context, ref provider.Ref) (provider.Instance, er
 	return d.Provider.Get(ctx, ref)
 }
 
-// TestExplainHangs: a provider that does not answer costs an explanation five seconds and nothing else, and explanations do
-// not pile up at it.
+// TestExplainHangs: a hanging provider delays an explanation by five seconds, and calls to it do not accumulate.
 func TestExplainHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d *deaf

@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// testFeed is a feed with what it feeds, in a bubble: an engine that runs, and a lease store.
+// testFeed is a feed with a running health engine and a lease store, in a bubble.
 type testFeed struct {
 	t       *testing.T
 	secrets *secrets
@@ -54,7 +54,7 @@ func newTestFeed(t *testing.T) *testFeed {
 	return f
 }
 
-// restart makes the feed forget, as a new process does.
+// restart resets the feed, as a new process does.
 func (f *testFeed) restart() {
 	f.feed = &feed{hasher: hasher, engine: f.engine, leases: f.leases, log: slog.New(slog.NewTextHandler(f.log, nil)),
 		logins: map[proxy.Key]login{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
@@ -110,7 +110,7 @@ func (f *testFeed) update() *health.Target {
 	return &f.probed[len(f.probed)-1]
 }
 
-// acquire returns what a crawler is given, or why it is given nothing.
+// acquire returns the result of a lease request.
 func (f *testFeed) acquire() (lease.Lease, *lease.NoMatch) {
 	f.t.Helper()
 	g, err := f.leases.Acquire(f.t.Context(), lease.Request{})
@@ -123,7 +123,7 @@ func (f *testFeed) acquire() (lease.Lease, *lease.NoMatch) {
 	return g.Leases[0], nil
 }
 
-// refuses checks how many proxies there are of which none may be leased.
+// refuses checks that a request is refused, and how many proxies it considered.
 func (f *testFeed) refuses(considered int) {
 	f.t.Helper()
 	if l, no := f.acquire(); no == nil {
@@ -307,7 +307,7 @@ func TestFeed(t *testing.T) {
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) || got.Seed != health.Unknown {
 			t.Errorf("probed: %+v", got)
 		}
-		f.read() // as the news of the verdict brings it about
+		f.read() // as the verdict's event would
 		if l, no := f.acquire(); no != nil || !l.Proxy.Password.Equal(madeNew.Password) {
 			t.Errorf("leased: %v, %v", l, no)
 		}
@@ -378,7 +378,7 @@ func TestFeed(t *testing.T) {
 		if l, no := f.acquire(); no != nil || l.Proxy.Scheme != "https" {
 			t.Errorf("leased: %+v, %v", l.Proxy, no)
 		}
-		f.secrets.put("login", newLogin) // of an External endpoint, the newest is right
+		f.secrets.put("login", newLogin) // an External proxy uses the newest credentials
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) {
 			t.Errorf("probed: %+v", got)
 		}
@@ -403,7 +403,7 @@ func TestFeed(t *testing.T) {
 		if _, err := target(&proxy.Proxy{Spec: spec}, proxy.Inputs{}, spec.HealthCheck); err == nil {
 			t.Fatal("no error")
 		}
-		// No store takes such a spec; the defaults of the fleet are not a store's.
+		// A store would refuse this spec, but does not validate the fleet's defaults.
 		f.feed.defaults = spec.HealthCheck
 		if got := f.update(); got != nil {
 			t.Errorf("probed: %+v", got)

@@ -67,7 +67,7 @@ func TestNewStartsNothing(t *testing.T) {
 	})
 }
 
-// site is a fleet that runs in a bubble, with a backend in memory and a prober that says what the test says.
+// site is a fleet that runs in a bubble, with a backend in memory and a scripted prober.
 type site struct {
 	*Fleet
 	t       *testing.T
@@ -139,7 +139,7 @@ func (s *site) declare(name string, spec proxy.Spec) {
 	}
 }
 
-// until waits for a proxy to be as it should, a second at a time, and returns the proxy.
+// until polls a proxy every second until it meets a condition, and returns it.
 func (s *site) until(name, what string, within time.Duration, is func(*proxy.Proxy) bool) *proxy.Proxy {
 	s.t.Helper()
 	var p *proxy.Proxy
@@ -177,7 +177,7 @@ func (s *site) ends() {
 	}
 }
 
-// TestMemoryIsBelievedAtOnce says that a fleet over [providertest.Memory] lets a young proxy go as soon as its instance is gone.
+// TestMemoryIsBelievedAtOnce checks that a fleet over [providertest.Memory] removes a new proxy as soon as its instance is gone.
 func TestMemoryIsBelievedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
@@ -331,7 +331,7 @@ func TestFleetHealth(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// A crawler says that it failed: it is probed at once, and after its threshold no more leased.
+		// A proxy that is reported as failed is probed at once, and is not leased after the failure threshold.
 		s.setFailing("192.0.2.1:3128", true)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
@@ -359,7 +359,7 @@ func TestFleetHealth(t *testing.T) {
 
 func second[A, B any](_ A, b B) B { return b }
 
-// TestRestart: what runs is Ready again without leaving Ready, and nothing is made twice.
+// TestRestart: running proxies stay Ready, and no instance is created twice.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
@@ -394,12 +394,12 @@ type runner struct {
 
 func (r runner) Run(ctx context.Context) error { return r.run(ctx) }
 
-// decorator hides all that a provider can do but its methods.
+// decorator hides the optional interfaces of a provider.
 type decorator struct{ provider.Provider }
 
 func (d decorator) Unwrap() provider.Provider { return d.Provider }
 
-// TestRunEndsInOrder: the passes give up their calls, and when they have ended the providers do.
+// TestRunEndsInOrder: the passes cancel their calls, and the providers stop after them.
 func TestRunEndsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &journal{}
@@ -518,7 +518,7 @@ func TestRunEnds(t *testing.T) {
 	}
 }
 
-// slowWatch is a store that delivers when it is told to.
+// slowWatch is a store that delivers changes when the test allows it.
 type slowWatch struct {
 	*proxy.Memory
 	deliver chan proxy.Key
@@ -585,8 +585,8 @@ func (h *hanging) Get(ctx context.Context, r provider.Ref) (provider.Instance, e
 	return h.Provider.Get(ctx, r)
 }
 
-// TestUnhealthyIsNotLeased: from the verdict on, no crawler gets a proxy whose probes fail, though no pass ends that could
-// say so in its status, because the provider hangs. When probes succeed again, it is leased again.
+// TestUnhealthyIsNotLeased: an unhealthy verdict stops leases at once, even while a hanging provider blocks the pass that would
+// write the status. Leases resume when probes succeed.
 func TestUnhealthyIsNotLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &hanging{}
@@ -627,7 +627,7 @@ func TestUnhealthyIsNotLeased(t *testing.T) {
 	})
 }
 
-// deafWatch is a store whose watch tells nothing while it is deaf.
+// deafWatch is a store whose watch delivers nothing while it is deaf.
 type deafWatch struct {
 	*proxy.Memory
 	deaf atomic.Bool
@@ -641,7 +641,7 @@ func (s *deafWatch) Watch(ctx context.Context, fn func(proxy.Key)) error {
 	})
 }
 
-// witness is a provider that says when it is told to delete.
+// witness is a provider that reports each call of Delete.
 type witness struct {
 	provider.Provider
 	deletes func()
@@ -652,8 +652,8 @@ func (w witness) Delete(ctx context.Context, r provider.Ref) error {
 	return w.Provider.Delete(ctx, r)
 }
 
-// TestNothingIsDeletedWhileItIsOffered: an instance is deleted when it can no longer be leased, and then it is, though the
-// watch of the store never tells that its record was deleted, or edited: the passes that come by themselves see it.
+// TestNothingIsDeletedWhileItIsOffered: an instance is deleted only after its proxy is closed to leases. That works even if the
+// watch misses the deletion or edit, because periodic passes see it.
 func TestNothingIsDeletedWhileItIsOffered(t *testing.T) {
 	for name, act := range map[string]func(s *site){
 		"the record is deleted": func(s *site) {
