@@ -39,7 +39,7 @@ func (p *place) writeCertificate() {
 	}
 }
 
-// A fleet that others may reach wants a token, and shows a certificate that may change while it runs.
+// A server that other hosts can reach requires a token, and reloads its certificate while it runs.
 func TestTokenAndTLS(t *testing.T) {
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration())
@@ -120,7 +120,7 @@ func TestTokenOfTheEnvironmentIsNamed(t *testing.T) {
 	}
 }
 
-// The address for scrapes needs no token, and there is nothing there to do or to lease.
+// The metrics address needs no token, and serves no route that leases or changes anything.
 func TestAddressOfMetrics(t *testing.T) {
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration())

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// validate warns of what would be declared and not come up.
+// The command validate warns of valid proxies that would not become Ready.
 func TestValidate(t *testing.T) {
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration(), login("a"),
@@ -34,7 +34,7 @@ proxyfleet: warning: Proxy default/zoned: plan: UnsupportedField: placement.zone
 	}
 }
 
-// An operator sees and mends a proxy that cannot be made, and can give up one that cannot be deleted.
+// An operator can diagnose and repair a proxy that cannot be created, and skip the cleanup of one that cannot be deleted.
 func TestOperator(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
@@ -90,7 +90,7 @@ func TestOperator(t *testing.T) {
 		t.Errorf("retry in another namespace: %+v", r)
 	}
 
-	// The provider goes out of the configuration: what it made cannot be deleted any more, and an operator must skip the cleanup.
+	// Without its provider in the configuration, an instance cannot be deleted, so the operator must skip the cleanup.
 	s.kill()
 	p.write("fleet.yaml", strings.Replace(p.configuration(), "name: here", "name: there", 1), login("a"))
 	s = p.start("--state", p.path("state.db"))

@@ -12,12 +12,11 @@ import (
 	"github.com/proxyfleet/fleet/internal/cluster"
 )
 
-// Of two replicas the one that leads is killed, stopped for longer than it may, or cut off from the API server, wherever something
-// is half done. The other one takes over: no instance is doubled, and after one sweep none is without an owner; what the test never
-// touches is Ready all the time and keeps its instance; both are read from throughout; leases are granted again within one
-// failover, and the log says that the earlier ones are lost.
+// The leader of two replicas is killed, suspended or disconnected in the middle of an operation, and the other takes over. No
+// instance is duplicated, and one sweep leaves no orphan. Untouched proxies stay Ready and keep their instances. Both replicas
+// answer reads throughout. Leases resume within one failover, and the log reports the earlier ones as lost.
 //
-// KILLS is how often, SEED repeats the decisions of an earlier run.
+// KILLS sets the number of kills. SEED repeats an earlier run.
 func TestLeaders(t *testing.T) {
 	t.Parallel()
 	kills := number("KILLS", 8)
@@ -43,14 +42,13 @@ func TestLeaders(t *testing.T) {
 	t.Log(total.String())
 }
 
-// end is one way in which a leader ends. It returns what was hit, or "" where the point was not reached; then the leader is as it
-// was.
+// end is one way to end a leader. It returns the point that was hit, or "" if none was reached and the leader is unharmed.
 type end struct {
 	name string
 	meet func(*clusterWorld) (hit string)
 }
 
-// run ends leaders as often as that, and audits the world after every ten times and at the end.
+// run ends the given number of leaders, with an audit after every ten and at the end.
 func (m *clusterWorld) run(ends func() []end, times int) {
 	var due []end
 	for n := range times {
@@ -111,7 +109,7 @@ func deaths() []end {
 	return all
 }
 
-// absences are the ways in which leaders cannot lead, and live.
+// absences are the ways to suspend or disconnect a leader without killing it.
 func absences() []end {
 	atRandom := func(m *clusterWorld, act func(*replica)) *replica {
 		leader, _ := m.leader()
@@ -153,17 +151,16 @@ func absences() []end {
 	}})
 }
 
-// stop stops a process, which does not know it.
+// stop suspends a process.
 func (r *replica) stop() {
 	r.dying.Store(true)
 	r.signal(syscall.SIGSTOP)
 }
 
-// resume has it go on.
+// resume continues a suspended process.
 func (r *replica) resume() { r.signal(syscall.SIGCONT) }
 
-// killed has the other replica take over from a leader that is dead, and starts another one in its place. Where none was killed,
-// hit is "".
+// killed waits for the takeover from a dead leader, and starts a new replica in its place. If none was killed, hit is "".
 func (m *clusterWorld) killed(dead *replica, hit string) string {
 	m.t.Helper()
 	if hit == "" {
@@ -259,7 +256,7 @@ func (m *clusterWorld) atWrite(n int, what, name string, request func(string)) s
 	return m.killed(leader, fmt.Sprintf("write %d of a proxy that is %s", n, what))
 }
 
-// away has the other replica take over from a leader that lives and does not lead, lets that come back, and sees it follow.
+// away waits for the takeover from a suspended or disconnected leader, restores that one, and checks that it follows.
 func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) string {
 	m.t.Helper()
 	if hit == "" {

@@ -20,7 +20,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/cluster"
 )
 
-// sweeps is the time from one search for instances that no proxy holds to the next, in a fleet that outlives outages.
+// sweeps is the interval of garbage collection in these tests.
 const sweeps = 2 * time.Second
 
 // The API server is down for long, expires watches, answers with conflicts, or has other objects than before. No live instance is
@@ -38,7 +38,7 @@ func TestOutages(t *testing.T) {
 	m.otherUIDs()
 }
 
-// ids are the instances that there are.
+// ids returns the IDs of the existing instances.
 func (m *clusterWorld) ids() []int64 {
 	var ids []int64
 	for _, i := range m.cloud.History() {
@@ -50,7 +50,7 @@ func (m *clusterWorld) ids() []int64 {
 	return ids
 }
 
-// same holds the cloud to it that nothing was made or deleted since.
+// same checks that no instance was created or deleted.
 func (m *clusterWorld) same(ids []int64, made int, while string) {
 	m.t.Helper()
 	if diff := cmp.Diff(ids, m.ids()); diff != "" || len(m.cloud.History()) != made {
@@ -58,10 +58,10 @@ func (m *clusterWorld) same(ids []int64, made int, while string) {
 	}
 }
 
-// lines counts those of a log.
+// lines counts the lines of a log.
 func (j *journal) lines() int { return strings.Count(j.String(), "\n") }
 
-// withoutAPI has no API server for 25 seconds: many sweeps, and more than a term.
+// withoutAPI stops the API server for 25 seconds: many sweeps, and more than a term.
 func (m *clusterWorld) withoutAPI() {
 	const long = 25 * time.Second
 	leader, follower := m.leader()
@@ -95,7 +95,7 @@ func (m *clusterWorld) withoutAPI() {
 	m.audited(before, made, "after an outage")
 }
 
-// refused sees that a replica grants no lease and says when to ask again.
+// refused checks that a replica refuses leases with Retry-After.
 func (m *clusterWorld) refused(r *replica) error {
 	answer, err := http.Post(r.url+"/v1/leases", "application/json", strings.NewReader(`{"target": "example.com"}`))
 	if err != nil {
@@ -108,7 +108,7 @@ func (m *clusterWorld) refused(r *replica) error {
 	return nil
 }
 
-// audited sees the fleet be what it should, with the same instances, for some sweeps.
+// audited checks that the fleet stays as declared, with the same instances, for several sweeps.
 func (m *clusterWorld) audited(ids []int64, made int, when string) {
 	m.t.Helper()
 	leader, _ := m.leader()
@@ -120,7 +120,7 @@ func (m *clusterWorld) audited(ids []int64, made int, when string) {
 	}
 }
 
-// expired cuts both replicas off, edits, and has the API server know nothing from before when they come back: their watches cannot go on.
+// expired disconnects both replicas, makes an edit, and expires the API server's history, so that their watches cannot resume.
 func (m *clusterWorld) expired() {
 	before, made := m.ids(), len(m.cloud.History())
 	for _, w := range m.ways {
@@ -144,7 +144,7 @@ func (m *clusterWorld) expired() {
 	m.audited(before, made, "after all watches have expired")
 }
 
-// requests counts what the replicas have asked of the API server since a time.
+// requests counts the replicas' requests to the API server since a time.
 func (m *clusterWorld) requests(since time.Time) map[string]int {
 	m.t.Helper()
 	events, err := m.cluster.Audit()
@@ -174,7 +174,7 @@ func (m *clusterWorld) contended() {
 			for n := 0; ctx.Err() == nil; n++ {
 				body := fmt.Appendf(nil, `{"metadata":{"annotations":{"example.com/count":"%d"}}}`, n)
 				_, _ = m.at("proxies").Patch(ctx, name, apitypes.MergePatchType, body, metav1.PatchOptions{}) // it may be gone
-				<-time.After(10 * time.Millisecond)                                                           // others want to be served, too
+				<-time.After(10 * time.Millisecond)                                                           // leave capacity for other clients
 			}
 		})
 	}
@@ -197,7 +197,7 @@ func (m *clusterWorld) contended() {
 	m.calm(leader)
 }
 
-// steady counts what is asked for while nothing changes.
+// steady counts the requests of an idle fleet.
 func (m *clusterWorld) steady() {
 	long := 15 * time.Second
 	if number("KILLS", 0) > 100 {
@@ -213,7 +213,7 @@ func (m *clusterWorld) steady() {
 	if diff := cmp.Diff(before, m.statuses()); diff != "" {
 		m.t.Errorf("what should not change did (-before +now):\n%s", diff)
 	}
-	// A latency that moved is told, of each proxy once a minute at most; passes are made twice a second.
+	// A changed latency is written at most once a minute per proxy, although passes run twice a second.
 	if moved := "patch proxies/status"; counts[moved] <= len(before)*int(1+long/time.Minute) {
 		delete(counts, moved)
 	}
@@ -234,7 +234,7 @@ func (m *clusterWorld) steady() {
 	}
 }
 
-// statuses are those of all proxies, but for what a probe measures, as the API server has them.
+// statuses returns the stored status of all proxies, without the measurements of probes.
 func (m *clusterWorld) statuses() map[string]any {
 	m.t.Helper()
 	list, err := m.at("proxies").List(m.t.Context(), metav1.ListOptions{})
@@ -251,7 +251,7 @@ func (m *clusterWorld) statuses() map[string]any {
 	return all
 }
 
-// crowd declares many proxies, that exist already and that are made, and deletes them at once.
+// crowd declares many External and Managed proxies, and deletes them at once.
 func (m *clusterWorld) crowd() {
 	externals, managed := 200, 10
 	if number("KILLS", 0) > 100 {
@@ -309,7 +309,7 @@ func (m *clusterWorld) crowd() {
 	eventually(m.t, m.unowned)
 }
 
-// declareMany applies as many documents, ten at a time, with a label that they have in common.
+// declareMany applies the documents, ten at a time, with a common label.
 func (m *clusterWorld) declareMany(count int, document func(n int) string) {
 	m.t.Helper()
 	var all sync.WaitGroup
@@ -335,8 +335,8 @@ func (m *clusterWorld) crowdOf(r *replica) map[string]client.Proxy {
 	return all
 }
 
-// otherUIDs has all proxies be declared anew while no replica runs, as after a restore of what was declared: then none of the instances that there
-// are has a proxy. All of them are held back, until an operator allows their deletion.
+// otherUIDs recreates all Proxy objects while no replica runs, as a restore does, so that every instance is an orphan. The
+// deletion limit keeps them until an operator allows their deletion.
 func (m *clusterWorld) otherUIDs() {
 	old, count := m.ids(), len(m.proxies)
 	m.unwatch()
@@ -373,7 +373,7 @@ func (m *clusterWorld) otherUIDs() {
 		m.t.Errorf("as many are allowed as would go: %+v", r)
 	}
 	eventually(m.t, m.unowned)
-	if n := strings.Count(leader.log.String(), "deleting an instance that no record holds"); n != count { // by this sweep, or the next by itself
+	if n := strings.Count(leader.log.String(), "deleting an instance that no record holds"); n != count { // by this sweep or the next periodic one
 		m.t.Errorf("%d instances were deleted, want %d", n, count)
 	}
 }

@@ -46,17 +46,17 @@ type clusterWorld struct {
 	unwatch func()
 
 	mu      sync.Mutex
-	written func(name string) // hears of each change of a proxy, or nil
+	written func(name string) // called on each change of a proxy, or nil
 }
 
-// way is how a replica reaches the API server, and the replica.
+// way is a replica with its connection to the API server.
 type way struct {
 	*cluster.Relay
 	kubeconfig string
 	replica    *replica
 }
 
-// replica is one that the test reads from until it is known to be dying.
+// replica is a server that the test reads from until it kills it.
 type replica struct {
 	*server
 	way   *way
@@ -94,7 +94,7 @@ providers:
 	return m
 }
 
-// newWay opens a way to the API server that lasts as long as the test.
+// newWay opens a connection to the API server that lasts as long as the test.
 func (m *clusterWorld) newWay() *way {
 	m.t.Helper()
 	relay, err := m.cluster.Relay()
@@ -109,8 +109,8 @@ func (m *clusterWorld) newWay() *way {
 	return &way{Relay: relay, kubeconfig: kubeconfig}
 }
 
-// begin declares all proxies, starts both replicas, and waits until each proxy is Ready, and until no answer of the cloud is so old
-// that the untouched proxies have yet to start in it.
+// begin declares all proxies, starts both replicas, and waits until each proxy is Ready, and until even the cloud's stalest
+// answer shows the untouched proxies running.
 func (m *clusterWorld) begin() {
 	m.t.Helper()
 	m.apply(login("0"))
@@ -152,7 +152,7 @@ func (m *clusterWorld) join(w *way) {
 	m.readers.Go(func() { m.read(r) })
 }
 
-// launch starts a replica in place of the one that there was.
+// launch starts a replica in place of the previous one.
 func (m *clusterWorld) launch(w *way) {
 	m.t.Helper()
 	w.replica = &replica{server: launch(m.t, append([]string{"--kubernetes", "--kubeconfig", w.kubeconfig, "-f", m.path("fleet.yaml"),
@@ -197,7 +197,7 @@ func (m *clusterWorld) read(r *replica) {
 	}
 }
 
-// at returns where the API has objects of a kind.
+// at returns the API location of a kind of object.
 func (m *clusterWorld) at(resource string) dynamic.ResourceInterface {
 	where := map[string]schema.GroupVersionResource{
 		"proxies":    {Group: "crawl.example.com", Version: "v1alpha1", Resource: "proxies"},
@@ -230,7 +230,7 @@ func (m *clusterWorld) tryApply(document string) error {
 	return err
 }
 
-// declare applies a proxy as it should be by now.
+// declare applies the current desired state of a proxy.
 func (m *clusterWorld) declare(name string) {
 	m.t.Helper()
 	p := m.proxies[name]
@@ -240,7 +240,7 @@ func (m *clusterWorld) declare(name string) {
 			strconv.FormatBool(!strings.HasPrefix(name, "still")))}.String())
 }
 
-// undeclare deletes one, and does not wait until it is gone.
+// undeclare deletes a proxy without waiting.
 func (m *clusterWorld) undeclare(name string) {
 	m.t.Helper()
 	m.proxies[name].declared = false
@@ -249,7 +249,7 @@ func (m *clusterWorld) undeclare(name string) {
 	}
 }
 
-// move moves one to the other zone: its instance is deleted, and another one created.
+// move moves a proxy to the other zone: its instance is deleted, and another one created.
 func (m *clusterWorld) move(name string) {
 	m.t.Helper()
 	p := m.proxies[name]
@@ -283,7 +283,7 @@ func (m *clusterWorld) removed(name string) bool {
 	return err != nil
 }
 
-// spared makes sure that one can be undeclared.
+// spared ensures that a proxy can be undeclared.
 func (m *clusterWorld) spared() {
 	if m.count() <= len(m.proxies)-gone {
 		if name := m.pick(false); name != "" {
@@ -292,7 +292,7 @@ func (m *clusterWorld) spared() {
 	}
 }
 
-// wanted makes sure that one can be declared.
+// wanted ensures that a proxy can be declared.
 func (m *clusterWorld) wanted() {
 	if m.count() == len(m.proxies) {
 		m.undeclare(m.pick(true))
@@ -305,7 +305,7 @@ func (m *clusterWorld) wanted() {
 	})
 }
 
-// disturb edits something, or lets an instance die.
+// disturb edits a proxy or kills an instance.
 func (m *clusterWorld) disturb() {
 	m.t.Helper()
 	name := m.pick(true)
@@ -330,7 +330,7 @@ func (m *clusterWorld) disturb() {
 	}
 }
 
-// watch hears of each change of a proxy until the end of the test.
+// watch receives each change of a proxy until the end of the test.
 func (m *clusterWorld) watch() {
 	m.t.Helper()
 	changes, err := m.at("proxies").Watch(m.t.Context(), metav1.ListOptions{})
@@ -365,7 +365,7 @@ func (m *clusterWorld) hear(written func(name string)) {
 	m.written = written
 }
 
-// leader waits until one of the replicas that live leads, and returns it and the other one.
+// leader waits until a running replica leads, and returns it and the other one.
 func (m *clusterWorld) leader() (leads, follows *replica) {
 	m.t.Helper()
 	a, b := m.ways[0].replica, m.ways[1].replica
@@ -393,7 +393,7 @@ func (r *replica) lastOfTerms() (last string) {
 	return last
 }
 
-// leads reports whether it has a term, and grantsLeases whether that has come so far, as the log of one has it that is not dying.
+// leads reports whether the log of a running replica shows a term, and grantsLeases whether the term serves leases.
 func (r *replica) leads() bool {
 	last := r.lastOfTerms()
 	return last != "" && !strings.Contains(last, "leads no more") && !r.dying.Load()
@@ -409,7 +409,7 @@ func (r *replica) fell() {
 	r.kill()
 }
 
-// free has the Lease of a leader that is dead be as if it had run out.
+// free marks the Lease of a dead leader as expired.
 func (m *clusterWorld) free() {
 	m.t.Helper()
 	body, err := json.Marshal(map[string]any{"spec": map[string]any{"holderIdentity": "", "leaseDurationSeconds": 1}})
@@ -421,7 +421,7 @@ func (m *clusterWorld) free() {
 	}
 }
 
-// leases has a replica grant a lease, and gives it back.
+// leases acquires and releases a lease through a replica.
 func (m *clusterWorld) leases(r *replica) {
 	m.t.Helper()
 	l := r.grants(lease.Request{Target: "example.com", Wait: 45 * time.Second})
@@ -461,7 +461,7 @@ func (m *clusterWorld) succeeded(gone *replica) {
 	}
 }
 
-// calm lets the cloud be fair, and waits until the fleet is what is declared.
+// calm stops the cloud's faults, and waits until the fleet is as declared.
 func (m *clusterWorld) calm(s *replica) {
 	m.t.Helper()
 	m.cloud.Heal()
@@ -480,7 +480,7 @@ func (m *clusterWorld) calm(s *replica) {
 	m.judge()
 }
 
-// audit lets all calm down, makes one sweep, and looks at each instance that there is.
+// audit stops the faults, runs one sweep, and checks every instance.
 func (m *clusterWorld) audit() {
 	m.t.Helper()
 	leader, follower := m.leader()
@@ -501,7 +501,7 @@ func (m *clusterWorld) audit() {
 	}
 }
 
-// unowned says which instance is not the one of a proxy, or which proxy has none.
+// unowned describes an instance without a proxy, or a proxy without an instance.
 func (m *clusterWorld) unowned() string {
 	leader, _ := m.leader()
 	ports := map[string]int{}

@@ -14,11 +14,11 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 )
 
-// A fleet is killed at each point at which something is half done: around a create, each write of its records, a delete, the
-// end of a record and a sweep. After a restart and one sweep, each instance is the one that a proxy holds, each proxy has one,
-// untouched proxies are unchanged, and the instances of others are there.
+// A fleet is killed in the middle of each operation: around a create, each write of its records, a delete, the removal of a
+// record and a sweep. After a restart and one sweep, each instance is the one that a proxy holds, each proxy has one, untouched
+// proxies are unchanged, and foreign instances still exist.
 //
-// KILLS is how often, SEED repeats the decisions of an earlier run.
+// KILLS sets the number of kills. SEED repeats an earlier run.
 func TestCrashMatrix(t *testing.T) {
 	kills := number("KILLS", 15)
 	worlds := min(3, max(1, kills/100))
@@ -65,18 +65,18 @@ func (all *tally) String() string {
 	return fmt.Sprintf("%d kills, %d instances:\n%s", sum, all.instances, b.String())
 }
 
-// matrix kills a fleet at points of its choice.
+// matrix kills a server at chosen points.
 type matrix struct {
 	*world
 	mu      sync.Mutex // of s
 	s       *server
 	counted map[string]int
 	still   map[string]int64 // the instances of untouched proxies, by name
-	foreign []int64          // instances that are none of the fleet's
+	foreign []int64          // instances of other owners
 	orphans int              // how many were planted
 }
 
-// point is one at which the fleet is killed.
+// point is a step at which the server is killed.
 type point struct {
 	name string
 	kill func(*matrix) (hit string) // "" when the fleet never came there
@@ -100,7 +100,7 @@ func newMatrix(t *testing.T) *matrix {
 	return m
 }
 
-// run kills as often as that, and audits the world after every ten kills and at the end.
+// run makes the given number of kills, with an audit after every ten and at the end.
 func (m *matrix) run(kills int) {
 	var due []point
 	for n := range kills {
@@ -134,7 +134,7 @@ func (m *matrix) run(kills int) {
 	}
 }
 
-// points returns all of them.
+// points returns all kill points.
 func points() []point {
 	all := []point{
 		{"a random moment", (*matrix).atRandom},
@@ -183,7 +183,7 @@ func (m *matrix) kill() {
 	m.s.kill()
 }
 
-// awaits reports whether something happens within a time in which it should.
+// awaits reports whether an event happens before a timeout.
 func awaits(what <-chan struct{}) bool {
 	select {
 	case <-what:
@@ -223,13 +223,13 @@ func (m *matrix) wanted() {
 	}
 }
 
-// undeclare lets a proxy go.
+// undeclare removes a proxy from the documents.
 func (m *matrix) undeclare() {
 	m.proxies[m.pick(true)].declared = false
 	m.write()
 }
 
-// declare lets a proxy come back, if one is gone.
+// declare declares a removed proxy again, if there is one.
 func (m *matrix) declare() {
 	if m.count() == len(m.proxies) {
 		return
@@ -253,14 +253,14 @@ func (m *matrix) atRandom() string {
 		m.checkUndeclared(m.s)
 	}
 	m.s.kill()
-	m.start() // this one may not even come to serve
+	m.start() // it may be killed before it serves
 	<-time.After(m.moment(500 * time.Millisecond))
 	m.s.kill()
 	m.counted["at a random moment of a start"]++
 	return "at a random moment"
 }
 
-// dies lets an instance die.
+// dies kills an instance.
 func (m *matrix) dies() {
 	if i := m.instance(m.uids[m.pick(true)]); i != nil {
 		_ = m.cloud.Kill(i.Zone, i.Name) // it may have gone meanwhile
@@ -285,7 +285,7 @@ func (m *matrix) atCall(when moment, method, hit string) string {
 	return hit
 }
 
-// atWrite kills around the n-th write of the records after something was asked for.
+// atWrite kills around the n-th write of the records after an edit.
 func (m *matrix) atWrite(n uint64, done bool, what string, prepare, provoke func()) string {
 	if prepare != nil {
 		prepare()
@@ -307,7 +307,7 @@ func (m *matrix) atWrite(n uint64, done bool, what string, prepare, provoke func
 	}
 }
 
-// atEnd kills when a fleet knows that the instance of a deleted proxy is gone, around the write that lets the record go.
+// atEnd kills when a fleet knows that the instance of a deleted proxy is gone, around the write that removes the record.
 func (m *matrix) atEnd(done bool) string {
 	m.spared()
 	m.calm(m.s)
@@ -330,7 +330,7 @@ func (m *matrix) atEnd(done bool) string {
 	}
 }
 
-// plant makes an instance that no proxy has.
+// plant creates an orphan.
 func (m *matrix) plant(fleet, name, zone string) (id int64) {
 	m.t.Helper()
 	m.orphans++
@@ -370,7 +370,7 @@ func (m *matrix) loose() int {
 	return n
 }
 
-// lateOrphan kills at a create that comes true when its proxy is gone for good: what no order of writes can prevent.
+// lateOrphan kills at a create that takes effect after its proxy is removed. No order of writes can prevent this.
 func (m *matrix) lateOrphan() string {
 	m.calm(m.s)
 	m.wanted()
@@ -379,7 +379,7 @@ func (m *matrix) lateOrphan() string {
 	return m.late(func() { m.proxies[name].declared = false })
 }
 
-// lateStray kills at a create that comes true when its proxy has an instance elsewhere.
+// lateStray kills at a create that takes effect when its proxy has an instance elsewhere.
 func (m *matrix) lateStray() string {
 	m.calm(m.s)
 	p := m.proxies[m.pick(true)]
@@ -388,8 +388,8 @@ func (m *matrix) lateStray() string {
 	return m.late(func() { p.zone = there })
 }
 
-// late has the world be as it is declared now, kills at the create, takes the declaration back, waits until that is done, and
-// lets the create come true.
+// late applies the current declaration, kills at the create, reverts the declaration, waits for the fleet, and then executes the
+// create.
 func (m *matrix) late(back func()) string {
 	t := newTrap(late, http.MethodPost, m.kill)
 	m.gate.arm(t)
@@ -416,7 +416,7 @@ func (m *matrix) late(back func()) string {
 	return "a create: it takes effect much later, as an orphan"
 }
 
-// audit lets all calm down, makes one sweep, and looks at each instance that there is.
+// audit stops the faults, runs one sweep, and checks every instance.
 func (m *matrix) audit() {
 	m.t.Helper()
 	m.calm(m.s)
@@ -441,7 +441,7 @@ func (m *matrix) audit() {
 	}
 }
 
-// unowned says which instance of the fleet is not the one of a proxy.
+// unowned describes an instance of the fleet that no proxy holds.
 func (m *matrix) unowned() string {
 	ports, seen := map[string]int{}, map[string]bool{}
 	for _, p := range m.s.list() {

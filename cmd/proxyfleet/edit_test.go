@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// An edit of the documents of a fleet that runs does what it says and no more.
+// A running server applies an edit of its documents and changes nothing else.
 func TestEdits(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
@@ -104,7 +104,7 @@ func TestEdits(t *testing.T) {
 	})
 }
 
-// An edit that looks like an accident is refused as a whole, with a word on what to do.
+// An edit that looks like an accident is refused as a whole, and the message names the remedy.
 func TestRefusedEdits(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)

@@ -15,8 +15,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Proxies that exist already are probed and leased as they are, whatever they speak; one host:port with two users is two
-// proxies, and who refuses a login is named.
+// External proxies of every scheme are probed and leased. One host:port with two users is two proxies, and a refused login names
+// the party.
 func TestExternalProxies(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
@@ -128,7 +128,7 @@ func daemon(t *testing.T, debianPackage, path string, args []string, config stri
 	return address
 }
 
-// terminator takes TLS connections for a server that speaks none, until the end of the test.
+// terminator terminates TLS for a plain server until the test ends.
 func terminator(t *testing.T, config *tls.Config, behind string) string {
 	t.Helper()
 	socket, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: config.Certificates})

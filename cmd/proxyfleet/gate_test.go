@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 )
 
-// moment is when a call of the cloud brings death.
+// moment is when, during a call of the cloud, the caller is killed.
 type moment int
 
 const (
@@ -26,12 +26,12 @@ const (
 	late                 // the caller is killed and the call has its effect when the trap is released
 )
 
-// trap springs at the first call that it is for.
+// trap kills the caller at the first matching call.
 type trap struct {
 	when     moment
 	method   string
 	hits     func(*http.Request, cloud.Spec) bool // nil: all
-	answered func(status int) bool                // after: whether this is the answer; nil: all that are no refusals
+	answered func(status int) bool                // after: selects the answer; nil matches all but refusals
 	kill     func()                               // returns when the caller is dead, or lets it live for another trap
 	sprung   chan struct{}                        // closed when kill has returned
 	release  chan struct{}                        // late
@@ -43,7 +43,7 @@ func newTrap(when moment, method string, kill func()) *trap {
 		sprung: make(chan struct{}), release: make(chan struct{}), made: make(chan cloud.Instance, 1)}
 }
 
-// gate is where the calls for a cloud pass.
+// gate relays the calls to a cloud.
 type gate struct {
 	cloud http.Handler
 
@@ -59,14 +59,14 @@ func newGate(t *testing.T, c http.Handler) (g *gate, url string) {
 	return g, server.URL
 }
 
-// arm sets a trap in place of the one that there is; nil: none.
+// arm replaces the trap; nil removes it.
 func (g *gate) arm(t *trap) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.set = t
 }
 
-// meets returns the trap if a call is for it.
+// meets returns the trap if it matches a call.
 func (g *gate) meets(r *http.Request, body []byte) *trap {
 	var spec cloud.Spec
 	_ = json.Unmarshal(body, &spec) // most calls have none
@@ -78,7 +78,7 @@ func (g *gate) meets(r *http.Request, body []byte) *trap {
 	return nil
 }
 
-// springs lets a trap spring, unless it did or was taken away.
+// springs triggers a trap, unless it has fired or was removed.
 func (g *gate) springs(t *trap) bool {
 	g.mu.Lock()
 	armed := g.set == t
@@ -131,7 +131,7 @@ func (t *trap) at(status int) bool {
 	return t.answered(status)
 }
 
-// serve lets the cloud do what it is asked for. A lost answer has the status 500.
+// serve passes a call to the cloud. A lost answer has the status 500.
 func (g *gate) serve(r *http.Request) (answer *httptest.ResponseRecorder) {
 	answer = httptest.NewRecorder()
 	defer func() {
@@ -152,7 +152,7 @@ func pass(w http.ResponseWriter, answer *httptest.ResponseRecorder) {
 	_, _ = io.Copy(w, answer.Body) // the caller may be dead
 }
 
-// named hits calls for an instance whose name begins like this.
+// named matches calls for instances with a name prefix.
 func named(prefix string) func(*http.Request, cloud.Spec) bool {
 	return func(r *http.Request, s cloud.Spec) bool {
 		_, name, _ := strings.Cut(r.URL.Path, "/instances/")

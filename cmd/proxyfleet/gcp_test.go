@@ -23,7 +23,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// gcpEnv is a place with a Compute Engine of its own, whose machines have a proxy that stands in for each at its address.
+// gcpEnv is a place with a simulated Compute Engine. A stand-in proxy listens at the address of each machine.
 type gcpEnv struct {
 	*place
 	cloud *gcptest.Server
@@ -33,7 +33,7 @@ type gcpEnv struct {
 	hosts map[string]string // by the name of the machine
 }
 
-// newGCPEnv serves a cloud. Its machines take a moment to boot, and to go.
+// newGCPEnv serves a cloud. Its machines take a moment to boot, and to stop.
 func newGCPEnv(t *testing.T) *gcpEnv {
 	t.Helper()
 	g := &gcpEnv{place: newPlace(t), hosts: map[string]string{}}
@@ -82,8 +82,8 @@ func (g *gcpEnv) standIn() http.Handler {
 	})
 }
 
-// document writes the documents of proxies by their zones. Whatever is late here takes effect half a second before the cloud has
-// settled at the latest: the time of an intent is kept to the second.
+// document writes the documents of proxies by their zones. Late calls take effect at least half a second before Settle ends,
+// because the time of an intent has a precision of one second.
 func (g *gcpEnv) document(zones map[string]string) {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
@@ -112,7 +112,7 @@ func (g *gcpEnv) run() *server {
 	return g.place.launch("--last-retry", "500ms", "--quota-retry", "500ms", "--permanent-retry", "2s", "--drain-timeout", "500ms")
 }
 
-// alive returns the machines that there are now, by the names of their proxies' UIDs.
+// alive returns the existing machines, by the names of their proxies' UIDs.
 func (g *gcpEnv) alive() map[string][]gcptest.Machine {
 	all := map[string][]gcptest.Machine{}
 	for _, m := range g.cloud.History() {
@@ -124,7 +124,7 @@ func (g *gcpEnv) alive() map[string][]gcptest.Machine {
 	return all
 }
 
-// judge looks through all that ever was for two machines of one proxy at one time.
+// judge checks that no proxy ever had two machines at once.
 func (g *gcpEnv) judge() {
 	g.t.Helper()
 	last := map[string]gcptest.Machine{}
@@ -162,7 +162,7 @@ func (g *gcpEnv) settled(s *server, zones map[string]string) map[string]client.P
 	return all
 }
 
-// From documents to machines, to leases, and back to nothing.
+// Declared proxies get machines, are leased, and leave nothing after their deletion.
 func TestComputeEngine(t *testing.T) {
 	t.Parallel()
 	g := newGCPEnv(t)
@@ -315,8 +315,8 @@ func made(g *gcpEnv) bool { return len(g.cloud.History()) > 0 }
 // asked reports whether an insert has arrived.
 func asked(g *gcpEnv) bool { return g.cloud.Requests()["instances.insert"] > 0 }
 
-// A fleet on a Compute Engine that fails, loses answers and is late is killed at random moments, while its proxies move from
-// zone to zone and its machines are taken away.
+// A fleet on a Compute Engine that fails, loses answers and is late is killed at random moments, while its proxies move from zone
+// to zone and its machines are preempted.
 func TestComputeEngineRandomKills(t *testing.T) {
 	t.Parallel()
 	seed := number("SEED", int(time.Now().UnixNano()%1e9))
@@ -355,7 +355,7 @@ func TestComputeEngineRandomKills(t *testing.T) {
 	t.Logf("%d machines were made with %v", len(g.cloud.History()), g.cloud.Requests())
 }
 
-// trouble is something that may go wrong.
+// trouble returns a random fault.
 func trouble(random *rand.Rand) gcptest.Fault {
 	all := []gcptest.Fault{
 		{Status: 503}, {LoseAnswer: true}, {Hang: true},

@@ -19,10 +19,9 @@ import (
 )
 
 // A fleet on a cloud that fails, lags and loses answers is killed at random moments while its documents are edited and its
-// instances die. There are never two instances of a proxy, none is left without one, and when all calms down the fleet is
-// what the documents say.
+// instances die. No instance is duplicated or leaked, and once the faults stop the fleet matches the documents.
 //
-// KILLS is how often it is killed, SEED repeats the decisions of an earlier run.
+// KILLS sets the number of kills. SEED repeats an earlier run.
 func TestRandomKills(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -35,7 +34,7 @@ func TestRandomKills(t *testing.T) {
 		w.stormy()
 		w.live(s, w.moment(2*time.Second))
 		s.kill()
-		unborn := w.launch() // this one may not even come to serve
+		unborn := w.launch() // it may be killed before it serves
 		<-time.After(w.moment(500 * time.Millisecond))
 		unborn.kill()
 		w.judge()
@@ -70,7 +69,7 @@ type world struct {
 	duplicates map[int64]bool    // instances that were made on purpose beside another one
 }
 
-// desired is what a proxy is declared to be.
+// desired is the desired state of a proxy.
 type desired struct {
 	declared bool
 	zone     string
@@ -90,7 +89,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// write writes the documents as they should be by now.
+// write writes the current desired state as documents.
 func (w *world) write() {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
@@ -116,7 +115,7 @@ func (w *world) launch(args ...string) *server {
 		"--drain-timeout", "500ms", "--gc-interval", "300ms", "--gc-min-age", "300ms"}, args...)...)
 }
 
-// lag is how old an answer of a cloud that is unreliable can be.
+// lag is the maximum age of an unreliable cloud's answers.
 const lag = time.Second
 
 // stormy makes the cloud unreliable, each time in another way.
@@ -138,7 +137,7 @@ func (w *world) moment(most time.Duration) time.Duration {
 	return time.Duration(w.random.Int64N(int64(most)))
 }
 
-// live lets the fleet live for a time in which things happen.
+// live runs the fleet for a while, with random events.
 func (w *world) live(s *server, left time.Duration) {
 	for left > 0 {
 		pause := min(left, w.moment(200*time.Millisecond))
@@ -149,7 +148,7 @@ func (w *world) live(s *server, left time.Duration) {
 	}
 }
 
-// disturb edits a document, lets an instance die, or does nothing.
+// disturb edits a document, kills an instance, or does nothing.
 func (w *world) disturb() {
 	name := slices.Sorted(maps.Keys(w.proxies))[w.random.IntN(len(w.proxies))]
 	p := w.proxies[name]
@@ -183,7 +182,7 @@ func (w *world) count() int {
 	return n
 }
 
-// instance returns the instance of a proxy that there is now, or nil.
+// instance returns the current instance of a proxy, or nil.
 func (w *world) instance(uid string) *cloud.Instance {
 	for _, i := range w.cloud.History() {
 		if i.Labels["proxyfleet-uid"] == uid && i.State(time.Now()) != cloud.Gone && !w.duplicates[i.ID] {
@@ -193,7 +192,7 @@ func (w *world) instance(uid string) *cloud.Instance {
 	return nil
 }
 
-// checkUndeclared holds the fleet to it that what it has forgotten is gone. It asks for nothing that is declared.
+// checkUndeclared checks that removed proxies have no instance. It ignores declared ones.
 func (w *world) checkUndeclared(s *server) {
 	known := w.known(s)
 	for name, p := range w.proxies {
@@ -218,7 +217,7 @@ func (w *world) known(s *server) map[string]bool {
 	return names
 }
 
-// judge looks through all that ever was for two instances of a proxy at one time.
+// judge checks that no proxy ever had two instances at once.
 func (w *world) judge() {
 	w.t.Helper()
 	last := map[string]cloud.Instance{}
@@ -234,7 +233,7 @@ func (w *world) judge() {
 	}
 }
 
-// calm lets the cloud be fair, and waits until the fleet is what the documents say.
+// calm stops the cloud's faults, and waits until the fleet matches the documents.
 func (w *world) calm(s *server) {
 	w.t.Helper()
 	w.cloud.Heal()
@@ -255,7 +254,7 @@ func (w *world) calm(s *server) {
 	}
 }
 
-// compare says how what the fleet and the cloud have differs from what is declared.
+// compare describes how the fleet and the cloud differ from the documents.
 func (w *world) compare(want *desired, has client.Proxy, i *cloud.Instance) string {
 	through := &url.URL{Scheme: "http", User: url.UserPassword("crawler", planted+strconv.Itoa(w.password)),
 		Host: net.JoinHostPort(has.Host, strconv.Itoa(int(has.Port)))}

@@ -37,7 +37,7 @@ func newClusterEnv(t *testing.T, config cluster.Config) *clusterEnv {
 	return r
 }
 
-// kubectl returns what it prints.
+// kubectl runs kubectl and returns its output.
 func (r *clusterEnv) kubectl(args ...string) string {
 	r.t.Helper()
 	return r.input("", args...)
@@ -67,7 +67,7 @@ func (r *clusterEnv) configure(providers string) {
 		r.target.plain.URL+"/healthz", providers))
 }
 
-// replica starts one, and returns when it serves.
+// replica starts a replica, and returns when it serves.
 func (r *clusterEnv) replica(args ...string) *server {
 	r.t.Helper()
 	quick := []string{"--kubernetes", "--kubeconfig", r.cluster.Kubeconfig(), "-f", r.path("fleet.yaml"), "--requeue-interval", "50ms",
@@ -77,7 +77,7 @@ func (r *clusterEnv) replica(args ...string) *server {
 	return s
 }
 
-// ready says why a replica is not.
+// ready returns why a replica is not ready.
 func (s *server) ready() string {
 	s.t.Helper()
 	answer, err := http.Get(s.url + "/readyz")
@@ -107,7 +107,7 @@ func (s *server) grants(r lease.Request) lease.Lease {
 	return granted.Leases[0]
 }
 
-// leads reports whether a replica has a term, as its log has it.
+// leads reports whether a replica has a term, according to its log.
 func (s *server) leads() bool {
 	return strings.Count(s.log.String(), `"msg":"leases are granted"`) > strings.Count(s.log.String(), `"msg":"this replica leads no more"`)
 }
@@ -129,7 +129,7 @@ func (r *clusterEnv) leaderOf(a, b *server) (leader, follower *server) {
 	return leader, follower
 }
 
-// use asks the target through the proxy of a lease.
+// use requests the target through the proxy of a lease.
 func use(t *testing.T, l lease.Lease, target string) {
 	t.Helper()
 	transport := &http.Transport{Proxy: func(*http.Request) (*url.URL, error) { return l.Proxy.RevealURL(), nil }, DisableKeepAlives: true}
@@ -211,7 +211,7 @@ func TestReplicas(t *testing.T) {
 	r.alone()
 }
 
-// bothAnswer leases through either replica, and hears of it from either.
+// bothAnswer checks that both replicas grant leases and show them.
 func (r *clusterEnv) bothAnswer(leader, follower *server) {
 	t := r.t
 	l := follower.grants(lease.Request{Target: "example.com", Selector: nil})
@@ -249,7 +249,7 @@ func (r *clusterEnv) bothAnswer(leader, follower *server) {
 	}
 }
 
-// edits changes what is declared, and sees it followed by both replicas.
+// edits checks that both replicas follow an edit.
 func (r *clusterEnv) edits(leader, follower *server, plain string) {
 	t := r.t
 	r.kubectl("patch", "proxy", "anna", "--type=merge", "-p", `{"spec":{"attributes":{"region":"eu"}}}`)
@@ -271,7 +271,7 @@ func (r *clusterEnv) edits(leader, follower *server, plain string) {
 	r.apply(userSecret("anna", "a"))
 	leader.await(2, "Ready")
 
-	// One that cannot be made has a finalizer, and is let go of on request, through whichever replica.
+	// A proxy that cannot be created has a finalizer, which either replica removes on request.
 	r.apply(declared{name: "cloud", provider: "nowhere"}.String(), login("x"))
 	eventually(t, func() string {
 		if p := follower.list()["cloud"]; len(p.Conditions) == 0 {
@@ -351,7 +351,7 @@ func read(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// handOver ends the leader in an orderly way: the next one, which it returns, need not wait until it is missed.
+// handOver shuts the leader down cleanly and returns the next one, which need not wait for the Lease to expire.
 func (r *clusterEnv) handOver(leader *server) (next *server) {
 	t := r.t
 	next = r.replica()
@@ -372,8 +372,8 @@ func (r *clusterEnv) handOver(leader *server) (next *server) {
 	return next
 }
 
-// alone has one replica keep the proxies of a namespace without an election or a Lease. What it does
-// not see it does not collect.
+// alone has one replica keep the proxies of a namespace without an election or a Lease. It does not collect the instances of
+// hidden proxies.
 func (r *clusterEnv) alone() {
 	t := r.t
 	s := r.replica("--leader-elect=false", "--namespace", "default", "--fleet-id", "home")

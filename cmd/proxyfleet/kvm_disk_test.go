@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Machines write to their disks while another process fills the host's. They are paused, and their proxies say why. Each is replaced
-// once: while the host stays full nothing is started, however often its proxy looks for room; and when there is some, the next
+// Machines write to their disks while another process fills the host's. They are paused, and their proxies say why. Each is
+// replaced once: while the host stays full nothing is started, however often the fleet retries; once there is space, the next
 // machine serves.
 func vmsOnAFullDisk(t *testing.T) {
 	v := newVMs(t, 1, "kvm")
@@ -60,7 +60,7 @@ func vmsOnAFullDisk(t *testing.T) {
 	}
 }
 
-// say waits until the condition Provisioned of each proxy says something.
+// say waits until the condition Provisioned of each proxy contains a text.
 func (v *vms) say(s *server, what string) {
 	v.t.Helper()
 	within(v.t, 8*time.Minute, 50*time.Millisecond, func() string { // it may not say so for long

@@ -7,10 +7,9 @@ import (
 	"testing"
 )
 
-// Of the two hosts of a provider one goes down. Its proxies stay what they are: while only its daemons are gone they are leased and
-// used as ever, and while its wire is cut they are unhealthy, and nothing else. Those of the other host go on, new ones too. No sweep
-// takes what the other host lists for the whole: an orphan there stays until both hosts answer again. Then all is as declared, and
-// no machine was ever started twice.
+// One of a provider's two hosts goes down. While only its daemons are down, its proxies are leased as usual; while its network is
+// cut, they are Unhealthy but not replaced. The other host's proxies work, including new ones. No sweep uses the partial list, so
+// an orphan stays until both hosts answer. In the end the fleet is as declared, and no machine was started twice.
 func vmsOnTwoHosts(t *testing.T) {
 	const kind = "kvm"
 	v := newVMs(t, 2, kind)
@@ -119,7 +118,7 @@ func (s *server) loses(v *vms, lost vm, others ...vm) {
 	})
 }
 
-// sweeps returns how many ended like this.
+// sweeps counts the sweeps with a result.
 func (s *server) sweeps(result string) int {
 	s.t.Helper()
 	count, _ := strconv.Atoi(s.metric(`proxyfleet_gc_sweeps_total{provider="kvm",result="` + result + `"}`))

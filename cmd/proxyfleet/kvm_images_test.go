@@ -14,8 +14,8 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
-// An image whose server sends a half and then nothing more fails in its time, and one whose server is slow tells how far it is. Neither
-// holds other proxies up, and nothing of the half is left on the host; not when the fleet ends meanwhile, either.
+// An image transfer that stalls halfway times out, and a slow one shows its progress. Neither delays other proxies. No partial
+// image stays on the host, even if the server shuts down meanwhile.
 func imagesOfVMs(t *testing.T) {
 	v := newVMs(t, 1, "kvm", "kvm2")
 	stuck, slow := bytes.Repeat([]byte("stuck"), 1<<20), bytes.Repeat([]byte("slow"), 1<<20)
@@ -60,7 +60,7 @@ func imagesOfVMs(t *testing.T) {
 		if len(progress["slow-"+kind]) < 2 {
 			t.Errorf("how far the slow image is was told as: %v", progress["slow-"+kind])
 		}
-		v.eventually(func() string { // it is not said in the moment between the intent of an attempt and its answer
+		v.eventually(func() string { // the message is absent between an attempt's intent and its result
 			if said := provisioned(s.list()["stuck-"+kind]); said != "Provisioning: ImageTransfer: image stuck: 2 of 5 MiB" {
 				return "half an image is told as " + said
 			}

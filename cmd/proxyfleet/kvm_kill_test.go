@@ -41,7 +41,7 @@ var (
 // The fleet is killed while an image is fetched, and around each call that makes or removes something. The next start goes on from
 // there: there is one machine, and after a deletion nothing of it; of the image there is one copy.
 //
-// With KILLS it is killed at each of the calls, and else at a half of them that SEED repeats.
+// With KILLS set, the test kills at every call; otherwise at a random half, which SEED repeats.
 func killedVMs(t *testing.T, kind string) {
 	if os.Getenv("KILLS") != "" {
 		killedVMsAt(t, kind, making, removing)
@@ -103,7 +103,7 @@ func killedVMsAt(t *testing.T, kind string, making, removing []killPoint) {
 	}
 }
 
-// halfAnImage serves a half of it, tells when it has, and then serves a byte now and then, so that it does not stall, until it is to.
+// halfAnImage serves half of the image and signals that. It then sends single bytes until the test wants the transfer to stall.
 func halfAnImage(content []byte, half chan<- struct{}, stall <-chan struct{}) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", fmt.Sprint(len(content)))
@@ -152,7 +152,7 @@ func (v *vms) killAt(relay *hypervisor.Relay, point killPoint) {
 	relay.Rule(nil)
 }
 
-// run waits until the host runs so many machines, each with its disk and its seed, and has nothing else.
+// run waits until the host runs the given number of machines, each with its disk and its seed, and has nothing else.
 func (v *vms) run(count int) {
 	v.t.Helper()
 	v.eventually(func() string {

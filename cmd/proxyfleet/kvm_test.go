@@ -30,7 +30,7 @@ import (
 type vms struct {
 	*place
 	hosts  []*hypervisor.Host // called one and two
-	kinds  []string           // types of providers, each of which is there once and has its type for a name
+	kinds  []string           // one provider per type, named after the type
 	images []vmImage
 	target string
 	socket string // of libvirtd on the hosts; "" is the usual one
@@ -87,7 +87,7 @@ func (v *vms) image(name string, content []byte, firmware string, server http.Ha
 	return vmImage{name, v.serve("127.0.0.1", server), hex.EncodeToString(digest[:]), firmware}
 }
 
-// whole serves content as it should be.
+// whole serves content without faults.
 func whole(content []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
@@ -169,7 +169,7 @@ stringData: {userData: %q}
 `, init)
 }
 
-// declare writes what there is to be.
+// declare writes the documents.
 func (v *vms) declare(setup string, machines ...vm) {
 	v.t.Helper()
 	documents := []string{v.configuration(), login("a"), setup}
@@ -189,13 +189,13 @@ func (v *vms) on(host int, line string) string {
 	return out
 }
 
-// left returns what a host has of machines, other than images.
+// left returns the remains of machines on a host, without images.
 func (v *vms) left(host int) string {
 	v.t.Helper()
 	return v.on(host, `virsh list --all --name; ls /var/lib/libvirt/images/fleet /var/lib/libvirt/qemu/nvram 2>/dev/null | grep proxy- || true`)
 }
 
-// domain is what the domain of a proxy is called.
+// domain returns the name of a proxy's domain.
 func domain(uid string) string { return provider.Name("vm-fleet", uid) }
 
 // incarnation returns the UUID of a domain, or "".
@@ -213,7 +213,7 @@ func (v *vms) starts(host int, domain string) string {
 // crawl leases a proxy by its name and uses it as a crawler would.
 func (v *vms) crawl(s *server, name string) {
 	v.t.Helper()
-	granted, err := s.client.Acquire(v.t.Context(), lease.Request{Selector: map[string]string{"name": name}, Wait: 30 * time.Second}) // the store hears of it a moment later
+	granted, err := s.client.Acquire(v.t.Context(), lease.Request{Selector: map[string]string{"name": name}, Wait: 30 * time.Second}) // the lease store is updated a moment later
 	if err != nil {
 		v.t.Fatalf("a lease of %s: %v", name, err)
 	}
@@ -226,8 +226,8 @@ func (v *vms) crawl(s *server, name string) {
 	}
 }
 
-// eventually asks with the patience that it takes to emulate machines while others work, and to believe that one is gone. It asks
-// seldom, for the processor has other things to do.
+// eventually polls long enough for emulated machines on a loaded host, and for an absence to settle. It polls rarely, to save
+// CPU.
 func (v *vms) eventually(missing func() string) {
 	v.t.Helper()
 	within(v.t, 8*time.Minute, 500*time.Millisecond, missing)
@@ -240,7 +240,7 @@ func (v *vms) start(args ...string) *server {
 		"--drift-poll", "2s"}, args...)...)
 }
 
-// ready waits until all these proxies are, and returns them by name.
+// ready waits until all these proxies are Ready, and returns them by name.
 func (v *vms) ready(s *server, machines ...vm) map[string]client.Proxy {
 	v.t.Helper()
 	var all map[string]client.Proxy
@@ -265,9 +265,9 @@ func (v *vms) ofEach(image string) []vm {
 	return all
 }
 
-// The tests of virtual machines wait most of the time: for a machine that boots, or until it is proven that none is on its way. So
-// they all run at once, and take the place of one test among those of this package. Their machines are emulated, and too many of
-// them starve everything: beside the life of machines, SEED draws one of the others, and all run with at least 100 KILLS.
+// The tests of virtual machines mostly wait for a boot or for an absence to settle, so they run concurrently in one parallel
+// slot. Emulation is expensive: by default only the lifecycle test and one other, chosen by SEED, run. With KILLS of at least
+// 100, all run.
 func TestKVM(t *testing.T) {
 	t.Parallel()
 	troubles := map[string]func(*testing.T){
@@ -327,7 +327,7 @@ func lifeOfVMs(t *testing.T) {
 	}
 
 	v.declare(setup("echo second"))
-	v.eventually(func() string { // their records take a while longer: until it is proven that no create is on its way
+	v.eventually(func() string { // the records stay until the absence is settled
 		if left := v.left(0); left != "" {
 			return "of what is deleted there is still: " + left
 		}

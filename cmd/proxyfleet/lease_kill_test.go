@@ -14,11 +14,10 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// A fleet is killed at random moments while crawlers lease from it. Whatever a crawler was told holds in the next life:
-// each lease is there with the expiry that it had, none that was released is back, no ban is forgotten, no proxy has more
-// leases than it can bear, and a request that is sent again has what it got before.
+// A server is killed at random moments while crawlers lease from it. Every answer holds after the restart: leases keep their
+// expiry, released ones stay released, bans remain, no proxy exceeds maxLeases, and a repeated request gets its earlier result.
 //
-// KILLS is how often it is killed, SEED repeats the decisions of an earlier run as far as they decide.
+// KILLS sets the number of kills. SEED repeats the choices of an earlier run, but not its timing.
 func TestKilledWhileItLeases(t *testing.T) {
 	t.Parallel()
 	seed := number("SEED", int(time.Now().UnixNano()%1e9))
@@ -72,7 +71,7 @@ func ready(s *server) {
 	})
 }
 
-// crawl is crawlers, and what they were told.
+// crawl holds the crawlers and the answers that they received.
 type crawl struct {
 	t    *testing.T
 	life int
@@ -93,7 +92,7 @@ type leased struct {
 	over     bool // its release was confirmed
 }
 
-// crawl lets crawlers work until the fleet is killed under them.
+// crawl runs the crawlers until the server is killed.
 func (w *crawl) crawl(s *server, random *rand.Rand) {
 	var crawlers sync.WaitGroup
 	for n := range 6 {
@@ -108,7 +107,7 @@ func (w *crawl) crawl(s *server, random *rand.Rand) {
 	crawlers.Wait()
 }
 
-// step does one thing, and reports whether the fleet has answered.
+// step makes one call, and reports whether the fleet has answered.
 func (w *crawl) step(fleet *client.Client, random *rand.Rand, name string) bool {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
@@ -165,7 +164,7 @@ func (w *crawl) changed(l *leased, err error, note func()) bool {
 	return true
 }
 
-// mayFail fails the test if an error is an answer.
+// mayFail accepts a lost connection, and fails the test on an error response.
 func (w *crawl) mayFail(err error) {
 	if _, answer := errors.AsType[*client.APIError](err); answer {
 		w.t.Errorf("the fleet answers %v", err)
@@ -194,7 +193,7 @@ func (w *crawl) acquire(ctx context.Context, fleet *client.Client, r lease.Reque
 	return true
 }
 
-// judge compares what a fleet knows with what the crawlers do.
+// judge compares the server's state with the answers that the crawlers received.
 func (w *crawl) judge(s *server) {
 	w.t.Helper()
 	found, cooling := map[string]time.Time{}, map[string]bool{}
@@ -235,7 +234,7 @@ func (w *crawl) judge(s *server) {
 	}
 }
 
-// compare says what is wrong with a lease that is there or not.
+// compare describes what is wrong with a lease, or with its absence.
 func (l *leased) compare(there bool, expires time.Time) string {
 	switch {
 	case l.asked, l.changing && !l.renewing: // both is right

@@ -25,7 +25,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// asProgram lets the binary of the test be the program, so that a test can kill it.
+// asProgram makes the test binary run the program, so that a test can kill it.
 const asProgram = "PROXYFLEET_AS_PROGRAM"
 
 // The program of the tests also knows the example cloud, whose instances outlive it.
@@ -47,16 +47,16 @@ func TestMain(m *testing.M) {
 	command.Main(p)
 }
 
-// patience bounds whatever a test waits for. It is for machines that have other things to do.
+// patience bounds every wait. It is long enough for a loaded machine.
 const patience = 4 * time.Minute
 
-// eventually asks until the answer is "", which is what is missing, and fails the test when patience is at its end.
+// eventually polls a function that describes what is missing until it returns "". It fails the test after patience.
 func eventually(t *testing.T, missing func() string) {
 	t.Helper()
 	within(t, patience, 20*time.Millisecond, missing)
 }
 
-// within does so with another patience, and asks as often as said.
+// within is eventually with a given timeout and interval.
 func within(t *testing.T, patience, every time.Duration, missing func() string) {
 	t.Helper()
 	deadline := time.After(patience)
@@ -143,7 +143,7 @@ func (s *server) serving() *server {
 	return s.servingWith("")
 }
 
-// servingWith does so of one that wants a token.
+// servingWith is serving for a server that requires a token.
 func (s *server) servingWith(token string) *server {
 	s.t.Helper()
 	eventually(s.t, func() string {
@@ -236,7 +236,7 @@ func (s *server) cli(args ...string) result {
 	return call(s.t, append(args, "--server", s.url)...)
 }
 
-// journal takes a log in JSON.
+// journal collects a JSON log.
 type journal struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -254,7 +254,7 @@ func (j *journal) String() string {
 	return j.text.String()
 }
 
-// brief returns the end of the log, without the lines of requests: there are many, for tests wait by asking.
+// brief returns the end of the log, without the many request lines that polling causes.
 func (j *journal) brief() string {
 	var lines []string
 	for line := range strings.Lines(j.String()) {

@@ -106,7 +106,7 @@ providers:
 	w.write("fleet.yaml", documents...)
 }
 
-// crawl leases a proxy and is banned. The third time it waits for a second, and in vain, for both proxies have banned it.
+// crawl leases a proxy and is banned. The third time it waits a second and gets none, because both proxies are in cooldown.
 func (w *watched) crawl(s *server) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
@@ -127,8 +127,7 @@ func (w *watched) crawl(s *server) {
 	}
 }
 
-// leaveOrphans makes instances with the mark of the fleet that belong to no proxy. No sweep sees some of them only: until they are
-// all old enough, there is no list.
+// leaveOrphans creates orphans. Lists fail until all are old enough, so that no sweep sees only some.
 func (w *watched) leaveOrphans(n int) {
 	w.t.Helper()
 	if err := w.cloud.Inject(cloud.Fault{Op: "list", Status: http.StatusServiceUnavailable, Times: 1000}); err != nil {
@@ -147,7 +146,7 @@ func (w *watched) leaveOrphans(n int) {
 			w.t.Fatal(err)
 		}
 	}
-	<-time.After(3 * time.Second) // longer than --gc-min-age, by the clocks of two processes: nothing tells that something is old
+	<-time.After(3 * time.Second) // longer than --gc-min-age; there is no event to wait for
 }
 
 // dashboardQueries are those of all panels, with Grafana's variables filled in.
@@ -175,14 +174,13 @@ func dashboardQueries(t *testing.T) []string {
 	return queries
 }
 
-// prometheus is the real one.
+// prometheus is a real Prometheus server.
 type prometheus struct {
 	t   *testing.T
 	url string
 }
 
-// startPrometheus has it scrape a fleet every second, with the alerts of this repository, which wait for a second and
-// not for minutes.
+// startPrometheus scrapes a fleet every second. It loads the shipped alerts, with their delays cut to a second.
 func startPrometheus(t *testing.T, metrics string) *prometheus {
 	t.Helper()
 	target, err := url.Parse(metrics)
@@ -258,7 +256,7 @@ func (p *prometheus) awaitNone(query string) {
 	})
 }
 
-// calm says that none of the alerts ever fired.
+// calm checks that none of the alerts ever fired.
 func (p *prometheus) calm(alerts ...string) {
 	p.t.Helper()
 	query := fmt.Sprintf(`count_over_time(ALERTS{alertname=~%q, alertstate="firing"}[10m])`, strings.Join(alerts, "|"))
@@ -267,7 +265,7 @@ func (p *prometheus) calm(alerts ...string) {
 	}
 }
 
-// ask returns how many values a query has that are numbers.
+// ask returns the number of numeric results of a query.
 func (p *prometheus) ask(query string) (int, error) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()

@@ -29,7 +29,7 @@ import (
 // planted is in every password of these tests. It must be in no log, no list and no state.
 const planted = "Planted-"
 
-// place is a folder in which a fleet lives, with addresses for its proxies and a target for its probes.
+// place is the directory of a fleet, with addresses for its proxies and a target for its probes.
 type place struct {
 	t       *testing.T
 	dir     string
@@ -64,7 +64,7 @@ func (p *place) search() {
 	}
 }
 
-// write replaces a file at once, as editors do that are worth their name.
+// write replaces a file atomically.
 func (p *place) write(name string, documents ...string) {
 	p.t.Helper()
 	temporary := p.path("." + name + ".yaml")
@@ -76,7 +76,7 @@ func (p *place) write(name string, documents ...string) {
 	}
 }
 
-// quick are intervals for those who do not want to wait.
+// quick are short intervals for tests.
 func quick() []string {
 	return []string{"--documents-poll", "50ms", "--requeue-interval", "50ms", "--deletion-poll", "50ms", "--provisioning-poll", "50ms",
 		"--drift-poll", "500ms", "--first-retry", "100ms", "--drain-timeout", "5s"}
@@ -133,7 +133,7 @@ spec:
 `, d.name, cmp.Or(d.provider, "here"), cmp.Or(d.port, 3128), d.more)
 }
 
-// incarnations returns those of the local provider's instances, by the UID of their proxy.
+// incarnations returns the incarnations of the local provider's instances, by the UID of their proxy.
 func (p *place) incarnations() map[string]string {
 	p.t.Helper()
 	files, err := filepath.Glob(p.path("fleet.d/here/*.json"))
@@ -206,7 +206,7 @@ func (g *target) probed(address string) int {
 	return g.probes[address]
 }
 
-// crawl asks the target through a proxy, over http and over https, and returns the address that the requests came from.
+// crawl requests the target through a proxy, over http and over https, and returns the address that the requests came from.
 func (g *target) crawl(t *testing.T, through *url.URL) (from string) {
 	t.Helper()
 	for _, site := range []string{g.plain.URL, g.secure.URL} {
@@ -218,7 +218,7 @@ func (g *target) crawl(t *testing.T, through *url.URL) (from string) {
 	return from
 }
 
-// get asks the target through a proxy once.
+// get requests the target through a proxy once.
 func (g *target) get(site string, through *url.URL) (from string, err error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(g.secure.Certificate())

@@ -58,7 +58,7 @@ providers:
 	return p
 }
 
-// pods returns the UIDs of the pods that do not go, by the name of their proxy's UID.
+// pods returns the UIDs of the pods that are not terminating, by the name of their proxy's UID.
 func (p *podEnv) pods() map[string]string {
 	p.t.Helper()
 	all := map[string]string{}
@@ -71,7 +71,7 @@ func (p *podEnv) pods() map[string]string {
 	return all
 }
 
-// tidy waits until there is nothing in the namespace but so many pods, each with the Secret that it owns.
+// tidy waits until the namespace holds only the given number of pods, each with its Secret.
 func (p *podEnv) tidy(count int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -85,7 +85,7 @@ func (p *podEnv) tidy(count int) {
 	})
 }
 
-// says waits until kubectl says a text.
+// says waits until the output of kubectl contains a text.
 func (p *podEnv) says(text string, args ...string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -96,7 +96,7 @@ func (p *podEnv) says(text string, args ...string) {
 	})
 }
 
-// serve waits until the proxies whose pods are well are Ready, with the pods and Secrets that they have, and nothing else.
+// serve waits until the proxies whose pods can run are Ready, with the pods and Secrets that they have, and nothing else.
 func (p *podEnv) serve(s *server, count int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -114,8 +114,8 @@ func (p *podEnv) serve(s *server, count int) {
 	p.tidy(count)
 }
 
-// Proxies that are pods of a real node: probed, leased and used; made once, also when the leader is killed while it makes them; made
-// again when one is killed; gone with their proxies. What keeps a pod from running is said by its proxy.
+// Pods on a real node are probed, leased and used. Each is created once, even if the leader is killed meanwhile, replaced when it
+// is killed, and deleted with its proxy. The status shows why a pod cannot run.
 func TestPods(t *testing.T) {
 	t.Parallel()
 	p := newPodEnv(t)
@@ -166,7 +166,7 @@ func (p *podEnv) used(s *server) {
 	}
 }
 
-// replaced kills a pod, and says that another one takes its place and that no other pod is touched.
+// replaced kills a pod, and checks that another one takes its place and that no other pod is touched.
 func (p *podEnv) replaced(s *server, count int) {
 	p.t.Helper()
 	made, victim := p.pods(), s.list()["pod-0"].UID

@@ -7,14 +7,14 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// One polite crawler that holds one lease at a time goes through the whole fleet, where it is told to spread.
+// With the policy spread, a crawler that holds one lease at a time uses every proxy.
 func TestLeasePolicy(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
 	p.write("fleet.yaml", p.configuration(), login("pw"), declared{name: "a"}.String(), declared{name: "b"}.String(), declared{name: "c"}.String())
 	s := p.start("--lease-policy", "spread")
 	s.await(3, "Ready")
-	all, err := s.client.Acquire(t.Context(), lease.Request{Count: 3, Wait: 30 * time.Second}) // the store hears of them a moment later
+	all, err := s.client.Acquire(t.Context(), lease.Request{Count: 3, Wait: 30 * time.Second}) // the lease store is updated a moment later
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What the README shows works with the very file that it names, but for its addresses: they may be taken here.
+// The README's commands work with the shipped file. Only its addresses are changed, because they may be in use.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
@@ -83,7 +83,7 @@ func TestQuickstart(t *testing.T) {
 		t.Errorf("with all proxies cooling, lease acquire: %+v", r)
 	}
 
-	// Another target knows nothing of it. What is for a shell is the URL alone; people see the lease too.
+	// The bans do not affect another target. A shell gets only the URL; the user also sees the lease.
 	r = f.cli("lease", "acquire", "--target", "news")
 	u, err := url.Parse(strings.TrimSuffix(r.stdout, "\n"))
 	if err != nil || !banned[u.Hostname()] || !strings.HasPrefix(r.stderr, "lease ") {

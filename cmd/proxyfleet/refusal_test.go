@@ -146,5 +146,5 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// complaint is one line of the program about what is wrong.
+// complaint is one error line of the program.
 var complaint = regexp.MustCompile(`^proxyfleet: [^\n]+\n$`)

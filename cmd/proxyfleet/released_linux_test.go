@@ -27,8 +27,7 @@ const (
 	releasedLease = "AAAA77AH2HIIETTQPY5KCSLZ6HB7H27P"
 )
 
-// TestReleasedData makes sure that a fleet of the released commit goes on with this release: its instances are the same, and so are its lease
-// and its ban.
+// TestReleasedData checks that data of the first release keeps its instances, its lease and its ban.
 func TestReleasedData(t *testing.T) {
 	p := newPlace(t)
 	if err := os.CopyFS(p.dir, os.DirFS(releasedData)); err != nil {
@@ -68,7 +67,7 @@ func TestReleasedData(t *testing.T) {
 	}
 }
 
-// notGoneOn returns what keeps the fleet from being as it was: each proxy is Ready and as declared, by a pass that began after the start.
+// notGoneOn describes what is missing until a pass after the start has found each proxy Ready and as declared.
 func (s *server) notGoneOn(start time.Time) string {
 	s.t.Helper()
 	all := s.list()

@@ -11,8 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// A fleet that was killed goes on as if nothing had been: the same instances at the same addresses, and Ready from the first
-// answer on, until the probes of the new process have taken over.
+// After a kill and a restart, proxies keep their instances and addresses. They are Ready from the first answer until the new
+// probes take over.
 func TestKilledFleetGoesOn(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
@@ -36,7 +36,7 @@ func TestKilledFleetGoesOn(t *testing.T) {
 		s = p.start()
 		eventually(t, func() string {
 			now := s.list()
-			// What moves is when and how fast the last probe was, and the leases of a process end with it.
+			// Only the time and latency of the last probe change, and leases end with their process.
 			if diff := cmp.Diff(before, now, cmpopts.IgnoreFields(client.Proxy{}, "LatencyMillis", "LastHealthCheckTime", "ActiveLeases")); diff != "" {
 				t.Fatalf("in life %d the fleet is another one (-before +now):\n%s", life, diff)
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
 )
 
-// The secrets of this test, each of which is found nowhere else by chance. What is granted contains the passwords.
+// The secrets of this test. None can occur by chance. Grants contain the passwords.
 func secrets() map[string]string {
 	return map[string]string{
 		"the password of a proxy":                "Q1password-of-here",
@@ -34,7 +34,7 @@ func secrets() map[string]string {
 	}
 }
 
-// forms are those in which a secret may be written.
+// forms returns the encodings of a secret.
 func forms(text string) []string {
 	all := []string{text, url.QueryEscape(text), hex.EncodeToString([]byte(text))}
 	for _, login := range []string{text, "crawler:" + text, ":" + text} {
@@ -56,7 +56,7 @@ func findings(where string, text []byte) (found []string) {
 	return found
 }
 
-// secretDocuments declare a proxy for each way that a secret takes.
+// secretDocuments declare a proxy for each use of a secret.
 func secretDocuments(p *place, cloudURL string) []string {
 	all := secrets()
 	doc := func(name, label, key, value string) string {
@@ -81,7 +81,7 @@ func secretDocuments(p *place, cloudURL string) []string {
 	}
 }
 
-// inspector asks a fleet for whatever it tells, and notes which secrets it told.
+// inspector reads every output of a server, and records the secrets in it.
 type inspector struct {
 	t     *testing.T
 	url   string
@@ -93,7 +93,7 @@ func (i *inspector) look(where string, text []byte) {
 	i.found = append(i.found, findings(where, text)...)
 }
 
-// ask makes a request and returns the body of the answer, which is looked through unless it is that of a grant.
+// ask makes a request and returns the body of the answer, which is searched for secrets unless it is that of a grant.
 func (i *inspector) ask(method, path, body string, granted bool) string {
 	i.t.Helper()
 	r, err := http.NewRequestWithContext(i.t.Context(), method, i.url+path, strings.NewReader(body))
@@ -175,7 +175,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	}
 }
 
-// tour asks for everything, rightly and wrongly.
+// tour sends valid and invalid requests to every route.
 func (i *inspector) tour() {
 	i.t.Helper()
 	for _, name := range []string{"here", "toy", "file", "init", "office", "missing"} {
@@ -214,7 +214,7 @@ func (i *inspector) tour() {
 	i.token = right
 }
 
-// commands looks through what the program prints as a client.
+// commands searches the output of the client commands.
 func (i *inspector) commands(s *server, token string) {
 	i.t.Helper()
 	for _, args := range [][]string{

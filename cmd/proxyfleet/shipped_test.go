@@ -12,7 +12,7 @@ import (
 // shippedFlag is an argument of the program in a manifest or in a template of the chart.
 var shippedFlag = regexp.MustCompile(`(?m)^\s*(?:- |value: )(-f|--[a-z-]+)(=.*)?$`)
 
-// Every flag in what is shipped for Kubernetes is one that the program has.
+// The program has every flag that the Kubernetes manifests use.
 func TestShippedFlags(t *testing.T) {
 	t.Parallel()
 	args := []string{"run"}
@@ -40,7 +40,7 @@ func TestShippedFlags(t *testing.T) {
 	}
 }
 
-// The configurations in what is shipped are complete and right.
+// The shipped configurations are valid.
 func TestShippedConfigurations(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"../../deploy/kubernetes/base/fleet.yaml", "../../examples/kubernetes/fleet.yaml"} {

@@ -130,7 +130,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	newHalfRequest(t, s)
 	s.signal(syscall.SIGTERM)
 	awaitEnding(s)
-	again := time.NewTicker(50 * time.Millisecond) // the program gives signals back just after it noticed the first one
+	again := time.NewTicker(50 * time.Millisecond) // the program resets its handler shortly after the first signal
 	defer again.Stop()
 	ended := make(chan struct{})
 	go func() {

@@ -17,14 +17,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// span is one that a collector was sent.
+// span is a span that the collector received.
 type span struct {
 	name              string
 	trace, id, parent string
 	attributes        map[string]string
 }
 
-// spans is a collector: it takes OTLP over HTTP, and keeps what came.
+// spans is a collector for OTLP over HTTP.
 type spans struct {
 	mu  sync.Mutex
 	all []span
@@ -68,14 +68,14 @@ func (c *spans) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// received returns all that came so far.
+// received returns the spans so far.
 func (c *spans) received() []span {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.all)
 }
 
-// chain returns the names of a span and of those above it, as far as they came.
+// chain returns the names of a span and of its received ancestors.
 func (c *spans) chain(s span) string {
 	names := s.name
 	for up := true; up; {
@@ -111,7 +111,7 @@ func (c *spans) await(t *testing.T, chain string) (found span) {
 	return found
 }
 
-// A collector is sent what the fleet did, each unit of work as a trace, and requests below the spans of those who sent them.
+// Each unit of work is exported as a trace, and a request is a child of its caller's span.
 func TestSpans(t *testing.T) {
 	c := collectSpans(t)
 	p := newPlace(t)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// commits returns how often a state file was written: the number of its last transaction, which stands in the younger of its
-// two meta pages. One that is being written does not count yet.
+// commits returns how often a state file was written: the number of its last transaction, which is in the newer of its two meta
+// pages. One that is being written does not count yet.
 func commits(path string) (last uint64) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -25,8 +25,8 @@ func commits(path string) (last uint64) {
 	return last
 }
 
-// killAtWrite kills the fleet that writes a state file at its n-th write from now on: while that is going on, or when it has
-// just been done, if the kill is quick enough. What came of it is for commits to say. It closes sprung; stop gives up.
+// killAtWrite kills the server during or just after its n-th next write of the state file; commits shows which. It closes sprung
+// after the kill, and stop cancels it.
 func killAtWrite(t *testing.T, path string, n uint64, done bool, kill func(), sprung chan struct{}) (stop func()) {
 	t.Helper()
 	wanted := commits(path) + n

@@ -64,7 +64,7 @@ func (o *onCloud) run() *server {
 	return s
 }
 
-// instances returns the ids of those that the fleet has.
+// instances returns the IDs of the fleet's instances.
 func (o *onCloud) instances() []int64 {
 	var ids []int64
 	for _, i := range o.cloud.History() {
@@ -75,7 +75,7 @@ func (o *onCloud) instances() []int64 {
 	return ids
 }
 
-// loseState kills the fleet and takes its records away.
+// loseState kills the fleet and deletes its records.
 func (o *onCloud) loseState(s *server) {
 	o.t.Helper()
 	s.kill()
@@ -84,7 +84,7 @@ func (o *onCloud) loseState(s *server) {
 	}
 }
 
-// sweep has the fleet make a sweep when all that there is is old enough, and returns what it says.
+// sweep waits until all instances are old enough, runs a sweep, and returns its result.
 func (o *onCloud) sweep(s *server, args ...string) result {
 	o.t.Helper()
 	<-time.After(2 * minAge)
@@ -133,7 +133,7 @@ func TestTwoFleets(t *testing.T) {
 		}
 	}
 
-	red.loseState(reds) // and half of what it is to be
+	red.loseState(reds) // and half of its documents
 	red.count = 3
 	reds = red.run()
 	if r := red.sweep(reds, "--allow", "toy", "--max", "3"); r.code != 0 || !strings.Contains(r.stdout, "6 listed, 3 deleted") {
@@ -221,7 +221,7 @@ func nameOf(c *cloud.Cloud, ids []int64) map[int64]string {
 	return names
 }
 
-// A list of which a page fails is none: nothing is deleted by what came before.
+// A sweep deletes nothing if one page of the list fails.
 func TestSweepWithoutAPage(t *testing.T) {
 	t.Parallel()
 	c, url := cloudtest.Start(t, cloud.Config{Boot: 10 * time.Millisecond, Stop: 10 * time.Millisecond, PageSize: 4})
