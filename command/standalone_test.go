@@ -37,7 +37,7 @@ func (j *journal) String() string {
 	return j.text.String()
 }
 
-// newOptions are those of a fleet without proxies in a folder of its own.
+// newOptions returns the options of an empty fleet in its own directory.
 func newOptions(t *testing.T) runOptions {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "fleet.yaml")
@@ -77,8 +77,8 @@ func awaitReadiness(t *testing.T, s *standalone) {
 	}
 }
 
-// A fleet that can write no more would lease what it once knew for ever. It says so and ends; the next start opens the
-// file again.
+// A server whose state file fails reports that and exits, because it would otherwise lease from stale records. The next start
+// reopens the file.
 func TestEndsWhenTheStateFileFails(t *testing.T) {
 	var log journal
 	o := newOptions(t)
@@ -107,7 +107,7 @@ func TestEndsWhenTheStateFileFails(t *testing.T) {
 	}
 }
 
-// The same holds for the lease file: a lease that may be forgotten is none.
+// The same holds for the lease file, because a grant must be durable.
 func TestEndsWhenTheLeaseFileFails(t *testing.T) {
 	var log journal
 	o := newOptions(t)
@@ -167,7 +167,7 @@ func TestInterruptedStart(t *testing.T) {
 	}
 }
 
-// Whatever is said of checks when they are off, the fleet starts.
+// The settings of checks are ignored when checks are off.
 func TestChecksThatAreOff(t *testing.T) {
 	o := newOptions(t)
 	o.service.Checks.Interval, o.service.Checks.Timeout = 0, time.Hour

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 )
 
-// Flags that would have no effect, and those that cannot work, are refused by name before anything is looked for.
+// Flags that would have no effect, and those that cannot work, are refused by name before the kubeconfig is read.
 func TestClusterFlags(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"--state x", "-"},
@@ -57,7 +57,7 @@ func TestClusterFlags(t *testing.T) {
 	}
 }
 
-// A pod knows its own address, of either version of IP, and not where its API listens.
+// The advertised address joins the pod's IPv4 or IPv6 address with the API's port.
 func TestAdvertisedAddress(t *testing.T) {
 	for _, test := range []struct{ advertise, want string }{
 		{"", "[::]:8090"},

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 )
 
-// Requests that belong to nothing make no spans, and no server hears of a trace.
+// Requests outside a trace make no spans, and none carries trace headers.
 func TestTraceRequests(t *testing.T) {
 	var headers []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -19,13 +19,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// received is what a collector was sent: the names of spans, and the attributes of who sent them.
+// received holds the span names and resource attributes that a collector got.
 type received struct {
 	spans    []string
 	resource map[string]string
 }
 
-// collect opens a tracing with some variables set, makes a span, closes it, and returns what came of that.
+// collect opens a tracing with some variables set, makes a span, closes it, and returns the result.
 func collect(t *testing.T, variables map[string]string, log io.Writer) (got received, err error) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -125,7 +125,7 @@ func TestWhatIsUnknownIsRefusedByName(t *testing.T) {
 	}
 }
 
-// What the SDK could not read may be a password, so that only the fact is logged.
+// An invalid value may be a password, so the log omits it.
 func TestVariablesAreNotLogged(t *testing.T) {
 	for _, test := range []struct {
 		variables map[string]string
@@ -148,7 +148,7 @@ func TestVariablesAreNotLogged(t *testing.T) {
 	}
 }
 
-// exports is an exporter that takes its time.
+// exports is a slow exporter.
 type exports struct{ takes time.Duration }
 
 func (e *exports) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
@@ -162,7 +162,7 @@ func (e *exports) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
 
 func (*exports) Shutdown(context.Context) error { return nil }
 
-// A collector that cannot be reached is heard of while the first export still tries, and once.
+// An unreachable collector is reported once, while the first export is still retrying.
 func TestExportsThatTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -186,7 +186,7 @@ func TestExportsThatTakeLong(t *testing.T) {
 	})
 }
 
-// The log hears of it before the export has failed.
+// The warning is logged before the export fails.
 func TestExportsThatTakeLongAreTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

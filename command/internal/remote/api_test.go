@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// hostile does something to a terminal unless it is kept from it.
+// hostile contains terminal control sequences.
 const hostile = "\x1b[2Jred\u009b31m\a"
 
 // sweeps is a sweeper with an orphan, and a deletion limit until it is lifted.
@@ -95,7 +95,7 @@ type called struct {
 	code           int
 }
 
-// calling calls the program with a fleet that an API shows.
+// calling runs the program as a client of an API.
 func calling(t *testing.T, c discovery.Config, args ...string) called {
 	t.Helper()
 	h, err := discovery.New(c)

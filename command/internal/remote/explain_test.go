@@ -14,7 +14,7 @@ import (
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-// page is what people see of an explanation.
+// page returns an explanation as it is printed.
 func page(t *testing.T, e client.Explanation) string {
 	t.Helper()
 	var text strings.Builder
@@ -106,7 +106,7 @@ Passes
 	}
 }
 
-// An edit that has not been followed shows both providers.
+// An edit that has not been applied shows both providers.
 func TestExplanationOfAMove(t *testing.T) {
 	e := client.Explanation{At: noon, Proxy: client.Proxy{Mode: "Managed", Provider: "old", DeclaredProvider: "new"},
 		Instance: &client.Instance{Provider: "old", ID: "x"}}
@@ -119,7 +119,7 @@ func TestExplanationOfAMove(t *testing.T) {
 	}
 }
 
-// What is not there is said to be not there.
+// An explanation names what is absent.
 func TestExplanationOfNothing(t *testing.T) {
 	e := client.Explanation{At: noon, Proxy: client.Proxy{Namespace: "default", Name: "one", Mode: "Managed", Phase: "Pending", MaxLeases: 10}}
 	want := `default/one is Pending: it has no instance yet. "proxyfleet retry one" tries now.
@@ -145,7 +145,7 @@ Passes: none
 	}
 }
 
-// The first line answers the question.
+// The first line gives the verdict.
 func TestVerdict(t *testing.T) {
 	provisioned := func(reason, message string) []client.Condition {
 		return []client.Condition{{Type: "Provisioned", Status: "False", Reason: reason, Message: message}}
@@ -219,7 +219,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// The fleet writes namespace/name wherever it names a proxy, and understands it.
+// Commands print and accept namespace/name.
 func TestNamesWithTheirNamespace(t *testing.T) {
 	for _, command := range [][]string{{"explain"}, {"get", "proxy"}, {"retry"}, {"skip-cleanup"}} {
 		for _, args := range [][]string{{"default/one"}, {"default/one", "-n", "default"}, {"one", "-n", "default"}} {

@@ -85,7 +85,7 @@ func TestGCAsJSON(t *testing.T) {
 	}
 }
 
-// A provider that cannot be listed is told apart from one that has nothing.
+// A provider that cannot be listed is distinguished from one that has nothing.
 func TestGCOfWhatCannotBeListed(t *testing.T) {
 	c := api(t)
 	c.Sweeper = unlisted{}
@@ -101,7 +101,7 @@ func TestGCOfWhatCannotBeListed(t *testing.T) {
 	}
 }
 
-// unlisted is a sweeper whose provider does not say what it has.
+// unlisted is a sweeper whose provider cannot be listed.
 type unlisted struct{ discovery.Sweeper }
 
 func (unlisted) Sweep(context.Context) (discovery.SweepPlan, error) {

@@ -35,7 +35,7 @@ well       True      1/1       0s ago
 	}
 }
 
-// A command that only holds others does nothing, and does not pass for one that worked.
+// A command group without a subcommand fails.
 func TestIncomplete(t *testing.T) {
 	for command, below := range map[string]string{"get": "leases, providers, proxies, proxy", "lease": "acquire, release, renew, report, run"} {
 		got := calling(t, api(t), command)

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestLeaseAcquire makes sure that what is asked for on the command line reaches the fleet, and how several leases are printed.
+// TestLeaseAcquire checks that the flags reach the server, and how several leases are printed.
 func TestLeaseAcquire(t *testing.T) {
 	const one = `{"leaseID":"L1","proxy":{"url":"http://u:p@192.0.2.1:3128","host":"192.0.2.1","port":3128,"name":"a","namespace":"default"},"ttlSeconds":60`
 	two := strings.NewReplacer("L1", "L2", "192.0.2.1", "192.0.2.2", `"a"`, `"b"`).Replace(one) + "}"

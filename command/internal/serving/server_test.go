@@ -24,7 +24,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/serving"
 )
 
-// pair is a certificate with its key, as the contents of files, and what trusts it.
+// pair is a certificate with its key, as the contents of files, and the roots that verify it.
 type pair struct {
 	cert, key []byte
 	roots     *x509.CertPool
@@ -83,7 +83,7 @@ func serve(t *testing.T, cfg serving.Config) *serving.Server {
 	return s
 }
 
-// get asks on a connection of its own, and returns the protocol.
+// get sends a request on a new connection, and returns the protocol.
 func get(t *testing.T, url string, roots *x509.CertPool) (string, error) {
 	t.Helper()
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}
