@@ -11,8 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// What is no answer of the Kubernetes API proves nothing, though it says 200: neither that there are no proxies, whose instances
-// would be orphans, nor that something was written.
+// A 200 that does not come from the Kubernetes API is an error. It counts neither as a write nor as an empty list, which would
+// make all instances orphans.
 func TestAnswersOfStrangers(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -39,7 +39,7 @@ func TestAnswersOfStrangers(t *testing.T) {
 	}
 }
 
-// What a status of a newer release says of an instance is not known here, so no instance counts as an orphan.
+// A status of a newer release cannot be read, so no instance counts as an orphan.
 func TestLiveWithStatusOfNewerRelease(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	d := people(t, cfg)
@@ -52,7 +52,7 @@ func TestLiveWithStatusOfNewerRelease(t *testing.T) {
 	}
 }
 
-// Where the cache hears nothing any more, a write that conflicts once does not do so for ever: the next one is based on what is.
+// With a stalled watch, a write conflicts only once: the next one uses the current version.
 func TestConflictsEndWithoutWatch(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)

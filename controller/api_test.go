@@ -22,7 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// people declares proxies past the stores under test.
+// people declares proxies bypassing the stores under test.
 func people(t testing.TB, cfg *rest.Config) *declarer {
 	t.Helper()
 	return &declarer{newStore(t, Config{REST: cfg}), &book{notes: map[types.UID]note{}}}
@@ -82,7 +82,7 @@ func (o *observed) sees(t testing.TB, k proxy.Key) {
 	})
 }
 
-// While the cache hears nothing, reads go by what the store wrote and was answered, and not behind it; afterwards by the cache.
+// While the watch is stalled, reads are no older than the store's own writes and responses. Afterwards they come from the cache.
 func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -111,7 +111,7 @@ func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// What Live was answered counts too: an object that was born, one that is gone, and one that is being deleted.
+	// The results of Live count too: a new object, a removed one, and one that is being deleted.
 	if _, err := s.Live(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 	must(t)(s.UpdateMeta(t.Context(), p))
 	gone(t, s, p.Key)
 	again := d.declare(t, p.Key, external())
-	gone(t, s, p.Key) // the next life is not known yet, but the last one is over
+	gone(t, s, p.Key) // the new object is unknown yet, but the old one is gone
 
 	way.thaw()
 	until(t, "the cache shows the next life", func() bool {
@@ -140,8 +140,7 @@ func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 	})
 }
 
-// A write that changes nothing, from what a cache still holds though another client has written since, is a conflict: who is about to
-// delete an instance learns by it that the record is another.
+// A write without changes conflicts if the cache is stale. That is how a pass learns of an edit before it deletes an instance.
 func TestWriteFromStaleCacheThatChangesNothing(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -199,8 +198,8 @@ func gone(t testing.TB, s *Store, k proxy.Key) {
 	}
 }
 
-// A merge patch that changes nothing is refused when its version is not the newest, and keeps the version when it is. This is
-// the API server's promise, and the reconciler's deletions hang on it.
+// A merge patch that changes nothing is refused when its version is not the newest, and keeps the version when it is. This is the
+// API server's promise, and the reconciler's deletions depend on it.
 func TestAPIServerComparesWhatChangesNothing(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	d := people(t, cfg)
@@ -217,7 +216,7 @@ func TestAPIServerComparesWhatChangesNothing(t *testing.T) {
 	}
 }
 
-// What others keep in the metadata stays.
+// Metadata of other writers is preserved.
 func TestMetadataOfOthers(t *testing.T) {
 	c := sharedCluster(t)
 	s, _ := runStore(t, Config{REST: restOf(t, c.Kubeconfig())})
@@ -260,7 +259,7 @@ func TestMetadataOfOthers(t *testing.T) {
 	}
 }
 
-// Only labelled Secrets are seen, and the error names the label. A rotation wakes exactly those who refer to the Secret.
+// Only labelled Secrets are seen, and the error names the label. A rotation reports exactly the proxies that refer to the Secret.
 func TestSecrets(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	d := people(t, cfg)
@@ -343,7 +342,7 @@ func TestSpecThatOnlyGoRefuses(t *testing.T) {
 	}
 }
 
-// A watch that is cut, and one whose version is too old, lose nothing: neither what changed, nor what came, nor what went.
+// A watch that is cut or has expired loses no change, addition or removal.
 func TestWatchIsCut(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -408,8 +407,8 @@ func (l *lines) String() string {
 	return l.text.String()
 }
 
-// While the API server is down, reads are answered, writes and Live fail, and it is asked now and then only. When it is back
-// all goes on.
+// While the API server is down, reads are answered, writes and Live fail, and retries are paced. The store recovers when the
+// server returns.
 func TestAPIServerIsDown(t *testing.T) {
 	c := ownCluster(t)
 	cfg := restOf(t, c.Kubeconfig())
@@ -454,7 +453,7 @@ func TestAPIServerIsDown(t *testing.T) {
 	until(t, "it is said that it is back", func() bool { return strings.Count(log.String(), "succeed again") == 1 })
 }
 
-// Without the rights the store is not ready, and says which are missing, once; with them it goes on by itself.
+// Without permissions the store is not ready, and logs the missing ones once. It recovers when they are granted.
 func TestRightsAreMissing(t *testing.T) {
 	c := sharedCluster(t)
 	for _, args := range [][]string{
@@ -519,7 +518,7 @@ func TestRightsAreMissing(t *testing.T) {
 	}
 }
 
-// A list that expires under way is begun anew, a few times.
+// A list that expires between pages is restarted, a limited number of times.
 func TestLiveBeginsAnew(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -557,7 +556,7 @@ func TestLiveBeginsAnew(t *testing.T) {
 	}
 }
 
-// Live has all pages.
+// Live reads all pages.
 func TestLiveIsComplete(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	d := people(t, cfg)
@@ -611,7 +610,7 @@ func TestLiveIsComplete(t *testing.T) {
 	}
 }
 
-// inParallel does something n times.
+// inParallel calls a function n times concurrently.
 func inParallel(t testing.TB, n int, do func(ctx context.Context, i int) error) {
 	t.Helper()
 	todo := make(chan int)
@@ -632,7 +631,7 @@ func inParallel(t testing.TB, n int, do func(ctx context.Context, i int) error) 
 	group.Wait()
 }
 
-// An object that cannot be understood hides no other.
+// An object that cannot be decoded hides no other.
 func TestListWithWhatCannotBeUnderstood(t *testing.T) {
 	text := `{"kind": "ProxyList", "items": [
 		{"metadata": {"namespace": "crawl", "name": "spec", "uid": "1"}, "spec": {"port": "none"}, "status": {"instance": {"id": "i-1"}}},

@@ -11,8 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Two fleets that see the same proxies, by mistake: each proxy is kept by one of them, and the other one makes nothing for it,
-// does not lease it and takes nothing of it for an orphan.
+// If two fleets see the same proxy, one owns it. The other creates nothing for it, does not lease it, and does not collect its
+// instance.
 func TestTwoFleets(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
@@ -47,7 +47,8 @@ func TestTwoFleets(t *testing.T) {
 		t.Errorf("it is said %d times:\n%s", n, log)
 	}
 
-	// An operator gives it away. The next fleet marks it before it makes anything, and then the earlier one has it no more.
+	// An operator removes the annotation. The next fleet sets its own before it creates anything, which hides the proxy from the
+	// first.
 	p = giveAway(t, ours, theirs, p)
 	if p.Finalizer {
 		t.Error("the other one takes the finalizer for its own, and will not mark the proxy")
@@ -62,7 +63,7 @@ func TestTwoFleets(t *testing.T) {
 		return errors.Is(err, proxy.ErrNotFound)
 	})
 
-	// It is given back and deleted before it is marked: the finalizer goes all the same.
+	// The finalizer is removed even if the proxy is deleted while it has no owner.
 	giveAway(t, theirs, ours, p)
 	if err := d.Delete(t.Context(), key("a")); err != nil {
 		t.Fatal(err)
@@ -81,7 +82,7 @@ func TestTwoFleets(t *testing.T) {
 	}
 }
 
-// giveAway takes the mark of one fleet off a proxy, and returns it as another one sees it then.
+// giveAway removes a proxy's fleet annotation, and returns the proxy as another fleet then sees it.
 func giveAway(t *testing.T, from, to *Store, p *proxy.Proxy) *proxy.Proxy {
 	t.Helper()
 	delete(p.Annotations, FleetAnnotation)

@@ -55,7 +55,7 @@ func TestHealthWriter(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 
-	// What was said before and is not said again goes.
+	// Entries that the next report omits are removed.
 	result.Targets = result.Targets[1:]
 	result.Targets[0].Ready, result.Targets[0].Reason, result.Targets[0].Message = true, "", ""
 	result.Checked = at.Add(time.Minute)
@@ -97,8 +97,8 @@ func TestHealthWriter(t *testing.T) {
 	}
 }
 
-// Two fleets for the whole cluster show their checks beside each other: each removes its own objects only, and what one has shown
-// under a name the other one leaves as it is, and says so once. What an earlier release made has no mark, and is taken over.
+// Two cluster-wide fleets each remove only their own ProviderHealth objects. A fleet leaves an object of the other unchanged, and
+// reports the clash once. Unmarked objects of an earlier release are adopted.
 func TestHealthOfTwoFleets(t *testing.T) {
 	c := sharedCluster(t)
 	if _, err := c.Kubectl(t.Context(), "delete", "providerhealths", "--all"); err != nil {
@@ -198,7 +198,7 @@ func TestHealthWriterNeeds(t *testing.T) {
 	}
 }
 
-// A patch has what changed and nothing else, and takes away what went.
+// A patch holds only the changed and the removed fields.
 func TestChanges(t *testing.T) {
 	for _, c := range []struct{ name, from, to, want string }{
 		{"nothing", `{"a": 1, "b": {"c": [1]}}`, `{"a": 1, "b": {"c": [1]}}`, `{}`},

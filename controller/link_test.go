@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// link is a way to an API server that can be cut, and on which news can be held up.
+// link is a connection to an API server that a test can cut, and whose watch events it can delay.
 type link struct {
 	rest    *rest.Config
 	forward http.Handler
@@ -26,13 +26,13 @@ type link struct {
 	cut atomic.Bool
 	// hang answers no request.
 	hang atomic.Bool
-	// requests counts those that came, also while it was cut.
+	// requests counts all requests, also while the link is cut.
 	requests atomic.Int64
-	// tamper may answer a request itself; nil or false: it goes on.
+	// tamper may answer a request itself. If it is nil or returns false, the request is forwarded.
 	tamper atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
 
 	mu     sync.Mutex
-	frozen chan struct{} // nil, or closed when what watches have to say goes on
+	frozen chan struct{} // nil, or closed when watch events resume
 	conns  map[net.Conn]bool
 }
 
@@ -102,7 +102,7 @@ func (l *link) track(c net.Conn, state http.ConnState) {
 	}
 }
 
-// sever cuts the link, what is under way included.
+// sever cuts the link, including active requests.
 func (l *link) sever() {
 	l.cut.Store(true)
 	l.mu.Lock()
@@ -112,10 +112,10 @@ func (l *link) sever() {
 	}
 }
 
-// mend takes back what sever did.
+// mend undoes sever.
 func (l *link) mend() { l.cut.Store(false) }
 
-// freeze holds up what watches have to say.
+// freeze delays watch events.
 func (l *link) freeze() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,7 +124,7 @@ func (l *link) freeze() {
 	}
 }
 
-// thaw lets it through.
+// thaw delivers them.
 func (l *link) thaw() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -30,7 +30,7 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// BenchmarkStore measures the store beside one in memory, and a write beside the bare request that it is made of, in turns.
+// BenchmarkStore compares the store with one in memory, and a write with its bare request, alternately.
 func BenchmarkStore(b *testing.B) {
 	b.Run("memory", func(b *testing.B) { storetest.Benchmark(b, proxy.NewMemory(proxy.MemoryConfig{})) })
 	b.Run("cluster", func(b *testing.B) {

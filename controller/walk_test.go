@@ -22,9 +22,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// The reconciler, over this store, makes no second instance, deletes none that is wanted, and leaves none behind, though two
-// replicas take themselves for the leader and their caches hear of nothing for as long as the walk likes. WALK is how many
-// histories there are.
+// Over this store the reconciler duplicates, leaks and wrongly deletes no instance, although two replicas act as leader and their
+// caches stall arbitrarily. WALK sets the number of histories.
 func TestWalk(t *testing.T) {
 	histories, err := strconv.Atoi(os.Getenv("WALK"))
 	if err != nil {
@@ -47,7 +46,7 @@ type history struct {
 	calm     atomic.Bool // there are no faults any more
 }
 
-// replica is one that takes itself for the leader.
+// replica is a process that acts as the leader.
 type replica struct {
 	*fleet.Reconciler
 	link *link
@@ -120,7 +119,7 @@ func (h *history) walk() {
 	}
 }
 
-// step lets one thing happen.
+// step performs one random action.
 func (h *history) step() {
 	k, r := h.keys[h.rng.IntN(len(h.keys))], h.replicas[h.rng.IntN(len(h.replicas))]
 	switch h.rng.IntN(12) {
@@ -145,7 +144,7 @@ func (h *history) step() {
 	}
 }
 
-// declare declares a proxy, in another way each time: what was once edited away is never wanted again.
+// declare gives a proxy a new spec, so that no earlier one is ever desired again.
 func (h *history) declare(k proxy.Key) {
 	h.edits++
 	spec := proxy.Spec{Provider: "lab", Placement: proxy.Placement{Zone: fmt.Sprint("z", h.rng.IntN(2)), MachineType: fmt.Sprint("m", h.edits)}}
@@ -194,7 +193,7 @@ func (well) Snapshot(string, string) (health.Snapshot, bool) {
 	return health.Snapshot{Verdict: health.Healthy}, true
 }
 
-// lab is the provider of a walk, and its judge.
+// lab is the provider of a walk, and checks its invariants.
 type lab struct {
 	*history
 
@@ -281,7 +280,7 @@ func (l *lab) Delete(_ context.Context, r provider.Ref) error {
 	})
 }
 
-// judge looks at who wants an instance that is being deleted. No edit happens while a pass is under way.
+// judge checks that no record needs an instance that is being deleted. No edit happens while a pass is under way.
 func (l *lab) judge(b *built) {
 	all, _, err := l.people.list(l.t.Context())
 	if err != nil {
