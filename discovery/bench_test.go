@@ -19,7 +19,7 @@ import (
 )
 
 // BenchmarkAcquireRelease has clients acquire a lease and release it over HTTP, and compares that with a handler that does
-// nothing but read the same request and write the same answer, done in turns.
+// nothing but read the same request and write the same answer, run alternately.
 func BenchmarkAcquireRelease(b *testing.B) {
 	for _, clients := range []int{1, 16} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
@@ -89,7 +89,7 @@ func fleetHandler(b *testing.B) http.Handler {
 	return h
 }
 
-// withoutID makes a new request of each, for the benchmark sends the same bytes again and again.
+// withoutID removes the request ID, because the benchmark repeats the same bytes.
 type withoutID struct{ *lease.Memory }
 
 func (w withoutID) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
@@ -143,7 +143,7 @@ func plainHandler() http.Handler {
 	return mux
 }
 
-// caller is clients of a server, each with a connection of its own.
+// caller is a group of clients of a server, each with a connection of its own.
 type caller struct {
 	url     string
 	client  *http.Client
@@ -215,13 +215,13 @@ func (c *caller) do(method, path string, body []byte) ([]byte, error) {
 	return answer, err
 }
 
-// perSecond is how many pairs the turn in the middle made in a second.
+// perSecond returns the pairs per second of the median turn.
 func (c *caller) perSecond() float64 {
 	slices.Sort(c.turns)
 	return pairsPerTurn / c.turns[len(c.turns)/2].Seconds()
 }
 
-// percentile is how many microseconds so many pairs of a hundred took at most.
+// percentile returns a percentile of the pairs' latency, in microseconds.
 func (c *caller) percentile(p int) float64 {
 	slices.Sort(c.pairs)
 	return float64(c.pairs[(len(c.pairs)-1)*p/100].Nanoseconds()) / 1000

@@ -12,8 +12,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// TestPagesInABrowser does with the pages what people do: logs in, reads, filters, types, follows a link, and waits for
-// news. With go test -artifacts it leaves pictures.
+// TestPagesInABrowser logs in, reads, filters, types, follows a link and waits for a refresh. With go test -artifacts it saves
+// screenshots.
 func TestPagesInABrowser(t *testing.T) {
 	d := newDemo(t)
 	var broken atomic.Bool
@@ -92,7 +92,7 @@ func TestPagesInABrowser(t *testing.T) {
 	b.reads("h1", "13 of 16 proxies are ready")
 }
 
-// TestLongTextsFitInABrowser has a word that is longer than a phone is wide wherever a text can be.
+// TestLongTextsFitInABrowser puts a word that is wider than a phone into every text.
 func TestLongTextsFitInABrowser(t *testing.T) {
 	word := strings.Repeat("w", 250)
 	server := httptest.NewServer(handler(t, everywhere(t, word)))
@@ -104,13 +104,13 @@ func TestLongTextsFitInABrowser(t *testing.T) {
 	}
 }
 
-// shownAgain does to a page what its tab does when a user comes back to it: it asks for news at once.
+// shownAgain simulates a return to the tab, which refreshes the page at once.
 func (b *browser) shownAgain() {
 	b.t.Helper()
 	b.holds(`document.dispatchEvent(new Event('visibilitychange'))`)
 }
 
-// reads makes sure that a user who looks at an element finds a text there.
+// reads checks that an element shows a text.
 func (b *browser) reads(selector, want string) {
 	b.t.Helper()
 	if got := b.text(selector); !strings.Contains(got, want) {
@@ -127,8 +127,7 @@ func (b *browser) holds(expression string) {
 	}
 }
 
-// faint lists the texts of a page that cannot be read well: whose contrast with what is behind them is below 4.5, which is
-// what WCAG wants at level AA.
+// faint lists the texts whose contrast is below 4.5, the minimum of WCAG level AA.
 const faint = `(() => {
 	const parts = (colour) => colour.match(/[\d.]+/g).map(Number);
 	const luminance = (colour) => parts(colour).slice(0, 3).map((v) => v / 255)
@@ -169,7 +168,7 @@ func (b *browser) looksWell(name string) {
 	}
 }
 
-// quiet makes sure that the browser had nothing to complain of, and contacted only one host.
+// quiet checks that the browser logged no problem and contacted only one host.
 func (b *browser) quiet(host string) {
 	b.t.Helper()
 	for _, message := range b.logged("browser") {

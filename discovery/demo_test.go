@@ -14,10 +14,10 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// demoToken is what those who look at the demonstration have to know.
+// demoToken is the token of the demonstration.
 const demoToken = "correct-horse-battery"
 
-// demo is a fleet with something to see: most of it is well, some of it is not, for reasons that look like real ones.
+// demo is a fleet of mostly Ready proxies and some with realistic failures.
 type demo struct {
 	store  *proxy.Memory
 	config discovery.Config
@@ -97,7 +97,7 @@ func demoProviders() []monitor.Result {
 	}
 }
 
-// explain tells of every proxy what can be told of one.
+// explain returns a full explanation for every proxy.
 func (d *demo) explain(ctx context.Context, k proxy.Key) (discovery.Explanation, error) {
 	p, err := d.store.Get(ctx, k)
 	if err != nil {

@@ -26,7 +26,7 @@ func explaining(c discovery.Config, known discovery.Explanation) func(context.Co
 	}
 }
 
-// Whose edit is not followed sees both providers, everywhere.
+// While a move is pending, every view shows both providers.
 func TestDeclaredProvider(t *testing.T) {
 	c := config(t)
 	k := proxy.Key{Namespace: "default", Name: "berlin"}
@@ -45,7 +45,7 @@ func TestDeclaredProvider(t *testing.T) {
 	}
 }
 
-// What providers write has no bound, and what the API answers has one.
+// The API clips the texts of providers.
 func TestExplainClips(t *testing.T) {
 	page := strings.Repeat("<p>\xff", 2<<20)
 	c := config(t)
@@ -62,7 +62,7 @@ func TestExplainClips(t *testing.T) {
 	}
 }
 
-// TestExplain looks at all that an explanation can have, at one that has nothing beside the record, and at its errors.
+// TestExplain checks a full explanation, one with only a record, and the errors.
 func TestExplain(t *testing.T) {
 	moment := time.Date(2026, 1, 2, 3, 4, 5, 678_900_000, time.FixedZone("CET", 3600))
 	everything := discovery.Explanation{
@@ -146,7 +146,7 @@ func TestExplainAttempts(t *testing.T) {
 	}
 }
 
-// A provider that hangs does not hang the one who asks.
+// A provider that hangs does not block the request.
 func TestExplainEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := config(t)

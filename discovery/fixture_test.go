@@ -20,7 +20,7 @@ import (
 // password is planted wherever a credential can be.
 const password = "pass:w0rd/@%"
 
-// leases is a lease store that answers as it is told and notes what it was asked.
+// leases is a lease store with scripted answers that records its calls.
 type leases struct {
 	grant   lease.Grant
 	err     error
@@ -84,8 +84,8 @@ func (contestedStore) UpdateMeta(context.Context, *proxy.Proxy) (*proxy.Proxy, e
 	return nil, proxy.ErrConflict
 }
 
-// store holds a managed proxy that is Ready, an external one that is not, one of another namespace that no pass has looked
-// at, and one that is Ready and on its way out.
+// store holds a managed proxy that is Ready, an external one that is not, one of another namespace that has had no pass, and one
+// that is Ready and being deleted.
 func store(t testing.TB) *proxy.Memory {
 	t.Helper()
 	m := proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"})
@@ -129,7 +129,7 @@ func store(t testing.TB) *proxy.Memory {
 
 func put(t testing.TB, m *proxy.Memory, k proxy.Key, spec proxy.Spec, status proxy.Status) {
 	t.Helper()
-	// What kubectl notes of the last apply is the whole document, user data included.
+	// The last-applied annotation of kubectl holds the whole document, including user data.
 	annotations := map[string]string{"kubectl.kubernetes.io/last-applied-configuration": password}
 	p, err := m.Put(t.Context(), k, proxy.Declaration{Spec: spec, Annotations: annotations}, "test")
 	if err != nil {
@@ -149,7 +149,7 @@ func at(minute int) proxy.Time {
 	return proxy.At(time.Date(2026, 1, 2, 3, minute, 0, 0, time.UTC))
 }
 
-// config is of a handler over the fixtures.
+// config configures a handler over the fixtures.
 func config(t testing.TB) discovery.Config {
 	t.Helper()
 	return discovery.Config{
@@ -168,7 +168,7 @@ func handler(t testing.TB, c discovery.Config) http.Handler {
 	return h
 }
 
-// request is one to localhost. A target is "GET /path".
+// request returns a request to localhost. A target is "GET /path".
 func request(t testing.TB, target, body string) *http.Request {
 	t.Helper()
 	method, path, _ := strings.Cut(target, " ")

@@ -45,7 +45,7 @@ func following(t testing.TB, way http.RoundTripper) discovery.Config {
 	return discovery.Config{Proxies: store(t), Leader: func() string { return "http://192.0.2.1:8090" }, Transport: way}
 }
 
-// leading is that of one which does, and can do everything.
+// leading is the configuration of a leader with all features.
 func leading(t testing.TB) discovery.Config {
 	t.Helper()
 	c := config(t)
@@ -58,7 +58,7 @@ func leading(t testing.TB) discovery.Config {
 	return c
 }
 
-// What only the leader knows is answered alike by all replicas, down to the headers.
+// All replicas give the same answer to a forwarded request, including the headers.
 func TestForwarding(t *testing.T) {
 	c := leading(t)
 	c.Token, c.Name = secret.New("sesame"), "Zürich\n"
@@ -100,7 +100,7 @@ func TestForwarding(t *testing.T) {
 	}
 }
 
-// Each ID that a lease may have comes through as it is.
+// Every lease ID is forwarded unchanged.
 func TestForwardedPath(t *testing.T) {
 	c := config(t)
 	granted := c.Leases.(*leases)
@@ -129,7 +129,7 @@ func (sameSpan) SpanContext() trace.SpanContext {
 	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled})
 }
 
-// A request is judged by whom it was addressed to, and belongs to the trace of the replica that forwards it.
+// A request is checked against its original host, and belongs to the trace of the replica that forwards it.
 func TestForwardedRequest(t *testing.T) {
 	var got *http.Request
 	f := following(t, transport(func(r *http.Request) (*http.Response, error) {
@@ -199,7 +199,7 @@ func TestNoLeader(t *testing.T) {
 	}
 }
 
-// What a replica knows itself it answers, whatever becomes of the leader, and says nothing of what it does not know.
+// A follower answers from its own cache without the leader, and omits what only the leader knows.
 func TestFollowerAnswers(t *testing.T) {
 	f := following(t, transport(func(r *http.Request) (*http.Response, error) { return nil, errors.New("down") }))
 	f.Backup = func(io.Writer) error { return discovery.NotOffered("back up the cluster") }
@@ -221,7 +221,7 @@ func TestFollowerAnswers(t *testing.T) {
 	}
 }
 
-// A replica that cannot answer yet says so, and that it will.
+// A replica that has not read the store yet asks the client to retry.
 func TestUnreadReplica(t *testing.T) {
 	f := following(t, to(http.NotFoundHandler()))
 	f.Proxies, f.Leader = brokenStore{}, func() string { return "" }
@@ -234,7 +234,7 @@ func TestUnreadReplica(t *testing.T) {
 	}
 }
 
-// People see the page of the leader, who knows more.
+// Pages come from the leader, which has more data.
 func TestPagesAreTheLeaders(t *testing.T) {
 	follower := handler(t, following(t, to(handler(t, leading(t)))))
 	if fleet := serve(t, follower, request(t, "GET /", "")).Body.String(); !strings.Contains(fleet, "Open leases") || !strings.Contains(fleet, "2/10") {
@@ -254,7 +254,7 @@ func TestForwardedBodyIsBounded(t *testing.T) {
 	}
 }
 
-// A leader that hangs is given up, later where the request was ready to wait.
+// A request to a hanging leader times out. A requested wait extends the timeout.
 func TestLeaderHangs(t *testing.T) {
 	hung := transport(func(r *http.Request) (*http.Response, error) {
 		<-r.Context().Done()
@@ -283,7 +283,7 @@ func TestLeaderHangs(t *testing.T) {
 	}
 }
 
-// patient is a lease store with nothing to grant, whose callers wait until they are tired of it.
+// patient is a lease store with nothing to grant, whose callers wait until they give up.
 type patient struct {
 	lease.Store
 	waiting, ended chan struct{}
@@ -296,7 +296,7 @@ func (p patient) Acquire(ctx context.Context, _ lease.Request) (lease.Grant, err
 	return lease.Grant{}, ctx.Err()
 }
 
-// Who waits at the leader through another replica and gives up waits there no longer; when that replica ends, he is told so.
+// Canceling a forwarded wait ends it at the leader. If the forwarding replica shuts down, the client gets an answer.
 func TestForwardedWait(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -329,7 +329,7 @@ func TestForwardedWait(t *testing.T) {
 	}
 }
 
-// A leader that dies in the middle of an answer leaves no part of one that passes for the whole.
+// If the leader dies in the middle of a response, the client can tell that it is incomplete.
 func TestLeaderDiesWhileItAnswers(t *testing.T) {
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "1000")

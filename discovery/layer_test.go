@@ -26,7 +26,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// panicking is a lease store with a defect.
+// panicking is a lease store that panics.
 type panicking struct {
 	lease.Store
 	with any
@@ -99,7 +99,7 @@ func TestBrokenBackupBreaksTheConnection(t *testing.T) {
 	}
 }
 
-// TestBackupTakesItsTime reads a backup that takes longer than the server grants an answer, and then does not read on.
+// TestBackupTakesItsTime reads a backup for longer than the server's write timeout, and then stops reading.
 func TestBackupTakesItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan time.Duration, 1)
@@ -138,7 +138,7 @@ func TestBackupTakesItsTime(t *testing.T) {
 	})
 }
 
-// pipes is a listener without sockets, so that time in it is that of the bubble.
+// pipes is a listener without sockets, so that it works in a synctest bubble.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -173,14 +173,14 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.IPAddr{} }
 
-// requests notes what a Recorder is told.
+// requests is a Recorder that keeps its calls.
 type requests []string
 
 func (r *requests) Requested(route string, code int, took time.Duration) {
 	*r = append(*r, fmt.Sprintf("%s %d %v", route, code, took))
 }
 
-// slow is a lease store that takes its time.
+// slow is a lease store that delays its answers.
 type slow struct{ lease.Store }
 
 func (slow) Release(context.Context, string) error {
@@ -204,7 +204,7 @@ func TestRecorder(t *testing.T) {
 	})
 }
 
-// TestLog makes sure that the log has a line for each request, and in it nothing that gives power over a lease.
+// TestLog checks that each request is logged, without the ID of a lease.
 func TestLog(t *testing.T) {
 	var log bytes.Buffer
 	c := config(t)
@@ -373,8 +373,8 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// TestMiddlewareOrder holds two things that only the order of the layers can bring about: an unauthorized body is
-// not read, and a request that is refused is told to log and recorder.
+// TestMiddlewareOrder checks two effects of the order of layers: an unauthorized body is not read, and a refused request is
+// logged and recorded.
 func TestMiddlewareOrder(t *testing.T) {
 	var got requests
 	c := config(t)

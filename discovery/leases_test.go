@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// Who waits for a proxy when the process ends is told to ask again, and not left with a connection that breaks.
+// At shutdown, a waiting client is asked to retry instead of losing its connection.
 func TestWaitEndsWithTheProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := lease.NewMemory(lease.Config{})

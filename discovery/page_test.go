@@ -45,7 +45,7 @@ func (r records) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 	return nil, proxy.ErrNotFound
 }
 
-// look is what a browser gets for a path.
+// look returns the response that a browser gets for a path.
 func look(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := request(t, "GET "+path, "")
@@ -169,7 +169,7 @@ func TestFleetPageShowsWhatIsAskedFor(t *testing.T) {
 	}
 }
 
-// TestFleetPageIsBounded has ten thousand proxies of as many providers, of each of which as much is known as can be.
+// TestFleetPageIsBounded renders 10,000 proxies of as many providers, with all fields set.
 func TestFleetPageIsBounded(t *testing.T) {
 	c := config(t)
 	long := strings.Repeat("what is wrong is a long story. ", 100)
@@ -338,7 +338,7 @@ func TestPagesWantTheToken(t *testing.T) {
 	}
 }
 
-// TestPagesAreConfined makes sure that a browser runs and loads nothing for a page but what is ours.
+// TestPagesAreConfined checks that a page may load and run only its own resources.
 func TestPagesAreConfined(t *testing.T) {
 	h := handler(t, newDemo(t).config)
 	for _, path := range []string{"/", "/proxies/crawl/rack-1", "/proxies/crawl/missing"} {
@@ -374,7 +374,7 @@ func TestPagesAreConfined(t *testing.T) {
 	}
 }
 
-// TestPagesCanBeHeard holds what a screen reader goes by, and what a browser without scripts needs.
+// TestPagesCanBeHeard checks the markup that screen readers and browsers without scripts need.
 func TestPagesCanBeHeard(t *testing.T) {
 	h := handler(t, newDemo(t).config)
 	for path, every := range map[string]int{"/": 5, "/proxies/crawl/rack-1": 15, "/proxies/crawl/missing": 10} {
@@ -412,10 +412,10 @@ func TestPagesTellNoSecrets(t *testing.T) {
 	}
 }
 
-// hostile is a text that means harm wherever it is put.
+// hostile is a text that injects markup unless it is escaped.
 const hostile = `"'><script>alert(1)</script><img src=x onerror=alert(1)>` + "</title></style>{{.}}\x1b[2J\x00\u202e\u2028\u200b\xff javascript:alert(1)"
 
-// TestPagesAreHarmless puts a hostile text into every field, and finds it there, as a text.
+// TestPagesAreHarmless puts a hostile text into every field, and checks that it is escaped.
 func TestPagesAreHarmless(t *testing.T) {
 	tags := func(body string) []string {
 		return regexp.MustCompile(`</?[a-zA-Z!][a-zA-Z0-9]*`).FindAllString(body, -1)
@@ -449,7 +449,7 @@ func TestPagesAreHarmless(t *testing.T) {
 	}
 }
 
-// everywhere is a fleet that has a text in every field that has one.
+// everywhere returns a fleet with the given text in every text field.
 func everywhere(t *testing.T, text string) discovery.Config {
 	c := config(t)
 	moment := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

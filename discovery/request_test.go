@@ -173,7 +173,7 @@ func TestPages(t *testing.T) {
 		return p
 	}
 	first := read("")
-	// The last one that was shown goes, one comes before it and one behind it.
+	// Remove the last proxy shown, and add one before and one after it.
 	if err := m.Delete(t.Context(), proxy.Key{Namespace: "default", Name: "p3"}); err != nil {
 		t.Fatal(err)
 	}
@@ -217,8 +217,7 @@ func TestListIsBoundedByDefault(t *testing.T) {
 	}
 }
 
-// FuzzRequest sends anything to anything: the answer is never a failure of the server, and an error is always JSON with a
-// code.
+// FuzzRequest sends arbitrary requests: the answer is never a server error, and an error is always JSON with a code.
 func FuzzRequest(f *testing.F) {
 	f.Add("POST", "/v1/leases", "", `{"selector":{"region":"eu"},"target":"example.com","ttlSeconds":300}`)
 	f.Add("POST", "/v1/leases", "", `{"count":2,"waitSeconds":1,"session":"s","requestID":"r"}`)

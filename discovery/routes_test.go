@@ -324,7 +324,7 @@ func TestHeadHasTheHeadersOfGet(t *testing.T) {
 	}
 }
 
-// There is one path for each thing, and no answer but JSON: what only looks like a path is not there.
+// Each resource has one path. Variants of it are not found, and the answer is JSON.
 func TestOddPaths(t *testing.T) {
 	h := handler(t, config(t))
 	for _, path := range []string{"//v1/leases", "/v1//leases", "/v1/./leases", "/v1/proxies/../leases", "/v1/leases/", "//healthz", "/./readyz"} {

@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// crowded is a store whose lists end when they may, and which notes how many are under way.
+// crowded is a store whose lists block until they are released. It counts the concurrent ones.
 type crowded struct {
 	proxy.Store
 	may chan struct{} // closed: all
@@ -38,7 +38,7 @@ func (c *crowded) count(change int) {
 	c.most = max(c.most, c.now)
 }
 
-// ask sends so many requests at once and returns where their answers will be.
+// ask sends concurrent requests and returns the channel of their answers.
 func ask(t *testing.T, h http.Handler, targets ...string) (answers []*httptest.ResponseRecorder, all *sync.WaitGroup) {
 	t.Helper()
 	all = new(sync.WaitGroup)
@@ -50,7 +50,7 @@ func ask(t *testing.T, h http.Handler, targets ...string) (answers []*httptest.R
 	return answers, all
 }
 
-// However many ask for lists, few are in memory at once; who waited in vain is told when to come back.
+// Few lists are in memory at once. A request that gets no slot in time gets Retry-After.
 func TestListsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := config(t)
@@ -115,7 +115,7 @@ func TestSlowReadersHaveNoTurn(t *testing.T) {
 	})
 }
 
-// Who hangs up while he waits has no turn.
+// A client that disconnects while it waits takes no slot.
 func TestAbandonedWaitForASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := config(t)
@@ -152,7 +152,7 @@ func (p *planner) Plan(context.Context) (discovery.SweepPlan, error) {
 	return discovery.SweepPlan{}, nil
 }
 
-// Each plan asks all providers for all that they have.
+// Plans are limited because each lists all instances of all providers.
 func TestPlansTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := config(t)

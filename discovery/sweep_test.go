@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// sweeper answers as it is told, and notes what it is asked.
+// sweeper gives scripted answers and records its calls.
 type sweeper struct {
 	plan  discovery.SweepPlan
 	err   error
@@ -132,7 +132,7 @@ func TestSweepRoutes(t *testing.T) {
 	}
 }
 
-// TestSweepTakesItsTime has a sweep take longer than the server grants an answer, and another whose caller hangs up.
+// TestSweepTakesItsTime runs a sweep for longer than the server's write timeout, and another whose client disconnects.
 func TestSweepTakesItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &sweeper{takes: 4 * time.Minute}
@@ -174,7 +174,7 @@ func TestSweepTakesItsTime(t *testing.T) {
 	})
 }
 
-// A process that is to end does not wait for plans and sweeps, and their callers are told so.
+// A shutdown interrupts plans and sweeps, and answers their clients.
 func TestSweepsEndWithTheProcess(t *testing.T) {
 	for _, target := range []string{"GET /v1/gc/plan", "POST /v1/gc/sweep"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -213,7 +213,7 @@ func TestNotOffered(t *testing.T) {
 	}
 }
 
-// No web page may have instances deleted: not one of another site, and not one that a browser shows the token of by itself.
+// A web page cannot start a sweep, neither from another site nor with a token that the browser sends automatically.
 func TestWhoMaySweep(t *testing.T) {
 	tests := []struct {
 		name   string

@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// sharedWord are peers that know each other by a word.
+// sharedWord authenticates peers by a shared word.
 type sharedWord string
 
 func (w sharedWord) Credential() string   { return string(w) }

@@ -18,13 +18,13 @@ import (
 	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
-// browser is a Chromium without a screen, driven by the WebDriver protocol. Whatever it cannot do fails the test.
+// browser is a headless Chromium, driven by the WebDriver protocol. Any error fails the test.
 type browser struct {
 	t       *testing.T
 	session string // its URL at the driver
 }
 
-// startBrowser starts one that ends with the test.
+// startBrowser starts a browser that ends with the test.
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
 	chromium := testenv.Installed(t, "chromium", "chromium")
@@ -130,7 +130,7 @@ func (b *browser) typeInto(selector, text string) {
 	b.do("POST", b.find(selector)+"/value", map[string]any{"text": text}, nil)
 }
 
-// text is what a user reads of an element.
+// text returns the visible text of an element.
 func (b *browser) text(selector string) (text string) {
 	b.t.Helper()
 	b.do("GET", b.find(selector)+"/text", nil, &text)

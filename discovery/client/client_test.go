@@ -71,7 +71,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestRequests looks at what is sent.
+// TestRequests checks the requests that the client sends.
 func TestRequests(t *testing.T) {
 	key := [2]string{"default", "berlin"}
 	tests := []struct {
@@ -225,7 +225,7 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// What an operator allowed once is not done twice because an answer was lost.
+// The client does not repeat a sweep or an allowance after a lost answer.
 func TestSweepsAreNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
@@ -261,7 +261,7 @@ func TestEveryRequestHasAnIDOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestSilentServer makes sure that every call ends, and that of a context first.
+// TestSilentServer checks that every call times out, and that an earlier context deadline wins.
 func TestSilentServer(t *testing.T) {
 	silent := transport(func(r *http.Request) (*http.Response, error) {
 		<-r.Context().Done()
@@ -411,7 +411,7 @@ func TestNothingIsAskedAboutNothing(t *testing.T) {
 	}
 }
 
-// A redirect is an error: to follow it would make a GET of a release, whose page says 200, and may take the token elsewhere.
+// A redirect is an error. Following it would turn a release into a successful GET, and could leak the token.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the redirect was followed") }))
 	defer other.Close()

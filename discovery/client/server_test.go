@@ -319,7 +319,7 @@ func (s *sweeper) Allow(provider string, limit int) error {
 	return nil
 }
 
-// TestOperators asks a server what operators ask it.
+// TestOperators makes the operator's calls against a server.
 func TestOperators(t *testing.T) {
 	m := proxy.NewMemory(proxy.MemoryConfig{})
 	if _, err := m.Put(t.Context(), proxy.Key{Namespace: "default", Name: "berlin"}, proxy.Declaration{Spec: proxy.Spec{Provider: "gcp"}}, "test"); err != nil {

@@ -21,7 +21,7 @@ const (
 	noMatch  = `{"error":"no_match","message":"none","considered":1,"atCapacity":1}`
 )
 
-// script is what a server answers, one after the other. A wait that is part of it is taken.
+// script is a server's sequence of answers, with their delays.
 type script []struct {
 	status     int
 	body       string
@@ -36,7 +36,7 @@ type asked struct {
 	RequestID   string
 }
 
-// TestWaiting makes sure how often a server is asked, and when, by a request that waits.
+// TestWaiting checks how often and when a waiting request is sent.
 func TestWaiting(t *testing.T) {
 	waits, now := true, false
 	tests := []struct {
@@ -102,7 +102,7 @@ func (s script) serve(t *testing.T, start time.Time, got *[]asked) transport {
 	}
 }
 
-// TestNotReady makes sure that calls which may be repeated are, when a server says that it will be ready.
+// TestNotReady checks that repeatable calls are retried after a 503 with Retry-After.
 func TestNotReady(t *testing.T) {
 	calls := map[string]struct {
 		call  func(ctx context.Context, c *client.Client) error

@@ -27,7 +27,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// FuzzNames holds the names against those that package encoding/json reads.
+// FuzzNames compares the names with those that package encoding/json reads.
 func FuzzNames(f *testing.F) {
 	f.Add([]byte(`{"a":{"b":[1,"c"]},"\u0061":"\"","d":null}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
