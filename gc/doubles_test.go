@@ -22,7 +22,7 @@ import (
 
 const fleetID = "ours"
 
-// backend is a provider whose every instance is there for a test to arrange. Its other methods are never called.
+// backend is a provider whose instances the test sets. Its other methods are never called.
 type backend struct {
 	provider.Provider
 	// beforeList and beforeDelete run in their calls, outside the lock. Their error is that of the call.
@@ -67,7 +67,7 @@ func (b *backend) add(all ...provider.Instance) {
 	b.instances = append(b.instances, all...)
 }
 
-// left are the incarnations that are there, in order.
+// left returns the remaining incarnations, in order.
 func (b *backend) left() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,7 +128,7 @@ func (r *records) hold(providerName, uid string) {
 	r.held[uid] = gc.Held{Key: "default/" + uid, Provider: providerName, ID: "id-" + uid, Incarnation: "inc-" + uid}
 }
 
-// sweeper makes one over some backends, with what a test changes.
+// sweeper returns a Sweeper over the backends, with the test's changes to its configuration.
 func sweeper(t *testing.T, r *records, backends map[string]*backend, change ...func(*gc.Config)) *gc.Sweeper {
 	t.Helper()
 	c := gc.Config{Fleet: fleetID, Providers: map[string]provider.Provider{}, Live: r.Live}

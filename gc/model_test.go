@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// dice draws what happens in a world from bytes, so that a fuzzer can steer it.
+// dice derives random choices from bytes, so that a fuzzer can steer them.
 type dice struct{ data []byte }
 
 // n draws a number below most.
@@ -31,7 +31,7 @@ func (d *dice) n(most int) int {
 
 func pick[T any](d *dice, all ...T) T { return all[d.n(len(all))] }
 
-// world is a sweeper amid records and instances that need not make sense, and a model of what may be deleted.
+// world is a sweeper over arbitrary records and instances, and a model of what may be deleted.
 type world struct {
 	*testing.T
 	*dice
@@ -65,7 +65,7 @@ func newWorld(t *testing.T, data []byte) *world {
 	return w
 }
 
-// step lets one thing happen.
+// step performs one random action.
 func (w *world) step() {
 	switch w.n(12) {
 	case 0, 1:
@@ -94,7 +94,7 @@ func (w *world) name() string { return pick(w.dice, "a", "b") }
 func (w *world) uid() string  { return pick(w.dice, "u", "v", "w", "") }
 func (w *world) id() string   { return pick(w.dice, "1", "2", "3", "") }
 
-// write writes a record, often one that holds what is there.
+// write writes a record, often one that holds an existing instance.
 func (w *world) write() {
 	h := gc.Held{Key: "k", Provider: w.name(), ID: w.id(), Incarnation: pick(w.dice, "", "no such"), External: w.n(6) == 0, Deleting: w.n(6) == 0}
 	uid := w.uid()
@@ -157,7 +157,7 @@ func (w *world) sweep() {
 	clear(w.allowed)
 }
 
-// after is what a sweep has to leave.
+// after returns the instances that a sweep must keep.
 func (w *world) after(name string, all []provider.Instance) []provider.Instance {
 	if w.broken[name] || w.blind {
 		return all

@@ -87,7 +87,7 @@ func TestInstancesThatAreMadeMeanwhile(t *testing.T) {
 	})
 }
 
-// The records are what they are after the list, also for a provider whose list takes long.
+// The records are read after the list, even if the list is slow.
 func TestARecordThatComesLateCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow, r := &backend{}, &records{}
@@ -141,7 +141,7 @@ func TestTwoInstancesOfOneProxy(t *testing.T) {
 	})
 }
 
-// A deletion that comes late hits nothing that bears the same name by then.
+// A late deletion does not hit a successor with the same name.
 func TestSuccessorsAreNotHit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &backend{}
@@ -221,7 +221,7 @@ func TestDeletionsThatHang(t *testing.T) {
 	})
 }
 
-// A provider whose List heeds no context is given up and not called again before it has returned; the others are swept.
+// A List that ignores its context is abandoned, and not called again until it returns. Other providers are swept.
 func TestAListThatNeverReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung, sound, told, release, calls := &backend{}, &backend{}, &ledger{}, make(chan struct{}), 0
@@ -274,7 +274,7 @@ func TestADeletionThatNeverReturns(t *testing.T) {
 	})
 }
 
-// Errors of providers have no bound of their own.
+// The sweeper clips the errors of providers.
 func TestErrorsAreClipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := strings.Repeat("<p>\xff", 2<<20)
@@ -437,7 +437,7 @@ func TestSweepsTakeTurns(t *testing.T) {
 	})
 }
 
-// Run waits for a full interval, sweeps in each, and whatever goes wrong in one does not keep it from the next.
+// Run sweeps after each interval, even if the previous sweep failed.
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var listed []time.Duration
@@ -482,7 +482,7 @@ func TestRunEnds(t *testing.T) {
 	})
 }
 
-// Run ends a moment after its context also where a provider does not heed it.
+// Run ends soon after its context, even if a provider ignores that.
 func TestRunEndsWithoutItsProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
@@ -498,7 +498,7 @@ func TestRunEndsWithoutItsProvider(t *testing.T) {
 	})
 }
 
-// Two fleets with the same proxies at one backend: neither touches what is the other's.
+// Two fleets with the same proxies at one backend: neither touches the other's instances.
 func TestTwoFleets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cloud providertest.Memory
