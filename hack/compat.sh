@@ -27,7 +27,7 @@ if ! diff "$old/accepted" "$old/changes" >"$old/diff"; then
 	exit 1
 fi
 
-# Tests of the release that use the exported API alone are programs like any other. A file export_test.go shows more to those beside it.
+# Tests that use only the exported API count as programs. Those beside an export_test.go see more than that API.
 programs() {
 	local file
 	find examples -name '*.go' -not -path 'examples/colly/*'
@@ -36,7 +36,7 @@ programs() {
 	done
 }
 
-# The overlay puts the programs of the release in their places, without the tests and examples of today.
+# The overlay replaces the current tests and examples with those of the release.
 echo "Compiling the programs of $release: its examples, and the tests that use the exported API alone."
 declare -A overlay
 for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go'); do

@@ -1,18 +1,18 @@
 #!/bin/bash
-# inside.sh DIR N ARCHIVE…: what node.sh runs as the first process of a node.
+# inside.sh DIR N ARCHIVE…: the first process of a node, started by node.sh.
 set -euo pipefail
 dir=$1 n=$2
 shift 2
 exec {kubelet}<"$dir/kubelet-program" # the mounts below may cover its folder
 name=pfnode$n
 
-# Folders of its own over those of the machine, all in memory but what DIR holds.
+# Mount private folders over those of the machine. All but those in DIR are in memory.
 mount --make-rshared /
 for folder in /run /var/lib/kubelet /var/lib/cni /var/log/containers /opt; do
 	mkdir -p "$folder"
 	mount -t tmpfs -o mode=755 tmpfs "$folder"
 done
-# The kubelet sets these for the whole machine: it may have them, and set them in vain.
+# The kubelet writes these machine-wide settings. Give it copies that have no effect.
 for setting in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
 	file=/run/sysctl/$setting
 	mkdir -p "${file%/*}"

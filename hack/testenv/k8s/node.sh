@@ -2,9 +2,9 @@
 # node.sh DIR N ARCHIVE…: one real Kubernetes node in namespaces of its own, in the foreground: containerd, with the images of the
 # archives, and a kubelet.
 #
-# It is a machine within the machine: its own network, mounts and processes, and kernel settings that only seem to change. The wire
-# to it has 10.198.N.1 at this side and 10.198.N.2 at its own; pods are in 10.199.N.0/24, reach 10.198.N.1 and nothing else. It
-# ends, with all of it, on SIGTERM and when its standard input ends: then it does not outlive its parent. DIR has
+# The node has its own network, mounts and processes, and its writes to kernel settings have no effect. Its link has 10.198.N.1
+# outside and 10.198.N.2 inside. Pods are in 10.199.N.0/24 and reach only 10.198.N.1. The node ends on SIGTERM or when its
+# standard input closes, so it does not outlive its parent. DIR has
 #
 #   node.kubeconfig        of system:node:node1, for an API server that is reached at 10.198.N.1
 #   kubelet.crt, .key      the kubelet's own, for 10.198.N.2
@@ -12,8 +12,8 @@
 #   ca.crt                 whose certificates the kubelet believes
 #   api                    the address of the API server: pods reach it at 10.96.0.1:443 as well
 #
-# and gets node.wired once this side of the wire is up, containerd.log, kubelet.log and pods/, the logs of containers. As root, on
-# Debian, with what hack/install-test-deps.sh installs.
+# and gets node.wired once the outer end of the link is up, containerd.log, kubelet.log and pods/, the logs of containers. As
+# root, on Debian, with what hack/install-test-deps.sh installs.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 dir=$1 n=$2

@@ -1,9 +1,8 @@
 #!/bin/bash
 # host.sh DIR: one real hypervisor in namespaces of its own, in the foreground: libvirtd with QEMU, reached through sshd.
 #
-# It is a machine within the machine: its own network (10.98.N.0/24, guests in 10.99.N.0/24), mounts, users and processes. It ends,
-# with all of it, on SIGTERM and, where its standard input is a pipe, when that ends: then it does not outlive its parent.
-# DIR is a folder of its own and gets
+# The host has its own network (10.98.N.0/24, guests in 10.99.N.0/24), mounts, users and processes. It ends on SIGTERM, or when
+# its standard input is a pipe that closes, so it does not outlive its parent. DIR is its own folder and gets
 #
 #   env                    ADDRESS of sshd, its HOST's address, GATEWAY (this side of the wire), POOL, GUESTS, and LEADER, the
 #                          process whose namespaces they are; written last
@@ -18,7 +17,7 @@ here=$(dirname "$(readlink -f "$0")")
 dir=$(readlink -f "$1")
 PATH=$PATH:/usr/sbin:/sbin
 
-# The number of the host: the first that no living one holds. The lock is held for as long as this process lives.
+# Take the first host number that is not locked. This process holds the lock until it ends.
 number() {
 	mkdir -p /run/lock/proxyfleet-hosts
 	for n in {1..200}; do
@@ -45,7 +44,7 @@ number
 keys
 mkfifo "$dir/wired"
 exec 3<&0
-# The inner processes hold the lock as well, so that it goes with the last of them.
+# The inner processes hold the lock as well, so that it lasts until all have ended.
 unshare --net --mount --pid --fork --kill-child=SIGKILL --mount-proc --propagation private \
 	bash "$here/inside.sh" "$dir" "$n" >"$dir/host.log" 2>&1 3<&- &
 outer=$!

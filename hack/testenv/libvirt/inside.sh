@@ -1,9 +1,9 @@
 #!/bin/bash
-# inside.sh DIR N: what host.sh runs as the first process of a host.
+# inside.sh DIR N: the first process of a host, started by host.sh.
 set -euo pipefail
 dir=$1 n=$2
 
-# Folders of its own over those of the machine. QEMU runs as a user of its own, who must reach the disks.
+# Mount private folders over those of the machine. QEMU runs as its own user, which must reach the disks.
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir -p /run/libvirt /run/sshd /run/lock
 for folder in etc/libvirt var/lib/libvirt var/cache/libvirt var/log/libvirt; do
@@ -18,10 +18,10 @@ done
 mkdir -p /var/lib/libvirt/{images/fleet,qemu,dnsmasq,boot,network} /var/log/libvirt/qemu
 chown libvirt-qemu:kvm /var/lib/libvirt/qemu
 chmod 711 /var/lib/libvirt /var/lib/libvirt/images
-# A disk of its own for the pool, so that one can be filled up.
+# The pool gets its own disk, so that a test can fill it.
 mount -t tmpfs -o mode=711,size=1g tmpfs /var/lib/libvirt/images/fleet
 
-# Users of its own. An account whose password is "!" is refused by sshd, "*" only has none.
+# Private accounts. sshd refuses an account whose password is "!"; "*" only disables the password.
 for file in passwd group shadow; do
 	cp "/etc/$file" "$dir/$file"
 	mount --bind "$dir/$file" "/etc/$file"
@@ -46,7 +46,8 @@ mount --bind "$dir/home" /home
 chmod 000 /run/nokvm
 [[ -e /dev/kvm ]] && mount --bind /run/nokvm /dev/kvm
 
-# As Debian has it: every user reaches libvirtd's socket, and polkit lets in the group libvirt. There is no systemd here to start polkit.
+# As on Debian: every user reaches libvirtd's socket, and polkit lets in the group libvirt. There is no systemd here to start
+# polkit.
 mkdir -p /run/dbus
 dbus-daemon --system --fork --nopidfile
 /usr/lib/polkit-1/polkitd --no-debug </dev/null &
@@ -102,7 +103,7 @@ done
 until [[ -s $dir/sshd.pid ]]; do sleep 0.02; done # it listens from then on
 echo >"$dir/wired"
 
-# The first process buries the others' children.
+# The first process reaps orphaned processes.
 while :; do
 	sleep 1000 &
 	wait $! || true

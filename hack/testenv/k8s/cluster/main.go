@@ -1,4 +1,4 @@
-// Command cluster runs the Kubernetes cluster that tests have, for trying things by hand, until it is interrupted.
+// Command cluster runs the Kubernetes cluster of the tests, for trying things by hand, until it is interrupted.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Command kubeall is etcd, kube-apiserver, kube-controller-manager, kube-scheduler, kubelet and kubectl in one program, which is
-// linked five times faster than six: it acts as the one whose name it is started by.
+// linked five times faster than six: the name of the executable selects the component.
 package main
 
 import (
