@@ -33,6 +33,14 @@ image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 	install -m 644 $(CA_BUNDLE) bin/image/ca-certificates.crt
 	$(BUILDER) build --platform linux/$(ARCH) --tag $(IMAGE) .
 
+.PHONY: release
+release: ## Build archives, packages, image and chart of VERSION for PLATFORMS into bin/release.
+	hack/release/build.sh
+
+.PHONY: publish
+publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY and GitHub.
+	hack/release/publish.sh
+
 .PHONY: quickstart
 quickstart: ## Run a fleet of three local proxies, and a site to crawl, in the foreground.
 	@echo 'Building bin/proxyfleet with only the provider local; "make build" adds the others and Kubernetes.'
@@ -68,8 +76,9 @@ test-slow: export KILLS ?= 500
 test-slow: export CONFORMANCE ?= all
 test-slow: export GUESTS ?= 1
 test-slow: export OUTAGES ?= all
+test-slow: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 test-slow: WALK ?= 20000
-test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all of CONFORMANCE on machines that boot, and the GUESTS that take minutes.
+test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
 	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...
 	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/walk ./lease ./controller # the race detector needs memory for each history
 

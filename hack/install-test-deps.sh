@@ -62,6 +62,12 @@ need containerd containerd
 need runc runc
 need /usr/lib/cni/bridge containernetworking-plugins
 need buildah buildah
+need skopeo skopeo
+need rpmbuild rpm
+need systemd-nspawn systemd-container
+need man man-db
+need openssl openssl
+need git git
 need make make
 need gcc gcc
 need /usr/include/stdlib.h libc6-dev

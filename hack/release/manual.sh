@@ -1,0 +1,32 @@
+#!/bin/bash
+# manual.sh PROGRAM DIR DATE writes a man page for each command of PROGRAM, from its --help.
+set -euo pipefail
+program=$1 dir=$2 date=$3
+
+# page SUMMARY [COMMAND…] writes the pages of a command and of its subcommands.
+page() {
+	local summary=$1 name help subcommand
+	shift
+	name=$(echo proxyfleet "$@" | tr ' ' -)
+	help=$(env -i "$program" "$@" --help) # the environment would change defaults
+	{
+		printf '.TH %s 1 %s proxyfleet\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n.SH DESCRIPTION\n' "${name^^}" "$date" "$name" "$summary"
+		sed -E "s/\\\\/\\\\e/g; s/-/\\\\-/g; s/'/\\\\(aq/g; s/^\\./\\\\\&./" <<<"$help" | awk '
+			/^(Usage|Aliases|Examples|Available Commands|Flags|Global Flags):$/ {
+				sub(/:/, ""); list = /Commands|Flags/; print ".SH " toupper($0); next
+			}
+			/^$/ { print ".PP"; next }
+			/^ / && list {
+				sub(/^ +/, ""); match($0, /^\\-/ ? "  +" : " +")
+				print ".TP\n\\fB" substr($0, 1, RSTART - 1) "\\fR\n\\&" substr($0, RSTART + RLENGTH); next
+			}
+			/^[ \t]/ { print ".EX\n" $0 "\n.EE"; next }
+			{ print }'
+	} >"$dir/$name.1"
+	sed -n '/^Available Commands:/,/^$/s/^  //p' <<<"$help" | while read -r subcommand summary; do
+		[[ $subcommand == help ]] || page "$summary" "$@" "$subcommand"
+	done
+}
+
+mkdir -p "$dir"
+page 'Keep a fleet of forward proxies, and lease them to crawlers'

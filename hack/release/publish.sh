@@ -1,0 +1,32 @@
+#!/bin/bash
+# Checks the release in DIST, and prints the commands that publish it. With PUSH=yes it runs them.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+source hack/release/settings.sh
+: "${PUSH:=no}"
+
+push() {
+	echo "$*"
+	[[ $PUSH != yes ]] || "$@"
+}
+
+need skopeo helm
+[[ -e $DIST/$image ]] || fail "$DIST has no release $VERSION: run make release"
+(cd "$DIST" && sha256sum --check --quiet SHA256SUMS)
+built=$(skopeo inspect --format '{{index .Labels "org.opencontainers.image.revision"}}' "oci-archive:$DIST/$image")
+[[ $built == "$commit" ]] || fail "the release is of commit $built, not $commit: run make release"
+[[ $(helm show values "$DIST/$chart") == *"repository: $REGISTRY/proxyfleet"* ]] || fail "the chart is not for $REGISTRY: run make release with this REGISTRY"
+if [[ $PUSH == yes ]]; then
+	need gh
+	[[ $(git rev-parse --quiet --verify "v$VERSION^{commit}") == "$commit" ]] || fail "publish from an unchanged checkout of the tag v$VERSION"
+fi
+
+mapfile -t files < <(awk '{ print $2 }' "$DIST/SHA256SUMS")
+flags=(--verify-tag --generate-notes)
+[[ $VERSION != *-* ]] || flags+=(--prerelease)
+
+# The chart names the image, and the announcement comes last.
+push skopeo copy --all --preserve-digests "oci-archive:$DIST/$image" "docker://$REGISTRY/proxyfleet:$VERSION"
+push helm push "$DIST/$chart" "oci://$REGISTRY/charts"
+push gh release create "v$VERSION" "${flags[@]}" "${files[@]/#/$DIST/}" "$DIST/SHA256SUMS"
+[[ $PUSH == yes ]] || echo 'Nothing was published: add PUSH=yes to run these commands.' >&2
