@@ -1,0 +1,115 @@
+package guides
+
+import (
+	"cmp"
+	"debug/buildinfo"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testenv"
+)
+
+const (
+	version = "1.2.3-rc.1"
+	host    = "linux/" + runtime.GOARCH
+)
+
+// release is a folder that "make release" has filled.
+type release struct{ dir, platforms string }
+
+func (r release) make(target string) []string {
+	return []string{"make", target, "VERSION=" + version, "REGISTRY=registry.invalid/team", "PUSH=no", "DIST=" + r.dir, "PLATFORMS=" + r.platforms}
+}
+
+func (r release) file(suffix string) string {
+	return filepath.Join(r.dir, "proxyfleet_"+version+"_"+suffix)
+}
+
+func TestRelease(t *testing.T) {
+	t.Parallel()
+	needSandbox(t)
+	for program, debian := range map[string]string{
+		"dpkg-deb": "dpkg", "rpmbuild": "rpm", "buildah": "buildah", "skopeo": "skopeo", "man": "man-db",
+		"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container",
+	} {
+		testenv.Installed(t, program, debian)
+	}
+	r := release{t.TempDir(), cmp.Or(os.Getenv("PLATFORMS"), host)}
+	t.Log(run(t, module, "env", r.make("release")...))
+
+	t.Run("reproducible", func(t *testing.T) {
+		again := release{t.TempDir(), r.platforms}
+		run(t, module, "sh", append([]string{"-c", `umask 077; TZ=Asia/Tokyo "$@"`, "sh"}, again.make("release")...)...)
+		run(t, ".", "diff", "-r", r.dir, again.dir)
+	})
+	for platform := range strings.FieldsSeq(r.platforms) {
+		t.Run(platform, func(t *testing.T) { r.inspect(t, platform) })
+	}
+	t.Run("deb", func(t *testing.T) {
+		r.boot(t, script(t, module+"/docs/one-machine.md", "testdata/service.md", "testdata/upgrade.md"))
+	})
+	t.Run("rpm", func(t *testing.T) { r.boot(t, script(t, "testdata/service.md"), r.file(runtime.GOARCH+".rpm")) })
+	t.Run("publish", r.publish) // last, because it damages a file
+}
+
+func (r release) inspect(t *testing.T, platform string) {
+	system, arch, _ := strings.Cut(platform, "/")
+	dir := t.TempDir()
+	run(t, dir, "tar", "--strip-components=1", "-xf", r.file(system+"_"+arch+".tar.gz"))
+	run(t, dir, "ls", "LICENSE", "fleet.yaml", "completions/proxyfleet.zsh", "completions/proxyfleet.fish", "man/proxyfleet.1")
+	info, err := buildinfo.ReadFile(filepath.Join(dir, "proxyfleet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	contains(t, info.String(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
+	if system == "linux" {
+		contains(t, run(t, dir, "dpkg-deb", "--field", r.file(arch+".deb")), "Architecture: "+arch, "Version: 1.2.3~rc.1")
+		contains(t, run(t, dir, "rpm", "--dbpath", dir, "-qp", r.file(arch+".rpm")), "1.2.3~rc.1", map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch])
+		contains(t, run(t, dir, "skopeo", "--override-arch", arch, "inspect", "--config", "oci-archive:"+r.file("image.tar")), arch, "/proxyfleet")
+	}
+	if platform != host {
+		return
+	}
+	stamp := run(t, module, "env", "TZ=UTC", "git", "log", "-1", "--format=%H %cd", "--date=format-local:%FT%TZ")
+	for _, arg := range []string{"version", "--version"} {
+		contains(t, run(t, dir, "./proxyfleet", arg), append(strings.Fields(stamp), version)...)
+	}
+	contains(t, run(t, dir, "./proxyfleet", "__complete", "run", "--lease-policy", ""), "spread")
+	contains(t, run(t, dir, "bash", "-c", ". completions/proxyfleet.bash && complete -p"), "proxyfleet")
+	contains(t, run(t, dir, "man", "--local-file", "man/proxyfleet-get-proxies.1"), "--phase PHASES", "EXAMPLES")
+}
+
+// boot runs a script on a fresh Debian. The arguments are the last ones of machine.sh.
+func (r release) boot(t *testing.T, args ...string) {
+	t.Helper()
+	lines := strings.Split(run(t, module, "hack/testenv/debian.sh"), "\n")
+	sandbox(t, module, append([]string{"internal/guides/testdata/machine.sh", lines[len(lines)-1], r.dir}, args...)...)
+}
+
+func (r release) publish(t *testing.T) {
+	const image = "registry.invalid/team/proxyfleet:" + version
+	helm := testenv.Program(t, "helm")
+	contains(t, run(t, r.dir, helm, "template", "proxyfleet-"+version+".tgz"), image, "CustomResourceDefinition")
+
+	command := append([]string{"PATH=" + os.Getenv("PATH") + ":" + filepath.Dir(helm)}, r.make("publish")...)
+	deb := r.file(runtime.GOARCH + ".deb")
+	contains(t, run(t, module, "env", command...), "docker://"+image, "oci://registry.invalid/team/charts", deb, "--prerelease")
+	if err := os.Truncate(deb, 1000); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := try(t, module, "env", command...); err == nil {
+		t.Errorf("a damaged package would be published:\n%s", out)
+	}
+}
+
+func contains(t *testing.T, text string, wants ...string) {
+	t.Helper()
+	for _, want := range wants {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing from:\n%s", want, text)
+		}
+	}
+}
