@@ -25,7 +25,7 @@ func (s *Store) Repair(ctx context.Context) {
 }
 
 func (s *Store) repair(ctx context.Context, o *object) {
-	if s.foreign(o) || o.problem() != nil || o.status.Format != proxy.StatusFormat {
+	if s.hidden(o) || o.problem() != nil || o.status.Format != proxy.StatusFormat {
 		return
 	}
 	if !withSummary(o.status, o.status).Equal(o.status) {

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"time"
 	"unicode/utf8"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
@@ -30,9 +28,9 @@ type events struct {
 func newEvents() *events { return &events{} }
 
 // run sends queued Events until ctx ends.
-func (e *events) run(ctx context.Context, core rest.Interface, timeout time.Duration) {
+func (e *events) run(ctx context.Context, sink record.EventSink) {
 	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
-	broadcaster.StartRecordingToSink(eventSink{ctx, core, timeout, map[string]time.Time{}})
+	broadcaster.StartRecordingToSink(sink)
 	e.setRecorder(broadcaster.NewRecorder(runtime.NewScheme(), corev1.EventSource{Component: component}))
 	<-ctx.Done()
 	e.setRecorder(nil)

@@ -18,24 +18,23 @@ const terminatingFor = 10 * time.Second
 // The broadcaster calls it from one goroutine.
 type eventSink struct {
 	ctx         context.Context //nolint:containedctx // the interface passes none
-	core        rest.Interface
-	timeout     time.Duration
+	store       *Store
 	terminating map[string]time.Time // when each namespace last refused an Event
 }
 
 // Create sends a new Event.
 func (s eventSink) Create(e *corev1.Event) (*corev1.Event, error) {
-	return s.send(e, s.core.Post().Body(e))
+	return s.send(e, s.store.core.Post().Body(e))
 }
 
 // Update replaces an Event.
 func (s eventSink) Update(e *corev1.Event) (*corev1.Event, error) {
-	return s.send(e, s.core.Put().Name(e.Name).Body(e))
+	return s.send(e, s.store.core.Put().Name(e.Name).Body(e))
 }
 
 // Patch counts an Event once more.
 func (s eventSink) Patch(e *corev1.Event, data []byte) (*corev1.Event, error) {
-	return s.send(e, s.core.Patch(types.StrategicMergePatchType).Name(e.Name).Body(data))
+	return s.send(e, s.store.core.Patch(types.StrategicMergePatchType).Name(e.Name).Body(data))
 }
 
 func (s eventSink) send(e *corev1.Event, r *rest.Request) (*corev1.Event, error) {
@@ -43,12 +42,13 @@ func (s eventSink) send(e *corev1.Event, r *rest.Request) (*corev1.Event, error)
 	if _, ok := s.terminating[e.Namespace]; ok {
 		return e, nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(s.ctx, s.store.cfg.Timeout)
 	defer cancel()
-	stored := &corev1.Event{}
+	stored, version := &corev1.Event{}, s.store.cacheVersion()
 	err := r.Namespace(e.Namespace).Resource("events").Do(ctx).Into(stored)
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		s.terminating[e.Namespace] = time.Now()
+		s.store.markTerminating(e.Namespace, version)
 		return e, nil
 	}
 	return stored, err

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -35,10 +36,11 @@ type Store struct {
 	derived *failureLog   // of writes of labels and of the summary
 	ended   chan struct{} // closed when Run returned
 
-	mu       sync.Mutex
-	started  bool
-	shared   bool // the warning about another fleet was logged
-	watchers map[*watcher]bool
+	mu          sync.Mutex
+	started     bool
+	shared      bool // the warning about another fleet was logged
+	watchers    map[*watcher]bool
+	terminating map[proxy.Key]types.UID // objects whose namespace is being deleted
 }
 
 var _ proxy.Store = (*Store)(nil)
@@ -48,7 +50,7 @@ func New(cfg Config) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg.withDefaults(), ended: make(chan struct{}), watchers: map[*watcher]bool{}}
+	s := &Store{cfg: cfg.withDefaults(), ended: make(chan struct{}), watchers: map[*watcher]bool{}, terminating: map[proxy.Key]types.UID{}}
 	if err := s.connect(); err != nil {
 		return nil, fmt.Errorf("controller: REST: %w", err)
 	}
@@ -124,7 +126,7 @@ func (s *Store) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.New(nil)) // silence client-go: the sources log what matters
 	var group sync.WaitGroup
 	defer group.Wait()
-	group.Go(func() { s.events.run(ctx, s.core, s.cfg.Timeout) })
+	group.Go(func() { s.events.run(ctx, eventSink{ctx, s, map[string]time.Time{}}) })
 	for _, source := range s.sources() {
 		group.Go(func() { source.informer.RunWithContext(ctx) })
 	}
@@ -173,7 +175,7 @@ func (s *Store) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 		return nil, err
 	}
 	o := s.recent.get(k)
-	if o == nil || s.foreign(o) {
+	if o == nil || s.hidden(o) {
 		return nil, fmt.Errorf("%v: %w", k, proxy.ErrNotFound)
 	}
 	if err := o.problem(); err != nil {
@@ -196,7 +198,7 @@ func (s *Store) List(context.Context) ([]*proxy.Proxy, error) {
 	objects := s.recent.list()
 	all := make([]*proxy.Proxy, 0, len(objects))
 	for _, o := range objects {
-		if !s.foreign(o) && o.problem() == nil {
+		if !s.hidden(o) && o.problem() == nil {
 			all = append(all, o.record(s.cfg.Fleet))
 		}
 	}

@@ -37,7 +37,11 @@ func (s *Store) proxyChanged(key string, now any) {
 		}
 	}
 	namespace, name, _ := strings.Cut(key, "/")
-	s.touch(proxy.Key{Namespace: namespace, Name: name})
+	k := proxy.Key{Namespace: namespace, Name: name}
+	if now == nil {
+		s.unmark(k)
+	}
+	s.touch(k)
 }
 
 // warnOtherFleet warns, once, that another fleet owns proxies here.
