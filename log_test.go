@@ -32,7 +32,7 @@ func (p *logBuffer) String() string {
 	return p.text.String()
 }
 
-// said returns level and message of each line, but for debugging, that the log has got since it was asked last.
+// said returns level and message of the lines above debug since the last call.
 func (p *logBuffer) said() (lines []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,7 +46,7 @@ func (p *logBuffer) said() (lines []string) {
 	return lines
 }
 
-// TestLog: what an operator would act on is one line each, and a fleet whose state stays says nothing.
+// TestLog: each event that an operator would act on is one line, and an idle fleet logs nothing.
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, func(c *Config) { c.MaxInstances = map[string]int{"memory": 1} }).run()

@@ -119,7 +119,7 @@ func TestQueueOnePassPerKey(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		time.Sleep(20 * time.Second)
-		// What came during a pass is one more pass after it.
+		// Changes during a pass cause one more pass.
 		if diff := cmp.Diff([]time.Duration{0, 10 * time.Second}, calls.take()); diff != "" || calls.most != 1 {
 			t.Errorf("%d passes at once, which began at (-want +got):\n%s", calls.most, diff)
 		}
@@ -184,7 +184,7 @@ func TestQueueBackoff(t *testing.T) {
 		if diff := cmp.Diff(want, waits[:len(want)]); diff != "" || slices.Max(waits) != 5*time.Minute {
 			t.Errorf("waits between passes that fail (-want +got):\n%s", diff)
 		}
-		// The same failure again is no news; another one is, and the end of them.
+		// A repeated failure is not logged. A different one is, and so is the recovery.
 		calls.returns(failure("look", provider.ErrTransient))
 		time.Sleep(time.Hour)
 
@@ -227,7 +227,7 @@ func TestQueueConflicts(t *testing.T) {
 	})
 }
 
-// TestQueueCanceled: a provider that gives a call up by itself does not end the care for a proxy.
+// TestQueueCanceled: a proxy is requeued if its provider cancels a call by itself.
 func TestQueueCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &traffic{}
@@ -240,7 +240,7 @@ func TestQueueCanceled(t *testing.T) {
 	})
 }
 
-// TestQueueEnds: run returns when its passes have, their calls are given up, and what waits is not begun.
+// TestQueueEnds: run cancels the current passes, waits for them, and starts no queued ones.
 func TestQueueEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &traffic{hanging: func(ctx context.Context) {
@@ -266,7 +266,7 @@ func TestQueueEnds(t *testing.T) {
 	})
 }
 
-// TestQueuePasses: the last pass over each record is known, with what came of it and when the next is due.
+// TestQueuePasses: the last pass over each record is known, with its result and when the next is due.
 func TestQueuePasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &traffic{hanging: hang(2 * time.Second)}
@@ -322,7 +322,7 @@ func TestQueuePassesConflict(t *testing.T) {
 	})
 }
 
-// TestQueuePassesForgotten: what is known of a record goes with it, however a pass meets its removal.
+// TestQueuePassesForgotten: the queue drops its data about a removed record, whenever a pass notices the removal.
 func TestQueuePassesForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
@@ -365,7 +365,7 @@ func TestQueued(t *testing.T) {
 	})
 }
 
-// TestFleetQueued: the queue may be looked at at any time.
+// TestFleetQueued: the queue may be inspected at any time.
 func TestFleetQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil)

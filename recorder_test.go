@@ -29,7 +29,7 @@ func (r *testRecorder) BecameReady(provider string, took time.Duration) {
 	r.ready = append(r.ready, fmt.Sprintf("%q %v", provider, took))
 }
 
-// TestBecameReady: a proxy is Ready for the first time once in its life.
+// TestBecameReady: BecameReady is called once per record.
 func TestBecameReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		heard := &testRecorder{}
