@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// repeating says a beginning once and then a text for ever, and counts what was read of it.
+// repeating yields a prefix and then repeats a text forever. It counts the bytes read.
 type repeating struct {
 	beginning, again string
 	read             int

@@ -34,7 +34,7 @@ func benchmarkEngine(b *testing.B, interval time.Duration) *Engine {
 	return e
 }
 
-// BenchmarkIdleTick is what the engine does each second when nothing is due.
+// BenchmarkIdleTick measures the engine's tick when nothing is due.
 func BenchmarkIdleTick(b *testing.B) {
 	start := time.Now()
 	e := benchmarkEngine(b, 24*time.Hour)
@@ -45,7 +45,7 @@ func BenchmarkIdleTick(b *testing.B) {
 	}
 }
 
-// BenchmarkEngineProbe is what a probe costs beyond the prober, in a fleet where everything is due.
+// BenchmarkEngineProbe measures the cost of a probe beyond the prober, in a fleet where everything is due.
 func BenchmarkEngineProbe(b *testing.B) {
 	e := benchmarkEngine(b, time.Nanosecond)
 	for b.Loop() {
@@ -54,7 +54,7 @@ func BenchmarkEngineProbe(b *testing.B) {
 	}
 }
 
-// BenchmarkBytesPerTarget is what the engine keeps of a target after five probes, the target's own strings included.
+// BenchmarkBytesPerTarget measures the memory of a target after five probes, the target's own strings included.
 func BenchmarkBytesPerTarget(b *testing.B) {
 	var before, after runtime.MemStats
 	var bytes uint64

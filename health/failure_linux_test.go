@@ -12,8 +12,8 @@ import (
 	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
-// TestProxyOutOfReach makes sure that a proxy to which this host has no address to connect from, as to an IPv6 one where
-// there is no IPv6, is judged like any other that cannot be reached: nothing that is freed here would ever let a probe pass.
+// TestProxyOutOfReach checks that a missing source address, as for an IPv6 proxy on a host without IPv6, counts against the
+// proxy. It is no temporary shortage of this host.
 func TestProxyOutOfReach(t *testing.T) {
 	if os.Geteuid() != 0 {
 		testenv.Unavailable(t, errors.New("a network without addresses takes root"))

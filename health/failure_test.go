@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestWhoIsBlamedForADial gives the errors of dialling as package net wraps them.
+// TestWhoIsBlamedForADial classifies dial errors as package net wraps them.
 func TestWhoIsBlamedForADial(t *testing.T) {
 	for errno, want := range map[syscall.Errno]Party{
 		syscall.EMFILE:        PartyLocal,

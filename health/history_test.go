@@ -22,7 +22,7 @@ func recent(e *health.Engine) (results []string) {
 // bubble is when a bubble begins.
 var bubble = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// TestRecent: the last five results are remembered, the newest first, until the proxy is another one.
+// TestRecent: the last five results are remembered, the newest first, until the incarnation changes.
 func TestRecent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)

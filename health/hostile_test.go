@@ -15,10 +15,10 @@ import (
 // A misdeed is what a hostile peer does once the prober has sent something. It lasts until the prober hangs up.
 type misdeed func(context.Context, net.Conn)
 
-// silence says nothing.
+// silence sends nothing.
 func silence(_ context.Context, c net.Conn) { _, _ = io.Copy(io.Discard, c) }
 
-// drip says a text a byte at a time, a text so long that no probe waits for its end.
+// drip sends a text one byte at a time, for longer than any probe waits.
 func drip(text string) misdeed {
 	return func(ctx context.Context, c net.Conn) {
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -36,7 +36,7 @@ func drip(text string) misdeed {
 	}
 }
 
-// endless says a beginning and then a text again and again.
+// endless sends a prefix and then repeats a text.
 func endless(beginning, again string) misdeed {
 	return func(_ context.Context, c net.Conn) {
 		text := strings.Repeat(again, 100)
@@ -69,9 +69,8 @@ func insideTLS(t *testing.T, m misdeed) misdeed {
 	return func(ctx context.Context, c net.Conn) { m(ctx, tls.Server(c, cfg)) }
 }
 
-// TestHostilePeers says what a probe makes of peers that want to keep it busy: it ends by its deadline, or earlier where
-// what it reads is bounded, and its message names the phase in which it was kept. That it reads no more than its bound is
-// the test of readAnswer.
+// TestHostilePeers checks that a probe of a stalling peer ends by its deadline or its read limit, and names the phase. The test
+// of readAnswer checks the limit itself.
 func TestHostilePeers(t *testing.T) {
 	const (
 		established = "HTTP/1.1 200 OK\r\n\r\n"
@@ -146,7 +145,7 @@ func TestHostilePeers(t *testing.T) {
 			if r.Party != c.party || !strings.Contains(r.Message, c.message) {
 				t.Errorf("got %+v, want party %q and a message with %q", r, c.party, c.message)
 			}
-			// Scheduling on a busy machine is all that may come on top of the deadline.
+			// Allow for scheduling delays on a busy machine.
 			if r.Latency > one.Timeout+patience/4 {
 				t.Errorf("the probe took %v, its timeout was %v", r.Latency, one.Timeout)
 			}

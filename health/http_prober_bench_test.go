@@ -87,7 +87,7 @@ func BenchmarkProbe(b *testing.B) {
 	}
 }
 
-// bareRequest is what a probe would be without this package.
+// bareRequest makes the request of a probe with net/http.
 func bareRequest(t health.Target, proxy string) error {
 	transport := &http.Transport{
 		Proxy:             http.ProxyURL(&url.URL{Scheme: "http", Host: proxy}),

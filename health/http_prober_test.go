@@ -65,7 +65,7 @@ func TestProbeThroughEveryProxy(t *testing.T) {
 	}
 }
 
-// TestRequestsThatTargetsSee says what a target learns of a probe, and that nothing of the proxy's business leaks to it.
+// TestRequestsThatTargetsSee checks the request that a target receives, and that nothing meant for the proxy is in it.
 func TestRequestsThatTargetsSee(t *testing.T) {
 	for _, c := range []struct {
 		scheme string
@@ -134,7 +134,7 @@ func TestTLS(t *testing.T) {
 	secure := newOrigin(t, true)
 	open := forwardProxy(t, false, "", "")
 	overTLS := forwardProxy(t, true, "", "")
-	// It wants a certificate, be it as a proxy or as a target.
+	// The server requires a client certificate, as a proxy and as a target.
 	cfg := &tls.Config{
 		Certificates: []tls.Certificate{testCertificate(t)}, MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert,
 	}
@@ -180,7 +180,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestRefusals answers for a proxy that understood and declined.
+// TestRefusals checks the results for a proxy that declines a request.
 func TestRefusals(t *testing.T) {
 	plain, secure := newOrigin(t, false), newOrigin(t, true)
 	// speak reads a request's start and answers it.
@@ -262,7 +262,7 @@ func speakThenClose(t *testing.T, answer string) string {
 	})
 }
 
-// TestNoSecretInMessages has every phase fail beside peers that send back what they got.
+// TestNoSecretInMessages fails every phase with peers that echo their input.
 func TestNoSecretInMessages(t *testing.T) {
 	const password = "hunter2hunter2"
 	echo := serve(t, func(_ context.Context, c net.Conn) {

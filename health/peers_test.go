@@ -25,7 +25,7 @@ import (
 
 // Peers of the prober that keep to their protocols, on loopback.
 
-// patience bounds what a test waits for that ought to come at once.
+// patience bounds waits that should end at once.
 const patience = 20 * time.Second
 
 // origin is a web server that proxies reach: /ok answers 204, /teapot 418. It notes the requests it gets.
@@ -55,7 +55,7 @@ func newOrigin(t testing.TB, secure bool) *origin {
 	return o
 }
 
-// startServer serves until the test ends. What it would log of handshakes that fail is what the tests are about.
+// startServer serves until the test ends. It does not log failed handshakes, which the tests provoke.
 func startServer(t testing.TB, secure bool, h http.Handler) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(h)
@@ -169,7 +169,7 @@ func serve(t *testing.T, handle func(context.Context, net.Conn)) string {
 	return l.Addr().String()
 }
 
-// terminator takes TLS off what it forwards to another address.
+// terminator terminates TLS and forwards to another address.
 func terminator(t *testing.T, to string) string {
 	t.Helper()
 	cfg := &tls.Config{Certificates: []tls.Certificate{testCertificate(t)}, MinVersion: tls.VersionTLS12}

@@ -100,7 +100,7 @@ func reach(t *testing.T, address string) {
 	}
 }
 
-// listen passes on what a server said up to the line that says it is ready, or up to its end, and drains the rest.
+// listen passes on a server's output up to its ready line or its end, and drains the rest.
 func listen(output io.Reader, ready string, said chan<- string) {
 	defer close(said)
 	var text bytes.Buffer
