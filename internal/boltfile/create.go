@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// create makes a new file. It gets its name when it is whole, and never in the place of one that another process made
+// create makes a new file. The file gets its name only when it is complete, and never replaces one that another process made
 // meanwhile. A crash leaves at most an unused temporary file.
 func create(c Config) error {
 	folder, name := filepath.Split(c.Path)

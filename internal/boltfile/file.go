@@ -17,16 +17,16 @@ import (
 
 // Config describes a file. All fields are required but Migrate.
 type Config struct {
-	// Path is where the file is. One that does not exist is made, readable by its owner alone; its folder must exist.
+	// Path is the path of the file. A missing file is created, readable only by its owner; its directory must exist.
 	Path string
 	// Kind names the content, such as "state", in errors and in the stored format line.
 	Kind string
 	// Format is the newest format that this release knows.
 	Format int
-	// Migrate changes what a file of one format holds to what the next format holds. It is called for each format from that of the file up
-	// to the one before Format, in one transaction. Required where Format is above 1.
+	// Migrate converts the content from one format to the next. It is called for each format from that of the file up to the one
+	// before Format, in one transaction. Required where Format is above 1.
 	Migrate func(tx *bbolt.Tx, from int) error
-	// Fill puts into a new file what it needs beside its format.
+	// Fill writes the initial content of a new file.
 	Fill func(*bbolt.Tx) error
 	// Options are those of bbolt, of which Timeout bounds the wait for another process that holds the file. The list of free
 	// pages must be in the file: without it bbolt looks for them in a goroutine that [Guard] does not guard, even when a
@@ -40,7 +40,7 @@ const (
 	KeyFormat = "format"
 )
 
-// Open opens the file, or makes it. The file is held until it is closed; no other process can open it meanwhile.
+// Open opens or creates the file, and locks it against other processes until it is closed.
 func Open(c Config) (*bbolt.DB, error) {
 	if _, err := os.Stat(c.Path); errors.Is(err, fs.ErrNotExist) {
 		if err := create(c); err != nil {
@@ -71,9 +71,8 @@ func open(c Config) (db *bbolt.DB, err error) {
 	return db, nil
 }
 
-// verify returns an error for a damaged file. bbolt maps a file into memory and follows the numbers in it wherever they lead:
-// one that is cut short ends the process, and one that is damaged may read as one with less in it. So every page is read
-// first with bounds checks.
+// verify reads every page with bounds checks, and returns an error for a damaged file. bbolt trusts the offsets in its memory
+// map, so a truncated file would crash the process, and a damaged one could silently lose records.
 func verify(c Config) error {
 	info, err := os.Stat(c.Path)
 	switch {
@@ -108,7 +107,7 @@ func verify(c Config) error {
 	return check.check(info.Size())
 }
 
-// The line that says of what format a file is.
+// The line that names the format of a file.
 func (c Config) formatPrefix() string { return "proxyfleet " + c.Kind + " " }
 
 func (c Config) writeFormat(tx *bbolt.Tx) error {
@@ -138,15 +137,14 @@ func (c Config) readFormat(tx *bbolt.Tx) (int, error) {
 	return n, nil
 }
 
-// FaultError says that bbolt could not go on. Its locks are in an unknown state then: the database must not be used any more,
-// not even to close it.
+// FaultError reports a panic or a memory fault in bbolt. Its locks are in an unknown state then: the database must not be used
+// any more, not even to close it.
 type FaultError struct{ cause any }
 
-// Error says what bbolt met.
+// Error describes the fault.
 func (e *FaultError) Error() string { return fmt.Sprintf("the file is damaged: %v", e.cause) }
 
-// Guard makes a [FaultError] of a panic, and of a fault in the memory that a file is mapped to, as when it was cut short under
-// a running process.
+// Guard converts a panic or a fault in mapped memory to a [FaultError]. Truncating an open file causes such a fault.
 func Guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

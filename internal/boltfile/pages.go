@@ -36,7 +36,7 @@ func u16(b []byte) uint16 { return binary.NativeEndian.Uint16(b) }
 func u32(b []byte) uint32 { return binary.NativeEndian.Uint32(b) }
 func u64(b []byte) uint64 { return binary.NativeEndian.Uint64(b) }
 
-// meta is what a meta page says.
+// meta is the content of a meta page.
 type meta struct {
 	root, freelist, pages, tx uint64
 }
@@ -51,7 +51,7 @@ type checker struct {
 
 func damaged(page uint64, what string) error { return fmt.Errorf("is damaged: page %d %s", page, what) }
 
-// check reads all that the newest meta leads to: each page must be used once or free.
+// check reads every page that the newest meta refers to: each page must be used once or free.
 func (c *checker) check(size int64) error {
 	m, err := c.newest()
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *checker) check(size int64) error {
 	return nil
 }
 
-// newest returns the meta that bbolt goes by.
+// newest returns the meta that bbolt uses.
 func (c *checker) newest() (best meta, err error) {
 	found := false
 	for id := range int64(firstNode) {
@@ -104,7 +104,7 @@ func (c *checker) meta(id int64) (m meta, ok bool, err error) {
 	return meta{root: u64(b[16:]), freelist: u64(b[32:]), pages: u64(b[40:]), tx: u64(b[48:])}, ok, nil
 }
 
-// page is the bytes of a page with those that it flows over into.
+// page is the bytes of a page with its overflow pages.
 type page struct {
 	id    uint64
 	flags uint16

@@ -23,7 +23,7 @@ func config(path string) Config {
 	}}
 }
 
-// filled makes a file in which there is something of every kind.
+// filled creates a file with every kind of page.
 func filled(t *testing.T) (path string, content []byte) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "file.db")
@@ -73,7 +73,7 @@ func wantError(t *testing.T, err error, says ...string) {
 	}
 }
 
-// layout says where in a file the pages of each kind are that are in use.
+// layout holds the position of the used pages of each kind.
 type layout struct {
 	size               int64 // of what is in use
 	root, branch, free int   // the page of the buckets, the root of the things, and the list of free pages
@@ -110,7 +110,7 @@ func layoutOf(t *testing.T, path string) (l layout) {
 	}
 }
 
-// Each thing that bbolt would believe is looked at.
+// Every value that bbolt would trust is verified.
 func TestDamageByKind(t *testing.T) {
 	made, content := filled(t)
 	const (
@@ -167,7 +167,7 @@ func TestDamageByKind(t *testing.T) {
 	}
 }
 
-// A file without a list of free pages is one of another program: bbolt would look for them where nothing is checked.
+// A file without a freelist is refused, because bbolt would rebuild the list without checks.
 func TestNoFreelist(t *testing.T) {
 	path, _ := filled(t)
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true})

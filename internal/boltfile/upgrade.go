@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// upgrade brings a file of an earlier format to the one of the configuration. Before that it copies the file to [Config.earlier], from which an
-// earlier release can go on. A crash leaves the file in either format, and whole.
+// upgrade migrates a file to the configured format. It first copies the file to [Config.earlier], for a downgrade. A crash leaves
+// a complete file in either format.
 func (c Config) upgrade(db *bbolt.DB) error {
 	var format int
 	err := db.View(func(tx *bbolt.Tx) (err error) {
@@ -36,7 +36,7 @@ func (c Config) upgrade(db *bbolt.DB) error {
 // earlier is the path of the copy of a file as it was in an earlier format.
 func (c Config) earlier(format int) string { return fmt.Sprintf("%s.format%d", c.Path, format) }
 
-// copyTo writes the file of a transaction to a path, in the place of what is there. The copy gets its name when it is whole and on the disk.
+// copyTo writes the file of a transaction to a path. It replaces an existing file only when the copy is complete and synced.
 func copyTo(tx *bbolt.Tx, path string) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-*") // readable by its owner alone
 	if err != nil {

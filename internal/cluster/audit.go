@@ -10,22 +10,22 @@ import (
 	"time"
 )
 
-// auditPolicy has every request in the log once it is answered, and a watch once it has begun as well.
+// auditPolicy logs every request when it is answered, and a watch also when it starts.
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules: [{level: Metadata}]
 `
 
-// AuditEvent is one request that the API server has answered, or has begun to where it is a watch.
+// AuditEvent is an answered request, or a started watch.
 type AuditEvent struct {
 	// User is who asked: "admin", "system:serviceaccount:NAMESPACE:NAME". Agent is their User-Agent.
 	User, Agent string
-	// Verb is as RBAC has it: get, list, watch, create, update, patch, delete, deletecollection.
+	// Verb is the RBAC verb: get, list, watch, create, update, patch, delete, deletecollection.
 	Verb string
-	// Group, Resource, Subresource, Namespace and Name say what was asked for. All are empty for other paths than of objects.
+	// Group, Resource, Subresource, Namespace and Name identify the object. They are empty for other paths.
 	Group, Resource, Subresource, Namespace, Name string
-	// URI is what was asked for in full.
+	// URI is the full request URI.
 	URI string
 	// Code is the status of the answer.
 	Code int
@@ -33,8 +33,8 @@ type AuditEvent struct {
 	Time time.Time
 }
 
-// Audit returns every request to the API server since the cluster was started, in the order of their answers. Those of the parts of
-// the cluster are among them. A long answer may be seen a moment before it stands here.
+// Audit returns every request to the API server since the cluster was started, in the order of their answers. That includes those
+// of the cluster's components. A client may get a long answer shortly before it appears here.
 func (c *Cluster) Audit() ([]AuditEvent, error) {
 	file, err := os.Open(c.path("audit.log"))
 	if err != nil {

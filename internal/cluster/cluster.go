@@ -17,17 +17,17 @@ import (
 	"github.com/proxyfleet/fleet/internal/programs"
 )
 
-// Config says which cluster is wanted.
+// Config configures a [Cluster].
 type Config struct {
-	// Controllers has the controller manager and the scheduler run: what collects garbage, empties a namespace that is deleted, and
-	// makes each namespace's ServiceAccount "default". A node needs them. Without them objects lie as they were written, and a pod
-	// needs no ServiceAccount. Defaults to none.
+	// Controllers starts the controller manager and the scheduler, which a node needs. They collect garbage, empty deleted
+	// namespaces and create the ServiceAccount "default". Without them objects stay as written, and a pod needs no
+	// ServiceAccount. Defaults to false.
 	Controllers bool
 	// Flags are additional flags of the API server.
 	Flags []string
 }
 
-// programs returns the names of those that a cluster runs.
+// programs returns the names of the programs that a cluster runs.
 func (c Config) programs() []string {
 	names := []string{"etcd", "kube-apiserver", "kubectl"}
 	if c.Controllers {
@@ -48,8 +48,8 @@ type Cluster struct {
 	node                              *node
 }
 
-// Start starts a cluster whose API server is ready. Its files go to a folder of its own below the one for temporary files. It ends
-// with Close, or with this process; what is left of one whose process was killed is removed by one of the next.
+// Start starts a cluster in a temporary directory, and waits until its API server is ready. The cluster ends with Close or with
+// this process. A later Start removes the files of a killed one.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
 	slot, err := takeSlot()
 	if err != nil {
@@ -92,7 +92,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// writeFiles writes what the parts read.
+// writeFiles writes the configuration of the components.
 func (c *Cluster) writeFiles() error {
 	err := errors.Join(
 		c.authority.write(c.path("ca.crt")),
@@ -176,7 +176,7 @@ func (c *Cluster) ready(ctx context.Context) error {
 	return nil
 }
 
-// startControllers waits until there is what a pod needs.
+// startControllers starts the controllers and waits until pods can be created.
 func (c *Cluster) startControllers(ctx context.Context) (err error) {
 	as := func(name string) []string {
 		config := c.path(name + ".kubeconfig")

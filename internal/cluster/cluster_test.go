@@ -62,7 +62,7 @@ func TestCluster(t *testing.T) {
 	t.Run("stop and start", func(t *testing.T) { stopAndStart(t, c) })
 }
 
-// rights are those that RBAC grants a ServiceAccount, and the log says who was refused what.
+// rights checks that RBAC limits a ServiceAccount, and that the audit log shows the refusals.
 func rights(t *testing.T, c *Cluster) {
 	kubectl(t, c, "create", "serviceaccount", "reader")
 	kubectl(t, c, "create", "role", "reader", "--verb=get", "--resource=configmaps")
@@ -92,7 +92,7 @@ func rights(t *testing.T, c *Cluster) {
 	}
 }
 
-// throughRelays reaches the API server by ways that fail one by one.
+// throughRelays reaches the API server through relays that fail independently.
 func throughRelays(t *testing.T, c *Cluster) {
 	var relays [2]*Relay
 	var configs [2]string
@@ -117,7 +117,7 @@ func throughRelays(t *testing.T, c *Cluster) {
 	kubectl(t, c, "--kubeconfig="+configs[0], "get", "configmap", "first")
 }
 
-// stopAndStart has the same objects at the same address before and after, and one log of both; a watch cannot resume.
+// stopAndStart checks that a restart keeps objects, address and audit log, and that a watch cannot resume.
 func stopAndStart(t *testing.T, c *Cluster) {
 	revision := kubectl(t, c, "get", "configmap", "first", "--output=jsonpath={.metadata.resourceVersion}")
 	kubectl(t, c, "annotate", "configmap", "first", "a=b")

@@ -25,7 +25,7 @@ func nothingLeft(t *testing.T, s *slot) {
 	}
 }
 
-// leftovers finds what there still is of a cluster besides files: processes, mounts, network, control groups.
+// leftovers returns the remains of a cluster besides files: processes, mounts, network, control groups.
 func leftovers(t *testing.T, s *slot) []string {
 	t.Helper()
 	var left []string

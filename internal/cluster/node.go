@@ -87,7 +87,7 @@ func (c *Cluster) nodeReady(ctx context.Context) error {
 	return err
 }
 
-// Gateway is the address at which what runs on the node reaches this process, and Pods the network of what runs there.
+// Gateway is the address at which pods reach this process.
 func (c *Cluster) Gateway() string { return c.slot.outside() }
 
 // Pods is the network of the node's pods, which this process reaches.

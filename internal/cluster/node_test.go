@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// childVariable makes of this test program one that starts a cluster with a node and a pod, says so, and waits to be killed.
+// childVariable makes the test binary start a cluster with a node and a pod, report that, and wait to be killed.
 const childVariable = "CLUSTER_TEST_CHILD"
 
 func TestMain(m *testing.M) {
@@ -178,7 +178,7 @@ func kernelSettings(t *testing.T) string {
 	return all.String()
 }
 
-// TestKilled kills a process that has a cluster: all of that ends, and the next that has its number removes the files.
+// TestKilled checks that a cluster ends when its process is killed, and that the next cluster in its slot removes the files.
 func TestKilled(t *testing.T) {
 	program, err := os.Executable()
 	if err != nil {

@@ -66,8 +66,7 @@ func (r *Relay) Kubeconfig(path string) (string, error) {
 // Cut closes every connection, and each new one at once, until Mend.
 func (r *Relay) Cut() { r.set(cut) }
 
-// Freeze lets no byte through in either direction until Mend, which lets through what has come meanwhile. New connections are taken
-// and get no answer.
+// Freeze holds back all traffic until Mend. New connections are accepted and get no answer.
 func (r *Relay) Freeze() { r.set(frozen) }
 
 // Mend undoes Cut and Freeze. Closed connections stay closed.
@@ -159,7 +158,7 @@ type gate struct {
 	to     io.Writer
 }
 
-// Write waits for as long as the relay is frozen. What waits when the connection is cut goes nowhere.
+// Write waits for as long as the relay is frozen. Pending data is dropped if the connection is cut.
 func (g gate) Write(p []byte) (int, error) {
 	for {
 		g.relay.mu.Lock()

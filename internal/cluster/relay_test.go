@@ -67,7 +67,7 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// echo starts a server that says what it hears, here and to its client, and returns its address.
+// echo starts a server that sends its input to the test and back to the client, and returns its address.
 func echo(t *testing.T, heard chan<- string) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -107,7 +107,7 @@ func dial(t *testing.T, r *Relay) net.Conn {
 	return conn
 }
 
-// says sends a text and wants it back.
+// says sends a text and expects its echo.
 func says(t *testing.T, conn net.Conn, text string) {
 	t.Helper()
 	send(t, conn, text)

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// slot is the number of a cluster among those of this machine, and what goes by it. The ports are fixed, so that a part that is
-// stopped finds its own free when it starts again, and below those that the kernel hands out.
+// slot is the number of a cluster on this machine, from which its resources follow. Its ports are fixed and below the ephemeral
+// range, so that a restarted component finds them free.
 type slot struct {
 	number int
 	dir    string
@@ -24,7 +24,7 @@ const (
 	portsPerSlot = 4
 )
 
-// takeSlot takes one that is free: first such as still have files, which are those of clusters whose processes were killed.
+// takeSlot takes a free slot. It prefers those with leftover files of a killed cluster.
 func takeSlot() (*slot, error) {
 	var left, empty []*slot
 	for number := 1; number <= slots; number++ {
@@ -76,7 +76,7 @@ func (s *slot) take() (free bool, err error) {
 	return true, os.Mkdir(s.dir, 0o755) //nolint:gosec // users of containers reach files in it
 }
 
-// release removes the files and lets another have the number, once.
+// release removes the files and frees the slot, once.
 func (s *slot) release() {
 	if s.lock != nil {
 		_ = os.RemoveAll(s.dir)
@@ -85,10 +85,10 @@ func (s *slot) release() {
 	}
 }
 
-// port is the nth of the slot.
+// port returns the nth port of the slot.
 func (s *slot) port(n int) int { return firstPort + s.number*portsPerSlot + n }
 
-// outside and inside are the two ends of the wire to the node of the slot, and pods is the network of what runs on it.
+// outside and inside are the two ends of the link to the node of the slot, and pods is the network of its pods.
 func (s *slot) outside() string { return fmt.Sprintf("10.198.%d.1", s.number) }
 func (s *slot) inside() string  { return fmt.Sprintf("10.198.%d.2", s.number) }
 func (s *slot) pods() string    { return fmt.Sprintf("10.199.%d.0/24", s.number) }

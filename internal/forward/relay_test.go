@@ -81,7 +81,7 @@ func TestLateTrafficKeepsTunnelOpen(t *testing.T) {
 	})
 }
 
-// A peer that takes nothing does not hold a tunnel for ever.
+// A peer that does not read does not hold a tunnel for ever.
 func TestStuckTunnelEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

@@ -20,11 +20,10 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// docProblems reports where a package does not document itself. Each package has one package comment: with two, only the
-// order of file names decides what a reader sees first. Each exported name has a comment that begins with it, so that a
-// line of documentation found by searching says what it speaks of. In a group of constants or variables one comment may
-// speak for all, a struct's for its fields, and that of an interface for its only method; where an interface has more, each
-// is a contract of its own.
+// docProblems reports where a package does not document itself. Each package has one package comment: with two, only the order of
+// file names decides what a reader sees first. Each exported name has a comment that begins with it, so that a line of
+// documentation found by searching names its subject. In a group of constants or variables one comment may cover all, a struct's
+// for its fields, and that of an interface for its only method; where an interface has more, each is a contract of its own.
 func (s *source) docProblems(f *folder) []string {
 	files := f.production()
 	if len(files) == 0 {

@@ -23,7 +23,7 @@ type graph map[string][]string
 type rules struct {
 	rows []row
 	bans []ban
-	// later names packages of the house that are not built yet. A rule that names any other package that does not exist is a
+	// later names packages of this module that are not built yet. A rule that names any other package that does not exist is a
 	// mistake in the rule.
 	later []string
 }
@@ -35,7 +35,7 @@ type row struct {
 	why string
 }
 
-// ban says what some packages must not depend on, not even by way of others.
+// ban says what some packages must not depend on, even indirectly.
 type ban struct {
 	who    string // names, separated by blanks
 	except string // names, separated by blanks
@@ -110,7 +110,7 @@ func (r rules) nameProblems(g graph) []string {
 	return problems
 }
 
-// chain is a shortest way from a package along its imports to one that matches the name, or nil.
+// chain returns a shortest import chain from a package to one that matches the name, or nil.
 func (g graph) chain(from, name string) []string {
 	seen := map[string]bool{from: true}
 	for queue := [][]string{{from}}; len(queue) > 0; queue = queue[1:] {

@@ -82,7 +82,7 @@ func linkProblems(module fs.FS, page string) []string {
 	return problems
 }
 
-// anchors are what links to the headings of a page say, as GitHub makes them. What cannot be read has none.
+// anchors returns the anchors of a page's headings, as GitHub generates them. An unreadable page has none.
 func anchors(module fs.FS, page string) map[string]bool {
 	text, err := fs.ReadFile(module, page)
 	if err != nil {

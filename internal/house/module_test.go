@@ -17,7 +17,7 @@ func TestModule(t *testing.T) {
 	}
 }
 
-// moduleProblems reports what in a go.mod would trouble those who require the module.
+// moduleProblems reports the parts of a go.mod that cause problems for dependent modules.
 func moduleProblems(t *testing.T, file string) []string {
 	t.Helper()
 	if _, err := os.Stat(file); err != nil {

@@ -18,10 +18,9 @@ func TestSleep(t *testing.T) {
 	}
 }
 
-// sleepProblems finds sleepers. Production code never sleeps: nothing can end a sleep, a timer in a select ends with its
-// context. A test sleeps only in a bubble of testing/synctest, where time is free; elsewhere it would be slow on a fast
-// machine and fail on a slow one, and waits for an event instead. A file that does not import synctest has no bubbles,
-// unless it has no tests either: then it helps those of its folder.
+// sleepProblems finds calls of time.Sleep. Production code uses a timer in a select, which a context can end. A test may sleep
+// only in a testing/synctest bubble; elsewhere it must wait for an event. A file that does not import synctest may sleep only if
+// it has no tests, and so holds helpers.
 func (s *source) sleepProblems(f *folder) []string {
 	var problems []string
 	inBubbles := slices.ContainsFunc(f.files, bubbles)

@@ -50,7 +50,7 @@ func (f *folder) production() []*file {
 
 func (f *file) isTest() bool { return strings.HasSuffix(f.path, "_test.go") }
 
-// at says where a node stands, for a person.
+// at returns the position of a node.
 func (s *source) at(n ast.Node) string {
 	p := s.fset.Position(n.Pos())
 	return fmt.Sprintf("%s:%d", filepath.ToSlash(p.Filename), p.Line)

@@ -21,9 +21,9 @@ func TestState(t *testing.T) {
 	}
 }
 
-// stateProblems reports where a package acts before it is called, or shares state between its callers. Two fleets in
-// one process, or two tests at once, must not meet in a variable, and importing a package must change nothing. So there
-// are no init functions, and a package-level variable is one of:
+// stateProblems reports where a package acts before it is called, or shares state between its callers. Two fleets in one process,
+// or two tests at once, must not share a variable, and importing a package must change nothing. So there are no init functions,
+// and a package-level variable is one of:
 //
 //   - the blank one, which asserts at compile time that a type fulfils an interface;
 //   - an embedded file;
@@ -50,7 +50,7 @@ func (s *source) stateProblems(f *folder) []string {
 	return problems
 }
 
-// immutable says of which calls the results cannot be changed by those who get them.
+// immutable reports whether the result of a call cannot be modified.
 func immutable(call string) bool {
 	switch call {
 	case "errors.New", "fmt.Errorf", "regexp.MustCompile", "netip.MustParsePrefix", "netip.MustParseAddr":

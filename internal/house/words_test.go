@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What a status says in one word is explained on the page for operators: each phase, each condition and each reason.
+// The page for operators explains each phase, condition and reason.
 func TestWordsAreExplained(t *testing.T) {
 	s := loadSource(t)
 	var words []string

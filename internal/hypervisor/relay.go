@@ -225,7 +225,7 @@ func readMessage(r io.Reader) (message, error) {
 	return message{procedure: word(12), kind: word(16), serial: int32(word(20)), status: word(24), raw: raw}, nil
 }
 
-// requests goes through what the client sends.
+// requests handles the client's messages.
 func (s *session) requests() {
 	for {
 		m, err := readMessage(s.client)
@@ -288,7 +288,7 @@ func (s *session) takeUpload(m message) error {
 	return nil
 }
 
-// answers hands back what libvirtd sends.
+// answers forwards libvirtd's messages.
 func (s *session) answers() {
 	for {
 		m, err := readMessage(s.server)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// folder makes one that has programs of these names.
+// folder creates a directory with programs of these names.
 func folder(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()

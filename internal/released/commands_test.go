@@ -27,7 +27,7 @@ func (f *fleet) tryCommands(t *testing.T) {
 	}
 }
 
-// tryDocuments has each document read that has all fields of its kind.
+// tryDocuments loads a document of each kind with all fields set.
 func (f *fleet) tryDocuments(t *testing.T) {
 	documents, err := filepath.Glob("testdata/documents/*.yaml")
 	if err != nil || len(documents) == 0 {

@@ -12,8 +12,7 @@ import (
 	"testing"
 )
 
-// TestReasons looks for the reasons that providers give. They need a cloud or a host in trouble to appear, and most are constants
-// that no other package sees, so the source is asked for them.
+// TestReasons looks for the reasons of providers in the source, because most are unexported and appear only when a backend fails.
 func TestReasons(t *testing.T) {
 	known := map[string]map[string]bool{}
 	for _, row := range rows(t, "reasons.txt") {

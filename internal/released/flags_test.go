@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// tryFlags looks for what the flags of testdata/run.txt bring about, where that can be seen at once. That the fleet runs shows
-// that the others are understood.
+// tryFlags checks the immediately visible effects of the flags in testdata/run.txt. The running server shows that the others are
+// accepted.
 func (f *fleet) tryFlags(t *testing.T) {
 	for flag, file := range map[string]string{"--state": "state.db", "--leases": "leases.db"} {
 		if _, err := os.Stat(filepath.Join(f.dir, file)); err != nil {
@@ -28,7 +28,7 @@ func (f *fleet) tryFlags(t *testing.T) {
 	}
 }
 
-// cooldown has a target ban a proxy, and returns how long that rests.
+// cooldown reports a ban and returns the length of the cooldown.
 func (f *fleet) cooldown(t *testing.T) time.Duration {
 	t.Helper()
 	f.ask(t, "POST", "/v1/leases/"+f.lease(t)+"/report", `{"result": "banned", "target": "banned.example"}`)

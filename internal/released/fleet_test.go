@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// fleet is a process that runs with all that testdata/run.txt and testdata/environment.txt say.
+// fleet is a process that runs with the settings of testdata/run.txt and testdata/environment.txt.
 type fleet struct {
 	*world
 	program
@@ -160,7 +160,7 @@ func (f *fleet) with(t *testing.T, row string) string {
 	return f.expand(t, row)
 }
 
-// eventually asks until nothing is missing.
+// eventually polls until nothing is missing.
 func eventually(t *testing.T, missing func() string) {
 	t.Helper()
 	deadline := time.After(patience)

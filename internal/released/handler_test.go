@@ -29,7 +29,7 @@ func (f failing) Renew(context.Context, string, time.Duration) (lease.Lease, err
 	return lease.Lease{}, f.err
 }
 
-// TestOtherErrors has the API answer with the errors of release e0f43a5 that a fleet which is well does not show.
+// TestOtherErrors provokes the errors of release e0f43a5 that a healthy fleet does not show.
 func TestOtherErrors(t *testing.T) {
 	const renew = "POST http://localhost/v1/leases/a/renew"
 	fails := func(err error) discovery.Config { return discovery.Config{Leases: failing{err: err}} }
@@ -86,7 +86,7 @@ func answer(t *testing.T, h http.Handler, r *http.Request) (status int, body []b
 	return w.Code, w.Body.Bytes()
 }
 
-// stuck is a store whose list does not come until it is let go.
+// stuck is a store whose List blocks until it is released.
 type stuck struct {
 	proxy.Store
 	release chan struct{}
@@ -119,8 +119,7 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// TestOtherWords has the API answer with the status words of release e0f43a5 that are neither constants nor shown by a fleet which
-// is well.
+// TestOtherWords provokes the status words of release e0f43a5 that are neither constants nor shown by a healthy fleet.
 func TestOtherWords(t *testing.T) {
 	notReady := monitor.Target{TargetStatus: provider.TargetStatus{Target: "host"}}
 	h := handler(t, discovery.Config{

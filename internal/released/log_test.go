@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// tryLog looks for the fields that programs find lines of the log by.
+// tryLog checks the fields by which programs filter the log.
 func (f *fleet) tryLog(t *testing.T) {
 	for _, row := range rows(t, "log.txt") {
 		message, fields := column(row)
@@ -20,7 +20,7 @@ func (f *fleet) tryLog(t *testing.T) {
 	}
 }
 
-// journal takes a log in JSON.
+// journal collects a JSON log.
 type journal struct {
 	mu   sync.Mutex
 	text bytes.Buffer

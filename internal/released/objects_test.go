@@ -21,7 +21,7 @@ type objects map[string][]field
 type field struct {
 	name     string
 	kind     string
-	optional bool // left out where there is nothing to say
+	optional bool // omitted if empty
 }
 
 func readObjects(t *testing.T) objects {

@@ -1,7 +1,6 @@
 package released
 
-// These packages have all that the program consists of, but for its own. They are imported to have go test compile them before it starts
-// the clock of these tests: with empty caches that takes minutes.
+// These imports make go test compile the program's dependencies before the timeout starts. With empty caches that takes minutes.
 import (
 	_ "github.com/spf13/cobra"
 	_ "go.opentelemetry.io/contrib/exporters/autoexport"

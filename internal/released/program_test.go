@@ -18,11 +18,11 @@ import (
 const (
 	// root is the folder of this module, seen from this package.
 	root = "../.."
-	// patience bounds each wait. It is for machines that have other things to do.
+	// patience bounds each wait. It is long enough for a loaded machine.
 	patience = 2 * time.Minute
 )
 
-// program is the path of the binary of today.
+// program is the path of the current binary.
 type program string
 
 // build builds the program, with the race detector if this test has it, so that the packages that go test has compiled are used again.

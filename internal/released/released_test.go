@@ -2,7 +2,7 @@ package released
 
 import "testing"
 
-// TestRelease runs one fleet with all that a fleet of release e0f43a5 could be given, and tries each row of the tables once.
+// TestRelease runs one fleet with every setting of release e0f43a5, and tries each row of the tables once.
 func TestRelease(t *testing.T) {
 	f := startFleet(t)
 	t.Run("flags", f.tryFlags)

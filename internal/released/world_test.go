@@ -18,11 +18,11 @@ import (
 	"testing"
 )
 
-// apiToken is what callers of the fleet must know.
+// apiToken is the token of the API.
 const apiToken = "released-token"
 
-// world is what the fleet meets, all of it on loopback: files, a site to crawl, proxies that exist already, and a collector of
-// spans. Its variables stand for it in the tables and documents, as in $SITE.
+// world is the fleet's environment on loopback: files, a site to crawl, External proxies, and a collector of spans. Its variables
+// stand for it in the tables and documents, as in $SITE.
 type world struct {
 	dir       string
 	variables map[string]string
@@ -95,7 +95,7 @@ func (w *world) copy(t *testing.T, name string) string {
 	return filepath.Join(w.dir, name)
 }
 
-// expand puts values for variables.
+// expand substitutes the variables.
 func (w *world) expand(t *testing.T, text string) string {
 	t.Helper()
 	return os.Expand(text, func(name string) string {

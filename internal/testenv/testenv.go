@@ -12,8 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/programs"
 )
 
-// Unavailable ends a test that cannot have what it needs: it skips the test with the reason. With CI=true, where everything must be there, the
-// test fails.
+// Unavailable skips a test whose prerequisite is missing, with the reason. With CI=true it fails the test.
 func Unavailable(t testing.TB, why error) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {

@@ -10,8 +10,8 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// What never lasts must not be created again and again: each status write wakes the machine, and still it asks seldom. An edit is tried at
-// once, and an instance that lasts ends the series.
+// An instance that keeps failing is recreated with backoff, although each status write causes a pass. An edit is tried at once,
+// and a stable instance resets the backoff.
 func TestBackoff(t *testing.T) {
 	const ticks = 2000
 	refuse := func(class provider.Class) error {

@@ -7,13 +7,13 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// guilty are machines, and worlds, that a walk must find flaws in: otherwise its checks prove nothing.
+// guilty are the state machines and backends in which a walk must find flaws. They prove that its checks work.
 var guilty = map[string]setting{
 	"by the letter, fresh reads, type edits":  base(func(s *setting) { s.stale, s.edits, s.machine = 0, "type", byLetter }),
 	"by the letter, fresh reads, place edits": base(func(s *setting) { s.stale, s.edits, s.machine = 0, "place", byLetter }),
 	"by the letter, stale reads, type edits":  base(func(s *setting) { s.edits, s.machine = "type", byLetter }),
 	"status writes without a version":         base(func(s *setting) { s.machine = unversioned }),
-	// What no contract can prevent, and the sweeper is for: a create that takes effect after its time was over.
+	// A create that takes effect after Settle. Only garbage collection can repair that.
 	"delays without a bound": base(func(s *setting) { s.nature, s.leaders, s.late = rough, 2, 80 }),
 }
 

@@ -15,14 +15,14 @@ import (
 
 const fleetID = "walk"
 
-// setting is what a history is made of.
+// setting holds the parameters of a history.
 type setting struct {
 	nature
 	proxies int
 	leaders int
 	stale   int    // store reads lag by up to so many versions
 	skew    int    // clocks differ from the true one by up to so many ticks
-	stable  bool   // a proxy that is declared again has the UID of its earlier life
+	stable  bool   // a proxy that is declared again keeps its UID
 	edits   string // "type": machine types; "place": also providers and zones; "all": everything, typos among it
 	steps   int
 	quick   bool // many passes to a tick, where the others have few
@@ -30,10 +30,10 @@ type setting struct {
 	paced   bool // edits come to all proxies at once, and the judge counts how many are out
 }
 
-// pass is one pass of a machine: when to look again, zero for the next event.
+// pass is one pass of a state machine. It returns the time until the next, or zero to wait for an event.
 type pass func(context.Context, proxy.Key) (time.Duration, error)
 
-// machine makes the pass that is walked.
+// machine builds the state machine under test.
 type machine func(*history, *cache, map[string]provider.Provider) pass
 
 // history is one random walk.
@@ -54,7 +54,7 @@ type history struct {
 	next    map[proxy.Key]*due // in the quiet end
 }
 
-// due is when the machine asked to look at a proxy again.
+// due is when the next pass over a proxy is due.
 type due struct {
 	at   time.Time // zero: at the next event
 	wake bool
@@ -77,7 +77,7 @@ func begin(seed uint64, s setting, hasher *reconcile.Hasher) *history {
 	return h
 }
 
-// walk is one history: a random part, and a quiet end after which all must be as the specs ask for.
+// walk runs one history: random steps, then a period without faults, after which the fleet must match the specs.
 func walk(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
 	h := begin(seed, s, hasher)
 	h.trace = trace
@@ -100,7 +100,7 @@ func walk(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, .
 	return h.tally
 }
 
-// lifetime is after how many effects a process dies.
+// lifetime returns the number of effects after which a process dies.
 func (h *history) lifetime() int {
 	if h.paced {
 		return -1
@@ -137,7 +137,7 @@ func (h *history) reconcile(do pass, k proxy.Key) {
 	}
 }
 
-// step lets one thing happen.
+// step performs one random action.
 func (h *history) step() {
 	k := h.keys[h.rng.IntN(len(h.keys))]
 	switch x := h.rng.IntN(40); {
@@ -241,7 +241,7 @@ func (h *history) declare(k proxy.Key, s proxy.Spec) {
 	}
 }
 
-// meddle does what people do besides edits: rotate or remove a Secret, ask for a retry, skip a cleanup, edit a record that
+// meddle performs another action of an operator: rotate or remove a Secret, ask for a retry, skip a cleanup, edit a record that
 // no validation has seen.
 func (h *history) meddle(k proxy.Key) {
 	name := fmt.Sprint("s", h.rng.IntN(2))
@@ -271,21 +271,21 @@ func (h *history) annotate(k proxy.Key, name, value string) {
 	h.store.note(k)
 }
 
-// skip abandons the instance of a record that is being deleted, and all that is on its way to it.
+// skip abandons the instance of a record that is being deleted, and its pending creates.
 func (h *history) skip(k proxy.Key) {
 	p := h.store.now(k)
 	if p == nil || !p.Deleting || h.rng.IntN(2) == 0 {
 		return
 	}
 	h.annotate(k, proxy.SkipCleanupAnnotation, "true")
-	h.world.skipped[p.UID] = 1 << 30 // until the next life of the UID, whatever comes is abandoned
+	h.world.skipped[p.UID] = 1 << 30 // abandon every instance until the UID is declared again
 	for _, i := range h.world.insts {
 		i.abandoned = i.abandoned || i.Marks.UID == p.UID
 	}
 	h.log("%s: cleanup skipped", k.Name)
 }
 
-// calm ends all faults and puts right what people got wrong.
+// calm ends all faults and corrects the operator's mistakes.
 func (h *history) calm() {
 	h.world.nature = nature{late: h.late, lag: h.lag, local: h.local}
 	h.world.denied = 0
@@ -310,7 +310,7 @@ func (h *history) calm() {
 	}
 }
 
-// settle lets time pass with one leader that reads freshly: the machine runs only when it asked to or something changed.
+// settle advances time with one leader whose reads are current. A pass runs only when it is due or the record has changed.
 func (h *history) settle(ticks int) {
 	p := h.boot(-1, 0, 0)
 	defer p.kill()
@@ -339,10 +339,10 @@ func (h *history) log(format string, args ...any) {
 	}
 }
 
-// verdicts is the health engine of the walk: what has run for two ticks is healthy.
+// verdicts is the health engine of the walk: an instance that has run for two ticks is healthy.
 type verdicts struct{ *world }
 
-// Snapshot tells the truth about an incarnation.
+// Snapshot returns the true health of an incarnation.
 func (v verdicts) Snapshot(_, incarnation string) (health.Snapshot, bool) {
 	for _, i := range v.insts {
 		if i.Incarnation == incarnation && i.State == provider.Running && v.now >= i.ready+2 {
@@ -353,7 +353,7 @@ func (v verdicts) Snapshot(_, incarnation string) (health.Snapshot, bool) {
 	return health.Snapshot{}, false
 }
 
-// real is the machine of this module.
+// real is the state machine of package reconcile.
 func real(h *history, c *cache, providers map[string]provider.Provider) pass {
 	return passes(reconciler(h, c, providers))
 }

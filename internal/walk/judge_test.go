@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// What a history is judged by. Kills are counted one by one, the others once per history.
+// The findings of a history. Each deletion counts; the others count once per history.
 const (
 	doubled     = "doubled"     // two instances of one UID at a time
 	orphaned    = "orphaned"    // an instance whose record is gone
@@ -17,8 +17,8 @@ const (
 	stuck       = "stuck"       // at the end not what the spec asks for
 	modeChanged = "modeChanged" // an edit went through that must be refused
 	tokenTwice  = "tokenTwice"  // one idempotency token for two intents: the provider makes nothing for the second
-	needless    = "needless"    // kills of what the spec wanted when the killer last compared versions
-	raced       = "raced"       // kills of what the spec wanted again between that comparison and the delete; no flaw
+	needless    = "needless"    // deletion of an instance that was desired at the last version check
+	raced       = "raced"       // deletion of an instance that became desired after that check; no flaw
 	inherited   = "inherited"   // a proxy is Ready by the verdict on another instance
 	crowded     = "crowded"     // more proxies out of service at once than the pace allows
 	creates     = "creates"     // all instances made; no flaw
@@ -33,7 +33,7 @@ func (t tally) add(u tally) {
 	}
 }
 
-// flaws is all that must not happen.
+// flaws sums up the findings that are failures.
 func (t tally) flaws() (n int) {
 	for kind, count := range t {
 		if kind != raced && kind != creates {
@@ -43,7 +43,7 @@ func (t tally) flaws() (n int) {
 	return n
 }
 
-// once counts what is counted once per history.
+// once records a finding at most once per history.
 func (h *history) once(kind string) {
 	if h.tally[kind] == 0 {
 		h.count(kind)
@@ -55,7 +55,7 @@ func (h *history) count(kind string) {
 	h.log("%s", kind)
 }
 
-// judge looks at the world after each step.
+// judge checks the invariants after each step.
 func (h *history) judge() {
 	owned := map[string]bool{}
 	for _, k := range h.keys {
@@ -93,7 +93,7 @@ func (h *history) served(k proxy.Key, p *proxy.Proxy) {
 	}
 }
 
-// abandoned reports whether an instance may be left behind, until a later life of its name takes it.
+// abandoned reports whether an instance may be left behind, until a redeclared proxy adopts it.
 func (h *history) abandoned(i *inst) bool {
 	if !i.abandoned {
 		return false
@@ -131,7 +131,7 @@ func (h *history) kill(by *thread, i *inst) {
 }
 
 // keeps reports whether an instance must stay: the spec asks for exactly this one, or for nothing that could be made, because a
-// reference leads nowhere or the edit is a typo.
+// reference is unresolved or the edit is a typo.
 func (h *history) keeps(p *proxy.Proxy, in proxy.Inputs, unresolved bool, i *inst) bool {
 	if p.UID != i.Marks.UID || p.Deleting || p.Spec.Mode == proxy.External || i.State != provider.Running {
 		return false
@@ -140,7 +140,7 @@ func (h *history) keeps(p *proxy.Proxy, in proxy.Inputs, unresolved bool, i *ins
 	return unresolved || typo || i.built == asksFor(p.Spec, in)
 }
 
-// verdict looks at what is left in the end.
+// verdict checks the final state.
 func (h *history) verdict() {
 	good := map[proxy.Key]int{}
 	for _, i := range h.world.insts {

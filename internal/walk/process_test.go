@@ -10,7 +10,7 @@ import (
 
 var errCrash = errors.New("process died")
 
-// process is one running binary: once it died, no effect happens any more.
+// process simulates a server. It has no effects after its death.
 type process struct {
 	left    int // effects until death; negative: never
 	dead    bool
@@ -29,7 +29,7 @@ type thread struct {
 	asleep int // until this tick
 }
 
-// knowledge is what a thread goes by when it makes a call.
+// knowledge is the data on which a thread bases a call.
 type knowledge struct {
 	record *proxy.Proxy // after the last successful write
 	inputs proxy.Inputs // as last resolved
@@ -65,8 +65,8 @@ func (t *thread) pass() {
 	}
 }
 
-// effect runs do unless the process died. Anything may happen before it and before its answer is there; the process may die
-// just before it, or with the answer under way.
+// effect runs do unless the process died. Other steps, including the death of the process, may come before the effect and before
+// its answer.
 func (t *thread) effect(do func() error) error {
 	if !t.pause() {
 		return errCrash
@@ -86,7 +86,7 @@ func (t *thread) effect(do func() error) error {
 	return err
 }
 
-// pause lets the walk go on and reports whether the process still lives when it comes back.
+// pause yields to the walk, and reports whether the process is still alive afterwards.
 func (t *thread) pause() bool {
 	if !t.dead && !t.yield(false) {
 		t.dead = true

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// secrets is a place for Secrets that the walk rotates and takes away.
+// secrets holds the Secrets that the walk rotates and removes.
 type secrets map[string]string
 
 // Get returns a Secret with the same text under each key.
@@ -31,8 +31,8 @@ func (s secrets) Watch(ctx context.Context, _ func(string, string)) error {
 	return nil
 }
 
-// records is the one store behind all processes. The UID of each life of a name is another, as in a cluster, or the same, as
-// where it is derived from the name.
+// records is the store that all processes share. A redeclared name gets a new UID, as in a cluster, or the same, as in a state
+// file.
 type records struct {
 	*proxy.Memory
 	stable bool
@@ -52,7 +52,7 @@ func (r *records) now(k proxy.Key) *proxy.Proxy {
 	return nil
 }
 
-// named gives a record the UID of its life.
+// named gives a record the UID of its current declaration.
 func (r *records) named(p *proxy.Proxy) *proxy.Proxy {
 	if !r.stable {
 		p.UID = fmt.Sprintf("%s-%d", p.UID, r.lives[p.Key])

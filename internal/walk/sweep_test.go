@@ -15,16 +15,16 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
-// What the deletions of sweepers are counted as.
+// The findings for deletions by garbage collection.
 const (
 	collected = "collected" // an orphan; no flaw
-	met       = "met"       // a create met it after the sweep had last read the records, and before the deletion; no flaw
+	met       = "met"       // a create adopted it after the sweep had last read the records, and before the deletion; no flaw
 	sweptLive = "sweptLive" // it was live when the sweep last read the records
 )
 
-// swept are kinds of histories in which every process sweeps at any moment between its passes, with faults, crashes and
-// lagging lists. The minimum age is nothing: the order of list and records has to protect what is live by itself. sound says
-// which flaws the sweeper is there for, so that only their traces in the end count.
+// swept are kinds of histories in which every process sweeps at any moment between its passes, with faults, crashes and lagging
+// lists. There is no minimum age, so only the order of list and records protects live instances. sound names the flaws that the
+// sweeper repairs, which count only if they remain at the end.
 var swept = map[string]struct {
 	setting
 	sound map[string]bool
@@ -36,14 +36,14 @@ var swept = map[string]struct {
 	"rough, two leaders, full IDs":  {setting: base(func(s *setting) { s.nature, s.leaders = rough, 2; s.full = true })},
 	"permanent Get":                 {setting: base(func(s *setting) { s.nature, s.leaders = denied, 2 })},
 	"in one process, over restarts": {setting: base(func(s *setting) { s.nature, s.stable, s.stale = inProcess, true, 0 })},
-	// What no contract of the reconciler can prevent: a create that takes effect after its time was over.
+	// The reconciler cannot prevent a create that takes effect after Settle.
 	"delays without a bound": {base(func(s *setting) { s.nature, s.leaders, s.late = rough, 2, 80 }),
 		map[string]bool{doubled: true, orphaned: true}},
 	"delays without a bound, same UIDs": {base(func(s *setting) { s.nature, s.leaders, s.late, s.stable = rough, 2, 80, true }),
 		map[string]bool{doubled: true, orphaned: true}},
 }
 
-// TestSwept says that a sweep at any moment deletes nothing live, and that after one in the end nothing unowned is left.
+// TestSwept checks that no sweep deletes a live instance, and that the final sweeps leave no orphan.
 func TestSwept(t *testing.T) {
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range swept {
@@ -104,7 +104,7 @@ func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(stri
 type sweepDriver struct {
 	*history
 	all []proxy.Key // in its quiet end a history has only some in its keys
-	// known is what a sweep goes by when it deletes, by the mark of the reading: the incarnations that were live then.
+	// known holds the incarnations that were live at each reading of the records.
 	known map[*proxy.Proxy]map[string]bool
 }
 
@@ -129,7 +129,7 @@ func (b *sweepDriver) sweepOnce() {
 
 // sweep sweeps one provider after the other, for a thread that may be stopped between any two effects.
 func (b *sweepDriver) sweep(t *thread, allowed int) {
-	own := *t // so that its deletions are told from those of the reconciler
+	own := *t // so that its deletions are distinguished from those of the reconciler
 	for _, name := range []string{"a", "b"} {
 		d := &sweepRelay{sweepDriver: b, fake: &fake{b.world, &own, name}, calls: make(chan func()), over: make(chan struct{})}
 		s, err := gc.New(gc.Config{Fleet: fleetID, Providers: map[string]provider.Provider{name: d}, Live: d.live, MinAge: 1})
@@ -147,7 +147,7 @@ func (b *sweepDriver) sweep(t *thread, allowed int) {
 	}
 }
 
-// sweepRelay hands each call of a sweep to the thread that sweeps, because only there a history can go on in between.
+// sweepRelay hands each call of a sweep to the thread that sweeps, because only that thread can yield to the walk.
 type sweepRelay struct {
 	*sweepDriver
 	*fake
@@ -167,7 +167,7 @@ func (d *sweepRelay) serve() {
 	}
 }
 
-// call has a call made, unless the sweep has given it up before its turn came, and has ended.
+// call runs a call on that thread, unless the sweep has abandoned it and ended.
 func (d *sweepRelay) call(f func() error) (err error) {
 	done := make(chan struct{})
 	select {
@@ -228,7 +228,7 @@ func (d *sweepRelay) live(ctx context.Context) (held map[string]gc.Held, err err
 	return held, err
 }
 
-// records are those that there are, by UID.
+// records returns the existing records by UID.
 func (b *sweepDriver) records() map[string]*proxy.Proxy {
 	records := map[string]*proxy.Proxy{}
 	for _, k := range b.all {
@@ -239,8 +239,8 @@ func (b *sweepDriver) records() map[string]*proxy.Proxy {
 	return records
 }
 
-// alive are the incarnations of all instances that are not to be swept: a record names them, is about to meet them, or is
-// being deleted and takes them along.
+// alive are the incarnations of all instances that are not to be swept: a record names them, is about to adopt them, or is being
+// deleted with them.
 func (b *sweepDriver) alive() map[string]bool {
 	alive, records := map[string]bool{}, b.records()
 	for _, i := range b.world.insts {

@@ -23,7 +23,7 @@ func base(change func(*setting)) setting {
 	return s
 }
 
-// innocent are the kinds of histories that the machine must come through without a flaw.
+// innocent are the kinds of histories that the reconciler must pass without a flaw.
 var innocent = map[string]setting{
 	"calm":                          base(func(*setting) {}),
 	"calm, fresh reads":             base(func(s *setting) { s.stale = 0 }),
@@ -42,7 +42,7 @@ var innocent = map[string]setting{
 	}),
 }
 
-// histories is how many each kind walks; WALK asks for more.
+// histories is the number of histories per kind. WALK raises it.
 func histories() int {
 	if n, err := strconv.Atoi(os.Getenv("WALK")); err == nil {
 		return n

@@ -16,22 +16,22 @@ import (
 // One tick of the world is 5 s of the bubble that a history runs in.
 const tick = 5 * time.Second
 
-// nature is how badly the world behaves. Times are in ticks.
+// nature holds the backend's fault rates and delays. Times are in ticks.
 type nature struct {
 	fault  float64 // a call is refused, or made and its answer lost
 	late   int     // a create or delete whose answer was lost takes effect up to so much later
 	lag    int     // Get answers as of up to so long ago, back and forth
-	fail   float64 // an accepted create comes to nothing
+	fail   float64 // an accepted create fails
 	class  provider.Class
 	refuse error   // answer of every create
 	crash  float64 // an instance stops soon after it runs
 	deny   float64 // for a while Get is forbidden, and Delete is not
-	local  bool    // the backend lives in the process that asks: nothing is late, and Settle is nothing
+	local  bool    // an in-process backend: no delays, and Settle is zero
 	fetch  float64 // a create must wait for the transfer of an image
-	full   bool    // Get and List answer fuller IDs than Plan
+	full   bool    // Get and List answer longer IDs than Plan
 }
 
-// project is what fuller IDs begin with.
+// project is the prefix of the longer IDs.
 const project = "projects/p/"
 
 // shown is an instance as Get and List answer it.
@@ -45,17 +45,17 @@ func (n nature) shown(i provider.Instance) provider.Instance {
 // keyOf is the key of an instance in the log of the world, by either ID.
 func (f *fake) keyOf(id string) string { return f.name + ":" + strings.TrimPrefix(id, project) }
 
-// inst is one instance as it truly is.
+// inst is the true state of an instance.
 type inst struct {
 	provider.Instance
 	prov             string
 	built            string // the inputs that it was made from
 	ready, stop, end int    // when it runs, stops and is gone; 0: not yet decided
-	doomed           error  // the create comes to nothing, for this reason
+	doomed           error  // the error with which the create fails
 	abandoned        bool   // an operator skipped its cleanup
 }
 
-// seen is what an all-knowing reader would have seen of one ID from a time on.
+// seen is the true state of one ID from a time on.
 type seen struct {
 	at   int
 	inst *provider.Instance
@@ -147,7 +147,7 @@ func (w *world) make(prov, id string, r provider.Request, sent int) {
 	if w.insts[key] != nil || known {
 		return
 	}
-	w.tokens[r.Token] = r.Token != "" // the machine by the letter sends none
+	w.tokens[r.Token] = r.Token != "" // the naive state machine sends none
 	w.seq++
 	w.made++
 	i := &inst{prov: prov, built: builtFrom(prov, r), ready: w.soon(), Instance: provider.Instance{ID: id,
@@ -224,7 +224,7 @@ func (f *fake) call(ctx context.Context, op string, do func() error) error {
 	})
 }
 
-// delay may put off what a call does.
+// delay may postpone the effect of a call.
 func (f *fake) delay(do func()) bool {
 	if f.late == 0 || f.rng.Float64() >= f.fault {
 		return false
