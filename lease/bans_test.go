@@ -8,7 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestBansOfForgottenLeases checks that a pair which is banned for ever remembers no lease that can report no more.
+// TestBansOfForgottenLeases checks that a pair which is banned again and again drops the IDs of leases that can no longer report.
 func TestBansOfForgottenLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &ledger{}

@@ -15,8 +15,8 @@ import (
 )
 
 // BenchmarkAcquireRelease acquires a lease and releases the oldest one, with as many open leases as there are proxies, and
-// compares that with the least that any such store must do, done in turns. The cooldown window is one second, so that leases are
-// forgotten at the rate at which they end.
+// compares that with the least that any such store must do, run alternately. The cooldown window is one second, so that leases
+// are forgotten at the rate at which they end.
 func BenchmarkAcquireRelease(b *testing.B) {
 	for _, policy := range []lease.Policy{lease.FewestActive{}, lease.Spread{}} {
 		for _, n := range []int{100, 1_000, 10_000, 100_000} {
@@ -60,7 +60,7 @@ func BenchmarkHalfCooling(b *testing.B) {
 	})
 }
 
-// BenchmarkAtCapacity does the same while nine proxies of ten have as many leases as they can bear.
+// BenchmarkAtCapacity does the same while nine proxies of ten are at capacity.
 func BenchmarkAtCapacity(b *testing.B) {
 	eachSize(b, func(b *testing.B, n int) {
 		m := benchMemory(b, lease.Config{}, n, func(p *lease.Candidate, i int) {
@@ -124,8 +124,7 @@ func BenchmarkSelectors(b *testing.B) {
 	}
 }
 
-// BenchmarkNoMatch asks a fleet in vain whose proxies are all at capacity, and compares that with a grant and its release in one
-// that has room.
+// BenchmarkNoMatch compares a refusal by a fleet at capacity with a grant and release in one that has room.
 func BenchmarkNoMatch(b *testing.B) {
 	for _, n := range []int{1_000, 100_000} {
 		b.Run(fmt.Sprintf("proxies=%d", n), func(b *testing.B) {
@@ -165,7 +164,7 @@ func BenchmarkParallel(b *testing.B) {
 	}
 }
 
-// together returns a step that is one step of each, done at once, as often as pays for starting them.
+// together returns a step that runs all steps concurrently, often enough to amortise the goroutines.
 func together(steps []func()) func() {
 	return func() {
 		var all sync.WaitGroup
@@ -270,7 +269,7 @@ func stepOf(b *testing.B, s lease.Store, n int, request func(i int) lease.Reques
 	}
 }
 
-// floor does what no store can do without: an ID that cannot be guessed, a lock, and a map of live leases.
+// floor is the minimum work of any store: an unguessable ID, a lock, and a map of open leases.
 type floor struct {
 	mu     sync.Mutex
 	leases map[[16]byte]record
@@ -368,8 +367,8 @@ func compare(b *testing.B, store, other func()) {
 	b.ReportMetric(testing.AllocsPerRun(100, store), "allocs")
 }
 
-// stepsAtOnce is how many steps are timed together: enough to make the clock's own time vanish, and so few that most
-// batches are done before the machine turns to something else.
+// stepsAtOnce is the size of a timed batch: large enough to hide the cost of the clock, and small enough that most batches are
+// not preempted.
 const stepsAtOnce = 64
 
 // timeOf returns how long it takes to do so many steps.
@@ -381,7 +380,7 @@ func timeOf(step func()) time.Duration {
 	return time.Since(begun)
 }
 
-// median returns the nanoseconds of one step in the batch that is in the middle.
+// median returns the nanoseconds of one step in the median batch.
 func median(batches []time.Duration) float64 {
 	slices.Sort(batches)
 	return float64(batches[len(batches)/2]) / stepsAtOnce

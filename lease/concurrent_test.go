@@ -17,8 +17,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestCrowd has many crawlers and an owner use a store at once, and holds it to what can be said whatever the order of calls
-// was. Time moves only when all of them sleep or wait, so most calls are made at the same instants.
+// TestCrowd has many crawlers and an owner use a store at once, and checks the invariants that hold for any order of calls. Time
+// moves only when all of them sleep or wait, so most calls are made at the same instants.
 func TestCrowd(t *testing.T) {
 	const crawlers = 24
 	steps := max(500, times(t, "WALK", 500)*5)
@@ -124,7 +124,7 @@ type crowdCrawler struct {
 // seen is what was certain when a request began.
 type seen struct {
 	began   time.Time
-	changes map[string]int // of the proxies that were sick
+	changes map[string]int // of the proxies that were unhealthy
 	bans    map[string]int // of those that cooled for the target until later
 }
 
@@ -208,7 +208,7 @@ func (c *crowdCrawler) send(ctx context.Context, r lease.Request) (lease.Grant, 
 	return best.grant, best.err
 }
 
-// attempt is what came of a request.
+// attempt is the result of a request.
 type attempt struct {
 	grant lease.Grant
 	err   error
@@ -332,7 +332,7 @@ func (c *crowdCrawler) release(i int) {
 // renew renews a lease. No caller but its crawler can have ended it before its time.
 func (c *crowdCrawler) renew(i int) {
 	l := c.mine[i]
-	c.ends(l) // from here on it is certain no more until when
+	c.ends(l) // from here on its expiry is uncertain
 	_, err := c.store.Renew(context.Background(), l.ID, time.Minute)
 	if over := !l.Expires.After(time.Now()); over != errors.Is(err, lease.ErrUnknown) || err != nil && !over {
 		c.Errorf("renewing what expires at %v: %v at %v", l.Expires, err, time.Now())
@@ -373,7 +373,7 @@ func (c *crowdCrawler) goHome() {
 	}
 }
 
-// flip makes proxies sick and well again until all crawlers have gone.
+// flip toggles the health of proxies until all crawlers have ended.
 func (c *crowd) flip(done chan struct{}) {
 	r := rand.New(rand.NewPCG(6, 6))
 	for {

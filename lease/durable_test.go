@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/lease/boltlog"
 )
 
-// ledger is a log in memory, which remembers how it came to be what it is.
+// ledger is a log in memory that keeps its history.
 type ledger struct {
 	sync  func(ctx context.Context, n uint64) error // nil: all is durable at once
 	pause time.Duration                             // how long Append takes
@@ -27,7 +27,7 @@ type ledger struct {
 	n     uint64
 }
 
-// name is what a record is about.
+// name is the key of a record.
 type name struct{ lease, session, key, target string }
 
 func nameOf(r lease.Record) name {
@@ -115,8 +115,8 @@ func (w *restarts) restart() {
 	}
 }
 
-// TestRestarts: a store that takes over a log answers as the one would that has left it. The walk is the usual one, with
-// restarts between its steps, and the model, which loses only what the log does not store, must agree with every answer.
+// TestRestarts: a restarted store answers like its predecessor. The walk is the usual one, with restarts between its steps, and
+// the model, which loses only what the log does not store, must agree with every answer.
 func TestRestarts(t *testing.T) {
 	walks, steps := 16, 1500
 	if testing.Short() {
@@ -182,7 +182,7 @@ func remembered(t *testing.T, l lease.Log) (all []lease.Record) {
 	return all
 }
 
-// cuts is a store, and what it has told its callers by which call of its log.
+// cuts is a store with its answers, each with the position of the log at that time.
 type cuts struct {
 	*testing.T
 	*rand.Rand
@@ -252,7 +252,7 @@ func (w *cuts) pick() *told {
 	return open[w.IntN(len(open))]
 }
 
-// judge looks at the store that follows one whose process ended after so many calls of its log.
+// judge checks a store that starts from a prefix of the log.
 func (w *cuts) judge(calls int) {
 	next := newMemory(w.T, lease.Config{Log: &ledger{from: w.kept.after(calls)}}, w.proxies...)
 	for _, p := range w.proxies {
@@ -280,8 +280,8 @@ func (w *cuts) judge(calls int) {
 	}
 }
 
-// TestCuts: wherever a log ends, the next store knows all that was told to any caller by then, and no proxy has more leases than
-// it can bear, however releases are handed on to those who wait.
+// TestCuts: a store that starts from any prefix of the log honours every answer given until then. No proxy exceeds its limit,
+// even when releases pass to waiting requests.
 func TestCuts(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -303,7 +303,7 @@ func TestCuts(t *testing.T) {
 	}
 }
 
-// gate makes a log durable when it is told to.
+// gate is a log whose records become durable when the test allows it.
 type gate struct {
 	ledger
 	durable uint64
@@ -348,7 +348,7 @@ func (g *gate) change(failure error) {
 	synctest.Wait()
 }
 
-// call is a call of a store on its way.
+// call is a pending call of a store.
 type call struct {
 	name string
 	done chan error
@@ -383,7 +383,7 @@ func (c *call) ends(t *testing.T, want error) {
 	}
 }
 
-// TestAnswersAreDurable: no answer comes before what it rests on is durable, also where another call has brought that about.
+// TestAnswersAreDurable: an answer waits until the state behind it is durable, even if another call changed that state.
 func TestAnswersAreDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -493,8 +493,8 @@ func TestOpenPairStaysOpen(t *testing.T) {
 	})
 }
 
-// TestCallerGoesWhileTheLogIsWritten: the lease of a caller that has gone is given back, and the log knows; one that another
-// caller was given too is not.
+// TestCallerGoesWhileTheLogIsWritten: the lease of a caller that has gone is revoked, also in the log, unless another caller has
+// received it too.
 func TestCallerGoesWhileTheLogIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -526,7 +526,7 @@ func TestCallerGoesWhileTheLogIsWritten(t *testing.T) {
 	})
 }
 
-// TestTrialIsGivenBack: a pair whose trial was given back is half open in the next process too, for as long as in this one.
+// TestTrialIsGivenBack: a pair whose trial was revoked is half open in the next process too, for as long as in this one.
 func TestTrialIsGivenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -557,7 +557,7 @@ func TestTrialIsGivenBack(t *testing.T) {
 	})
 }
 
-// TestLogFails: a store whose log has failed answers nothing but that.
+// TestLogFails: after its log has failed, a store returns only that error.
 func TestLogFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -589,7 +589,7 @@ func TestLogFails(t *testing.T) {
 	})
 }
 
-// TestDiskHangs: callers that give up and try again do not fill the memory with what waits for a disk that hangs.
+// TestDiskHangs: callers that retry while the disk hangs do not fill the memory with queued records.
 func TestDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -615,8 +615,7 @@ func TestDiskHangs(t *testing.T) {
 	})
 }
 
-// TestClockJumps: nothing lasts longer than it was to because the clock was set between two processes, and what has ended
-// stays ended.
+// TestClockJumps: a clock change between two processes extends nothing, and revives nothing that has ended.
 func TestClockJumps(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -676,7 +675,7 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
-// shifted is a record whose moments lie later.
+// shifted returns a record with later times.
 func shifted(r lease.Record, by time.Duration) lease.Record {
 	for _, t := range []*time.Time{&r.Expires, &r.Ended, &r.Until, &r.Change} {
 		if !t.IsZero() {

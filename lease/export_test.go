@@ -47,8 +47,7 @@ func (m *Memory) Lanes() (lanes, entries int) {
 	return len(m.index.lanes), entries
 }
 
-// Flaw says what is wrong with the lanes: each has those proxies that it must have, all of them are as they must be, and
-// there is one place for each thing.
+// Flaw describes a violated invariant of the lanes: a missing proxy, a wrong entry or a duplicate.
 func (m *Memory) Flaw() error {
 	m.mu.Lock()
 	defer m.unlock()

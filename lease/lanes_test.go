@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// large has so many proxies that lanes pay, and so many selectors and targets that there are many.
+// large has so many proxies that lanes are built, and so many selectors and targets that there are many.
 func large() world {
 	w := world{targets: []string{""}, recent: 60, attributes: []choice{
 		{"country", []string{"nl", "de", "be", "fr"}},
@@ -30,7 +30,7 @@ func large() world {
 	return w
 }
 
-// TestWalkOverLanes holds the store against the model where lanes are made, dropped because no caller uses them, and dropped
+// TestWalkOverLanes compares the store with the model where lanes are made, dropped because no caller uses them, and dropped
 // because there are too many. What they hold is checked as well.
 func TestWalkOverLanes(t *testing.T) {
 	for _, kind := range []struct {
@@ -89,7 +89,7 @@ func (w *walker) overLanes(steps int) (more, fewer int) {
 	return more, fewer
 }
 
-// times is how often something is done: as often as a variable says in long runs, and otherwise as often as will do.
+// times returns a repetition count: that of an environment variable, or a small default.
 func times(t *testing.T, variable string, otherwise int) int {
 	t.Helper()
 	said := os.Getenv(variable)
@@ -103,7 +103,7 @@ func times(t *testing.T, variable string, otherwise int) int {
 	return max(n, otherwise)
 }
 
-// TestNewTargetsAndSelectors checks that clients who always ask for something new do not fill the memory.
+// TestNewTargetsAndSelectors checks that ever new targets and selectors do not fill the memory.
 func TestNewTargetsAndSelectors(t *testing.T) {
 	requests := 60_000
 	if times(t, "WALK", 0) > 0 {
@@ -167,8 +167,8 @@ func heap() uint64 {
 	return s.HeapAlloc
 }
 
-// TestWaitersBeyondTheLanes checks that those who wait with more selectors than there is room for lanes are served
-// all the same, and in order.
+// TestWaitersBeyondTheLanes checks that waiting requests with more selectors than there is room for lanes are served all the
+// same, and in order.
 func TestWaitersBeyondTheLanes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := proxy("a", 1)

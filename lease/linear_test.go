@@ -17,9 +17,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestLinearizable checks that calls that are made at once have the effects of calls that are made one after the other,
-// each at some instant between its call and its return. Time stands still meanwhile, but that those who wait give up when
-// nothing else happens any more. Any proxy that is free may be granted: which one is the policy's affair.
+// TestLinearizable checks that each concurrent call takes effect at one instant between its call and its return. Time advances
+// only to end waits when nothing else can run. Any free proxy may be granted, because the policy is not under test.
 func TestLinearizable(t *testing.T) {
 	histories, overlapping := max(500, times(t, "WALK", 500)), 0
 	for n := 0; n < histories || overlapping < 50 && n < 20*histories; n++ { // on a busy machine few calls are made at once
@@ -51,7 +50,7 @@ func overlaps(history []porcupine.Operation) bool {
 	return false
 }
 
-// question is one call of a client, and reply what came of it.
+// question is one call of a client, and reply its result.
 type (
 	question struct {
 		what    string // acquire, renew, release, ban, set, remove
@@ -173,7 +172,7 @@ func answerOf(t *testing.T, m *lease.Memory, q question) (a reply) {
 	return a
 }
 
-// linear is the state of a store at an instant, for those who do not care which proxy they get. It is never changed.
+// linear is the immutable state of a store at an instant, without the order of the policy.
 type linear struct {
 	proxies map[string]lease.Candidate
 	leases  map[string]linearLease
@@ -210,7 +209,7 @@ func with[K comparable, V any](m map[K]V, k K, v V) map[K]V {
 	return more
 }
 
-// take reports whether a question may be answered like this now, and does what it does.
+// take reports whether a reply is valid in this state, and applies the call.
 func (s *linear) take(q question, a reply) bool {
 	l, known := s.leases[q.id]
 	_, there := s.proxies[l.key]

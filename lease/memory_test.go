@@ -16,8 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestMemory holds what the memory store promises to the one who feeds it. Each row has a fresh store of one proxy a with
-// room for two leases.
+// TestMemory checks the contract of Memory with its owner. Each row has a fresh store of one proxy a with room for two leases.
 func TestMemory(t *testing.T) {
 	for _, promise := range []struct {
 		name string
@@ -200,7 +199,7 @@ func countedOnce(c crawler, m *lease.Memory) {
 	c.getsNone(forShop, lease.NoMatch{Considered: 3, Unhealthy: 1, AtCapacity: 1, InCooldown: 1, RetryAfter: window})
 }
 
-// lostProxy checks what a lease can still do whose proxy is gone.
+// lostProxy checks the calls on a lease whose proxy is gone.
 func lostProxy(c crawler, l lease.Lease) {
 	c.Helper()
 	_, err := c.store.Renew(c.Context(), l.ID, 0)
@@ -334,7 +333,7 @@ type indifferent struct{}
 
 func (indifferent) Rank(lease.Standing) lease.Rank { return lease.Rank{} }
 
-// TestFailed shows when the owner of the store hears that a proxy failed.
+// TestFailed checks when Config.Failed is called.
 func TestFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var heard []string
@@ -371,7 +370,7 @@ func TestFailed(t *testing.T) {
 	})
 }
 
-// notes writes down what a recorder is told.
+// notes is a recorder that keeps its calls.
 type notes []string
 
 func (n *notes) LeaseGranted()              { *n = append(*n, "granted") }
@@ -464,8 +463,8 @@ func TestConfig(t *testing.T) {
 	})
 }
 
-// TestConcurrency uses one store from many goroutines, under a fed fleet. It is for the race detector, and counts what is
-// on loan at the crawlers: never more of one proxy than it bears.
+// TestConcurrency uses one store from many goroutines while its proxies change, for the race detector. It checks that no proxy
+// exceeds its limit of leases.
 func TestConcurrency(t *testing.T) {
 	const crawlers, rounds, capacity = 8, 300, 3
 	m := newMemory(t, lease.Config{Failed: func(string) {}}, proxy("a", capacity), proxy("b", capacity), proxy("c", capacity))

@@ -10,8 +10,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// TestNoTrace checks that what was granted to a caller who had gone by then changes nothing for others. Each row begins
-// with a fresh store of two proxies with room for one lease each; vain makes a request whose caller goes while it is granted.
+// TestNoTrace checks that a revoked grant changes nothing for others. Each row begins with a fresh store of two proxies with room
+// for one lease each; vain makes a request whose caller goes while it is granted.
 func TestNoTrace(t *testing.T) {
 	inSession := lease.Request{Target: "shop", Session: "x"}
 	for _, test := range []struct {

@@ -37,7 +37,7 @@ func (c crawler) gets(r lease.Request, proxy string) lease.Lease {
 	return g.Leases[0]
 }
 
-// getsNone acquires in vain.
+// getsNone expects a refusal.
 func (c crawler) getsNone(r lease.Request, want lease.NoMatch) {
 	c.Helper()
 	g, err := c.store.Acquire(c.Context(), r)
@@ -110,8 +110,8 @@ var (
 	forNews  = lease.Request{Target: "news"}
 )
 
-// TestStore holds what every store promises, whatever is behind it. Each row has a fresh store of two proxies, a with
-// room for two leases and b with room for one, of which a is the first to be offered.
+// TestStore checks the contract of Store. Each row has a fresh store of two proxies, a with room for two leases and b with room
+// for one, of which a is the first to be offered.
 func TestStore(t *testing.T) {
 	for _, promise := range []struct {
 		name string
@@ -319,8 +319,7 @@ func requestIDStandsForOne(c crawler) {
 	}
 }
 
-// TestCooldown holds what every store promises about bans. Each row has a fresh store of one proxy a with room for five
-// leases.
+// TestCooldown checks the contract for bans. Each row has a fresh store of one proxy a with room for five leases.
 func TestCooldown(t *testing.T) {
 	cooling := func(left time.Duration) lease.NoMatch {
 		return lease.NoMatch{Considered: 1, InCooldown: 1, RetryAfter: left}
@@ -431,8 +430,8 @@ func leaseCoolsPairOnce(c crawler) {
 	c.gets(forShop, "a")
 }
 
-// TestHalfOpen holds what every store promises about a pair of proxy and target once its cooldown is over. Each row
-// begins at that instant, in a fresh store of one proxy a with room for five leases, and with the lease that was banned.
+// TestHalfOpen checks the contract for a pair of proxy and target once its cooldown is over. Each row begins at that instant, in
+// a fresh store of one proxy a with room for five leases, and with the lease that was banned.
 func TestHalfOpen(t *testing.T) {
 	trialOut := lease.NoMatch{Considered: 1, InCooldown: 1, RetryAfter: ttl}
 	cooling := func(d time.Duration) lease.NoMatch { return lease.NoMatch{Considered: 1, InCooldown: 1, RetryAfter: d} }

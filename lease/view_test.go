@@ -58,7 +58,7 @@ func TestView(t *testing.T) {
 		want.Cooldowns = slices.Insert(want.Cooldowns, 0, lease.Cooldown{Target: "news", Until: banned.Add(window)})
 		shows(c, m, want, 2)
 
-		// The window ends; a trial is out; the trial says nothing, and the pair is open again.
+		// The window ends, a trial ends without a report, and the pair is open again.
 		c.releases(other)
 		time.Sleep(window)
 		want.Leases = want.Leases[1:]
@@ -113,7 +113,7 @@ func (w *walker) viewed() {
 	}
 }
 
-// TestViewAfterRestart: what an earlier process granted is shown, but for the moment when it did.
+// TestViewAfterRestart: leases of an earlier process are shown without the time of their grant.
 func TestViewAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kept := &ledger{}

@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// waiting is a request on its way.
+// waiting is a pending request.
 type waiting struct {
 	done  chan struct{} // closed when the rest is there
 	grant lease.Grant
@@ -78,8 +78,8 @@ func (c crawler) stillWaits(w *waiting) {
 
 var patient = lease.Request{Target: "shop", Wait: time.Hour}
 
-// TestWaiting holds what every store that waits promises. Each row begins with a fresh store whose only proxy, a, has its
-// only lease out, for the target "shop".
+// TestWaiting checks the contract for waiting requests. Each row begins with a fresh store whose only proxy, a, has its only
+// lease out, for the target "shop".
 func TestWaiting(t *testing.T) {
 	for _, promise := range []struct {
 		name string
@@ -341,7 +341,7 @@ func TestWaiting(t *testing.T) {
 	}
 }
 
-// A change wakes those whom it serves and no others, so a thousand that wait cost a release nothing but its own answer.
+// A change wakes only the requests that it serves, so a thousand waiting ones do not slow a release.
 func TestWaitingHasNoHerd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var heard notes

@@ -17,8 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// model is the memory store in its simplest form: lists, no order that is kept, every question answered by looking
-// at everything. The store must agree with it on every answer.
+// model is a naive store that scans unordered lists. The real store must agree with it on every answer.
 type model struct {
 	policy       lease.Policy
 	proxies      map[string]*modelProxy
@@ -156,7 +155,7 @@ func (m *model) blocked(key, target string, now time.Time) (wait time.Duration) 
 	return wait
 }
 
-// choose returns the proxies that must be granted, or the numbers that must be told.
+// choose returns the proxies that must be granted, or the counts of the refusal.
 func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refusal lease.NoMatch) {
 	if next, ok := m.rates[r.Target]; ok {
 		_, refusal = m.choose(lease.Request{Selector: r.Selector, Count: math.MaxInt}, now)
@@ -329,7 +328,7 @@ func (m *model) remembered(key string) bool {
 	return len(m.open(key)) > 0
 }
 
-// world is what a walk may come across.
+// world holds the values from which a walk draws.
 type world struct {
 	names, targets, sessions []string
 	attributes               []choice // of proxies
@@ -350,7 +349,7 @@ var small = world{
 	recent:     12,
 }
 
-// walker does random things to a store and the model alike.
+// walker applies the same random operations to a store and the model.
 type walker struct {
 	world
 	testing.TB

@@ -18,8 +18,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// BenchmarkGrants is leases that are granted and released, by several clients at once: without a log, with this one, and,
-// as a baseline, the same two writes by the means of bbolt.
+// BenchmarkGrants measures concurrent grants and releases without a log, with this log, and with the same two writes in plain
+// bbolt.
 func BenchmarkGrants(b *testing.B) {
 	for _, clients := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("memory/%d", clients), func(b *testing.B) { grants(b, clients, leasing(b, nil)) })
@@ -34,7 +34,7 @@ func BenchmarkGrants(b *testing.B) {
 	}
 }
 
-// commits returns how many there were on a file.
+// commits returns the number of commits of a file.
 func commits(b *testing.B, l *Log) (n int) {
 	b.Helper()
 	err := l.file.db.View(func(tx *bbolt.Tx) error {
@@ -47,7 +47,7 @@ func commits(b *testing.B, l *Log) (n int) {
 	return n
 }
 
-// grants has clients do something b.N times between them.
+// grants spreads b.N operations over the clients.
 func grants(b *testing.B, clients int, do func(n int) error) {
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -162,7 +162,7 @@ func BenchmarkAfterPeak(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen is a start with as many records.
+// BenchmarkOpen measures the opening of a file with many records.
 func BenchmarkOpen(b *testing.B) {
 	for _, size := range []int{1_000, 100_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -182,7 +182,7 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
-// fill makes records, or says that they are gone, some thousands at a time.
+// fill writes or deletes records, some thousands at a time.
 func fill(b *testing.B, l *Log, records int, gone bool) {
 	b.Helper()
 	var n uint64

@@ -21,7 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// The test binary is also the processes that are traced and starved: childVar says which, and the file is its first argument.
+// The test binary also runs as the child processes. childVar selects one, and the first argument is the file.
 const childVar = "BOLTLOG_TEST_CHILD"
 
 func TestMain(m *testing.M) {
@@ -105,7 +105,7 @@ func childCrawls(store lease.Store, random *rand.Rand, number, steps int) {
 	}
 }
 
-// disk is a file as it is after a loss of power: what was synced is there, and of what was written since some may be.
+// disk models a file after a power failure: synced writes are present, and later ones may be.
 type disk struct {
 	synced  []byte
 	written []write
@@ -178,7 +178,7 @@ func (k *knowledge) hear(line string) {
 	}
 }
 
-// judge opens what is left and says what is wrong with it.
+// judge opens the remaining file and describes its flaws.
 func (k *knowledge) judge(path string, image []byte) (problems []string) {
 	if err := os.WriteFile(path, image, 0o600); err != nil {
 		return []string{err.Error()}
@@ -225,8 +225,8 @@ func (k *knowledge) judge(path string, image []byte) (problems []string) {
 	return problems
 }
 
-// TestPowerLoss: after each write and each sync of a process that leases, the power may fail. Whatever is left then of what
-// was not synced, no lease that a caller has received is lost, none that was ended is back, and no proxy has too many.
+// TestPowerLoss simulates a power failure after each write and sync. No granted lease is lost, no ended one returns, and no proxy
+// exceeds its limit.
 func TestPowerLoss(t *testing.T) {
 	strace, err := exec.LookPath("strace")
 	if err != nil {
@@ -290,7 +290,7 @@ func TestPowerLoss(t *testing.T) {
 	t.Logf("%d leases, %d syncs, %d cuts", len(k.ever), syncs, cuts)
 }
 
-// event is something that the process did to its file, or said.
+// event is a file operation or an output line of the process.
 type event struct {
 	write
 	sync   bool
@@ -301,7 +301,7 @@ type event struct {
 var call = regexp.MustCompile(`^(\d+) +(\w+)\((\d+)<([^>]*)>(?:, (.*?))?(\) += (-?\d+).*| <unfinished \.\.\.>)$`)
 var resumed = regexp.MustCompile(`^(\d+) +<\.\.\. (\w+) resumed>.*= (-?\d+)`)
 
-// readTrace reads what strace has seen, in order. What a process says counts from when it begins to, a sync from its end.
+// readTrace parses the output of strace, in order. An output line counts from the start of its write, a sync from its end.
 func readTrace(t *testing.T, trace, path string) (events []event) {
 	t.Helper()
 	f, err := os.Open(trace)
@@ -385,7 +385,7 @@ func self(t *testing.T) string {
 	return path
 }
 
-// childStarves leases until the file may not grow, and says what it hears then.
+// childStarves leases until the file cannot grow, and prints the error.
 func childStarves(path string, _ []string) error {
 	signal.Ignore(syscall.SIGXFSZ)
 	l, store, err := openStore(path)
@@ -431,7 +431,7 @@ func childStarves(path string, _ []string) error {
 	return nil
 }
 
-// TestDiskFull: a store whose disk is full says so and ends; the next one knows all that was told.
+// TestDiskFull: a store with a full disk reports that and stops. The next one has everything that was confirmed.
 func TestDiskFull(t *testing.T) {
 	path := newPath(t)
 	child := exec.CommandContext(t.Context(), self(t), path)

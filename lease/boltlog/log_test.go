@@ -106,7 +106,7 @@ func TestRemembers(t *testing.T) {
 		t.Errorf("what is remembered (-appended +read):\n%s", diff)
 	}
 
-	// A record replaces the one of the same thing, and what is gone is not remembered, though it never was.
+	// A record replaces the one with the same key. Deleting an unknown record stores nothing.
 	l = openTest(t, path)
 	ended := lease.Record{Lease: "L1", Key: "default/a", Ended: at(5, 5)}
 	gone := []lease.Record{{Lease: "L2", Gone: true}, {Session: "s", Gone: true}, {Key: "default/a", Target: "shop", Gone: true},
@@ -117,7 +117,7 @@ func TestRemembers(t *testing.T) {
 	}
 }
 
-// TestOneBatch: what is said of one thing in one write ends with the last word.
+// TestOneBatch: of several records with one key in a write, the last wins.
 func TestOneBatch(t *testing.T) {
 	path := newPath(t)
 	l := openTest(t, path)
@@ -177,8 +177,8 @@ func pending(t *testing.T, all ...<-chan error) {
 	}
 }
 
-// TestGroups: one write is under way at a time, all that is appended meanwhile shares the next one, and a waiting caller does so
-// for the write that covers their record and for no other.
+// TestGroups: one write is under way at a time, all that is appended meanwhile shares the next one, and a caller waits only for
+// the write with its record.
 func TestGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, turn, err := slow(newPath(t))
@@ -234,7 +234,7 @@ func TestCallerGoes(t *testing.T) {
 	})
 }
 
-// TestFailedWrite: a write that fails ends the log. What was confirmed before is, nothing later ever will be.
+// TestFailedWrite: a write that fails ends the log. Earlier records stay confirmed, and no later one is.
 func TestFailedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := newPath(t)
@@ -277,7 +277,7 @@ func TestFailedWrite(t *testing.T) {
 	})
 }
 
-// TestClose: Close writes what was appended, nothing is taken after it, and it is no failure.
+// TestClose: Close writes the appended records and accepts no more. It does not count as a failure.
 func TestClose(t *testing.T) {
 	path := newPath(t)
 	l := openTest(t, path)
@@ -377,7 +377,7 @@ func wantError(t testing.TB, err error, says ...string) {
 	}
 }
 
-// TestRefusals: what cannot be read is refused by name, never taken for an empty log, and left as it is.
+// TestRefusals: an unreadable file is an error that names it. It is neither changed nor treated as empty.
 func TestRefusals(t *testing.T) {
 	edit := func(do func(*bbolt.Tx) error) func(*testing.T, string) {
 		return func(t *testing.T, path string) {
@@ -508,7 +508,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
-// TestCutShortWhileOpen: the file may be cut short under the process, which lives.
+// TestCutShortWhileOpen: the process survives the truncation of its open file.
 func TestCutShortWhileOpen(t *testing.T) {
 	path := newPath(t)
 	l := openTest(t, path)

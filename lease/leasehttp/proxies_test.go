@@ -196,7 +196,7 @@ func (f *forward) serveSOCKS(l net.Listener, all *sync.WaitGroup) {
 	}
 }
 
-// greet lets a client of SOCKS5 in, and returns where it wants to go.
+// greet performs the SOCKS5 handshake and returns the destination.
 func (f *forward) greet(c net.Conn) (string, error) {
 	text := func(n int) string {
 		b := make([]byte, n)

@@ -136,7 +136,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 	return lease.Endpoint{Name: "real", Scheme: "socks5", Host: "127.0.0.1", Port: port}
 }
 
-// TestRealProxies checks that real servers work, and that their ways to say no are understood.
+// TestRealProxies checks that real servers work, and that their refusals are understood.
 func TestRealProxies(t *testing.T) {
 	plain, secure := newTarget(t, false, site).URL, newTarget(t, true, site).URL
 	type party = leasehttp.Party

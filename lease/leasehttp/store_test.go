@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// watched is a memory store that notes what it is told.
+// watched is a memory store that records its calls.
 type watched struct {
 	*lease.Memory
 	mu       sync.Mutex
@@ -75,7 +75,7 @@ func (s *watched) said() []string {
 	return slices.Clone(said)
 }
 
-// empty checks that every lease was given back.
+// empty checks that every lease was released.
 func (s *watched) empty(t *testing.T) {
 	t.Helper()
 	if open := s.Counts(); len(open) > 0 {

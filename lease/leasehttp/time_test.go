@@ -116,8 +116,7 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
-// TestSilence checks that a body which says nothing for too long ends with an error and its lease, and one that is slow
-// does not.
+// TestSilence checks that a stalled body fails and ends its lease, and that a slow one does not.
 func TestSilence(t *testing.T) {
 	for name, test := range map[string]struct {
 		pause time.Duration
@@ -143,7 +142,7 @@ func TestSilence(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer resp.Body.Close()
-				time.Sleep(time.Minute) // this silence is the caller's
+				time.Sleep(time.Minute) // the caller pauses, not the server
 				began := time.Now()
 				body, err := io.ReadAll(resp.Body)
 				failure, failed := errors.AsType[*leasehttp.Error](err)
@@ -159,7 +158,7 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// TestCancel cancels a request in each of its phases, and finds the lease given back.
+// TestCancel cancels a request in each of its phases, and checks that the lease is released.
 func TestCancel(t *testing.T) {
 	for name, buffer := range map[string]int{"before the header": 0, "while it is read ahead": 1000, "while the body is read": -1} {
 		t.Run(name, func(t *testing.T) {
@@ -189,7 +188,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// TestWaiting checks that a request waits for a proxy for as long as it is told to, and no longer.
+// TestWaiting checks that a request waits for a proxy for the configured time, and no longer.
 func TestWaiting(t *testing.T) {
 	for name, test := range map[string]struct {
 		wait, free time.Duration // free is when a proxy comes
@@ -271,7 +270,7 @@ func TestDialling(t *testing.T) {
 	})
 }
 
-// lazy is a store that takes its time to renew, even when it is told to stop.
+// lazy is a store whose Renew is slow and ignores its context.
 type lazy struct {
 	*watched
 	renewing atomic.Int32
@@ -285,7 +284,7 @@ func (s *lazy) Renew(ctx context.Context, _ string, _ time.Duration) (lease.Leas
 	return lease.Lease{}, ctx.Err()
 }
 
-// TestNoCallIsLeft checks that no caller calls the store for a body any more that is closed.
+// TestNoCallIsLeft checks that the store gets no call for a body after it is closed.
 func TestNoCallIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := newPipes(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "some") })
@@ -327,7 +326,7 @@ func (s *script) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	return s.watched.Acquire(ctx, r)
 }
 
-// TestAskingAgain checks that a store which answers early is asked again when it said so, and no later than the wait.
+// TestAskingAgain checks that an early refusal is retried after its RetryAfter, and within the wait.
 func TestAskingAgain(t *testing.T) {
 	busy := func(after time.Duration) error {
 		return &lease.NoMatch{Considered: 1, AtCapacity: 1, RetryAfter: after}

@@ -27,10 +27,10 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// patience is how long a test waits for what should come at once.
+// patience bounds waits that should end at once.
 const patience = 10 * time.Second
 
-// newTransport makes a transport whose attempts are quick to give up.
+// newTransport makes a transport with short timeouts.
 func newTransport(t *testing.T, c leasehttp.Config) *leasehttp.Transport {
 	t.Helper()
 	if c.Base == nil {
@@ -128,7 +128,7 @@ func fleetOf(t *testing.T, n int) (proxies []*forward, endpoints map[string]leas
 	return proxies, endpoints
 }
 
-// TestVerdicts checks that what a target says of one proxy is reported, and has the request sent through another.
+// TestVerdicts checks that a target's refusal is reported, and that the request is retried through another proxy.
 func TestVerdicts(t *testing.T) {
 	packed := func(text string) string {
 		var b bytes.Buffer
@@ -342,7 +342,7 @@ func (b *broken) Read(p []byte) (int, error) {
 	return copy(p, "some"), nil
 }
 
-// stuck is a body that says nothing until it is closed, and then that it cannot be read.
+// stuck is a body that blocks until it is closed, and then fails.
 type stuck struct {
 	once   sync.Once
 	closed chan struct{}
@@ -388,8 +388,8 @@ func TestBodiesAreClosed(t *testing.T) {
 	}
 }
 
-// TestTunnelledAnswers checks that what comes through a tunnel is the target's, whatever it looks like, and that the
-// caller's own look at the proxy's answer is kept.
+// TestTunnelledAnswers checks that every response inside a tunnel counts as the target's, and that the caller's hook for the
+// proxy's response still runs.
 func TestTunnelledAnswers(t *testing.T) {
 	target := newTarget(t, true, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Squid-Error", "ERR_ACCESS_DENIED 0")
@@ -549,7 +549,7 @@ func elsewhere(url string) func(*http.Request) *http.Request {
 
 func hang(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
-// breakOff promises more than it sends.
+// breakOff sends a shorter body than it announces.
 func breakOff(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Length", "100")
 	_, _ = io.WriteString(w, "not so much")

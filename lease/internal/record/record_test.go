@@ -73,7 +73,7 @@ func noteTypes(all map[string]bool, prefix string, t reflect.Type) {
 	}
 }
 
-// TestFormat: format 1 is what it was, whatever becomes of the types in memory.
+// TestFormat: format 1 does not change with the types in memory.
 func TestFormat(t *testing.T) {
 	want := []string{
 		"6c004c31 01024c31030964656661756c742f610403692d31050573686f70ff0680a8d6b907020780e0ba84bf03080209121303722d31140000" +
@@ -110,7 +110,7 @@ func TestDamagedRecords(t *testing.T) {
 	}
 }
 
-// TestKeys: things have different keys, however their names are cut up, and a key of bbolt.
+// TestKeys: different records have different keys, however their names split, and bbolt accepts each key.
 func TestKeys(t *testing.T) {
 	long := strings.Repeat("x", 40_000)
 	records := []lease.Record{
