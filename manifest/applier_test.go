@@ -652,7 +652,7 @@ func external(doc string) string {
 	return strings.Replace(doc, "{provider: one}", "{mode: External, endpoint: {scheme: http, host: h, port: 1}}", 1)
 }
 
-// TestDeletedAndDeclaredOtherwise changes the mode in the one way in which it can be: by another life of the name.
+// TestDeletedAndDeclaredOtherwise changes the mode in the only possible way: by deleting and redeclaring the proxy.
 func TestDeletedAndDeclaredOtherwise(t *testing.T) {
 	bubble(t, doc("a", "one")+doc("b", "one"), func(t *testing.T, f *fixture) {
 		f.run()

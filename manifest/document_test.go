@@ -288,7 +288,7 @@ func TestBadDocuments(t *testing.T) {
 	}
 }
 
-// A value that YAML reads as empty must not make a proxy that asks for no password. One that exists already may want none.
+// A value that YAML reads as empty must not make a proxy that asks for no password. An External proxy may have none.
 func TestBlankSecrets(t *testing.T) {
 	const spec = "apiVersion: crawl.example.com/v1alpha1\nkind: Proxy\nmetadata: {name: a}\nspec: {credentials: {secretRef: {name: s}}, "
 	managed, external := spec+"provider: p}\n", spec+"mode: External, endpoint: {scheme: http, host: h, port: 1}}\n"
@@ -357,7 +357,7 @@ func TestEveryField(t *testing.T) {
 	}
 }
 
-// fill sets everything that can be set to something.
+// fill gives every settable field a value.
 func fill(t *testing.T, v reflect.Value) {
 	t.Helper()
 	if raw, ok := reflect.TypeAssert[*json.RawMessage](v.Addr()); ok {

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// FuzzDocuments holds that no text makes the parser panic, and that a set that was read, written as documents and read
-// again is the same.
+// FuzzDocuments checks that no text makes the parser panic, and that a set that was read, written as documents and read again is
+// the same.
 func FuzzDocuments(f *testing.F) {
 	for _, seed := range []string{
 		"",

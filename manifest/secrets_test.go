@@ -78,7 +78,7 @@ func TestSecretsOfDocuments(t *testing.T) {
 	})
 }
 
-// TestRotationReachesTheStore is the whole way: a Secret document changes, and the store's watch names the proxy.
+// TestRotationReachesTheStore is end to end: a Secret document changes, and the store's watch names the proxy.
 func TestRotationReachesTheStore(t *testing.T) {
 	bubble(t, withSecret("a", "s")+doc("b", "one")+secretDoc("s", "old"), func(t *testing.T, f *fixture) {
 		f.run()
