@@ -69,7 +69,7 @@ func answer(b *testing.B, h http.Handler, encoding string, soFar time.Duration) 
 	return w.Body.Len(), soFar
 }
 
-// benchFleet is a fleet of 10,000 in a memory store, of which a tenth is in trouble and a half is leased.
+// benchFleet is a fleet of 10,000 in a memory store, of which a tenth is failing and a half is leased.
 func benchFleet(b *testing.B) http.Handler {
 	m := newMetrics(b, metrics.Config{Providers: []string{"cloud"}})
 	history(m)

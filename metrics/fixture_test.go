@@ -67,7 +67,7 @@ func count(scrape, name string) int {
 	return len(regexp.MustCompile(`(?m)^`+name+`(\{| )`).FindAllString(scrape, -1))
 }
 
-// history tells m of something of each kind: a small fleet's first minutes.
+// history records an event of each kind in m, as in the first minutes of a small fleet.
 func history(m *metrics.Metrics) {
 	for range 3 {
 		m.LeaseGranted()
@@ -106,7 +106,7 @@ func history(m *metrics.Metrics) {
 	m.Requested("unmatched", 404, 10*time.Microsecond)
 }
 
-// sources are those of the fleet that history tells of.
+// sources returns the sources that match history.
 func sources() metrics.Sources {
 	checked := time.Date(2026, 1, 2, 3, 4, 5, 500e6, time.UTC)
 	return metrics.Sources{

@@ -96,7 +96,7 @@ func TestSeriesOfAProxyGoWithIt(t *testing.T) {
 	}
 }
 
-// Specs name providers as they like, and the history of a fleet is long.
+// Arbitrary provider names and a long history do not add label values without bound.
 func TestLabelsAreBounded(t *testing.T) {
 	m := newMetrics(t, alone(metrics.Config{Providers: []string{"cloud"}}))
 	for _, name := range append(names(1000), "cloud", "") {
@@ -167,7 +167,7 @@ func TestLeaseCapacity(t *testing.T) {
 	}
 }
 
-// What cannot be read is missing, said and counted. The rest is there.
+// An unreadable source is omitted, logged and counted. The other series are served.
 func TestBrokenSource(t *testing.T) {
 	for name, broken := range map[string]func(*metrics.Sources){
 		"an error": func(s *metrics.Sources) {
@@ -201,7 +201,7 @@ func TestBrokenSource(t *testing.T) {
 	}
 }
 
-// A store that does not answer holds a scrape up for as long as the deadline it is given, and nothing but the scrape.
+// A hanging store delays only the scrape, and only until its deadline.
 func TestSourcesHaveADeadline(t *testing.T) {
 	m := newMetrics(t, alone(metrics.Config{}))
 	var left time.Duration

@@ -37,7 +37,7 @@ func TestAlerts(t *testing.T) {
 	promtool(t, observability, "test", "rules", "alerts_test.yaml")
 }
 
-// Every alert is tested, and explained to the operator whom it wakes.
+// Every alert is tested and documented.
 func TestAlertsAreComplete(t *testing.T) {
 	tests, page := readFile(t, observability+"/alerts_test.yaml"), readFile(t, "../docs/observability.md")
 	alerts := regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readFile(t, observability+"/alerts.yaml"), -1)
@@ -54,7 +54,7 @@ func TestAlertsAreComplete(t *testing.T) {
 	}
 }
 
-// dashboard is what the tests look at in one.
+// dashboard is the tested part of a Grafana dashboard.
 type dashboard struct {
 	Panels []struct {
 		ID                       int
@@ -113,7 +113,7 @@ func TestDashboardIsLaidOut(t *testing.T) {
 	}
 }
 
-// That each returns data is shown with a fleet that runs: TestPrometheus in cmd/proxyfleet.
+// TestPrometheus in cmd/proxyfleet checks that each query returns data.
 func TestQueriesAreValid(t *testing.T) {
 	var rules strings.Builder
 	rules.WriteString("groups:\n- name: dashboard\n  rules:\n")

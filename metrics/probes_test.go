@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 )
 
-// The engine tells of probes with its lock held: were it to wait for a scrape, nothing would be probed meanwhile.
+// The engine reports probes with its lock held, so waiting for a scrape would stop all probes.
 func TestScrapesHoldNoProbeUp(t *testing.T) {
 	p := newProbes()
 	for _, key := range []string{"default/a", "default/b", "default/c"} {
@@ -20,7 +20,7 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 		p.Collect(scraped)
 		close(scraped)
 	}()
-	<-scraped // the scrape is under way, and does not get on
+	<-scraped // the scrape has started and is blocked
 	go func() {
 		p.Probed("default/a", health.Result{Party: health.PartyDial})
 		p.Probed("default/d", health.Result{OK: true})

@@ -16,8 +16,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// A process that no longer keeps the fleet exports nothing of it, so that two of them together show it once. What it has
-// answered stays; the next fleet begins at zero.
+// A former leader exports no series of the fleet, so that replicas do not count it twice. Its request metrics stay, and the next
+// fleet begins at zero.
 func TestFleetOfATerm(t *testing.T) {
 	process, err := metrics.NewProcess(alone(metrics.Config{Providers: []string{"cloud"}}))
 	if err != nil {
