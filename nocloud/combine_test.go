@@ -15,8 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// kinds has cloud-init itself take a document apart, as it does at a boot. It prints what kind it takes each part for, and
-// the part.
+// kinds makes cloud-init split a document as at boot, and prints each part with its type.
 const kinds = `
 import base64, json, sys, tempfile
 from cloudinit import helpers, user_data
@@ -37,7 +36,7 @@ type part struct {
 	Document []byte
 }
 
-// taken returns what cloud-init makes of a document.
+// taken returns a document as cloud-init parses it.
 func taken(t *testing.T, document secret.Text) []part {
 	t.Helper()
 	testenv.Installed(t, "cloud-init", "cloud-init")

@@ -26,8 +26,8 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// awkward is what a careless reader or writer of documents would change: letters beyond ASCII, both kinds of line ends, and
-// more of it than fits into what most clouds allow. Each line is a comment, for YAML and for a shell.
+// awkward is text that is easily corrupted: letters beyond ASCII, both kinds of line ends, and a size above the limit of most
+// clouds. Each line is a comment, for YAML and for a shell.
 var awkward = strings.Repeat("# grüße, 你好, 🦊\r\n# \ttab, and blanks at the end  \n", 4000)
 
 // A kernel reads the disk as it was written. The guest is a small one, which runs a script as cloud-init does.
@@ -58,8 +58,8 @@ func TestKernelReadsSeedUnchanged(t *testing.T) {
 	}
 }
 
-// A Debian that has no proxy, with the real cloud-init, becomes the proxy that is described, and does what its user's own
-// document says too. It takes minutes, so it runs only if GUESTS asks for it.
+// A stock Debian with the real cloud-init becomes the described proxy, and also runs the user's document. The test takes minutes,
+// so it runs only if GUESTS is set.
 func TestDebianBecomesProxy(t *testing.T) {
 	if os.Getenv("GUESTS") == "" {
 		t.Skip("set GUESTS=1 to boot a Debian")
@@ -160,7 +160,7 @@ runcmd: ["echo ran once >>/root/ran"]
 	return strings.ReplaceAll(document, "\n", "\r\n") + awkward
 }
 
-// packages hands requests for packages on to where this machine gets its own.
+// packages forwards requests for packages to this machine's mirror.
 var packages = &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}}
 
 // bed is a hypervisor of the test's own.
@@ -304,14 +304,14 @@ func (b bed) start(t *testing.T, g guest, seed nocloud.Seed) login {
 	return login{address: address, key: b.KeyFile()}
 }
 
-// run runs a command as root and returns what it says.
+// run runs a command as root and returns its output.
 func (l login) run(t *testing.T, script string) string {
 	t.Helper()
 	return command(t, 15*time.Minute, script, "ssh", "-F", "none", "-i", l.key, "-o", "BatchMode=yes", "-o", "ConnectTimeout=30",
 		"-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "LogLevel=ERROR", "debian@"+l.address, "sudo sh -s")
 }
 
-// command runs a program of this machine and returns what it says.
+// command runs a program of this machine and returns its output.
 func command(t *testing.T, patience time.Duration, input, name string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

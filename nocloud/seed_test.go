@@ -80,7 +80,7 @@ func TestSeedHoldsDocumentsUnchanged(t *testing.T) {
 	}
 }
 
-// Another reader than the one of the library that wrote the disk, and one that C programs use.
+// An independent reader, which C programs use, can read the disk.
 func TestSeedIsReadByOthers(t *testing.T) {
 	isoinfo := testenv.Installed(t, "isoinfo", "genisoimage")
 	document := documents["large"]
