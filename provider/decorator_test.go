@@ -22,7 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// answer is a provider that takes a second for every call and then returns what it is told to.
+// answer is a provider that takes a second for every call and then returns a set result.
 type answer struct{ err error }
 
 func (a answer) wait(context.Context) error { time.Sleep(time.Second); return a.err }
@@ -55,7 +55,7 @@ func callAll(ctx context.Context, p provider.Provider) []error {
 	return []error{plan, create, get, deleted, list}
 }
 
-// call is one that a recorder was told of.
+// call is a recorded call.
 type call struct {
 	Provider, Op string
 	Class        provider.Class

@@ -58,7 +58,7 @@ func (l *listed) List(ctx context.Context) ([]provider.Instance, error) {
 
 func (l *listed) Delete(context.Context, provider.Ref) error { return nil }
 
-// put makes an instance what a test says, and returns how the fleet asks for it.
+// put sets an instance and returns its ref.
 func (l *listed) put(n int, state provider.State) provider.Ref {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +71,7 @@ func (l *listed) put(n int, state provider.State) provider.Ref {
 	return provider.Ref{ID: in.ID, UID: in.Marks.UID, Incarnation: in.Incarnation}
 }
 
-// show fixes what lists show to what there is now.
+// show freezes the lists at the current state.
 func (l *listed) show() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,7 +138,7 @@ func TestListCacheSavesRequests(t *testing.T) {
 	})
 }
 
-// Instances that are on their way, and are asked for every few seconds, cost a few direct requests or one list each time.
+// Changing instances, which are polled every few seconds, cost a few direct requests or one list each time.
 func TestListCacheOfChangingInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &listed{}
@@ -211,7 +211,7 @@ func TestListCacheAsksAboutStopped(t *testing.T) {
 	})
 }
 
-// A list that lags does not show that an instance runs which was deleted.
+// A stale list does not make a deleted instance appear to run.
 func TestListCacheAfterDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend := &listed{}

@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// Instances bear these names for as long as they live: another algorithm would lose them all.
+// Existing instances have these names, so another algorithm would lose them all.
 func TestNameStays(t *testing.T) {
 	for _, c := range []struct{ fleet, uid, want string }{
 		{"lab", "0b5ce0b1-6a0b-5b0e-9d0c-000000000001", "proxy-njfwgyaaoumxdlqm"},

@@ -7,7 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// plain has no abilities, and runner has one.
+// plain implements no optional interface, and runner implements one.
 type plain struct{ provider.Provider }
 
 type runner struct{ plain }

@@ -100,7 +100,7 @@ func request(zone string) provider.Request {
 	}
 }
 
-// inject says how this cloud does what the suite asks for.
+// inject translates a fault of the suite for this cloud.
 func inject(cloud *gcptest.Server, f providertest.Fault) bool {
 	faults := map[providertest.Fault]gcptest.Fault{
 		providertest.CreateFails:      {Method: "instances.insert", Status: 503},

@@ -57,7 +57,7 @@ func failed(code, message, details string) string {
 	return fmt.Sprintf(`{"errors":[{"code":%q,"message":%q%s}]}`, code, message, details)
 }
 
-// same says how an error differs from the one that is wanted, its cause aside; the cause must contain text.
+// same describes how an error differs from the one that is wanted, its cause aside; the cause must contain text.
 func same(err error, want provider.Error, text string) string {
 	got, ok := errors.AsType[*provider.Error](err)
 	if !ok {
@@ -74,8 +74,7 @@ func same(err error, want provider.Error, text string) string {
 	return ""
 }
 
-// What Compute Engine answers to an insert, and what the fleet makes of it. Each body has the shape that the API sends; where it
-// was seen or is documented is said beside.
+// Each refusal of an insert maps to a class and a reason. The bodies have the API's shape, and each names its source.
 func TestInsertRefused(t *testing.T) {
 	const (
 		apiOff = `[{"@type":"type.googleapis.com/google.rpc.Help"},{"@type":"type.googleapis.com/google.rpc.ErrorInfo",` +
@@ -239,7 +238,7 @@ func TestCreateFailed(t *testing.T) {
 				}
 				tellsFailure(t, p, r, tt.want, tt.text)
 				tellsFailure(t, open(t, "f", url, nil), r, tt.want, tt.text) // by another process, which does not know the operation
-				// Another create makes another operation: what an earlier one came to is past.
+				// A new create has a new operation, which supersedes the earlier result.
 				r.Token = "another"
 				mustCreate(t, p, r)
 				if in, err := p.Get(t.Context(), ref(r)); err != nil || in.State != provider.Provisioning {

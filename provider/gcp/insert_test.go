@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// While an insert goes on and nothing can be seen, nothing is known: not that the machine is missing, and not that it failed.
+// While an insert runs and the machine is not visible, Get reports neither absence nor failure.
 func TestNothingIsKnownWhileAnInsertGoesOn(t *testing.T) {
 	for _, who := range []string{"who sent it", "another process"} {
 		t.Run(who, func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestAMachineThatBootsIsThereWhateverItsInsertSays(t *testing.T) {
 	}
 }
 
-// An insert is asked for until it has ended, and no longer.
+// An insert is polled until it has ended, and no longer.
 func TestAnInsertThatHasEndedIsNotAskedForAgain(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{Boot: time.Hour})
 	p := open(t, "f", url, nil)
@@ -231,7 +231,7 @@ func TestRequestIDs(t *testing.T) {
 	}
 }
 
-// A spot machine that was taken away is stopped, and its disk costs money until it is deleted.
+// A spot machine that was preempted is stopped, and its disk costs money until it is deleted.
 func TestATerminatedMachineIsStopped(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)

@@ -42,7 +42,7 @@ func mustCreate(t testing.TB, p provider.Provider, r provider.Request) provider.
 	return in
 }
 
-// What is asked for is what the configuration and the request say, and nothing else that could cost money.
+// An insert has the settings of the configuration and the request, and nothing else that could cost money.
 func TestInsertedMachine(t *testing.T) {
 	const zone = "us-central1-a"
 	name := provider.Name("f", "u")
@@ -182,7 +182,7 @@ func TestMailPorts(t *testing.T) {
 	}
 }
 
-// startsUp runs a startup script on a host that has cloud-init, which does it all: the script leaves it alone.
+// startsUp checks that the startup script does nothing on a host with cloud-init.
 func startsUp(t *testing.T, script string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "startup-script")
@@ -190,7 +190,7 @@ func startsUp(t *testing.T, script string) {
 	if out, err := exec.CommandContext(t.Context(), "/bin/sh", "-n", file).CombinedOutput(); err != nil {
 		t.Errorf("the startup script is no script: %v\n%s", err, out)
 	}
-	// What comes before the setup decides; the setup itself would change this host.
+	// Run only the part before the setup, which would change this host.
 	guard, _, found := strings.Cut(strings.TrimPrefix(script, "#!"), "#!")
 	if !found {
 		t.Fatal("the setup is not in the startup script")
@@ -212,7 +212,7 @@ func startsUp(t *testing.T, script string) {
 	}
 }
 
-// What a machine is reached at, by how it is configured.
+// The configuration selects the address of a machine.
 func TestHost(t *testing.T) {
 	for address, prefix := range map[string]string{"ipv4": "198.18.", "dual": "198.18.", "ipv6": "2001:db8::", "internal": "10.128."} {
 		t.Run(address, func(t *testing.T) {
@@ -228,7 +228,7 @@ func TestHost(t *testing.T) {
 	}
 }
 
-// A status that is not known, or missing, takes no machine from the fleet: with an address it is Running.
+// A machine with an address and an unknown or missing status is Running.
 func TestStates(t *testing.T) {
 	address := []*computepb.NetworkInterface{{AccessConfigs: []*computepb.AccessConfig{{NatIP: new("192.0.2.1")}}}}
 	tests := []struct {

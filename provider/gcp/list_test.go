@@ -59,7 +59,7 @@ func TestListOfManyPages(t *testing.T) {
 	}
 }
 
-// A zone that cannot be reached makes a list an error that names it. What is there elsewhere is still seen one by one.
+// A zone that cannot be reached makes a list an error that names it. Get still finds machines in other zones.
 func TestListWithAnUnreachableZone(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, unhurried)
@@ -82,7 +82,7 @@ func TestListWithAnUnreachableZone(t *testing.T) {
 	}
 }
 
-// Each way in which the API says that it does not show everything.
+// Every sign of a partial list is recognised.
 func TestIncompleteList(t *testing.T) {
 	const vm = `{"zones/a-b-c": {"instances": [{"id": "1", "name": "proxy-x", "status": "RUNNING", "labels": {"proxyfleet_fleet": "f"}}]}`
 	tests := map[string]struct {
@@ -118,7 +118,7 @@ func TestIncompleteList(t *testing.T) {
 	}
 }
 
-// A list that lags behind what this process did does not mislead it: it makes nothing twice, and deletes nothing twice.
+// A stale list causes no second create or delete.
 func TestListThatLags(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{Stop: 10 * time.Millisecond})
 	p := open(t, "f", url, map[string]any{"settle": "2s"}) // a list is young for 200 ms
@@ -154,7 +154,7 @@ func TestListThatLags(t *testing.T) {
 	}
 }
 
-// slowList serves a cloud whose lists answer what was true a while ago, and whose other answers are the truth.
+// slowList serves a cloud whose lists are stale and whose other answers are current.
 func slowList(t *testing.T, cloud *gcptest.Server, lag time.Duration) string {
 	t.Helper()
 	return serving(t, func(w http.ResponseWriter, r *http.Request) {
@@ -166,7 +166,7 @@ func slowList(t *testing.T, cloud *gcptest.Server, lag time.Duration) string {
 	})
 }
 
-// One list stands for many requests, and what is gone is always asked for.
+// One list answers many Gets. An absence is always confirmed directly.
 func TestManyAreSeenByOneList(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, unhurried)

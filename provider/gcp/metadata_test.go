@@ -29,7 +29,7 @@ func TestSizeOfMetadata(t *testing.T) {
 	}
 }
 
-// What makes metadata too large is refused before a machine is deleted for it, also when it is the configuration.
+// Oversized metadata is refused before the old machine is deleted, even if the configuration causes it.
 func TestPlanRefusesLargeMetadata(t *testing.T) {
 	var clients []string
 	for n := range 8000 {

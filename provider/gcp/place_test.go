@@ -30,7 +30,7 @@ func twoProjects(t *testing.T) (first, second *gcptest.Server, url string) {
 // unnamed is the ID that released versions wrote: without the project.
 func unnamed(id string) string { return strings.TrimPrefix(id, "projects/"+project+"/") }
 
-// Once another project is configured, what runs in the first one goes on and can be deleted, and nothing there is taken for gone.
+// After a change of project, machines in the old one keep running and can be deleted, and none counts as gone.
 func TestAnotherProjectIsConfigured(t *testing.T) {
 	first, second, url := twoProjects(t)
 	r := named("us-central1-a", "u")

@@ -50,8 +50,7 @@ func bubble(t *testing.T, c gcptest.Config) (*gcptest.Server, provider.Provider)
 // readQuota is what a project may read in a minute by default.
 const readQuota = 1500
 
-// How many requests a fleet that runs sends: each proxy is looked at every minute, the project is checked every minute, and
-// everything is listed every ten minutes.
+// The request rate of a running fleet, with a Get per proxy and a check every minute, and a list every ten minutes.
 func TestRequestsOfAFleetThatRuns(t *testing.T) {
 	const hour = 60 // minutes
 	for _, tt := range []struct{ proxies, minutes, most int }{{10, hour, 240}, {100, hour, 240}, {1000, 10, 400}} {
@@ -136,7 +135,7 @@ func TestRequestsOfAFleetThatStarts(t *testing.T) {
 	})
 }
 
-// A list answers for what runs for half a minute, for what changes for five seconds, and never for what is not there.
+// A list answers for a running machine for 30 seconds, for a changing one for 5, and never for a missing one.
 func TestHowOldAnAnswerMayBe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud, p := bubble(t, gcptest.Config{})
@@ -251,7 +250,7 @@ func capture(t *testing.T, do func()) string {
 	return string(text)
 }
 
-// One machine that boots among many that run is asked for directly: a list would be dearer.
+// One machine that boots among many that run is asked for directly: a list would cost more.
 func TestRequestsForOneThatStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud, p := bubble(t, gcptest.Config{Boot: time.Minute, Insert: time.Minute})

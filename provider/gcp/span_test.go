@@ -13,7 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// Each request is a span under the call's, with no secret, and no header tells of it.
+// Each request is a span under the call's, with no secret, and carries no trace header.
 func TestSpans(t *testing.T) {
 	recorder := tracetest.NewSpanRecorder()
 	tracers := sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder))

@@ -15,8 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
 
-// The sweeper deletes what no record knows and nothing else: not when a page of the list fails, not when a zone cannot be
-// reached, and not while the list lags behind what was made and deleted.
+// The sweeper deletes only orphans, even if a page of the list fails, a zone is unreachable, or the list lags.
 func TestSweepOfALargeFleet(t *testing.T) {
 	const count = 1200
 	tests := map[string]struct {

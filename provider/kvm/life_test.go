@@ -13,7 +13,7 @@ import (
 
 func TestLifeOfAMachine(t *testing.T) { bed.Life(t) }
 
-// A machine whose disk cannot be written to any more is paused by QEMU; the fleet is told why, and replaces it.
+// QEMU pauses a machine whose disk is full. The provider reports the reason, so that the fleet replaces it.
 func TestDiskFull(t *testing.T) {
 	bed.Start(t)
 	p := bed.Open(t, "fleet-full", bed.Config(t, libvirttest.ServeImage(t, bed.Image)))

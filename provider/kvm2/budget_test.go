@@ -39,7 +39,7 @@ func driverRequest(uid string) provider.Request {
 	return libvirttest.Marked(libvirttest.DriverRequest(), "fleet-one", uid)
 }
 
-// Each kind of call ends with its own budget and no other, though the operation has time; what was begun is done anew.
+// Each kind of call ends with its own budget, even if the operation has time left. The next attempt redoes the partial work.
 func TestOverruns(t *testing.T) {
 	bed.WantNothingLeft(t)
 	d := bed.TestDriver(t)
@@ -74,8 +74,8 @@ func TestOverruns(t *testing.T) {
 	}
 }
 
-// Libvirtd freezes. The first call that outlives its budget takes the connection along: another that is in flight, and would have
-// had time, fails once as transient. Dials fail within their budget, and when libvirtd goes on, one new dial is enough.
+// Libvirtd freezes. The first call that exceeds its budget closes the connection: another that is in flight, and would have had
+// time, fails once as transient. Dials fail within their budget, and when libvirtd resumes, one new dial is enough.
 func TestFrozenLibvirtd(t *testing.T) {
 	bed.WantNothingLeft(t)
 	d := bed.TestDriver(t)
@@ -134,7 +134,7 @@ func TestFrozenLibvirtd(t *testing.T) {
 	}
 }
 
-// signal sends one to libvirtd.
+// signal sends a signal to libvirtd.
 func signal(t testing.TB, name string) {
 	bed.Shell(t, "kill -"+name+" $(cat "+bed.Path("libvirtd.pid")+")")
 }
@@ -235,7 +235,7 @@ func TestCheck(t *testing.T) {
 	})
 }
 
-// While a machine is made, its deletion waits, no longer than it may; other machines do not.
+// A delete waits for the create of the same machine, until its deadline. Other machines do not wait.
 func TestCreateAndDeleteOfOneName(t *testing.T) {
 	d := bed.TestDriver(t)
 	p := opened(t, d.Config(t), longBudgets())

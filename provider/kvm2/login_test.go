@@ -117,7 +117,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// A fleet never takes the machines of the other provider for its own, though fleet and proxy be the same and the host as well.
+// The provider never adopts a machine of kvm, even with the same fleet, proxy and host.
 func TestMachinesOfKVM(t *testing.T) {
 	d := bed.TestDriver(t)
 	var c Config

@@ -87,7 +87,7 @@ func TestRoomBeforeTheImageIsThere(t *testing.T) {
 	}
 }
 
-// Of an image that is there, only the disk and the seed are counted.
+// If the image is in the pool, only the disk and the seed count.
 func TestRoomWhenTheImageIsThere(t *testing.T) {
 	d := bed.TestDriver(t)
 	p := opened(t, d.Config(t), budgets())
@@ -109,14 +109,14 @@ func TestRoomWhenTheImageIsThere(t *testing.T) {
 		t.Errorf("volumes, %v (-before +after):\n%s", err, diff)
 	}
 	r.Placement.DiskSizeGb = 99
-	d.Once(hypervisor.StoragePoolRefresh, hypervisor.Refuse) // as a pool does that is worked on
+	d.Once(hypervisor.StoragePoolRefresh, hypervisor.Refuse) // as a busy pool does
 	if in, err := p.Create(t.Context(), r); err != nil || in.Incarnation == "" {
 		t.Errorf("Create of one that fits: %+v, %v", in, err)
 	}
 }
 
-// What something else has written into a pool counts, though libvirt has not looked since. The same machine then says in which order
-// its address was asked for: agent, neighbour table, lease.
+// Files of other programs count against the pool, even before libvirt has reread it. The test also checks the order of address
+// sources: agent, neighbour table, lease.
 func TestRoomThatOthersTook(t *testing.T) {
 	bed.Start(t)
 	p := opened(t, bed.Config(t, libvirttest.ServeImage(t, libvirttest.BlankImage()), func(config map[string]any) {

@@ -41,7 +41,7 @@ func newSeen(t *testing.T) *seen {
 	return s
 }
 
-// under calls, and returns the spans that the call has brought about below that of the provider, or below parent.
+// under makes a call, and returns its spans below that of the provider, or below parent.
 func (s *seen) under(t *testing.T, call func(context.Context) error) []sdk.ReadOnlySpan {
 	t.Helper()
 	s.Reset()
@@ -75,7 +75,7 @@ func named(all []sdk.ReadOnlySpan, name string) []sdk.ReadOnlySpan {
 	return slices.DeleteFunc(slices.Clone(all), func(span sdk.ReadOnlySpan) bool { return span.Name() != name })
 }
 
-// Each call of libvirt has a span below the call of the provider, with what it is about; a dial and a transfer have one as well.
+// Each call of libvirt has a span below the call of the provider, with its subject; a dial and a transfer have one as well.
 func TestSpans(t *testing.T) {
 	s := newSeen(t)
 	r := driverRequest("uid-first")

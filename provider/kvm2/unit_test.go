@@ -64,7 +64,7 @@ func TestMissingFiles(t *testing.T) {
 	}
 }
 
-// A host that takes the connection and says nothing costs a dial's budget, also where the call has no end of its own.
+// A dial to a silent host ends with its budget, even if the call has no deadline.
 func TestSilentHost(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

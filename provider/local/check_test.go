@@ -128,7 +128,7 @@ func TestCheckTriesTheUsualPort(t *testing.T) {
 	wantCheck(t, p, "while the usual port is taken", "listen:127.0.78.1-127.0.78.4 PortInUse")
 }
 
-// A proxy that cannot listen at its address after a restart is seen, whatever port it has, and looking does not repair it.
+// A check reports a proxy that cannot listen after a restart, at any port, and does not repair it.
 func TestCheckOfATakenProxy(t *testing.T) {
 	dir := t.TempDir()
 	c := local.Config{Addresses: []string{"127.0.78.1", "127.0.78.2-127.0.78.3"}}
@@ -149,7 +149,7 @@ func TestCheckOfATakenProxy(t *testing.T) {
 	}
 }
 
-// A check that tries an address is not in the way of a proxy that is made there, nor takes it for another program.
+// A check neither blocks the creation of a proxy at an address, nor mistakes that proxy for another program.
 func TestCheckWhileProxiesComeAndGo(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1-127.0.78.2"}})
 	port := freePort(t)
@@ -182,7 +182,7 @@ func TestCheckWhileProxiesComeAndGo(t *testing.T) {
 	group.Wait()
 }
 
-// Checks go past what this process serves: listeners stay open, and so do their connections.
+// Checks leave listeners and their connections open.
 func TestCheckDisturbsNoProxy(t *testing.T) {
 	p, in := one(t)
 	c := tunnel(t, in)

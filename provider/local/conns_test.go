@@ -75,7 +75,7 @@ func (l pipes) Close() error { close(l); return nil }
 
 func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
-// A tunnel whose destination has hung up ends after tunnelIdle, whether the client notices or not: it gives its place back.
+// A tunnel whose destination has hung up ends after tunnelIdle, whether the client notices or not, and frees its slot.
 func TestHalfClosedTunnel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, log := newConns(), slog.New(slog.DiscardHandler)
@@ -112,7 +112,7 @@ func TestHalfClosedTunnel(t *testing.T) {
 	})
 }
 
-// A client that sends on after its destination has said all that it had to say is not idle.
+// A client that keeps sending after its destination has finished is not idle.
 func TestClientSendsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t, newConns(), true)

@@ -70,7 +70,7 @@ func TestStalledClients(t *testing.T) {
 	}
 }
 
-// A client learns that a name is not known, and nothing of the network that this host is in.
+// The error for an unknown name reveals nothing about this host's network.
 func TestUnknownNames(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -138,7 +138,7 @@ func addresses(list ...string) []netip.Addr {
 	return all
 }
 
-// The guard of a provider is that of its configuration. It is asked here and not by requests, which a broken one would let out.
+// The test calls the configured guard directly, because a broken one would let real requests out.
 func TestGuardOfAConfiguration(t *testing.T) {
 	const config = `{"addresses": ["127.0.78.1"], "sourceAddresses": ["203.0.113.1"], "allowedDestinations": ["10.1.0.0/16"]`
 	for _, c := range []struct{ name, config, destination, want string }{

@@ -38,7 +38,7 @@ func TestHostLooksAgain(t *testing.T) {
 	})
 }
 
-// Without being told, the provider knows what the interfaces have.
+// By default the provider reads the addresses of the interfaces.
 func TestHostOfThisMachine(t *testing.T) {
 	h := newHost(pool{})
 	for address, want := range map[string]bool{"127.0.0.1": true, "93.184.216.34": false} {

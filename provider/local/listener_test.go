@@ -26,7 +26,7 @@ func TestTransportHasNoProxy(t *testing.T) {
 	}
 }
 
-// A client that never finishes is cut off when the time for that is over.
+// A client that never finishes is cut off after the drain timeout.
 func TestDrainEnds(t *testing.T) {
 	r := record{Address: netip.MustParseAddr("127.0.0.1")}
 	l, err := listen(r, netip.Addr{}, guard{}, newGate(nil), slog.New(slog.DiscardHandler))

@@ -64,7 +64,7 @@ func TestRequestsFinishWhenRunEnds(t *testing.T) {
 	}
 }
 
-// A restart changes nothing, and the right password is known although it stands in no file.
+// A restart changes nothing, and the right password is known although it is in no file.
 func TestRestart(t *testing.T) {
 	target := httptest.NewServer(http.NotFoundHandler())
 	defer target.Close()
@@ -265,7 +265,7 @@ func TestCreatesAtOnceWithCredentials(t *testing.T) {
 	}
 }
 
-// A state directory that takes no file costs an attempt and leaves nothing behind.
+// A state directory that is not writable costs an attempt and leaves nothing behind.
 func TestUnwritableState(t *testing.T) {
 	dir := t.TempDir()
 	p, stop := run(t, dir, local.Config{Addresses: []string{"127.0.78.1"}})
@@ -340,7 +340,7 @@ func TestRunsOnce(t *testing.T) {
 	stop()
 }
 
-// A fleet leases nothing until the listeners of before are open.
+// A fleet leases nothing until the existing listeners are open.
 func TestOpened(t *testing.T) {
 	p := open(t, provider.Environment{Fleet: "home", StateDir: t.TempDir()}, local.Config{Addresses: []string{"127.0.0.1"}})
 	opener := p.(provider.Opener)

@@ -27,7 +27,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// limit is how long anything here may take.
+// limit bounds every wait.
 const limit = 30 * time.Second
 
 const fleetID = "lab"
@@ -108,7 +108,7 @@ func addressOf(in provider.Instance) string {
 	return net.JoinHostPort(in.Host, strconv.Itoa(in.Port))
 }
 
-// client returns one that goes through a proxy, with a connection of its own for each request.
+// client returns an HTTP client that goes through a proxy, with a connection of its own for each request.
 func client(t *testing.T, in provider.Instance, user *url.Userinfo) *http.Client {
 	t.Helper()
 	tr := &http.Transport{
@@ -301,7 +301,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// The target sees what the client sent, and the client what the target sent: nothing tells of the proxy.
+// The target sees what the client sent, and the client what the target sent: nothing reveals the proxy.
 func TestHeaders(t *testing.T) {
 	seen := make(chan http.Header, 1)
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -335,7 +335,7 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// A header that the target did not send is not made up: a browser believes it more than the page.
+// The proxy adds no header that the target omitted, because a browser would trust it over the content.
 func TestHeadersAreNotMadeUp(t *testing.T) {
 	sent := http.Header{"X-Forwarded-For": {"192.0.2.1"}, "Forwarded": {"for=192.0.2.1"}}
 	for name, answered := range map[string]http.Header{
@@ -442,7 +442,7 @@ func TestLeavesFromItsSource(t *testing.T) {
 	}
 }
 
-// Half a page must not look whole.
+// A truncated response must not look complete.
 func TestTruncatedResponse(t *testing.T) {
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "half")
@@ -461,7 +461,7 @@ func TestTruncatedResponse(t *testing.T) {
 	}
 }
 
-// What a target sends is passed on although the response goes on.
+// A response is forwarded while it is still arriving.
 func TestStreams(t *testing.T) {
 	done := make(chan struct{})
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

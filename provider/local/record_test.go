@@ -73,7 +73,7 @@ func TestOnlyTheOwnerReads(t *testing.T) {
 	}
 }
 
-// What a crash leaves half-written is neither an instance nor an error, and Run clears it away.
+// A half-written file is neither an instance nor an error, and Run removes it.
 func TestHalfWritten(t *testing.T) {
 	d := records{t.TempDir()}
 	part := d.path("proxy-abc") + partSuffix

@@ -150,7 +150,7 @@ func (s *span) End(...trace.SpanEndOption) {
 	s.spans.ended = append(s.spans.ended, s)
 }
 
-// sink keeps what it is told.
+// sink records the results.
 type sink struct {
 	mu     sync.Mutex
 	told   []monitor.Result
@@ -167,7 +167,7 @@ func (s *sink) Report(ctx context.Context, r monitor.Result) error {
 	return s.report(ctx, r)
 }
 
-// take returns what it was told since the last call.
+// take returns the results since the last call.
 func (s *sink) take() []monitor.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +181,7 @@ func providers(p provider.Provider) map[string]provider.Provider {
 	return map[string]provider.Provider{"cloud": p}
 }
 
-// run runs a monitor in the bubble until the test ends, and lets its first round come as far as it can without time.
+// run runs a monitor in the bubble until the test ends, and waits until its first round has ended or blocks.
 func run(t *testing.T, cfg monitor.Config) *monitor.Monitor {
 	t.Helper()
 	m, err := monitor.New(cfg)
@@ -205,7 +205,7 @@ func run(t *testing.T, cfg monitor.Config) *monitor.Monitor {
 	return m
 }
 
-// pass lets time pass, and what it brought about come to an end.
+// pass advances time and waits for the effects.
 func pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()

@@ -78,7 +78,7 @@ func TestRounds(t *testing.T) {
 	})
 }
 
-// What a caller does with its results changes no others, and neither does what a checker does with its verdicts.
+// Neither a caller nor a checker can modify the monitor's results.
 func TestResultsAreCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		details := map[string]string{"version": "1"}
@@ -141,7 +141,7 @@ func TestHungCheck(t *testing.T) {
 	})
 }
 
-// A provider that never said which targets it has is one target itself.
+// A provider that has never reported its targets counts as one target.
 func TestHungFirstCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang, release := hangs()
@@ -169,7 +169,7 @@ func TestHungFirstCheck(t *testing.T) {
 	})
 }
 
-// What a check says when its time is over counts: only some of its targets may have been late.
+// A result that arrives at the deadline counts, because only some targets may have been late.
 func TestCheckThatEndsByItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -407,7 +407,7 @@ func TestSpan(t *testing.T) {
 	})
 }
 
-// A check that the end of the monitor cut off says nothing about the provider, and one that hangs does not keep it.
+// A check that the shutdown interrupts is ignored, and one that hangs does not delay the shutdown.
 func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l log

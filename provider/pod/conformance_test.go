@@ -50,7 +50,7 @@ func startServer(t *testing.T, c cluster.Config) *server {
 	return &server{Cluster: started, config: config, api: api}
 }
 
-// namespace makes one.
+// namespace creates a namespace.
 func (s *server) namespace(t testing.TB, labels map[string]string) string {
 	t.Helper()
 	ctx := t.Context()
@@ -130,7 +130,7 @@ func testConformance(t *testing.T, s *server) {
 	})
 }
 
-// inject says how this backend does what the suite asks for. It has no lag.
+// inject translates a fault of the suite for this backend. It has no lag.
 func inject(g *gateway, f providertest.Fault) bool {
 	faults := map[providertest.Fault]fault{
 		providertest.CreateFails:      {method: "POST", path: "/pods", times: 1, status: 503},

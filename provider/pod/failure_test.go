@@ -118,7 +118,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestNotFoundIsProven checks that only the API server's own word on that pod means that it is not there.
+// TestNotFoundIsProven checks that only the API server's own NotFound for that pod proves its absence.
 func TestNotFoundIsProven(t *testing.T) {
 	gone := says(404, "NotFound", `pods "proxy-x" not found`, &metav1.StatusDetails{Kind: "pods", Name: "proxy-x"})
 	tests := map[string]struct {
@@ -152,7 +152,7 @@ func TestNotFoundIsProven(t *testing.T) {
 	}
 }
 
-// TestListIsCompleteOrAnError checks that no part of a list, and nothing that is none, is taken for the list.
+// TestListIsCompleteOrAnError checks that a partial list, or a response that is no list, is an error.
 func TestListIsCompleteOrAnError(t *testing.T) {
 	tests := map[string]struct {
 		code int

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// gateway stands before an API server and disturbs the requests that match a fault.
+// gateway relays requests to an API server and injects faults.
 type gateway struct {
 	URL string
 
@@ -85,7 +85,7 @@ func (g *gateway) requests(prefix string) []string {
 	return all
 }
 
-// fault returns the one that hits a request, or nil.
+// fault returns the fault that matches a request, or nil.
 func (g *gateway) fault(r *http.Request) *fault {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// kubelet plays the scheduler and the kubelet of a namespace until the end of the test: what may be scheduled runs a moment later,
-// and what is to end has ended a moment later.
+// kubelet simulates the scheduler and the kubelet of a namespace until the test ends: schedulable pods start, and terminating
+// ones end, after a moment.
 func kubelet(t testing.TB, api kubernetes.Interface, namespace string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -10,7 +10,7 @@ func TestMemory(t *testing.T) {
 	providertest.Run(t, func(testing.TB) providertest.Harness { return new(providertest.Memory).Harness() })
 }
 
-// Without what a harness may leave out, the rest is still tested.
+// A harness without optional fields still runs the other cases.
 func TestMinimalHarness(t *testing.T) {
 	providertest.Run(t, func(testing.TB) providertest.Harness {
 		full := new(providertest.Memory).Harness()

@@ -81,7 +81,7 @@ func TestHostsThatCannotBeReached(t *testing.T) {
 	}
 }
 
-// A host that has several keys is known by whichever is in the file, and a key of the fleet's that may do nothing but forward is enough.
+// Any of a host's keys may be in the file, and a client key that is restricted to forwarding is enough.
 func TestHostsThatCanBeReached(t *testing.T) {
 	host := realHost(t)
 	shell(t, host, "cd "+host.Dir+" && [ -e rsa ] || ssh-keygen -q -t rsa -b 2048 -N '' -f rsa")
@@ -131,7 +131,7 @@ func wantFailure(t testing.TB, err error, class provider.Class, reason string) {
 	}
 }
 
-// images are what a server of images may do.
+// imageServer serves images with a handler, and returns its URL.
 func imageServer(t *testing.T, handler http.HandlerFunc) string {
 	t.Helper()
 	server := httptest.NewServer(handler)
@@ -209,8 +209,7 @@ func overlayOfPasswd(t *testing.T, host *hypervisor.Host) []byte {
 	return content
 }
 
-// A transfer that is cut off half way, with the host or with the process, leaves nothing that the next one does not remove, and
-// tells how far it is.
+// A transfer shows its progress. If the host or the process interrupts it, the next transfer removes the remains.
 func TestTransferThatIsCutOff(t *testing.T) {
 	host := realHost(t)
 	release := make(chan struct{})
@@ -321,7 +320,7 @@ func TestTransfersAtOnce(t *testing.T) {
 	shell(t, host, "cd /var/lib/libvirt/images/fleet && [ $(ls | wc -l) = 4 ] && rm -f "+imageStem(Image{SHA256: sumOf(other)})+"*")
 }
 
-// A machine goes with all that libvirt keeps for it.
+// Delete removes everything that libvirt keeps for a machine.
 func TestDeleteTakesAll(t *testing.T) {
 	host := realHost(t)
 	p := withImage(t, host)
@@ -337,7 +336,7 @@ func TestDeleteTakesAll(t *testing.T) {
 	}
 }
 
-// A libvirtd that answers nothing holds no call longer than its context, and the next calls work when it goes on.
+// Calls to a frozen libvirtd end with their context, and work again when it resumes.
 func TestFrozenLibvirtd(t *testing.T) {
 	host := realHost(t)
 	p := withImage(t, host)
@@ -383,7 +382,7 @@ func TestFrozenLibvirtd(t *testing.T) {
 	removeBegun(t, p, requestFor("uid-frozen-2"))
 }
 
-// What kills a connection fails the calls on it once, and the next ones dial anew.
+// A broken connection fails its calls once, and the next call dials again.
 func TestConnectionsThatBreak(t *testing.T) {
 	host := realHost(t)
 	p := withImage(t, host)
@@ -463,7 +462,7 @@ func TestHostsWithMissingResources(t *testing.T) {
 				defer shell(t, host, "umount /usr/share/qemu/firmware")
 			}
 			if c.before != "" {
-				if _, err := settled(t, p, requestFor("uid-first")); err != nil { // the image is there before the trouble begins
+				if _, err := settled(t, p, requestFor("uid-first")); err != nil { // the image is there before the fault
 					t.Fatal(err)
 				}
 				defer remove(t, p, requestFor("uid-first"))
@@ -522,7 +521,7 @@ func TestDomainsThatAreThere(t *testing.T) {
 	remove(t, p, r)
 }
 
-// What is left of an attempt, whatever it is, is made anew by the next one, under the same incarnation if it got that far.
+// The next attempt rebuilds the remains of an interrupted one, and keeps its incarnation if it had one.
 func TestHalfACreate(t *testing.T) {
 	host := realHost(t)
 	p := withImage(t, host)
@@ -554,8 +553,7 @@ func TestHalfACreate(t *testing.T) {
 	}
 }
 
-// Where the pool of a host is edited, the machines that were made before have their volumes in the old one: there they are deleted,
-// and what never ran is made anew, in the new one.
+// After a change of pool, existing machines are deleted from the old pool. One that never ran is recreated in the new pool.
 func TestPoolThatIsEdited(t *testing.T) {
 	host := realHost(t)
 	const first, second = "/var/lib/libvirt/images/fleet", "/var/lib/libvirt/images/second"
@@ -728,7 +726,7 @@ const (
 	// restartLibvirtd ends libvirtd and starts it again.
 	restartLibvirtd = `pid=$(cat DIR/libvirtd.pid); kill $pid; while [ -e DIR/libvirtd.pid ]; do sleep 0.05; done
 		libvirtd --daemon --pid-file DIR/libvirtd.pid; until virsh --quiet uri >/dev/null 2>&1; do sleep 0.05; done`
-	// fillPool leaves no block of it free.
+	// fillPool leaves no free block in the pool.
 	fillPool = `cd /var/lib/libvirt/images/fleet; dd if=/dev/zero of=ballast bs=1M status=none 2>/dev/null
 		dd if=/dev/zero of=ballast bs=4k oflag=append conv=notrunc status=none 2>/dev/null; virsh --quiet pool-refresh fleet`
 	// breakStart takes the firmware from QEMU, on this host alone.

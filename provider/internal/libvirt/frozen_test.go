@@ -161,7 +161,7 @@ func removeBegun(t testing.TB, p *Provider, r provider.Request) {
 	})
 }
 
-// signal sends one to libvirtd.
+// signal sends a signal to libvirtd.
 func signal(t testing.TB, host *hypervisor.Host, name string) {
 	shell(t, host, "kill -"+name+" $(cat "+host.Path("libvirtd.pid")+")")
 }

@@ -56,7 +56,7 @@ func realHost(t *testing.T) *hypervisor.Host {
 	return host
 }
 
-// relayOf returns a relay before libvirtd, which passes everything until it is told otherwise.
+// relayOf returns a relay in front of libvirtd that passes everything by default.
 func relayOf(t testing.TB, host *hypervisor.Host) *hypervisor.Relay {
 	t.Helper()
 	relay, err := hypervisor.NewRelay(host.Path("relay-"+rand.Text()[:8]+".sock"), host.LibvirtSocket())
@@ -126,7 +126,7 @@ func configOf(host *hypervisor.Host, url, sum string) Config {
 	}
 }
 
-// policy is one of a provider of these tests: what needs an administrator is permanent.
+// policy makes failures that need an administrator permanent.
 func policy() Policy {
 	return Policy{
 		Namespace: "https://crawl.example.com/proxyfleet/test", AddressSources: []string{Lease},
@@ -157,7 +157,7 @@ func requestFor(uid string) provider.Request {
 	}
 }
 
-// define defines a domain from a file of this package, with edits as sed has them.
+// define defines a domain from a file of this package, with edits in sed syntax.
 func define(t testing.TB, host *hypervisor.Host, file string, edits ...string) {
 	t.Helper()
 	definition, err := os.ReadFile(file)
