@@ -25,7 +25,7 @@ func putUID(t *testing.T, fleet string, k proxy.Key) string {
 	return p.UID
 }
 
-// Instances in clouds bear these for years: they may never change.
+// Existing instances are marked with these UIDs, so they must never change.
 func TestUIDIsStable(t *testing.T) {
 	for _, c := range []struct {
 		fleet string
@@ -83,8 +83,7 @@ func (l *ledger) Remove(k proxy.Key) error {
 	return l.err
 }
 
-// A write that was not kept did not happen: not for its caller, not for readers, not for watchers.
-// TestCreated: a record keeps the time at which its name was declared, until the name is declared in another life.
+// TestCreated: a record keeps its creation time until the name is deleted and declared again.
 func TestCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := proxy.NewMemory(proxy.MemoryConfig{})
@@ -245,7 +244,7 @@ func TestWatchFailsWithItsSecrets(t *testing.T) {
 	}
 }
 
-// An end that was asked for is no failure, whatever the Secrets make of it.
+// Cancellation is no failure, whatever the watch of the Secrets returns.
 type sulking struct{ *storetest.Secrets }
 
 func (s sulking) Watch(ctx context.Context, fn func(string, string)) error {
@@ -297,7 +296,7 @@ func TestWatchCoalesces(t *testing.T) {
 	})
 }
 
-// Who reads a Secret before its watch is under way must still hear of a change.
+// A caller that reads a Secret before the watch has started must still see a change.
 func TestWatchLeavesNoGapAtTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secrets := storetest.NewSecrets()
@@ -328,7 +327,7 @@ func (s late) Watch(ctx context.Context, fn func(string, string)) error {
 	return s.Secrets.Watch(ctx, fn)
 }
 
-// What a store is opened with stays the caller's.
+// The store copies its initial records.
 func TestRecordsAreCopied(t *testing.T) {
 	d := lab()
 	d.Spec.Attributes, d.Annotations = map[string]string{"a": "b"}, map[string]string{"c": "d"}

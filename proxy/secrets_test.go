@@ -123,7 +123,7 @@ func TestResolveFails(t *testing.T) {
 	}
 }
 
-// A proxy that is to ask for credentials is not made as one that asks for none.
+// Empty credentials must not create a proxy without a login.
 func TestResolveRefusesEmptyCredentials(t *testing.T) {
 	for _, mode := range []proxy.Mode{"", proxy.Managed} {
 		spec := loginRef("login", "empty", "empty")

@@ -128,7 +128,7 @@ func TestValidateUpdate(t *testing.T) {
 	}
 }
 
-// certificate returns one that signed itself, as PEM.
+// certificate returns a self-signed certificate, as PEM.
 func certificate(t *testing.T) string {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)
@@ -143,7 +143,7 @@ func certificate(t *testing.T) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// The limits that would fill a document, and what no document can hold.
+// These cases are too large for a document, or cannot be written in one.
 func TestValidateLimits(t *testing.T) {
 	const junk = "\xff"
 	attributes := func(n int) map[string]string {

@@ -162,7 +162,7 @@ func unversioned(m *proxy.Memory, write update) update {
 	}
 }
 
-// anyUID writes whatever life the record that was read belongs to.
+// anyUID writes without comparing the UID.
 func anyUID(m *proxy.Memory, write update) update {
 	return func(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 		now, err := m.Get(ctx, p.Key)
@@ -256,7 +256,7 @@ func shared(m *proxy.Memory, pick func(s, sound *faulty)) Store {
 	return s
 }
 
-// counted numbers the versions of each life of a name from 1.
+// counted numbers the versions of each declaration of a name from 1.
 func counted(m *proxy.Memory) Store {
 	var mu sync.Mutex
 	states := map[proxy.Key][]string{}
@@ -287,7 +287,7 @@ func counted(m *proxy.Memory) Store {
 	return s
 }
 
-// filtered is a Watch that passes on what pass lets through.
+// filtered is a Watch that delivers only the keys that pass accepts.
 func filtered(pass func(m *proxy.Memory, k proxy.Key) bool) func(*proxy.Memory) Store {
 	return func(m *proxy.Memory) Store {
 		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {

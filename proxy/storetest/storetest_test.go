@@ -25,7 +25,7 @@ func TestMemoryWithJournal(t *testing.T) {
 	Run(t, journalled(func(*journal) {}))
 }
 
-// The suite is as good as what it finds: each of these stores breaks one promise, and the case that is about it must fail.
+// Each of these stores breaks one promise, and the matching case must fail.
 func TestBrokenStores(t *testing.T) {
 	byName := map[string]testCase{}
 	for _, c := range cases() {
@@ -74,7 +74,7 @@ func TestRecorderIsInnocent(t *testing.T) {
 	}
 }
 
-// record runs a case in a bubble, where what never comes costs no time, and returns its failures.
+// record runs a case in a bubble, where timeouts cost no time, and returns its failures.
 func record(t *testing.T, c testCase, h Harness) []string {
 	t.Helper()
 	r := &recorder{}
