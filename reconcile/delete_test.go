@@ -11,12 +11,12 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// goes is what the first pass over a record that is being deleted makes of its status.
+// goes applies the status change of the first pass over a deleted record.
 func goes(reason, message string) func(*proxy.Status) {
 	return func(s *proxy.Status) { becomes(s, proxy.Deleting, proxy.False, reason, message) }
 }
 
-// settlesAt is what the status of a deleted proxy says while the absence of its instance proves nothing for so long.
+// settlesAt is the message of a deleted proxy until the absence of its instance is settled.
 func settlesAt(in time.Duration) string {
 	return fmt.Sprintf("…%v…", proxy.At(t0.Add(in)))
 }
@@ -268,12 +268,12 @@ func TestDelete(t *testing.T) {
 		{
 			name:   "no finalizer of ours: none of our concern",
 			record: declared(unfinalized, deleting),
-			calls:  []string{"status Deleting"}, // and with this write, the store lets it go
+			calls:  []string{"status Deleting"}, // with this write, the store removes the record
 		},
 	})
 }
 
-// TestSkipCleanupIsOnlyForDeletions: the annotation alone deletes nothing and lets go of nothing.
+// TestSkipCleanupIsOnlyForDeletions: the annotation alone removes neither instance nor record.
 func TestSkipCleanupIsOnlyForDeletions(t *testing.T) {
 	runRows(t, []row{{
 		name:   "not deleted",

@@ -24,7 +24,7 @@ var one = proxy.Key{Namespace: "default", Name: "one"}
 // hasher hashes for all tests of this package; it may be used concurrently, and its cache saves time.
 var hasher = NewHasher("test")
 
-// journal is what happened, in one order: writes of the store and calls of providers.
+// journal records the writes of the store and the calls of providers, in order.
 type journal struct {
 	mu    sync.Mutex
 	lines []string
@@ -49,8 +49,8 @@ func (j *journal) take() []string {
 type journaledStore struct {
 	*proxy.Memory
 	journal *journal
-	inputs  func() (proxy.Inputs, error) // nil: what the references of the spec lead to
-	refuse  error                        // what writes answer; nil: they are done
+	inputs  func() (proxy.Inputs, error) // nil: resolve the references of the spec
+	refuse  error                        // the error of writes; nil: they succeed
 
 	mu      sync.Mutex
 	written []proxy.Status
@@ -87,8 +87,8 @@ func (l *journaledStore) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*pro
 	return l.Memory.UpdateStatus(ctx, p)
 }
 
-// cloud is a provider that notes its calls and answers what a test says. It plans an ID from its name and the zone, so
-// that an edit of the zone, and no other, asks for another ID.
+// cloud is a provider that records its calls and gives scripted answers. It plans an ID from its name and the zone, so that an
+// edit of the zone, and no other, asks for another ID.
 type cloud struct {
 	name    string
 	journal *journal
@@ -180,20 +180,20 @@ func (v verdict) Snapshot(key, incarnation string) (health.Snapshot, bool) {
 	return v.snapshot, key == one.String() && incarnation == v.incarnation
 }
 
-// leases counts open ones.
+// leases reports a number of open leases.
 type leases int
 
 func (n leases) Active(string) int { return int(n) }
 
-// Offered is false: these are closed to new ones.
+// Offered reports false: the proxy is closed to new leases.
 func (n leases) Offered(string) bool { return false }
 
-// offering are leases that have not been told yet that a proxy is closed to new ones.
+// offering is a lease store that still offers the proxy.
 type offering struct{ leases }
 
 func (offering) Offered(string) bool { return true }
 
-// world is a reconciler with doubles for all that it knows.
+// world is a reconciler with doubles for all its dependencies.
 type world struct {
 	journal    *journal
 	store      *journaledStore

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// outside is the record of an External proxy that was taken as it is that long ago.
+// outside is the record of an External proxy that was reconciled that long ago.
 func outside(ago time.Duration, edits ...edit) *proxy.Proxy {
 	return declared(prepend(edits, func(p *proxy.Proxy) {
 		external(p)
@@ -31,7 +31,7 @@ func TestExternal(t *testing.T) {
 	endpoint := func(change func(*proxy.Endpoint)) edit {
 		return func(p *proxy.Proxy) { change(p.Spec.Endpoint) }
 	}
-	// moved is what becomes of the status when the endpoint is another one.
+	// moved applies the status change for a new endpoint.
 	moved := func(e proxy.Endpoint, user string) func(*proxy.Status) {
 		return func(s *proxy.Status) {
 			left(s)
@@ -123,7 +123,7 @@ func TestExternal(t *testing.T) {
 			err: errUnresolved,
 		},
 
-		// What follows must not happen, for stores refuse to change the mode. Should it, no instance is left behind.
+		// Stores refuse a change of mode. If one happens anyway, no instance is leaked.
 		{
 			name:   "it was Managed: the instance goes first",
 			record: ready(time.Hour, external),
@@ -175,7 +175,7 @@ func TestExternal(t *testing.T) {
 	})
 }
 
-// TestExternalWithoutEndpoint: what no store lets pass is an error, not a panic.
+// TestExternalWithoutEndpoint: a spec that stores would refuse is an error, not a panic.
 func TestExternalWithoutEndpoint(t *testing.T) {
 	w := newWorld(t, declared(unfinalized, func(p *proxy.Proxy) { p.Spec = proxy.Spec{Mode: proxy.External} }))
 	if _, err := w.reconcile(); err == nil {

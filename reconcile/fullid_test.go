@@ -16,7 +16,7 @@ import (
 
 const fullID = "projects/p/cloud/a"
 
-// answersFullID has the cloud answer Get with a fuller ID than it is asked for.
+// answersFullID makes Get return a longer form of the requested ID.
 func answersFullID(w *world) {
 	in := there(provider.Running, "i-1")
 	in.ID = fullID
@@ -52,7 +52,7 @@ func TestFullID(t *testing.T) {
 	})
 }
 
-// TestFullIDIsDeleted says that a deletion names the full ID as well.
+// TestFullIDIsDeleted checks that a deletion names the full ID as well.
 func TestFullIDIsDeleted(t *testing.T) {
 	runRows(t, []row{{
 		name:   "noted before",
@@ -69,7 +69,7 @@ func TestFullIDIsDeleted(t *testing.T) {
 	}})
 }
 
-// TestFullIDConflicts says that a declaration that comes during the pass is not overwritten.
+// TestFullIDConflicts checks that a declaration that comes during the pass is not overwritten.
 func TestFullIDConflicts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, ready(time.Hour))
@@ -97,7 +97,7 @@ func TestFullIDConflicts(t *testing.T) {
 	})
 }
 
-// TestGetIsToldTheIncarnation says that Get is given the incarnation that the record knows.
+// TestGetIsToldTheIncarnation checks that Get is given the incarnation that the record knows.
 func TestGetIsToldTheIncarnation(t *testing.T) {
 	for name, c := range map[string]struct {
 		record *proxy.Proxy
@@ -122,7 +122,7 @@ func TestGetIsToldTheIncarnation(t *testing.T) {
 	}
 }
 
-// TestMarks says that every mark that the fleet makes keeps to the letters that [provider.Marks] promises.
+// TestMarks checks that every mark has only the characters that [provider.Marks] allows.
 func TestMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// TestHashGolden holds the hashes of this release: an upgrade that changed one would replace every instance.
+// TestHashGolden pins the hashes of this release: an upgrade that changed one would replace every instance.
 func TestHashGolden(t *testing.T) {
 	h := NewHasher("crawl")
 	full := proxy.Spec{Provider: "gcp", Port: 8080,
@@ -38,8 +38,8 @@ func TestHashGolden(t *testing.T) {
 	}
 }
 
-// shaping says of each field of a spec whether it shapes the instance. Each new field of the spec needs a row: a field
-// that shapes the instance goes into the hash, for otherwise an edit of it would change nothing.
+// shaping records which fields of a spec shape the instance. Each new field needs a row. A shaping field must be hashed, or an
+// edit of it would have no effect.
 var shaping = map[string]bool{
 	"Mode":                  false, // cannot be changed
 	"Provider":              true,
@@ -148,7 +148,7 @@ func TestHashInputs(t *testing.T) {
 	}
 }
 
-// TestHashDefaults: what a spec leaves out and what it gives as the default are one.
+// TestHashDefaults: an omitted field hashes like its explicit default.
 func TestHashDefaults(t *testing.T) {
 	h := NewHasher("crawl")
 	short, long := proxy.Spec{Provider: "local"}, proxy.Spec{Mode: proxy.Managed, Provider: "local", Port: 3128, MaxLeases: 10}
@@ -157,8 +157,7 @@ func TestHashDefaults(t *testing.T) {
 	}
 }
 
-// TestShapeLeavesOut: a field that is not used is not in what is hashed, so that a field that a later release adds changes
-// no hash.
+// TestShapeLeavesOut: an unset field is not hashed, so that a field that a later release adds changes no hash.
 func TestShapeLeavesOut(t *testing.T) {
 	if a, b := digest(shape{}), digest(struct{}{}); a != b {
 		t.Errorf("%s of a shape without anything, %s of nothing", a, b)
@@ -205,7 +204,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-// TestHashCache: what was computed is kept, up to a bound, and by digest only.
+// TestHashCache: the cache is bounded, and keyed by digests only.
 func TestHashCache(t *testing.T) {
 	h := NewHasher("crawl")
 	in := proxy.Inputs{Password: secret.New("planted-password")}

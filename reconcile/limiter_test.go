@@ -32,7 +32,7 @@ func many(n int, make func() *proxy.Proxy) (records []*proxy.Proxy) {
 	return records
 }
 
-// TestRollout is about who may go out for a replacement, depending on the others of the provider.
+// TestRollout checks when a proxy may be replaced, given the provider's other proxies.
 func TestRollout(t *testing.T) {
 	serving := func() *proxy.Proxy { return ready(time.Hour) }
 	out := func() *proxy.Proxy { return retiring(time.Minute) }
@@ -119,7 +119,7 @@ func TestRollout(t *testing.T) {
 	}
 }
 
-// TestRolloutWaiting: who waits for its turn is still judged by the probes.
+// TestRolloutWaiting: probes still decide the health of a proxy that waits for its replacement.
 func TestRolloutWaiting(t *testing.T) {
 	w := newWorld(t, ready(time.Minute, otherPort), named("out", retiring(time.Minute)))
 	judged(health.Snapshot{Verdict: health.Unhealthy, Reported: health.Result{Party: health.PartyDial, Message: "refused"}})(w)
@@ -131,7 +131,7 @@ func TestRolloutWaiting(t *testing.T) {
 	}
 }
 
-// TestRolloutNotice: what those that wait are told is told anew at most once a minute, for each of them has it in its status.
+// TestRolloutNotice: the message of waiting proxies changes at most once a minute, because each change is a status write.
 func TestRolloutNotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, log := newWorld(t, ready(time.Minute, otherPort), named("a", retiring(time.Minute)), named("b", ready(time.Hour))), &eventLog{}
@@ -175,7 +175,7 @@ var errUncountable = errors.New("the list is too long")
 
 func (uncountable) List(context.Context) ([]*proxy.Proxy, error) { return nil, errUncountable }
 
-// TestRolloutWithoutCount: who cannot count the others takes nothing out of service, and makes nothing that has a bound.
+// TestRolloutWithoutCount: if the records cannot be counted, no proxy is retired, and no instance is created under a limit.
 func TestRolloutWithoutCount(t *testing.T) {
 	for name, record := range map[string]*proxy.Proxy{"replace": ready(time.Minute, otherPort), "create": declared()} {
 		t.Run(name, func(t *testing.T) {
@@ -192,7 +192,7 @@ func TestRolloutWithoutCount(t *testing.T) {
 	}
 }
 
-// TestMaxInstances is about how many instances a provider may have.
+// TestMaxInstances checks the limit on a provider's instances.
 func TestMaxInstances(t *testing.T) {
 	full := func(s *proxy.Status) {
 		s.Format, s.ObservedGeneration = proxy.StatusFormat, 3
@@ -250,8 +250,8 @@ func TestMaxInstances(t *testing.T) {
 	}
 }
 
-// TestManyWorkers runs many passes at once over many proxies, first to make them and then to replace them all, and watches
-// after each write that no more have an instance, or are out, than may.
+// TestManyWorkers creates and then replaces many proxies concurrently. After each write it checks the limits on instances and on
+// replacements.
 func TestManyWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const proxies, most, workers = 30, 25, 8
@@ -342,7 +342,7 @@ func (c *limitChecker) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy
 	return p, err
 }
 
-// machines is a provider that does at once what it is told, and can be used concurrently.
+// machines is a provider that completes every call at once, and can be used concurrently.
 type machines struct {
 	mu   sync.Mutex
 	n    int

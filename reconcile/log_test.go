@@ -25,7 +25,7 @@ func (l *eventLog) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// TestLogOfCreate: what was made is told from what was met, and what is on its way from both.
+// TestLogOfCreate: the log distinguishes a new, an adopted and a pending instance.
 func TestLogOfCreate(t *testing.T) {
 	made := func(change func(*provider.Instance)) func(context.Context, provider.Request) (provider.Instance, error) {
 		return func(_ context.Context, r provider.Request) (provider.Instance, error) {

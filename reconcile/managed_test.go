@@ -21,7 +21,7 @@ func created(before ...string) []string {
 	return append(before, "status Provisioning Provisioning", "create cloud/a", "status Provisioning Provisioning")
 }
 
-// again is what such a pass makes of a status.
+// again applies the status change of such a pass.
 func again(attempt int32, wait time.Duration, edits ...edit) func(*proxy.Status) {
 	return func(s *proxy.Status) {
 		intended(s, spec(edits...), attempt, wait)
@@ -276,7 +276,7 @@ func TestCreate(t *testing.T) {
 	})
 }
 
-// TestIntent reads what stands in the store at the moment of the create, and what the create is told.
+// TestIntent checks the stored status and the request at the moment of the create.
 func TestIntent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, declared(annotated(proxy.RetryAnnotation, "now"), func(p *proxy.Proxy) {
@@ -321,7 +321,7 @@ func TestIntent(t *testing.T) {
 	})
 }
 
-// TestTokens makes intents that are alike in all but time, and in two lives of one name: no two have one token.
+// TestTokens checks that intents have different tokens, even if they differ only in time or in the declaration of the name.
 func TestTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seen := map[string]bool{}
@@ -347,7 +347,7 @@ func TestTokens(t *testing.T) {
 	})
 }
 
-// TestCreateOverruns has a create hang: it is given up at planned + Call.
+// TestCreateOverruns checks that a hanging create is canceled at planned + Call.
 func TestCreateOverruns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, declared())
@@ -368,7 +368,7 @@ func TestCreateOverruns(t *testing.T) {
 	})
 }
 
-// TestCallsOverrun has a get and a delete hang: each is given up after Call.
+// TestCallsOverrun checks that a hanging get or delete is canceled after Call.
 func TestCallsOverrun(t *testing.T) {
 	for _, op := range []string{"get", "delete"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -391,8 +391,8 @@ func TestCallsOverrun(t *testing.T) {
 	}
 }
 
-// TestImageTransfer polls a provider that moves an image: each poll sends the same create, none of them counts, and what
-// comes of it in the end is the first attempt. What the last poll found stays told until this one has found more.
+// TestImageTransfer polls a provider that transfers an image. Each poll repeats the same create, and all count as the first
+// attempt. The progress message stays until a poll has a newer one.
 func TestImageTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, declared())
@@ -593,8 +593,8 @@ func TestBackingOff(t *testing.T) {
 	})
 }
 
-// TestAbsent is about a provider that knows nothing of what was planned: settled or not, with an incarnation that was seen
-// or not, with the same ID wanted or another, with the same inputs or others.
+// TestAbsent covers NotFound for the ID in the status: settled or not, with or without a known incarnation, and with the same or
+// another desired ID and inputs.
 func TestAbsent(t *testing.T) {
 	createFailed := func(class provider.Class) error {
 		e := failure("create", class)

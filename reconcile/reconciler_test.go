@@ -27,7 +27,7 @@ type row struct {
 	calls  []string
 	change func(*proxy.Status) // of the status that the record had; nil for none
 	after  time.Duration
-	err    error // is in the tree of the error of the pass
+	err    error // the error of the pass wraps it
 }
 
 // jittered stands for the wait after a permanent failure: an hour, give or take a tenth.
@@ -102,7 +102,7 @@ func diffStatus(want, got proxy.Status) string {
 // never stands for an hour after planned, give or take a tenth.
 var never = proxy.At(time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC))
 
-// unannounced returns a call that changes the world without a write of the status directly before it.
+// unannounced returns a call that changes an instance without a write of the status directly before it.
 func unannounced(calls []string) string {
 	for i, call := range calls {
 		if !strings.HasPrefix(call, "create") && !strings.HasPrefix(call, "delete") {
@@ -118,7 +118,7 @@ func unannounced(calls []string) string {
 // edit changes a record. The states below are made by edits of edits.
 type edit func(*proxy.Proxy)
 
-// declared is a record that nothing was done about but its finalizer.
+// declared is a new record with its finalizer.
 func declared(edits ...edit) *proxy.Proxy {
 	p := &proxy.Proxy{Key: one, UID: "uid-1", Version: "v-1", Generation: 3, Finalizer: true,
 		Spec: proxy.Spec{Provider: "cloud"}.Canonical()}
@@ -128,7 +128,7 @@ func declared(edits ...edit) *proxy.Proxy {
 	return p
 }
 
-// planned is a record whose create was written down that long ago. What it led to is not known.
+// planned is a record whose intent was stored that long ago. The result of the create is unknown.
 func planned(ago time.Duration, edits ...edit) *proxy.Proxy {
 	at := t0.Add(-ago)
 	p := declared(func(p *proxy.Proxy) {
@@ -226,19 +226,19 @@ func becomes(s *proxy.Status, phase proxy.Phase, status proxy.ConditionStatus, r
 	s.Phase = phase
 }
 
-// left is what a status loses with its incarnation: whatever spoke of that one alone.
+// left clears the parts of a status that belong to its incarnation.
 func left(s *proxy.Status) {
 	s.RemoveCondition(proxy.Healthy)
 	s.Instance.Host, s.Instance.Port, s.LatencyMillis = "", 0, 0
 }
 
-// forgotten is what a status loses with its ID. What was tried, and when, stays.
+// forgotten clears the parts of a status that belong to its ID. The history of attempts stays.
 func forgotten(s *proxy.Status) {
 	left(s)
 	s.Instance.Provider, s.Instance.ID, s.Instance.Incarnation = "", "", ""
 }
 
-// intended is what an intent makes of a status.
+// intended applies an intent to a status.
 func intended(s *proxy.Status, spec proxy.Spec, attempt int32, wait time.Duration) {
 	left(s)
 	id := spec.Provider + "/" + "a"
@@ -255,7 +255,7 @@ func intended(s *proxy.Status, spec proxy.Spec, attempt int32, wait time.Duratio
 // spec is that of a declared record with edits.
 func spec(edits ...edit) proxy.Spec { return declared(edits...).Spec }
 
-// there is what a provider has: an instance in a state, made from the spec with these edits.
+// there returns an instance in a state, made from the spec with these edits.
 func there(state provider.State, incarnation string, edits ...edit) provider.Instance {
 	in := provider.Instance{Incarnation: incarnation, State: state,
 		Marks: provider.Marks{Fleet: "test", UID: "uid-1", Hash: hasher.Hash("uid-1", spec(edits...), proxy.Inputs{})}}
@@ -291,7 +291,7 @@ func deleteFails(err error) func(*world) {
 	return func(w *world) { w.cloud.delete = func(context.Context) error { return err } }
 }
 
-// judged makes the probes have a verdict on i-1.
+// judged sets the health verdict on i-1.
 func judged(s health.Snapshot) func(*world) {
 	return func(w *world) { w.reconciler.Health = verdict{"i-1", s} }
 }
@@ -394,8 +394,7 @@ func TestReconcile(t *testing.T) {
 	})
 }
 
-// TestConflicts has another writer be faster at every write that a pass makes: nothing is called after it, and the store
-// keeps what the other wrote.
+// TestConflicts makes each write of a pass conflict. The pass then calls nothing, and the other writer's data stays.
 func TestConflicts(t *testing.T) {
 	edited := func(p *proxy.Proxy) { p.Spec.Port = 8080 }
 	passes := map[string]struct {
@@ -435,8 +434,7 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-// TestCanceled has each call of a provider given up, mostly because the context of the pass ends: that says nothing about
-// the provider, and no condition speaks of it.
+// TestCanceled cancels each call of a provider, mostly through the context of the pass. No condition reports that as a failure.
 func TestCanceled(t *testing.T) {
 	passes := map[string]*proxy.Proxy{
 		"create":                       declared(),

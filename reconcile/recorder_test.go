@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// testRecorder records what a Recorder hears.
+// testRecorder is a Recorder that keeps its calls.
 type testRecorder struct {
 	mu     sync.Mutex
 	passes []string
@@ -107,7 +107,7 @@ func TestReconciledOutcomes(t *testing.T) {
 	}
 }
 
-// TestPhaseChanged: each change that is stored is told once, and nothing else.
+// TestPhaseChanged: each change that is stored is recorded once, and nothing else.
 func TestPhaseChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, heard := newWorld(t, declared()), &testRecorder{}

@@ -344,8 +344,8 @@ func TestReplace(t *testing.T) {
 	})
 }
 
-// TestADrainOutlastsFailures: whatever the provider answers in between, an instance that is to be replaced is there for its
-// open leases until the drain ends, which is no later either. Meanwhile the condition says what fails.
+// TestADrainOutlastsFailures: errors of the provider neither shorten nor extend the drain of an instance. Meanwhile the condition
+// shows the error.
 func TestADrainOutlastsFailures(t *testing.T) {
 	for class, reason := range map[provider.Class]string{
 		provider.ErrTransient: ReasonProviderError, provider.ErrPermanent: ReasonPermanentError, provider.ErrQuotaExceeded: ReasonProviderError,
@@ -384,7 +384,7 @@ func TestADrainOutlastsFailures(t *testing.T) {
 	}
 }
 
-// drains is what a status becomes that waits for open leases.
+// drains applies the status change of a proxy that waits for its open leases.
 func drains(until string) func(*proxy.Status) {
 	return func(s *proxy.Status) {
 		c, _ := s.Condition(proxy.Provisioned)
