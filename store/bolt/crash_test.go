@@ -21,8 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// The test binary is also the processes that are killed, starved and kept out: childVar says which, and the file is its
-// first argument.
+// The test binary also runs as the child processes. childVar selects one, and the first argument is the file.
 const childVar = "BOLT_TEST_CHILD"
 
 func TestMain(m *testing.M) {
@@ -67,8 +66,7 @@ func kills(t *testing.T) int {
 	return n
 }
 
-// step makes the n-th of an endless row of writes, which depends on n alone. Names come and go, and records grow and
-// shrink.
+// step makes the n-th of an endless sequence of writes, which depends on n alone. Names come and go, and records grow and shrink.
 func step(s *Store, n int) error {
 	k, round := key(n%7), n/7
 	p, err := s.Get(bg(), k)
@@ -90,7 +88,7 @@ func step(s *Store, n int) error {
 	return err
 }
 
-// childWrites makes the steps from a number on, and says of each when it is acknowledged.
+// childWrites makes the steps from a number on, and prints each that is acknowledged.
 func childWrites(path string, args []string) error {
 	n, err := strconv.Atoi(args[0])
 	if err != nil {
@@ -239,7 +237,7 @@ func acknowledgedBy(t *testing.T, lines *bufio.Scanner, from int) int {
 	return n + 1
 }
 
-// childStarves writes until the file may not grow, and checks that the store is well before, then and after.
+// childStarves writes until the file may not grow, and checks that the store is consistent before, during and after the failure.
 func childStarves(path string, _ []string) error {
 	signal.Ignore(syscall.SIGXFSZ)
 	s, err := Open(Config{Path: path})
@@ -347,7 +345,7 @@ func TestSecondProcess(t *testing.T) {
 	closed(t, openTest(t, Config{Path: path}))
 }
 
-// Of processes that make the file at once each either has it alone or is kept out, and all see one fleet.
+// If several processes create the file at once, each gets exclusive access or an error, and all see the same fleet.
 func TestMadeByManyAtOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	type result struct {

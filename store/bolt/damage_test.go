@@ -134,7 +134,7 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// The checksums find what the pages cannot tell: here each byte of one record in turn.
+// The checksums find damage that the page structure does not show. The test changes each byte of one record.
 func TestDamagedRecord(t *testing.T) {
 	made, want := filled(t, 1)
 	content, err := os.ReadFile(made)

@@ -167,7 +167,7 @@ func edit(t *testing.T, path string, do func(tx *bbolt.Tx) error) {
 	}
 }
 
-// What cannot be read is refused by name, and nothing in its place is made or changed.
+// An unreadable file is an error that names it, and is neither changed nor replaced.
 func TestForeignFiles(t *testing.T) {
 	write := func(content string) func(*testing.T, string) {
 		return func(t *testing.T, path string) {
@@ -461,7 +461,7 @@ func TestFailedSyncEndsWriting(t *testing.T) {
 	}
 }
 
-// A transaction that failed before it reached the file is as if it had never been.
+// A transaction that failed before it reached the file has no effect.
 func TestFailedWriteIsForgotten(t *testing.T) {
 	path, want := filled(t, 3)
 	s := openTest(t, Config{Path: path})
