@@ -311,9 +311,9 @@ func all(given ...func(*world)) func(*world) {
 	}
 }
 
-// unresolved makes the references of the spec lead nowhere.
 var errUnresolved = &proxy.InputError{Reason: proxy.CredentialsError, Err: errors.New("no Secret of that name")}
 
+// unresolved makes the references of the spec fail to resolve.
 func unresolved(w *world) {
 	w.store.inputs = func() (proxy.Inputs, error) { return proxy.Inputs{}, errUnresolved }
 }

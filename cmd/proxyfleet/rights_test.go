@@ -139,7 +139,7 @@ func (i *installation) roles() roles {
 	return r
 }
 
-// place is where a right is granted: "" for all namespaces.
+// rules returns the rules by namespace; "" stands for all namespaces.
 func (r roles) rules() map[string][]rbacv1.PolicyRule {
 	return map[string][]rbacv1.PolicyRule{"": r.cluster.Rules, "proxyfleet": r.own.Rules, "proxies": r.pods.Rules}
 }
