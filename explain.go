@@ -23,7 +23,7 @@ const (
 
 // Explanation describes why a proxy is in its state. It holds no credential and no ID of a lease.
 type Explanation struct {
-	// At is when it was made.
+	// At is the time of the explanation.
 	At time.Time
 	// Proxy is the record: its phase, its conditions with their times, and in its status the attempt, when it was planned,
 	// what is retiring, and the address that was chosen.
@@ -38,25 +38,25 @@ type Explanation struct {
 	Backoff time.Time
 	// Observed is what the provider says of the instance now; nil for an External proxy, and where there is no ID to ask for.
 	Observed *Observed
-	// Verdict is what the probes of this process add up to.
+	// Verdict is the health engine's verdict in this process.
 	Verdict health.Verdict
-	// Probes are the results of the last ones, newest first.
+	// Probes are the latest results, newest first.
 	Probes []health.Result
-	// Leases are those that are open.
+	// Leases are the open leases.
 	Leases []lease.Open
 	// Cooldowns are the targets for which the proxy is not offered.
 	Cooldowns []lease.Cooldown
 	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
 	SuspendedUntil time.Time
-	// Pass is the last one; nil when this process has not made one yet.
+	// Pass is the latest pass, or nil if this process has made none.
 	Pass *Pass
 }
 
-// Observed is what a provider says of an instance.
+// Observed is an instance as its provider reports it.
 type Observed struct {
-	// Instance is what it says, unless Err is set.
+	// Instance is valid unless Err is set.
 	Instance provider.Instance
-	// Err is [provider.ErrNotFound] where there is no such instance, and else why the provider could not say.
+	// Err is [provider.ErrNotFound] if the instance does not exist, or another error of the provider.
 	Err error
 }
 
@@ -67,7 +67,7 @@ type Pass struct {
 	Took time.Duration
 	// Err is why it could not be finished, or nil.
 	Err error
-	// Next is when the next one is due, unless something happens before; zero where only an event brings it.
+	// Next is when the next pass is due; an event may cause an earlier one. It is zero if none is scheduled.
 	Next time.Time
 }
 

@@ -172,7 +172,7 @@ func (q *queue) remember(k proxy.Key, gone bool, p Pass, wait time.Duration) {
 		p.Next = p.At.Add(wait)
 	}
 	if pending := q.passes[k].Next; pending.After(p.At) && (wait <= 0 || pending.Before(p.Next)) {
-		p.Next = pending // what an earlier pass asked for is still to come
+		p.Next = pending // the pass that an earlier one scheduled is still due
 	}
 	q.passes[k] = p
 }
