@@ -30,8 +30,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// crowd is a large fleet in a cluster: External proxies, all of which are this process, and two replicas, each of which the API
-// server knows by a name of its own.
+// crowd is a large fleet in a cluster: External proxies, all served by this process, and two replicas, each with its own user.
 type crowd struct {
 	*clusterEnv
 	size        int
@@ -101,7 +100,7 @@ func (c *crowd) begin(t *testing.T, parts cluster.Config) {
 		"http://target.example/", c.interval))
 }
 
-// answering is a proxy that takes its time and then answers for every target. It returns its address.
+// answering is a proxy that answers every request itself, after a delay. It returns its address.
 func answering(t *testing.T, after time.Duration) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -128,7 +127,7 @@ func (c *crowd) enlist(user int) *server {
 	return s
 }
 
-// follow notes what the objects become until the end of the test.
+// follow records the changes of objects until the test ends.
 func (c *crowd) follow() {
 	c.t.Helper()
 	informer := cache.NewSharedInformer(cache.NewListWatchFromClient(c.objects, "proxies", metav1.NamespaceAll, fields.Everything()), &v1alpha1.Proxy{}, 0)
@@ -168,7 +167,7 @@ func (c *crowd) note(was, now *v1alpha1.Proxy) {
 	}
 }
 
-// changes returns how often objects changed so far, to another phase and without that.
+// changes counts the changes of objects so far, with and without a change of phase.
 func (c *crowd) changes() (turns, moves int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -243,7 +242,7 @@ func (c *crowd) account() {
 	})
 }
 
-// rest looks at what goes on when nothing changes.
+// rest measures the idle fleet.
 func (c *crowd) rest(leader, follower *server) {
 	c.t.Helper()
 	c.pause(4 * c.interval) // the first latencies were those of all proxies at once
@@ -269,7 +268,7 @@ func (c *crowd) rest(leader, follower *server) {
 	}
 }
 
-// whole looks at the whole of the objects.
+// whole measures the full set of objects.
 func (c *crowd) whole() {
 	t := c.t
 	for line := range strings.Lines(c.kubectl("get", "--raw", "/metrics")) {
@@ -362,7 +361,7 @@ func (c *crowd) floor() {
 	c.t.Logf("%d bare patches of statuses, three at a time, take %.1fs", 2*c.size, time.Since(began).Seconds())
 }
 
-// parallel does something n times, so many at once.
+// parallel calls a function n times, with limited concurrency.
 func (c *crowd) parallel(workers, n int, do func(i int) error) {
 	c.t.Helper()
 	next := make(chan int)
@@ -394,7 +393,7 @@ func (c *crowd) pause(d time.Duration) {
 	}
 }
 
-// requests are numbers of requests, by who asked for what: "one: patch proxies/status".
+// requests counts requests by user, verb and resource: "one: patch proxies/status".
 type requests map[string]int
 
 // asked returns the requests of the replicas.
@@ -422,7 +421,7 @@ func (c *crowd) asked(from, to time.Time) requests {
 	return counted
 }
 
-// sum returns how many requests there are of those with a word in what was asked for.
+// sum counts the requests whose description contains a word.
 func (r requests) sum(word string) (n int) {
 	for what, count := range r {
 		if strings.Contains(what, word) {
@@ -440,7 +439,7 @@ func (r requests) String() string {
 	return strings.Join(all, ", ")
 }
 
-// memory returns how much of it a replica has, and has had at most.
+// memory returns the current and peak memory of a replica.
 func memory(t *testing.T, s *server) string {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
@@ -460,7 +459,7 @@ func memory(t *testing.T, s *server) string {
 	return fmt.Sprintf("%s (at most %s)", now, most)
 }
 
-// usage returns the time that a replica has computed.
+// usage returns the CPU time of a replica.
 func usage(t *testing.T, s *server) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))

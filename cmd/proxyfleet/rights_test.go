@@ -36,7 +36,7 @@ type installation struct {
 
 const serviceAccount = "system:serviceaccount:proxyfleet:proxyfleet"
 
-// newInstallation starts a cluster, as one is that does not stream its lists yet, and installs.
+// newInstallation starts a cluster without streamed lists, and installs the manifests.
 func newInstallation(t *testing.T) *installation {
 	t.Helper()
 	c := testenv.Cluster(t, cluster.Config{Flags: []string{"--feature-gates=WatchList=false"}})
@@ -110,7 +110,7 @@ func (i *installation) replica() *server {
 		"--last-retry=500ms", "--permanent-retry=1s")...)
 }
 
-// removeLease has the next replica not wait for one that was killed.
+// removeLease deletes the Lease, so that the next replica need not wait for a killed one.
 func (i *installation) removeLease() {
 	i.Helper()
 	i.kubectl("delete", "lease", "proxyfleet", "--namespace=proxyfleet", "--ignore-not-found")
@@ -159,7 +159,7 @@ func (r roles) granted() []right {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// rightTo names a right. One on the Secrets of the pods is another than that on the Secrets of proxies.
+// rightTo names a right. It distinguishes the Secrets of pods from those of proxies.
 func rightTo(verb, resource, place string) right {
 	if place == "proxies" && resource == "secrets" {
 		return right(verb + " secrets of pods")
@@ -192,8 +192,7 @@ func (i *installation) requests(since time.Time) (used, denied map[right]bool) {
 	return used, denied
 }
 
-// The shipped rights are what the program needs: over the life of its proxies nothing is denied, and nothing is granted that
-// is not made use of.
+// The shipped permissions are exact: over the life of the proxies, no request is denied and every permission is used.
 func TestShippedRights(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
@@ -270,7 +269,7 @@ func (i *installation) leftover() {
 "labels": {"app.kubernetes.io/managed-by": "proxyfleet"}}}`, "apply", "-f", "-")
 }
 
-// complain has a proxy lose what it refers to, so many times: each time there is the same Event.
+// complain breaks a proxy's reference several times, which repeats the same Event.
 func (i *installation) complain(times int) {
 	i.Helper()
 	i.kubectlInput(external("complains", "http", "192.0.2.1:3128", "moody", ""), "apply", "-f", "-")
@@ -292,8 +291,8 @@ func (i *installation) complaints() string {
 	return i.kubectl("get", "events", "--field-selector=involvedObject.name=complains,reason=CredentialsError", "--output=jsonpath={.items[*].count}")
 }
 
-// forgotten writes to a proxy that went meanwhile, as a pass may that takes long, and returns the error. A replica cannot be held
-// in the middle of one; its store can.
+// forgotten writes to a removed proxy, as a slow pass may, and returns the error. It uses the store directly, because a test
+// cannot pause a replica's pass.
 func (i *installation) forgotten(kubeconfig string) error {
 	i.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
