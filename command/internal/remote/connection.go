@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
-// serverVariable says where the fleet is when no flag does.
+// serverVariable holds the server's URL if no flag sets it.
 const serverVariable = "PROXYFLEET_SERVER"
 
 // connection holds the flags that select the server.

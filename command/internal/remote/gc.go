@@ -132,7 +132,7 @@ func (o *gcOptions) print(w io.Writer, plan client.SweepPlan) error {
 	return table.Flush()
 }
 
-// headline sums a provider up.
+// headline summarises a provider.
 func (o *gcOptions) headline(p client.ProviderSweep) string {
 	if p.Error != "" {
 		return p.Provider + ": not known"

@@ -237,7 +237,7 @@ type leaseEndpoint struct {
 	Rotating   bool              `json:"rotating,omitempty"`
 }
 
-// documentOf returns a lease with the credentials of its proxy, for the one who holds it.
+// documentOf returns a lease with the credentials of its proxy, for its holder.
 func documentOf(l lease.Lease) leaseDocument {
 	p := l.Proxy
 	return leaseDocument{

@@ -134,7 +134,7 @@ func (e explanation) nextPass() time.Time {
 	return e.LastPass.Next
 }
 
-// command is a call of this program for the proxy.
+// command returns a command line for the proxy.
 func (e explanation) command(name string) string {
 	call := "proxyfleet " + name + " " + e.Proxy.Name
 	if e.Proxy.Namespace != "default" {
