@@ -19,8 +19,8 @@ import (
 
 // ElectorConfig configures an [Elector].
 type ElectorConfig struct {
-	// REST is how the API server is reached. The elector has connections and limits of its own, so that no other traffic
-	// delays it. Required.
+	// REST configures the connection to the API server. The elector has connections and limits of its own, so that no other
+	// traffic delays it. Required.
 	REST *rest.Config
 	// Namespace and Name are those of the Lease that the leader holds. Both are required.
 	Namespace, Name string
@@ -28,8 +28,8 @@ type ElectorConfig struct {
 	Address string
 	// LeaseDuration is how long the others wait for a leader that does not renew its Lease, in whole seconds. Defaults to 15s.
 	LeaseDuration time.Duration
-	// RenewDeadline is how long a leader leads on after it last asked for a renewal that was granted. It is shorter than
-	// LeaseDuration: what is between them is the time for its work to end before another may begin. Defaults to 10s.
+	// RenewDeadline is how long a leader keeps leading after it sent its last successful renewal. It must be shorter than
+	// LeaseDuration; the difference is the time to stop its work before another leader starts. Defaults to 10s.
 	RenewDeadline time.Duration
 	// RetryPeriod is the time from one renewal to the next. The other replicas read the Lease twice as often, which
 	// bounds the takeover after a clean shutdown. Defaults to 2s.
@@ -79,7 +79,7 @@ type Elector struct {
 	terms   int         // so far, this one included
 }
 
-// NewElector makes an elector. It sends no request; the error names everything that is wrong with cfg.
+// NewElector makes an elector. It sends no request; the error lists all problems of cfg.
 func NewElector(cfg ElectorConfig) (*Elector, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {

@@ -32,7 +32,7 @@ func TestElectorConfig(t *testing.T) {
 	}
 }
 
-// candidate is one that takes part in an election until the test ends.
+// candidate takes part in an election until the test ends.
 type candidate struct {
 	*Elector
 	stop  context.CancelFunc
@@ -102,7 +102,7 @@ func (c *candidate) end() error {
 
 func newLease(t *testing.T) string { return strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-")) }
 
-// One leads, all know where; when it ends in order the next one leads at once, and not before its work is done.
+// All replicas know the leader's address. After a clean shutdown the next one leads as soon as the work of the term has ended.
 func TestElectorHandsOver(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "10.0.0.1:8090")
@@ -150,8 +150,8 @@ func knows(t *testing.T, c *candidate, address string, self bool) {
 	})
 }
 
-// A leader whose connection is cut stops before another one leads, and takes part again when the connection is back. One that
-// hangs is the harder case: to give the Lease up takes as long as to renew it.
+// A leader whose connection is cut stops before another one leads, and takes part again when the connection is back. A hanging
+// connection is the harder case, because releasing the Lease hangs too.
 func TestElectorIsCutOff(t *testing.T) {
 	t.Run("refused", func(t *testing.T) { isCutOff(t, (*link).sever, (*link).mend) })
 	t.Run("hangs", func(t *testing.T) {
@@ -212,7 +212,7 @@ func TestElectorEndsWithItsLead(t *testing.T) {
 	}
 }
 
-// A replica that slept, and wakes when another one leads, does not give up the Lease of that one.
+// A suspended replica that resumes does not release the new leader's Lease.
 func TestElectorSlept(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "a:1")
@@ -239,7 +239,7 @@ func TestElectorSlept(t *testing.T) {
 	}
 }
 
-// A leader that reads that another one holds the Lease leads no more: it does not wait until its own time is over.
+// A leader that sees another holder of the Lease stops at once.
 func TestElectorSeesAnother(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "a:1")

@@ -14,7 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// statusWith makes one with a condition.
+// statusWith returns a status with a condition.
 func statusWith(phase proxy.Phase, of proxy.ConditionType, is proxy.ConditionStatus, reason, message string) proxy.Status {
 	s := proxy.Status{Phase: phase}
 	s.SetCondition(proxy.Condition{Type: of, Status: is, Reason: reason, Message: message})
@@ -77,7 +77,7 @@ func TestClipped(t *testing.T) {
 	}
 }
 
-// Events stand where kubectl shows them, and writing what is not new makes none.
+// Events appear where kubectl shows them. A write without changes causes none.
 func TestEvents(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	d := people(t, cfg)

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// What is said of an API server is said when it begins: once for all if it cannot be reached, and in few words.
+// A failure is logged briefly when it begins. An unreachable API server is one line for all requests.
 func TestFailureLog(t *testing.T) {
 	down := &url.Error{Op: "Get", URL: "https://api/long?watch=true", Err: errors.New("connection refused")}
 	busy := apierrors.NewGenericServerResponse(http.StatusServiceUnavailable, "get", schema.GroupResource{}, "", "", 0, true)
@@ -56,14 +56,14 @@ func TestFailureLog(t *testing.T) {
 	}
 }
 
-// knowsNothing is an API server that has nothing of what it is asked for.
+// knowsNothing is an API server that answers NotFound.
 func knowsNothing(t *testing.T) *rest.Config {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusNotFound, "NotFound") }))
 	t.Cleanup(server.Close)
 	return &rest.Config{Host: server.URL}
 }
 
-// That there is no Lease yet is no news; that none can be made is, once, with what to do.
+// A missing Lease is not logged. A failure to create it is logged once, with the remedy.
 func TestElectionWithoutNamespace(t *testing.T) {
 	log := &lines{}
 	cfg := short(knowsNothing(t), "fleet", "")

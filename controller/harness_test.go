@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// sharedCluster returns the one of most tests, emptied.
+// sharedCluster returns the cluster of most tests, emptied.
 func sharedCluster(t testing.TB) *cluster.Cluster {
 	t.Helper()
 	c, err := testCluster()
@@ -69,7 +69,7 @@ func sharedCluster(t testing.TB) *cluster.Cluster {
 	return c
 }
 
-// ownCluster returns one that the test may stop and break.
+// ownCluster returns a cluster that the test may stop and break.
 func ownCluster(t testing.TB) *cluster.Cluster {
 	t.Helper()
 	c, err := startCluster(t.Context())
@@ -159,7 +159,7 @@ func runStore(t testing.TB, cfg Config) (s *Store, stop func()) {
 	return s, stop
 }
 
-// until waits until something is so.
+// until waits for a condition.
 func until(t testing.TB, what string, so func() bool) {
 	t.Helper()
 	deadline := time.After(2 * time.Minute) // the waits of a reflector grow to one minute
@@ -172,8 +172,8 @@ func until(t testing.TB, what string, so func() bool) {
 	}
 }
 
-// declarer is what kubectl is to people: it declares proxies with the API server, for whom the tests name. What it must remember
-// is with itself, as the cluster keeps no place for that.
+// declarer declares proxies through the API server, as kubectl does. It keeps their sources itself, because the objects have no
+// field for them.
 type declarer struct {
 	*Store
 	book *book

@@ -25,9 +25,9 @@ import (
 // managedBy is the label of the ProviderHealth objects that a HealthWriter made, with the value component.
 const managedBy = "app.kubernetes.io/managed-by"
 
-// HealthConfig says which providers a [HealthWriter] writes about.
+// HealthConfig configures a [HealthWriter].
 type HealthConfig struct {
-	// REST is how the API server is reached. Required.
+	// REST configures the connection to the API server. Required.
 	REST *rest.Config
 	// Types are the types of the providers that are checked, by the names of the providers. Defaults to none.
 	Types map[string]string
@@ -70,8 +70,8 @@ func NewHealthWriter(cfg HealthConfig) (*HealthWriter, error) {
 	return w, nil
 }
 
-// Prune deletes the objects that a HealthWriter made of this fleet's providers that are not checked any more: all of them where
-// Types is empty. Those without a mark count as this fleet's: they are from an earlier release. It is for the start of a term.
+// Prune deletes this fleet's objects for providers that are not in Types. Objects without the annotation come from an earlier
+// release and count as this fleet's. Call it at the start of a term.
 func (w *HealthWriter) Prune(ctx context.Context) error {
 	list := &v1alpha1.ProviderHealthList{}
 	err := w.send(ctx, w.client.Get().VersionedParams(&metav1.ListOptions{LabelSelector: managedBy + "=" + component}, metav1.ParameterCodec), list)
@@ -110,8 +110,8 @@ func (w *HealthWriter) remove(ctx context.Context, h *v1alpha1.ProviderHealth) e
 	return err
 }
 
-// Report writes the status of one provider: an uncached read, the object if there is none, and one patch. Where the object is
-// another fleet's, it says so once in the log, and is no failure.
+// Report writes the status of one provider with an uncached read, a create if needed, and one patch. If another fleet owns the
+// object, Report logs that once and returns nil.
 func (w *HealthWriter) Report(ctx context.Context, r monitor.Result) error {
 	if !r.CanCheck || r.Checked.IsZero() || !w.validName(ctx, r.Provider) {
 		return nil
@@ -189,7 +189,7 @@ func (w *HealthWriter) firstWarning(name string) bool {
 	return !said
 }
 
-// status is the merge patch that makes the status what the result says.
+// status returns the merge patch that writes a result to the status.
 func (w *HealthWriter) status(r monitor.Result) patch {
 	targets := make([]v1alpha1.TargetHealth, len(r.Targets))
 	for i, t := range r.Targets {

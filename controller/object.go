@@ -68,8 +68,8 @@ type object struct {
 	spec         proxy.Spec
 	status       proxy.Status // with its summary
 	copiedLabels string       // the value of labelsAnnotation
-	// unreadable says why spec or status cannot be understood, invalid why the spec cannot be followed. The API server let
-	// it pass: the schema there is another, or it cannot say what is wrong.
+	// unreadable is why spec or status cannot be decoded, and invalid why the spec is not valid. The API server accepts such
+	// objects if its schema differs or cannot express the rule.
 	unreadable, statusUnreadable, invalid error
 }
 
@@ -126,7 +126,7 @@ func (o *object) problem() error {
 	return errors.Join(o.unreadable, o.statusUnreadable)
 }
 
-// record returns the object as the model has it for a fleet. The caller owns it.
+// record returns the object as a record for a fleet. The caller owns it.
 func (o *object) record(fleet string) *proxy.Proxy {
 	p := &proxy.Proxy{
 		Key: o.key(), UID: string(o.UID), Created: proxy.At(o.CreationTimestamp.Time), Generation: o.Generation,

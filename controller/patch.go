@@ -57,7 +57,7 @@ func withPreconditions(o *object, meta patch) patch {
 	return meta
 }
 
-// changes returns the merge patch that makes to out of from.
+// changes returns the merge patch between from and to.
 func changes(from, to map[string]any) patch {
 	changed := patch{}
 	for name, value := range to {

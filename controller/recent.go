@@ -33,7 +33,7 @@ func (r *recent) note(o *object) {
 	r.remember(o.key(), answer{version: o.ResourceVersion, uid: o.UID, object: o})
 }
 
-// noteGone remembers that an object is not there any more, in a version of the whole.
+// noteGone records that an object is absent as of a resource version.
 func (r *recent) noteGone(o *object, version string) {
 	r.remember(o.key(), answer{version: version, uid: o.UID})
 }
@@ -48,14 +48,14 @@ func (r *recent) remember(k proxy.Key, a answer) {
 	r.getLocked(k)
 }
 
-// get returns the newest that is known of a key, nil when there is no object.
+// get returns the newest known state of a key, nil when there is no object.
 func (r *recent) get(k proxy.Key) *object {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.getLocked(k)
 }
 
-// list returns the newest that is known of all keys.
+// list returns the newest known state of all keys.
 func (r *recent) list() []*object {
 	r.mu.Lock()
 	defer r.mu.Unlock()

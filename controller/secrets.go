@@ -32,7 +32,7 @@ func seal(item any) (any, error) {
 	return c, nil
 }
 
-// secrets are the labelled Secrets of the cluster. A selector knows no "or", so each label has a cache of its own.
+// secrets are the labelled Secrets of the cluster. A selector has no "or", so each label has a cache of its own.
 type secrets []*source
 
 // Get returns the newest that any of the caches has.

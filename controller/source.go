@@ -21,7 +21,7 @@ type source struct {
 	failures *failureLog
 }
 
-// sourceConfig is what a [source] is made of.
+// sourceConfig configures a [source].
 type sourceConfig struct {
 	what      string // for people
 	client    rest.Interface
@@ -29,7 +29,7 @@ type sourceConfig struct {
 	namespace string
 	label     string // that objects must bear with the value "true"; "" for all
 	example   runtime.Object
-	keep      cache.TransformFunc // makes what is kept of what came
+	keep      cache.TransformFunc // converts an object before it is cached
 	indexers  cache.Indexers
 	timeout   time.Duration
 	failures  *failureLog

@@ -45,7 +45,7 @@ type Store struct {
 
 var _ proxy.Store = (*Store)(nil)
 
-// New makes a store. It sends no request; the error names everything that is wrong with cfg.
+// New makes a store. It sends no request; the error lists all problems of cfg.
 func New(cfg Config) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -168,8 +168,8 @@ var errEnded = errors.New("the store does not run any more")
 // Restricted reports whether the store shows only some of the proxies: those of one namespace.
 func (s *Store) Restricted() bool { return s.cfg.Namespace != "" }
 
-// Get returns a record out of the cache, or as this store knows it from a later answer of the API server. A Proxy object that
-// cannot be understood is an error, unless its deletion is all that is left to do.
+// Get returns a record from the cache, or from a newer response of the API server. An object that cannot be decoded is an error,
+// unless only its deletion remains.
 func (s *Store) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 	if err := s.Ready(); err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func (s *Store) foreign(o *object) bool {
 	return s.cfg.Fleet != "" && owner != "" && owner != s.cfg.Fleet
 }
 
-// List returns all records as Get has them. Objects that cannot be understood are left out.
+// List returns all records, as current as those of Get. It omits objects that cannot be decoded.
 func (s *Store) List(context.Context) ([]*proxy.Proxy, error) {
 	if err := s.Ready(); err != nil {
 		return nil, err
@@ -218,7 +218,7 @@ func (s *Store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error
 	return proxy.Resolve(ctx, s.secrets, p.Namespace, p.Spec)
 }
 
-// InvalidSpec is the reason of the condition Resolved of a proxy whose spec is not valid, though the API server took it.
+// InvalidSpec is the reason of the condition Resolved of a proxy whose spec is not valid, though the API server accepted it.
 const InvalidSpec = "InvalidSpec"
 
 // pageSize is how many objects a page of a list has, and lists how often a list is tried if its version expires.
@@ -256,7 +256,7 @@ func (s *Store) Live(ctx context.Context) (map[string]proxy.Held, error) {
 	return live, nil
 }
 
-// list returns all objects as they are in one version of the whole, which is no older than the call.
+// list returns all objects at one resource version, which is no older than the call.
 func (s *Store) list(ctx context.Context) (all []*object, version string, err error) {
 	options := metav1.ListOptions{Limit: pageSize}
 	for {

@@ -122,7 +122,7 @@ func (w *watcher) take() []proxy.Key {
 	return keys
 }
 
-// deliver calls fn for each pending key until ctx ends; that the store ended first is an error.
+// deliver calls fn for each pending key until ctx ends. It returns an error if the store ends first.
 func (w *watcher) deliver(ctx context.Context, ended <-chan struct{}, fn func(proxy.Key)) error {
 	for {
 		for _, k := range w.take() {
