@@ -20,7 +20,7 @@ type testbed struct {
 	*cluster.Cluster
 }
 
-// newTestbed starts one. No controllers run there, so that objects stay as they were written.
+// newTestbed starts a cluster. No controllers run there, so that objects stay as they were written.
 func newTestbed(t *testing.T) *testbed {
 	t.Helper()
 	return &testbed{t, testenv.Cluster(t, cluster.Config{})}
@@ -41,7 +41,7 @@ func (b *testbed) kubectlInput(stdin string, args ...string) string {
 	return out
 }
 
-// there are those of the objects in a text that the cluster has.
+// there returns the objects of a text that exist in the cluster.
 func (b *testbed) there(documents string) objects {
 	b.Helper()
 	return parse(b.T, b.kubectlInput(documents, "get", "--ignore-not-found", "--output=yaml", "-f", "-"))
@@ -62,7 +62,7 @@ func (b *testbed) awaitNone(documents string) {
 	b.kubectlInput(documents, "wait", "--for=delete", "--timeout=60s", "-f", "-")
 }
 
-// What is shipped does what docs/kubernetes.md says of it, on a real API server.
+// The shipped manifests behave as docs/kubernetes.md says, on a real API server.
 func TestOnAPIServer(t *testing.T) {
 	t.Parallel()
 	b := newTestbed(t)
@@ -71,8 +71,8 @@ func TestOnAPIServer(t *testing.T) {
 	t.Run("kustomize", func(t *testing.T) { (&testbed{t, b.Cluster}).kustomization() })
 }
 
-// The shipped manifests are taken by an API server that knows every field of them, once and again without a change; their pods may
-// run where the Pod Security Standard "restricted" is enforced; and nothing is left of them when they are deleted.
+// The API server accepts every field of the shipped manifests, and applying them again changes nothing. Their pods meet the Pod
+// Security Standard "restricted". Deleting them leaves nothing.
 func (b *testbed) kustomization() {
 	shipped, example := filepath.Join(module, "deploy/kubernetes"), filepath.Join(module, "examples/kubernetes")
 	documents := kustomized(b.T, "deploy/kubernetes")
@@ -102,7 +102,7 @@ func (b *testbed) kustomization() {
 	b.awaitNone(all)
 }
 
-// finalize does for a namespace that is deleted what a controller would do that empties it.
+// finalize removes a deleted namespace, as its controller would.
 func (b *testbed) finalize(namespace string) {
 	b.Helper()
 	empty := `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "` + namespace + `"}}`

@@ -40,7 +40,7 @@ func attempt(t *testing.T, name string, args ...string) (string, error) {
 	return stdout.String(), nil
 }
 
-// tool is attempt for what must succeed.
+// tool is like attempt, but fails the test on an error.
 func tool(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	out, err := attempt(t, name, args...)
@@ -125,8 +125,8 @@ func (all objects) add(t *testing.T, o unstructured.Unstructured) {
 // hashed is the name that kustomize gives a ConfigMap by its content.
 var hashed = regexp.MustCompile(`proxyfleet-config-[a-z0-9]{10}`)
 
-// plain takes away what kustomize and Helm do each in its own way: the namespaces, which Helm leaves to others, that new content of
-// the ConfigMap makes new pods, and that CRDs outlive a release.
+// plain removes the expected differences between kustomize and Helm: namespaces, the rollout after a ConfigMap change, and the
+// retention of CRDs.
 func (all objects) plain(t *testing.T) objects {
 	t.Helper()
 	delete(all, "Namespace /proxyfleet")

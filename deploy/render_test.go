@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Kustomize and Helm make the same objects, in each of the shapes that documentation speaks of.
+// Kustomize and Helm make the same objects, in each documented variant.
 func TestKustomizeAndHelmAgree(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -60,8 +60,8 @@ components: [MODULE/deploy/kubernetes/components/tls, MODULE/deploy/kubernetes/c
 	}
 }
 
-// The image has no /tmp and its root cannot be written to, so the pod brings one: in memory, for what is staged there holds secrets,
-// and bounded, for memory it is.
+// The image has no /tmp and a read-only root, so the pod mounts one. It is in memory because it holds secrets, and its size is
+// limited.
 func TestTemporaryFilesAreInMemory(t *testing.T) {
 	t.Parallel()
 	deployment := parse(t, kustomized(t, "deploy/kubernetes"))["Deployment proxyfleet/proxyfleet"]
@@ -89,7 +89,7 @@ func TestTemporaryFilesAreInMemory(t *testing.T) {
 	}
 }
 
-// Everything that the chart lets people set has a default, and Helm finds nothing to complain about, warnings included.
+// Every value of the chart has a default, and Helm's linter reports nothing.
 func TestChartIsClean(t *testing.T) {
 	t.Parallel()
 	report := tool(t, "helm", "lint", "--strict", "deploy/helm/proxyfleet", "--values", "examples/kubernetes/values.yaml")
@@ -98,7 +98,7 @@ func TestChartIsClean(t *testing.T) {
 	}
 }
 
-// Values that name what is not there are mistakes: they would be without effect.
+// Unknown values are errors, because they would have no effect.
 func TestChartRefusesUnknownValues(t *testing.T) {
 	t.Parallel()
 	for _, value := range []string{"replica=3", "image.name=x", "serviceMonitor.enable=true", "replicas=two", "token.secretName="} {
