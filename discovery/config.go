@@ -39,15 +39,15 @@ type Config struct {
 	// the lease store does not know the proxies. /readyz shows the error without a token, so it must hold no secrets. Defaults to
 	// always ready.
 	Ready func(context.Context) error
-	// Backup writes a consistent copy of the fleet's state. It may return what [NotOffered] does. Defaults to none: /v1/backup
-	// then answers 501.
+	// Backup writes a consistent copy of the fleet's state. It may return an error from [NotOffered]. Defaults to none:
+	// /v1/backup then answers 501.
 	Backup func(io.Writer) error
 	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
 	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then
 	// answers 501.
 	Explain func(context.Context, proxy.Key) (Explanation, error)
-	// Sweeper plans and makes sweeps. Defaults to none: all below /v1/gc then answers 501.
+	// Sweeper plans and runs sweeps. Defaults to none: every route below /v1/gc then answers 501.
 	Sweeper Sweeper
 	// Ending is closed when shutdown begins. Waits, plans and sweeps then end with 503. Defaults to never.
 	Ending <-chan struct{}

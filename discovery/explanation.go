@@ -17,7 +17,7 @@ const maxExplained = 1000
 
 // Explanation describes why a proxy is in its phase. It holds no credentials and no lease IDs.
 type Explanation struct {
-	// At is when it was made. Defaults to now.
+	// At is the time of the explanation. Defaults to now.
 	At time.Time
 	// Proxy is the record. Required.
 	Proxy *proxy.Proxy
@@ -31,15 +31,15 @@ type Explanation struct {
 	Observed *Observation
 	// Verdict is healthy or unhealthy, or empty while the probes have not decided.
 	Verdict string
-	// Probes are the last ones, newest first.
+	// Probes are the latest probes, newest first.
 	Probes []Probe
-	// Leases are those that are open.
+	// Leases are the open leases.
 	Leases []OpenLease
 	// Cooldowns are those that have not ended.
 	Cooldowns []Cooldown
 	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
 	SuspendedUntil time.Time
-	// LastPass is the last one of the reconciler. Nil if this process has not made one yet.
+	// LastPass is the reconciler's latest pass, or nil if this process has made none.
 	LastPass *Pass
 }
 
@@ -76,7 +76,7 @@ type Probe struct {
 
 // OpenLease is a lease, without the ID that would let its reader end it.
 type OpenLease struct {
-	// Target is what it is for. Empty for one that named none.
+	// Target is the target of the request, or empty.
 	Target string
 	// Granted may be zero where that is not known.
 	Granted, Expires time.Time
@@ -84,7 +84,7 @@ type OpenLease struct {
 
 // Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
-	// Target is empty for all of them.
+	// Target is empty for a cooldown that covers all targets.
 	Target string
 	// Until is when the cooldown ends or ended.
 	Until time.Time

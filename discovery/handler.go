@@ -77,7 +77,7 @@ func New(c Config) (http.Handler, error) {
 	} {
 		a.mux.HandleFunc(pattern, a.answering(serve))
 	}
-	// The outermost layer stands first.
+	// The outermost layer comes first.
 	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.routed)))))), nil
 }
 

@@ -18,9 +18,9 @@ type APIError struct {
 	Status int
 	// Code is the stable error code. It is empty if another server, such as a gateway, answered.
 	Code string
-	// Message is for people.
+	// Message describes the error.
 	Message string
-	// RetryAfter is how long to wait before another attempt. 0 is not known.
+	// RetryAfter is how long to wait before another attempt. It is 0 if unknown.
 	RetryAfter time.Duration
 
 	err error // what the code stands for, or nil

@@ -21,9 +21,9 @@ const (
 	shortestPause = time.Second
 )
 
-// Acquire asks for leases. A request without an ID gets a random one, so that it can be repeated when its answer is lost.
-// TTL and Wait are rounded up to whole seconds. A request that waits for longer than a minute is sent again each minute, and is
-// the last in its queue then. It also waits for a server that is not ready, but no longer than Wait in all.
+// Acquire asks for leases. A request without an ID gets a random one, so that it can be repeated when its answer is lost. TTL and
+// Wait are rounded up to whole seconds. A request that waits for longer than a minute is sent again each minute, and loses its
+// place in the queue. It also waits for a server that is not ready, but no longer than Wait in all.
 func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	r.ID = cmp.Or(r.ID, rand.Text())
 	for end := time.Now().Add(max(r.Wait, 0)); ; {
@@ -91,7 +91,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	return grant, nil
 }
 
-// Renew lets a lease last for ttl from now on, rounded up to whole seconds.
+// Renew makes a lease last for ttl from now, rounded up to whole seconds.
 func (c *Client) Renew(ctx context.Context, id string, ttl time.Duration) (lease.Lease, error) {
 	if id == "" {
 		return lease.Lease{}, lease.ErrUnknown

@@ -4,7 +4,7 @@ package wire
 type Error struct {
 	// Code is a stable word for programs.
 	Code string `json:"error"`
-	// Message is for people.
+	// Message describes the error.
 	Message string `json:"message"`
 }
 
@@ -16,7 +16,7 @@ type NoMatch struct {
 	InCooldown int `json:"inCooldown"`
 	Unhealthy  int `json:"unhealthy"`
 	Eligible   int `json:"eligible"`
-	// RetryAfterSeconds is when the next of them comes free by itself at the earliest, as in Retry-After. 0 is not known.
+	// RetryAfterSeconds is the least time until a proxy comes free by itself, as in Retry-After. It is 0 if unknown.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
 	// Paced is the part of AtCapacity that only the rule of the target holds back.
 	Paced int `json:"paced,omitempty"`

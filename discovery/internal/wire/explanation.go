@@ -13,7 +13,7 @@ type Explanation struct {
 	Outdated bool `json:"outdated"`
 	// Backoff is the time until which the next create is delayed, if it is.
 	Backoff time.Time `json:"backoff,omitzero"`
-	// Instance is what the record says of it. Left out for a proxy that never had one.
+	// Instance is the instance in the status. It is omitted if the proxy never had one.
 	Instance *Instance `json:"instance,omitempty"`
 	// Observed is the provider's view of the instance, if a provider was called.
 	Observed *Observed `json:"observed,omitempty"`
@@ -28,7 +28,7 @@ type Explanation struct {
 	CooldownCount int `json:"cooldownCount"`
 	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
 	SuspendedUntil time.Time `json:"suspendedUntil,omitzero"`
-	// LastPass is the last one of the reconciler. Left out before the first.
+	// LastPass is the reconciler's latest pass. It is omitted before the first.
 	LastPass *Pass `json:"lastPass,omitempty"`
 }
 
@@ -46,7 +46,7 @@ type Instance struct {
 	Retiring string `json:"retiring,omitempty"`
 }
 
-// Observed is what a provider says of an instance: its state, or why it could not say.
+// Observed is the state of an instance at its provider, or the provider's error.
 type Observed struct {
 	// State is Provisioning, Running, Stopped, Terminating or NotFound.
 	State       string `json:"state,omitempty"`
@@ -78,7 +78,7 @@ type OpenLease struct {
 
 // Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
-	// Target is left out for all of them.
+	// Target is omitted for a cooldown that covers all targets.
 	Target string    `json:"target,omitempty"`
 	Until  time.Time `json:"until"`
 	// State is cooling or half-open.

@@ -4,7 +4,7 @@ import "time"
 
 // ProviderList is all providers that are configured, by name.
 type ProviderList struct {
-	// At is when this was true.
+	// At is the time of the list.
 	At        time.Time  `json:"at"`
 	Providers []Provider `json:"providers"`
 	Count     int        `json:"count"`

@@ -9,7 +9,7 @@ type SweepPlan struct {
 	Providers []ProviderSweep `json:"providers"`
 }
 
-// ProviderSweep is the part of one provider.
+// ProviderSweep is the part of a plan that concerns one provider.
 type ProviderSweep struct {
 	Provider string `json:"provider"`
 	// Error is why the list failed. Nothing is deleted then.
