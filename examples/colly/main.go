@@ -3,7 +3,7 @@
 //	colly [flags] URL
 //
 // It follows the links of each page that stay on the host, and prints a line for each page: status, URL, and the proxy that
-// served it. A page that could not be had gets a line with the party that failed.
+// served it. A page that could not be fetched gets a line with the party that failed.
 //
 // [gocolly/colly]: https://github.com/gocolly/colly
 package main
@@ -80,7 +80,7 @@ func run(fleet string, workers int, args []string, out io.Writer) error {
 	return nil
 }
 
-// newTransport leases from a fleet, and is all that colly needs of it.
+// newTransport returns a transport that leases from a fleet. Colly needs nothing else.
 func newTransport(fleet string) (http.RoundTripper, error) {
 	leases, err := client.New(client.Config{BaseURL: fleet, Token: secret.New(os.Getenv("PROXYFLEET_TOKEN"))})
 	if err != nil {

@@ -3,7 +3,7 @@
 //	crawler [flags] URL
 //
 // It follows the links of each page that stay on the host, and prints a line for each page: status, URL, and the proxy that
-// served it. A page that could not be had gets a line with the party that failed.
+// served it. A page that could not be fetched gets a line with the party that failed.
 package main
 
 import (
@@ -72,7 +72,7 @@ func run(ctx context.Context, fleet string, workers int, args []string, out io.W
 	return ctx.Err()
 }
 
-// crawl is what is known of a site so far.
+// crawl is the state of a crawl.
 type crawl struct {
 	client *http.Client
 	slots  chan struct{}
@@ -83,7 +83,7 @@ type crawl struct {
 	seen map[string]bool
 }
 
-// enqueue has a page fetched, once.
+// enqueue schedules a page, unless it was seen before.
 func (c *crawl) enqueue(ctx context.Context, page *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
