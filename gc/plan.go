@@ -62,7 +62,7 @@ const (
 	OtherFleet    Reason = "OtherFleet"    // it bears the mark of another fleet
 	NoUID         Reason = "NoUID"         // it has no UID mark
 	Live          Reason = "Live"          // its record holds it
-	BeingDeleted  Reason = "BeingDeleted"  // its record is being deleted, and takes it along
+	BeingDeleted  Reason = "BeingDeleted"  // the reconciler deletes it with its record
 	NoInstanceYet Reason = "NoInstanceYet" // its record has not seen its instance yet, which may be this one
 	Terminating   Reason = "Terminating"   // it is already terminating
 	NoIncarnation Reason = "NoIncarnation" // a deletion could hit its successor
