@@ -27,7 +27,7 @@ var (
 type answer struct {
 	status    int
 	surplus   bool // more than the head was read
-	tinyproxy bool // tinyproxy made it, and passed nothing on
+	tinyproxy bool // tinyproxy itself has answered
 }
 
 // readAnswer reads the head of the answer to a request of that method, past any interim ones. Errors of the reader come

@@ -28,7 +28,7 @@ type Engine struct {
 	urls     urlTable
 }
 
-// New makes an engine that knows no targets. It probes while Run runs. The error names everything wrong with cfg.
+// New returns an engine without targets. It probes while Run runs. The error lists all problems of cfg.
 func New(cfg Config) (*Engine, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -152,9 +152,8 @@ func (e *Engine) lookup(key string) (*entry, bool) {
 // Run probes until ctx ends, waits for the probes under way, whose results it drops, and returns nil. A second Run at the
 // same time is an error; a later one goes on with what the engine knows.
 //
-// The next probe of a target is due one interval after the start of the last, less a random part of up to a tenth that
-// keeps targets which were set together from staying together. A probe that outlasts its interval is followed by the
-// next as it ends.
+// The next probe of a target is due one interval after the start of the last, less a random part of up to a tenth that spreads
+// out the probes of targets that were set together. A probe that outlasts its interval is followed by the next as it ends.
 //
 // When more probes are due than workers are free, hurried targets go first, then healthy, new and failing ones. Every eighth
 // probe goes to the target that has waited longest. Failing targets occupy at most half of the workers.

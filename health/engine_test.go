@@ -489,8 +489,8 @@ func TestRemove(t *testing.T) {
 	})
 }
 
-// TestRemoveAndSetDuringAProbe takes a target back and gives it again while it is probed: the two probes must not overlap
-// (the fake watches), and the first must not count.
+// TestRemoveAndSetDuringAProbe removes and sets a target while it is probed: the two probes must not overlap (the fake watches),
+// and the first must not count.
 func TestRemoveAndSetDuringAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
@@ -731,7 +731,7 @@ func TestRecorderReceivesEveryProbe(t *testing.T) {
 	})
 }
 
-// notes is a Recorder that takes notes. The engine calls it one at a time; the lock is for the test that reads.
+// notes is a Recorder that keeps its calls. The engine calls it one at a time; the lock is for the test that reads.
 type notes struct {
 	mu    sync.Mutex
 	lines []string
@@ -777,8 +777,8 @@ func TestLog(t *testing.T) {
 		if len(log.String()) > 0 {
 			t.Errorf("a verdict that stays is logged: %s", log.String())
 		}
-		// One worker, and two proxies that keep it busy: the second is late by more than its interval, and that is said once
-		// a minute.
+		// One worker, and two proxies that keep it busy: the second is late by more than its interval, and that is logged once a
+		// minute.
 		for _, k := range []string{key, "default/two"} {
 			one := target(k)
 			one.Interval = time.Second

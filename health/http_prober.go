@@ -94,8 +94,7 @@ func (a *attempt) run(ctx context.Context, deadline time.Time) *failure {
 	// The connection itself is closed, and not the TLS on it, which would first send close_notify and could block.
 	raw := a.conn
 	defer raw.Close()
-	// Everything after dialling reads and writes this connection, so its deadline is the one of all that follows. The end of
-	// the context, if that comes first, is a deadline that has passed.
+	// The connection's deadline covers everything after dialling. If the context ends first, the deadline is moved into the past.
 	if err := raw.SetDeadline(deadline); err != nil {
 		return broken(PartyDial, "connecting to the proxy", err)
 	}
