@@ -78,7 +78,7 @@ func (Fastest) Rank(s Standing) Rank {
 	return Rank{A: latencyOf(s), B: uint64(s.Active)}
 }
 
-// Random offers any proxy, each as likely as every other. Choose it where no pattern in time must show.
+// Random offers each proxy with equal probability. Choose it if sites must see no pattern in the order.
 type Random struct{}
 
 // randomStep is the mean distance from the front of the order to the place of a proxy: fine enough for chance, and short

@@ -209,7 +209,7 @@ func (l *Log) finished() bool {
 	return true
 }
 
-// fail ends the log. What was under way may be in the file or not.
+// fail ends the log. Pending records may or may not be in the file.
 func (l *Log) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

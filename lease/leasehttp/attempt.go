@@ -186,7 +186,7 @@ func (a *attempt) refused(resp *http.Response) error {
 	return nil
 }
 
-// end closes the connections and gives the lease back. Only the first call counts.
+// end closes the connections and releases the lease. Only the first call counts.
 func (a *attempt) end(r lease.Report) {
 	a.finish.Do(func() {
 		a.clock.Stop()

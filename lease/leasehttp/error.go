@@ -83,7 +83,7 @@ func isProxyError(resp *http.Response) bool {
 		resp.StatusCode >= http.StatusBadRequest && strings.HasPrefix(h.Get("Server"), "tinyproxy/")
 }
 
-// silence is the cause of an attempt that ended because nothing came.
+// silence is the cause of an attempt that timed out without data.
 type silence struct{ time.Duration }
 
 func (s silence) Error() string { return fmt.Sprintf("nothing came for %v", s.Duration) }

@@ -12,7 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// round is one request on its way through one proxy or several.
+// round holds the attempts of one request.
 type round struct {
 	t        *Transport
 	request  *http.Request
@@ -206,7 +206,7 @@ func pauseOf(err error, count int, waited bool) (pause time.Duration, again bool
 	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
 		switch {
 		case count > 1 && none.AtCapacity+none.Eligible < count:
-			return 0, false // there are not so many, however long one waits
+			return 0, false // waiting cannot help: too few proxies match
 		case waited:
 			return 0, true
 		}
