@@ -147,7 +147,7 @@ func (p *Process) Handler() http.Handler {
 	})
 }
 
-// buildInfo is always 1: what it says is in its labels.
+// buildInfo is always 1: its labels hold the information.
 func buildInfo(version string) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace:   namespace,

@@ -54,7 +54,7 @@ func newPasses(known providers) *passes {
 	return p
 }
 
-// Reconciled counts a pass. The provider is "" for what has none.
+// Reconciled counts a pass. The provider is "" for a proxy without one.
 func (p *passes) Reconciled(provider, outcome string, took time.Duration) {
 	name := p.known.label(provider)
 	p.count.WithLabelValues(name, outcome).Inc()

@@ -17,7 +17,7 @@ const readTimeout = 5 * time.Second
 // Sources are what each scrape reads. Each is called by one scrape at a time, asks no provider, and answers at once. The
 // series of a source that is nil are missing.
 type Sources struct {
-	// Proxies returns all records; the List of a store. Its error costs a scrape the series that come from it, and no other.
+	// Proxies returns all records, like the List of a store. After an error a scrape omits only the series that depend on it.
 	Proxies func(context.Context) ([]*proxy.Proxy, error)
 	// Leases returns how many leases are open of each proxy that has any.
 	Leases func() map[string]int
@@ -31,8 +31,8 @@ type Sources struct {
 	Checks func() []monitor.Result
 }
 
-// Read has each scrape read the sources as well. It is called once, when there is something to read: the recorders are
-// needed before the fleet is, and the fleet before its state can be read.
+// Read makes each scrape read the sources too. Call it once, after the fleet is built. It is separate from New because building
+// the fleet needs the recorders.
 func (m *Metrics) Read(s Sources) error {
 	var all []prometheus.Collector
 	if s.Proxies != nil {
