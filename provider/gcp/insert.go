@@ -158,7 +158,7 @@ const (
 	maxPages = 4
 )
 
-// insertOf returns the youngest insert of a name, or nil.
+// insertOf returns the newest insert of a name, or nil.
 func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*compute.Operation, error) {
 	h.mu.Lock()
 	recent, ok := h.zones[zone]

@@ -12,7 +12,7 @@ import (
 // list; a missing one must be read directly.
 type view struct {
 	read         func(ctx context.Context, op string) ([]provider.Instance, error)
-	fresh, quick time.Duration // how old it may be for what runs, and for what is about to change
+	fresh, quick time.Duration // maximum age for running and for changing machines
 	keep         time.Duration // how long lists may lag behind changes
 
 	turn chan struct{} // holds a token while a call reads the list

@@ -26,7 +26,7 @@ const (
 	addressNotConfigured = "AddressNotConfigured" // the configuration has it no longer
 	listenerFailed       = "ListenerFailed"       // it stopped accepting by itself
 	notRunning           = "NotRunning"           // Run has not opened the listeners yet, or has ended
-	stateUnwritable      = "StateUnwritable"      // the state directory did not take a change
+	stateUnwritable      = "StateUnwritable"      // a write to the state directory failed
 
 	// Reasons of checks.
 	addressMissing = "AddressMissing" // it is not an address of this host
@@ -45,7 +45,7 @@ type listeners struct {
 	host       *host
 	records    records
 	iterations int           // of the logins of new instances
-	opened     chan struct{} // closed when Run has opened what there was
+	opened     chan struct{} // closed when Run has opened the existing listeners
 
 	mu        sync.Mutex
 	held      *os.File // the lock of the state directory, while Run is under way

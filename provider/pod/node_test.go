@@ -21,7 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// TestNode has what needs a real node: pods that run, and what keeps them from it.
+// TestNode has the cases that need a real node: pods that run, and pods that cannot.
 func TestNode(t *testing.T) {
 	s := startServer(t, cluster.Config{Controllers: true})
 	archive, image, err := cluster.SquidImage(t.Context())
@@ -272,7 +272,7 @@ func testEvictedByAPI(t *testing.T, n *onNode) {
 	n.gone(t, p, ref)
 }
 
-// hold keeps a pod from going, so that a test sees it go, and letGo lets it.
+// hold keeps a pod terminating so that a test can observe it, and letGo releases it.
 func (n *onNode) hold(t *testing.T, name string)  { n.finalizers(t, name, "example.com/test") }
 func (n *onNode) letGo(t *testing.T, name string) { n.finalizers(t, name) }
 

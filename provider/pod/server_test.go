@@ -23,7 +23,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/providertest"
 )
 
-// TestAPIServer has what needs a real API server, whose node is played by the test.
+// TestAPIServer has the cases that need a real API server. The test simulates the node.
 func TestAPIServer(t *testing.T) {
 	s := startServer(t, cluster.Config{})
 	t.Run("conformance", func(t *testing.T) { testConformance(t, s) })
@@ -159,7 +159,7 @@ func testPod(t *testing.T, s *server) {
 	}
 }
 
-// testDeaths ends a process between any two requests of a create, and says that one pod comes of it or none, and no Secret without
+// testDeaths ends a process between any two requests of a create, and checks that at most one pod results, and no Secret without
 // an owner.
 func testDeaths(t *testing.T, s *server) {
 	points := map[string]fault{
@@ -236,7 +236,7 @@ func testDeaths(t *testing.T, s *server) {
 	})
 }
 
-// die lets a create come to a point, and no further.
+// die interrupts a create at a point.
 func die(t *testing.T, c *place, r provider.Request, point fault) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -367,7 +367,7 @@ func testDenials(t *testing.T, s *server) {
 	}
 }
 
-// quota makes one, with the count that the controller-manager would make.
+// quota creates a ResourceQuota, with the count that the controller-manager would make.
 func (c *place) quota(t *testing.T, name corev1.ResourceName, most string) {
 	t.Helper()
 	hard := corev1.ResourceList{name: resource.MustParse(most)}
@@ -394,7 +394,7 @@ func (c *place) limitRange(t *testing.T) {
 	c.refused(t, "usage per")
 }
 
-// refused waits until the admission of the API server has heard of what it is to refuse.
+// refused waits until the API server enforces a new admission rule.
 func (c *place) refused(t *testing.T, why string) {
 	t.Helper()
 	eventually(t, func() bool {

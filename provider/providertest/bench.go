@@ -154,7 +154,7 @@ func (b *bench) planned(r provider.Request) provider.Ref {
 	return provider.Ref{ID: id, UID: r.Marks.UID}
 }
 
-// create calls Create with time enough.
+// create calls Create with a generous deadline.
 func (b *bench) create(r provider.Request) (provider.Instance, error) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
@@ -169,7 +169,7 @@ func (b *bench) create(r provider.Request) (provider.Instance, error) {
 	return in, err
 }
 
-// get calls Get with time enough.
+// get calls Get with a generous deadline.
 func (b *bench) get(ref provider.Ref) (provider.Instance, error) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
@@ -180,7 +180,7 @@ func (b *bench) get(ref provider.Ref) (provider.Instance, error) {
 	return in, err
 }
 
-// delete calls Delete with time enough.
+// delete calls Delete with a generous deadline.
 func (b *bench) delete(ref provider.Ref) error {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)
@@ -191,7 +191,7 @@ func (b *bench) delete(ref provider.Ref) error {
 	return err
 }
 
-// list calls List with time enough.
+// list calls List with a generous deadline.
 func (b *bench) list() ([]provider.Instance, error) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)

@@ -1,6 +1,6 @@
 package providertest
 
-// cases returns the promises of the contract, in the order in which its methods stand there.
+// cases returns the promises of the contract, in the order of its methods.
 func cases() []testCase {
 	return []testCase{
 		{"plan", "Plan is pure: it answers the same ID each time, another for each name, and it is the one that Create returns", plan},

@@ -47,7 +47,7 @@ func (b *bench) check(ctx context.Context) map[string]provider.TargetStatus {
 	}
 }
 
-// checkNow calls Check with time enough.
+// checkNow calls Check with a generous deadline.
 func (b *bench) checkNow() map[string]provider.TargetStatus {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), callTimeout)

@@ -69,7 +69,7 @@ type Machine struct {
 	Created    time.Time
 	Seen       time.Time // reads do not see it earlier
 	Runs       time.Time
-	Stopped    time.Time // it was taken away, and is TERMINATED
+	Stopped    time.Time // when it was preempted and became TERMINATED
 	Deleted    time.Time // its deletion was asked for
 	Stopping   time.Time // its status shows the deletion
 	Gone       time.Time

@@ -11,7 +11,7 @@ import (
 
 // The sources of addresses.
 const (
-	Lease = "lease" // what the DHCP server of a libvirt network gave away
+	Lease = "lease" // the DHCP leases of a libvirt network
 	Agent = "agent" // what the guest agent in the machine says
 	ARP   = "arp"   // what the host's neighbour table has
 )

@@ -22,7 +22,7 @@ const (
 	Crashed    = "Crashed"
 	ShutOff    = "ShutOff"
 	Suspended  = "Suspended" // by its guest, to memory
-	NoState    = "NoState"   // libvirt does not know what it does
+	NoState    = "NoState"   // libvirt does not know its state
 	NoAddress  = "NoAddress" // it runs, and no address of it is known yet
 )
 

@@ -20,7 +20,7 @@ import (
 
 // The reasons of images.
 const (
-	ImageTransfer    = "ImageTransfer"    // it is on its way: no failure
+	ImageTransfer    = "ImageTransfer"    // the transfer is running; no failure
 	ImageUnavailable = "ImageUnavailable" // its server does not answer, or answers 429 or 5xx
 	ImageMissing     = "ImageMissing"     // its server says that it is not there
 	ImageTruncated   = "ImageTruncated"   // it ended too soon

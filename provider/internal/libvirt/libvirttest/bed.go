@@ -90,7 +90,7 @@ func (b *Bed) Config(t testing.TB, imageURL string, edits ...func(config map[str
 	return raw
 }
 
-// HostConfig is how a host stands in a configuration.
+// HostConfig returns the configuration of a host.
 func HostConfig(name string, h *hypervisor.Host) map[string]any {
 	return map[string]any{
 		"name": name, "address": h.Address, "user": h.User, "keyFile": h.KeyFile(), "knownHostsFile": h.KnownHostsFile(), "pool": h.Pool,

@@ -103,10 +103,10 @@ func DriverRequest() provider.Request {
 	}
 }
 
-// Calm ends what [Driver.Judge] and [Driver.Once] do.
+// Calm removes the faults of [Driver.Judge] and [Driver.Once].
 func (d *Driver) Calm() { d.Judge(nil) }
 
-// Once does something with the next call of a kind.
+// Once applies a verdict to the next call of a kind.
 func (d *Driver) Once(procedure uint32, v hypervisor.Verdict) {
 	var once sync.Once
 	d.Judge(func(called uint32) (verdict hypervisor.Verdict) {
@@ -117,7 +117,7 @@ func (d *Driver) Once(procedure uint32, v hypervisor.Verdict) {
 	})
 }
 
-// Judge says what becomes of each call. Nil passes all.
+// Judge sets the function that decides each call. Nil passes all.
 func (d *Driver) Judge(judge func(procedure uint32) hypervisor.Verdict) {
 	d.Relay.Rule(func(procedure uint32) (verdict hypervisor.Verdict) {
 		if judge != nil {
