@@ -29,7 +29,7 @@ type MemoryConfig struct {
 // Memory is a [Store] and a [Declarer] in the memory of this process. Its answers are never stale.
 type Memory struct {
 	cfg MemoryConfig
-	// life makes versions that no other process has used: tokens are made from them.
+	// life makes versions unique across processes, because idempotency tokens are derived from them.
 	life string
 
 	// writing is held while a write is staged or published, but not during its commit. Its holder may read table.records.

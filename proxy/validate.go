@@ -28,7 +28,7 @@ type FieldError struct {
 // Error returns the field and its problem.
 func (e *FieldError) Error() string { return e.Field + ": " + e.Problem }
 
-// ErrImmutable is in the tree of the error of an edit that [ValidateUpdate] refuses.
+// ErrImmutable is wrapped by the error of an edit that [ValidateUpdate] refuses.
 var ErrImmutable = errors.New("field cannot change")
 
 // Limits of a spec.

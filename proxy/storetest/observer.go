@@ -95,8 +95,8 @@ func (o *observer) wakesOnly(what string, do func(), keys ...proxy.Key) {
 // sentinel is a record that exists to be changed: when its change is delivered, so is what was changed before it.
 var sentinel = proxy.Key{Namespace: "crawl", Name: "sentinel"}
 
-// settle waits until what was changed so far is delivered. A change of a record and one of a Secret may come on different
-// ways, and keys that come together in any order: so it is done with both, twice.
+// settle waits until what was changed so far is delivered. A change of a record and one of a Secret may take different paths, and
+// keys of one batch come in any order, so settle changes both, twice.
 func (o *observer) settle() {
 	o.f.Helper()
 	p, err := o.f.Store.Put(o.f.Context(), sentinel, proxy.Declaration{Spec: proxy.Spec{

@@ -116,7 +116,7 @@ func declaration() proxy.Declaration {
 	}
 }
 
-// status is one with something in each part.
+// status has every part set.
 func status() proxy.Status {
 	at := proxy.At(time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC))
 	s := proxy.Status{
@@ -237,7 +237,7 @@ func (f *fixture) same(what string, want, got *proxy.Proxy) {
 	}
 }
 
-// await waits until something is so.
+// await waits for a condition.
 func (f *fixture) await(what string, so func() bool) {
 	f.Helper()
 	deadline := time.After(patience)
