@@ -29,7 +29,7 @@ const (
 	bucketProxies = "proxies"
 
 	keyFleet   = "fleet"
-	keyRecords = "records" // how many there are: bbolt has no checksums from which one that vanished would be missed
+	keyRecords = "records" // their count, which reveals a lost record: bbolt has no checksum for that
 )
 
 // journal writes each batch of changes in one transaction.
@@ -95,9 +95,8 @@ func apply(tx *bbolt.Tx, changes []change) (err error) {
 	return count(tx, added)
 }
 
-// write makes a transaction. One that fails is as if it had never been, so that a full disk is survived. The exceptions
-// end all writing, because more of it would destroy the file: a fault in bbolt, and a last sync that failed, after which
-// bbolt goes on from a state that it takes for lost.
+// write runs a transaction. A failed one has no effect, so the store survives a full disk. Two failures end all writing, because
+// another write could destroy the file: a fault in bbolt, and a failed final sync, which leaves bbolt's state inconsistent.
 func (j *journal) write(do func(*bbolt.Tx) error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -234,7 +233,7 @@ func decode(k, v []byte) (r proxy.Record, err error) {
 // seal puts a checksum before a value.
 func seal(b []byte) []byte { return fmt.Appendf(nil, "%08x %s", checksum(b), b) }
 
-// unseal takes it off again.
+// unseal verifies and removes the checksum.
 func unseal(v []byte) ([]byte, error) {
 	sum, b, ok := bytes.Cut(v, []byte(" "))
 	if !ok || string(sum) != fmt.Sprintf("%08x", checksum(b)) {
