@@ -284,7 +284,7 @@ func (a *attempt) unauthorized(how string) *failure {
 	return &failure{PartyProxyAuth, "the proxy wants credentials, and there are none: it refused " + how}
 }
 
-// broken is a failure of conn. An alert is blamed on the TLS that carried it, for a peer checkStatuss a client's certificate only
+// broken is a failure of conn. An alert is blamed on the TLS that carried it, because a peer checks a client's certificate only
 // after the client has ended its handshake.
 func (a *attempt) broken(party Party, doing string, err error) *failure {
 	if a.tlsParty != "" && isAlert(err) {

@@ -112,6 +112,7 @@ func TestCreated(t *testing.T) {
 	})
 }
 
+// A write that the journal refuses is invisible to its caller, to readers and to watchers.
 func TestJournalFailureChangesNothing(t *testing.T) {
 	full := errors.New("disk full")
 	var (
