@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/valkey-io/valkey-go"
+)
+
+const bufferSize = 64 << 10
+
+// Conn is one connection to the primary that has the keys of an address. It never reconnects, so its user notices each restart
+// and failover, and WAIT covers its writes. After an error the user closes it and dials again. It is safe for concurrent use.
+type Conn struct {
+	client  valkey.Client
+	wire    valkey.DedicatedClient
+	timeout time.Duration
+	primary string // as the sentinels named it, if there are any
+}
+
+// Dial finds the primary and connects to it. It asks the sentinels if the address has a master set, and detects a cluster.
+func (a *Address) Dial() (*Conn, error) {
+	dialer := net.Dialer{Timeout: a.Timeout()}
+	o := valkey.ClientOption{
+		InitAddress: slices.Clone(a.hosts), ShuffleInit: true, SelectDB: a.db, Dialer: dialer, ConnWriteTimeout: a.Timeout(),
+		Sentinel:     valkey.SentinelOption{MasterSet: a.masterSet, Dialer: dialer},
+		DisableCache: true, DisableRetry: true, PipelineMultiplex: -1,
+		ReadBufferEachConn: bufferSize, WriteBufferEachConn: bufferSize,
+	}
+	if err := a.setCredentials(&o); err != nil {
+		return nil, err
+	}
+	client, err := valkey.NewClient(o)
+	if err != nil {
+		return nil, err
+	}
+	c := &Conn{client: client, timeout: a.Timeout()}
+	c.primary = c.electedPrimary()
+	c.wire, _ = client.Dedicate() // released by Close
+	return c, nil
+}
+
+func (c *Conn) electedPrimary() string {
+	if c.client.Mode() == valkey.ClientModeSentinel {
+		for address := range c.client.Nodes() {
+			return address
+		}
+	}
+	return ""
+}
+
+// B returns a builder of commands. In a cluster, the first command of a connection must have a key.
+func (c *Conn) B() valkey.Builder { return c.wire.B() }
+
+// Do sends a command and returns its answer, within the timeout of the address.
+func (c *Conn) Do(ctx context.Context, command valkey.Completed) (valkey.ValkeyMessage, error) {
+	if c.electedPrimary() != c.primary { // the old primary accepts writes until the sentinels reconfigure it
+		return valkey.ValkeyMessage{}, errors.New("the sentinels have elected another primary")
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	answer, err := c.wire.Do(ctx, command).ToMessage()
+	if errors.Is(err, context.DeadlineExceeded) { // callers must not take it for their own deadline
+		err = errors.New("no answer within " + c.timeout.String())
+	}
+	return answer, err
+}
+
+// Subscribe calls receive with each message of the channels. receive must not block. The result reports the connection's end.
+func (c *Conn) Subscribe(ctx context.Context, receive func(valkey.PubSubMessage), channels ...string) (<-chan error, error) {
+	ended := c.wire.SetPubSubHooks(valkey.PubSubHooks{OnMessage: receive})
+	_, err := c.Do(ctx, c.B().Ssubscribe().Channel(channels...).Build())
+	return ended, err
+}
+
+// Close closes the connection.
+func (c *Conn) Close() {
+	c.wire.Close()
+	c.client.Close()
+}
+
+// Misconfigured reports whether an error needs a change of the configuration, so that a retry would not help.
+func Misconfigured(err error) bool {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return true
+	}
+	refusal, ok := errors.AsType[*valkey.ValkeyError](err)
+	signs := []string{"NOAUTH", "WRONGPASS", "NOPERM", "WRONGTYPE", "DB index", "unknown command"}
+	return ok && slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(refusal.Error(), sign) })
+}
+
+// Pause waits for d, or returns the error of ctx if that ends first.
+func Pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,113 @@
+package valkeylog_test
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/valkeytest"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/valkeylog"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+func file(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func TestValidate(t *testing.T) {
+	for _, url := range []string{"valkey://h/n", "rediss://u@[::1]:7000/a-1.b?addr=h2&addr=h3:1&master_set=m&db=2&replicas=1&term=5s"} {
+		must(t, valkeylog.Config{URL: url}.Validate())
+	}
+	for url, named := range map[string]string{
+		"": "valkey://", "http://h/n": "valkey://", "valkey://u:hunter2/@h/n": "valkey://", "valkey://u:hunter2@h/n": "password_file",
+		"valkey://h": "NAME", "redis://h/0": "db", "valkey://h/a}b": "NAME", "valkey:///n": "HOST", "valkey://h:99999/n": "PORT",
+		"valkey://a,b/n": "addr", "valkey://h/n?password=hunter2": "password_file", "valkey://h/n?term=3": "term",
+		"valkey://h/n?replicas=-1": "replicas", "valkey://h/n?ca_file=x": "valkeys", "valkeys://h/n?cert_file=x": "key_file",
+		"valkey://h/n?password_file=" + file(t, ""): "password_file", "valkeys://h/n?ca_file=" + file(t, "hunter2"): "ca_file",
+	} {
+		if err := (valkeylog.Config{URL: url}).Validate(); err == nil || !strings.Contains(err.Error(), named) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v, want an error that names %s and no password", url, err, named)
+		}
+	}
+}
+
+func TestPassword(t *testing.T) {
+	t.Parallel()
+	valkeytest.Each(t, func(t *testing.T, program string) {
+		engine := valkeytest.Start(t, program, "user fleet on >first ~{test}:* +@all -@dangerous")
+		url, path := "redis://fleet@127.0.0.1:"+engine.Port+"/test?db=3&"+shortTerm, file(t, "first\n")
+		refused(t, valkeylog.Config{URL: url, Password: secret.New("wrong")})
+		log, err := tryOpen(t, valkeylog.Config{URL: url, Password: secret.New("first")}, time.Minute)
+		must(t, err)
+		must(t, log.Close())
+
+		log = open(t, url+"&password_file="+path)
+		engine.Do("ACL", "SETUSER", "fleet", "resetpass", ">second")
+		engine.Do("CLIENT", "KILL", "USER", "fleet")
+		must(t, os.WriteFile(path, []byte("second"), 0o600))
+		write(t, log, lease.Record{Lease: "a"})
+		engine.Await("db3:", "INFO", "keyspace")
+
+		engine.Do("CONFIG", "SET", "requirepass", "third")
+		refused(t, valkeylog.Config{URL: engine.URL()})
+	})
+}
+
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	public, private, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	template := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	template.Subject.CommonName = "test"
+	certDER, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	must(t, err)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	must(t, err)
+	cert := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
+	key := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})))
+	port := valkeytest.FreePort(t)
+	valkeytest.Start(t, valkeytest.Valkey, "tls-port "+port, "tls-cert-file "+cert, "tls-key-file "+key, "tls-ca-cert-file "+cert)
+
+	url := "valkeys://127.0.0.1:" + port + "/test?" + shortTerm + "&cert_file=" + cert + "&key_file=" + key
+	refused(t, valkeylog.Config{URL: url})
+	write(t, open(t, url+"&ca_file="+cert), lease.Record{Lease: "a"})
+}
+
+// The holder follows the sentinels at once, while the old primary still accepts writes.
+func TestSentinel(t *testing.T) {
+	t.Parallel()
+	primary := valkeytest.Start(t, valkeytest.Valkey)
+	replica := primary.Replica()
+	sentinel := valkeytest.Start(t, valkeytest.Valkey, "sentinel monitor main 127.0.0.1 "+primary.Port+" 1")
+	url := sentinel.URL(shortTerm, "master_set=main")
+	log := open(t, url)
+	write(t, log, lease.Record{Lease: "before"})
+	primary.Do("ACL", "SETUSER", "default", "-slaveof", "-replicaof") // it stays a primary
+	sentinel.Await("OK", "SENTINEL", "FAILOVER", "main")
+	replica.Await("role:master", "INFO", "replication")
+	write(t, log, lease.Record{Lease: "during"})
+	replica.Await("during", "HKEYS", "{test}:log")
+	wantStored(t, log, url, 2)
+}
+
+func TestCluster(t *testing.T) {
+	t.Parallel()
+	primary, replica := valkeytest.StartCluster(t)
+	url := replica.URL(shortTerm, "replicas=1")
+	log := open(t, url)
+	write(t, log, lease.Record{Lease: "before"})
+	replica.Do("CLUSTER", "FAILOVER", "TAKEOVER")
+	primary.Await("role:slave", "INFO", "replication")
+	write(t, log, lease.Record{Lease: "after"})
+	wantStored(t, log, url, 2)
+}

@@ -1,0 +1,286 @@
+// Package valkeylog stores the state of a lease store in Valkey or Redis, so that a process on another machine can continue it.
+//
+//	log, err := valkeylog.Open(ctx, valkeylog.Config{URL: "valkey://valkey.internal/crawler"})
+//	store, err := lease.NewMemory(lease.Config{Log: log})
+//
+// The store has all rules; the engine only keeps records, without credentials. One process at a time holds the log. It keeps a
+// copy, and writes it again when the engine returns empty or behind. Confirmed records are therefore lost only if the engine
+// loses them while the holder dies. The keys are:
+//
+//	{NAME}:fence   epoch and token of the holder; each script checks it, so no clock decides which process may write
+//	{NAME}:holder  the same, but it expires a term after the last write; another process may then take over
+//	{NAME}:log     a hash of the records, with their format, the last batch and the offset of the holder's clock
+//	{NAME}:draft   the next log, while it is written again
+package valkeylog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/engine"
+)
+
+// ErrFenced means that another process has taken the log over, because this one had not written for a term.
+var ErrFenced = errors.New("valkeylog: another process has taken the log over")
+
+var (
+	errClosed  = errors.New("valkeylog: the log is closed")
+	errExpired = fmt.Errorf("%w: the engine has confirmed no write for a term", lease.ErrNotReady)
+)
+
+// renewalsPerTerm is how often an idle holder writes within a term.
+const renewalsPerTerm = 6
+
+// Log is a [lease.RemoteLog] in Valkey or Redis.
+type Log struct {
+	writer   *writer
+	wake     chan struct{} // signals queued records
+	stop     context.CancelFunc
+	failed   chan struct{} // closed when the log is fenced
+	ended    chan struct{} // closed when closeErr is set
+	closeErr error
+
+	mu                sync.Mutex
+	queue             [][]lease.Record // batches
+	appended, durable uint64
+	heldUntil         time.Time     // no other process can hold the log before
+	outage            error         // why the last write failed
+	over              error         // why the log accepts no more records
+	changed           chan struct{} // closed and replaced by update
+}
+
+var _ lease.RemoteLog = (*Log)(nil)
+
+// Open takes the log over and holds it until [Log.Close]. That takes a term, unless the last holder has just closed it.
+//
+// While another process holds the log or the engine cannot be reached, Open waits until ctx ends. It does not retry after refused
+// credentials, an untrusted certificate or an unreadable log.
+func Open(ctx context.Context, c Config) (*Log, error) {
+	address, err := c.address()
+	if err != nil {
+		return nil, fmt.Errorf("valkeylog: %w", err)
+	}
+	w := &writer{session: session{address: address}, logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)).With("leases", address.String())}
+	if err := w.takeOver(ctx); err != nil {
+		w.disconnect()
+		return nil, fmt.Errorf("lease log %v: %w", address, err)
+	}
+	w.logger.Info("holding the lease log", "records", len(w.records))
+	l := &Log{writer: w, wake: make(chan struct{}, 1), failed: make(chan struct{}), ended: make(chan struct{}), changed: make(chan struct{})}
+	l.confirm(0)
+	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
+	go l.run(ctx)
+	return l, nil
+}
+
+// Load calls fn with the records that Open has read. Their times are translated to the clock of this process.
+func (l *Log) Load(fn func(lease.Record) error) error {
+	for _, r := range l.writer.loaded {
+		if err := fn(r); err != nil {
+			return err
+		}
+	}
+	l.writer.loaded = nil
+	return nil
+}
+
+// Append queues records for the next commit.
+func (l *Log) Append(records ...lease.Record) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.appended += uint64(len(records))
+	if l.over != nil {
+		return l.appended
+	}
+	if len(l.queue) == 0 || len(l.queue[len(l.queue)-1]) >= batchSize {
+		l.queue = append(l.queue, nil)
+	}
+	last := &l.queue[len(l.queue)-1]
+	*last = append(*last, records...)
+	select {
+	case l.wake <- struct{}{}:
+	default: // already signalled
+	}
+	return l.appended
+}
+
+// Sync waits for the commit of record n. In an outage it returns an error that wraps [lease.ErrNotReady]. It confirms nothing
+// after the term, because a successor may have changed the state since.
+func (l *Log) Sync(ctx context.Context, n uint64) error {
+	for {
+		l.mu.Lock()
+		done, err, changed := n <= l.durable && time.Now().Before(l.heldUntil), cmp.Or(l.over, l.outage), l.changed
+		l.mu.Unlock()
+		if done {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Ready returns why the log cannot confirm records now, or nil. The error wraps [lease.ErrNotReady].
+func (l *Log) Ready() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.over != nil:
+		return fmt.Errorf("%w: %w", lease.ErrNotReady, l.over)
+	case l.outage == nil && time.Now().After(l.heldUntil):
+		return errExpired
+	}
+	return l.outage
+}
+
+// Failed is closed when another process has taken the log over. The owner then closes the log and discards its store.
+func (l *Log) Failed() <-chan struct{} { return l.failed }
+
+// Err returns [ErrFenced] once Failed is closed, and nil before.
+func (l *Log) Err() error {
+	select {
+	case <-l.failed:
+		return ErrFenced
+	default:
+		return nil
+	}
+}
+
+// Close commits the queued records and lets the next process take over at once. It does not wait for the end of an outage, but
+// returns its error. Further calls return the same result.
+func (l *Log) Close() error {
+	l.stop()
+	<-l.ended
+	return l.closeErr
+}
+
+// run is the one goroutine that uses the writer.
+func (l *Log) run(ctx context.Context) {
+	defer close(l.ended)
+	defer l.writer.disconnect()
+	err := l.commitAll(ctx)
+	over := errClosed
+	if errors.Is(err, ErrFenced) {
+		over = ErrFenced
+		close(l.failed)
+	}
+	l.update(func() { l.over, l.queue = over, nil })
+	if err == nil {
+		_, err = l.writer.run(context.WithoutCancel(ctx), releaseScript)
+	}
+	if err != nil {
+		l.closeErr = fmt.Errorf("lease log %v: %w", l.writer.address, err)
+	}
+}
+
+// commitAll commits batch after batch, until ctx has ended and the queue is empty. While idle it commits empty batches, which
+// renew the term and detect lost writes.
+func (l *Log) commitAll(ctx context.Context) error {
+	renewal := time.NewTicker(l.writer.address.Term / renewalsPerTerm)
+	defer renewal.Stop()
+	for closing := false; !closing; {
+		select {
+		case <-l.wake:
+		case <-renewal.C:
+		case <-ctx.Done():
+			closing = true
+		}
+		for more := true; more; {
+			var batch []lease.Record
+			batch, more = l.dequeue()
+			if err := l.commit(ctx, batch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// dequeue returns the first batch, if any, and reports whether others follow.
+func (l *Log) dequeue() (batch []lease.Record, more bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	select {
+	case <-l.wake: // it was for the records in the queue
+	default:
+	}
+	if len(l.queue) > 0 {
+		batch, l.queue[0] = l.queue[0], nil
+		l.queue = l.queue[1:]
+	}
+	return batch, len(l.queue) > 0
+}
+
+// commit writes a batch, and retries until it is durable, the log is fenced or ctx ends.
+func (l *Log) commit(ctx context.Context, batch []lease.Record) error {
+	l.writer.stage(batch)
+	for first := true; ; first = false {
+		err := l.flush(context.WithoutCancel(ctx))
+		switch {
+		case err == nil:
+			l.confirm(len(batch))
+			return nil
+		case errors.Is(err, ErrFenced):
+			return err
+		case first:
+			continue // one lost connection is no outage
+		}
+		l.reportOutage(err)
+		if engine.Pause(ctx, l.writer.address.Retry()) != nil {
+			return err
+		}
+	}
+}
+
+// flush writes the staged batch. If the writer has reconnected after its term, it may have a successor that the engine has
+// forgotten. That one gets half a term to restore its fence.
+func (l *Log) flush(ctx context.Context) error {
+	w := l.writer
+	if err := w.flush(ctx); err != nil || w.connected.Before(l.heldUntil) {
+		return err
+	}
+	if err := engine.Pause(ctx, time.Until(w.connected.Add(w.address.Term/2))); err != nil {
+		return err
+	}
+	return w.flush(ctx)
+}
+
+// confirm records that n further records are durable.
+func (l *Log) confirm(n int) {
+	if l.outage != nil {
+		l.writer.logger.Info("the engine confirms writes again")
+	}
+	l.update(func() {
+		l.durable += uint64(n)
+		l.outage, l.heldUntil = nil, l.writer.called.Add(l.writer.address.Term)
+	})
+}
+
+func (l *Log) reportOutage(err error) {
+	if l.outage == nil {
+		l.writer.logger.Error("the engine confirms no writes: leases are neither granted nor renewed", "err", err)
+	}
+	l.update(func() {
+		l.outage = fmt.Errorf("%w: the engine confirms no writes: %s", lease.ErrNotReady, rootCause(err))
+	})
+}
+
+// update makes a change and wakes the callers of Sync. Only run calls it, and may therefore read what it sets without the lock.
+func (l *Log) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+	close(l.changed)
+	l.changed = make(chan struct{})
+}

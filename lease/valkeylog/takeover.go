@@ -1,0 +1,132 @@
+package valkeylog
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/engine"
+	"github.com/proxyfleet/fleet/lease/internal/record"
+)
+
+// clockPrecision is the least difference between two holders' clocks that is worth writing all records again.
+const clockPrecision = 10 * time.Millisecond
+
+var errUnreadable = errors.New("the log cannot be read")
+
+// takeOver waits until the writer holds the log and has a copy of it.
+func (w *writer) takeOver(ctx context.Context) error {
+	var logged string
+	for {
+		err := w.tryTakeOver(ctx)
+		if err == nil || engine.Misconfigured(err) || errors.Is(err, errUnreadable) {
+			return err
+		}
+		if ended := engine.Pause(ctx, w.address.Retry()); ended != nil {
+			return fmt.Errorf("%w: %w", ended, err)
+		}
+		if reason := rootCause(err); reason != logged {
+			logged = reason
+			w.logWait(err)
+		}
+	}
+}
+
+// rootCause returns the text of an error without what differs between attempts, such as local ports.
+func rootCause(err error) string {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err.Error()
+}
+
+func (w *writer) logWait(err error) {
+	if errors.Is(err, errHeld) || errors.Is(err, errEarly) {
+		w.logger.Info("waiting for the lease log", "reason", err)
+	} else {
+		w.logger.Warn("the lease log cannot be opened; retrying", "err", err)
+	}
+}
+
+// tryTakeOver takes the log if it is free. An engine that has restarted or failed over may show a free log although its holder
+// lives. So the caller must have been connected for a term, in which that holder would have restored the log.
+func (w *writer) tryTakeOver(ctx context.Context) error {
+	settled := !w.connected.IsZero() && time.Since(w.connected) >= w.address.Term
+	results, err := w.run(ctx, takeScript, rand.Text(), strconv.FormatBool(settled || !w.failed), strconv.FormatBool(settled))
+	if err != nil {
+		return err
+	}
+	if w.fence, err = results[0].ToString(); err != nil {
+		return err
+	}
+	fields, err := w.read(ctx)
+	if err != nil {
+		return err
+	}
+	if err := w.adopt(fields); err != nil {
+		return fmt.Errorf("%w: %w; use another NAME, or delete the key %s to start without leases", errUnreadable, err, w.address.Key("log"))
+	}
+	w.stage(nil)
+	return w.flush(ctx)
+}
+
+// read returns all fields of the log.
+func (w *writer) read(ctx context.Context) (map[string]string, error) {
+	fields := map[string]string{}
+	for cursor := uint64(0); ; {
+		results, err := w.run(ctx, readScript, strconv.FormatUint(cursor, 10))
+		if err != nil {
+			return nil, err
+		}
+		page, err := results[0].AsScanEntry()
+		if err != nil {
+			return nil, err
+		}
+		for i := 1; i < len(page.Elements); i += 2 {
+			fields[page.Elements[i-1]] = page.Elements[i]
+		}
+		if cursor = page.Cursor; cursor == 0 {
+			return fields, nil
+		}
+	}
+}
+
+// adopt makes the fields of the log the writer's copy.
+func (w *writer) adopt(fields map[string]string) error {
+	w.records, w.batch, w.loaded = fields, fields[fieldBatch], nil
+	if len(fields) == 0 {
+		return nil
+	}
+	format, formatErr := strconv.Atoi(fields[fieldFormat])
+	offset, offsetErr := strconv.ParseInt(fields[fieldOffset], 10, 64)
+	switch {
+	case format > record.Format:
+		return fmt.Errorf("a later release has written it in format %d, and this one knows format %d", format, record.Format)
+	case formatErr != nil || offsetErr != nil:
+		return errors.New("the key holds no lease log")
+	}
+	delete(fields, fieldBatch)
+	delete(fields, fieldFormat)
+	delete(fields, fieldOffset)
+	w.offset = w.nearestOffset(time.Duration(offset))
+	return w.decode((w.offset - time.Duration(offset)).Truncate(clockPrecision))
+}
+
+// decode prepares the records for Load, and moves their times from the predecessor's clock to this one.
+func (w *writer) decode(shift time.Duration) error {
+	for key, value := range w.records {
+		r, err := record.Decode([]byte(value))
+		if err != nil || string(record.Key(r)) != key {
+			return errors.New("a record is damaged")
+		}
+		if shift != 0 {
+			record.Shift(&r, shift)
+			w.records[key], w.diverged = string(record.Append(nil, r)), true
+		}
+		w.loaded = append(w.loaded, r)
+	}
+	return nil
+}
