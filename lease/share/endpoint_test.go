@@ -1,0 +1,25 @@
+package share
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+func TestOnlyCallerReadsCredentials(t *testing.T) {
+	caller, _ := kem().GenerateKey()
+	other, _ := kem().GenerateKey()
+	sent, err := seal(lease.Endpoint{Password: secret.New("hunter2")}, caller.PublicKey().Bytes())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if message, err := json.Marshal(sent); err != nil || strings.Contains(string(message), "hunter2") {
+		t.Errorf("the message is %s, %v", message, err)
+	}
+	if _, err := sent.open(other); err == nil {
+		t.Error("another client can read the credentials")
+	}
+}

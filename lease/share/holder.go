@@ -1,0 +1,146 @@
+package share
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/engine"
+	"github.com/proxyfleet/fleet/lease/valkeylog"
+)
+
+// holder runs the lease store whenever this process gets the log.
+type holder struct {
+	config  Config
+	address *engine.Address
+
+	mu      sync.Mutex
+	proxies map[string]lease.Candidate
+	tenure  *tenure // nil while this process does not hold the log
+}
+
+func (h *holder) set(c lease.Candidate) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c.Attributes = maps.Clone(c.Attributes) // the caller may change its map
+	h.proxies[c.Key] = c
+	if h.tenure != nil {
+		h.tenure.store.Set(c)
+	}
+}
+
+func (h *holder) remove(key string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.proxies, key)
+	if h.tenure != nil {
+		h.tenure.store.Remove(key)
+	}
+}
+
+func (h *holder) current() *tenure {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.tenure
+}
+
+func (h *holder) setCurrent(t *tenure) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.tenure = t; t != nil {
+		for _, c := range h.proxies {
+			t.store.Set(c)
+		}
+	}
+}
+
+// run competes for the log until ctx ends.
+func (h *holder) run(ctx context.Context) (err error) {
+	for err == nil && ctx.Err() == nil {
+		err = h.hold(ctx)
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	default:
+		return err
+	}
+}
+
+// hold waits for the log, and answers calls until ctx ends or another process takes over.
+func (h *holder) hold(ctx context.Context) error {
+	log, err := valkeylog.Open(ctx, h.config.Log)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err := log.Close(); err != nil {
+			h.config.Log.Logger.Warn("this process no longer holds the lease store", "err", err)
+		}
+	}()
+	config := h.config.Lease
+	config.Log = log
+	store, err := lease.NewMemory(config)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		select {
+		case <-log.Failed():
+			stop()
+		case <-ctx.Done():
+		}
+	}()
+	t := &tenure{store: store, log: log, onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }}
+	h.setCurrent(t)
+	defer h.setCurrent(nil)
+	return reconnect(ctx, h.address, func() error { return serve(ctx, h.address, t) })
+}
+
+// tenure is the lease store from a takeover until the log is closed or lost.
+type tenure struct {
+	store *lease.Memory
+	log   *valkeylog.Log
+	onEnd func(func()) (stop func() bool)
+}
+
+// execute answers a call. The error wraps lease.ErrNotReady if the caller should ask the next holder.
+func (t *tenure) execute(ctx context.Context, c call) (lease.Grant, error) {
+	bound, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer t.onEnd(cancel)()
+	g, err := t.dispatch(bound, c)
+	switch {
+	case len(g.Leases) > 0, ctx.Err() != nil:
+		return g, err
+	case bound.Err() != nil:
+		return g, fmt.Errorf("%w: the holder is ending", lease.ErrNotReady)
+	}
+	if outdated := t.log.Ready(); outdated != nil { // a refusal needs no write, so the fence has not checked it
+		return g, outdated
+	}
+	return g, err
+}
+
+func (t *tenure) dispatch(ctx context.Context, c call) (lease.Grant, error) {
+	switch c.Method {
+	case acquire:
+		return t.store.Acquire(ctx, c.Request)
+	case renew:
+		l, err := t.store.Renew(ctx, c.Lease, c.TTL)
+		if err != nil {
+			return lease.Grant{}, err
+		}
+		return lease.Grant{Leases: []lease.Lease{l}}, nil
+	case release:
+		return lease.Grant{}, t.store.Release(ctx, c.Lease)
+	case report:
+		return lease.Grant{}, t.store.Report(ctx, c.Lease, c.Report)
+	default:
+		return lease.Grant{}, lease.ErrNotSupported
+	}
+}

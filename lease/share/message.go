@@ -1,0 +1,112 @@
+package share
+
+import (
+	"crypto/hpke"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// The methods of a call.
+const (
+	acquire  = "acquire"
+	renew    = "renew"
+	release  = "release"
+	report   = "report"
+	withdraw = "withdraw" // cancels the call with the same ID
+)
+
+// call is a message from a client to the holder, in JSON.
+type call struct {
+	ID        callID
+	Method    string
+	PublicKey []byte        `json:",omitzero"` // for the credentials in the reply
+	Request   lease.Request `json:",omitzero"`
+	Lease     string        `json:",omitzero"`
+	TTL       time.Duration `json:",omitzero"`
+	Report    lease.Report  `json:",omitzero"`
+
+	soleReceiver bool // no other caller knows Request.ID, so none can have received the same leases
+}
+
+type callID struct {
+	Client string
+	Number uint64
+}
+
+// reply is the holder's answer to a call, in JSON.
+type reply struct {
+	Number  uint64
+	Leases  []sentLease    `json:",omitzero"`
+	Moved   bool           `json:",omitzero"`
+	NoMatch *lease.NoMatch `json:",omitzero"`
+	Failure *holderError   `json:",omitzero"`
+}
+
+type sentLease struct {
+	ID, Target string
+	TTL        time.Duration
+	// Remaining counts from when the holder received the call. The client counts it from when it sent the call, so its lease
+	// never outlasts the holder's, whatever their clocks show.
+	Remaining time.Duration
+	Proxy     sentEndpoint
+}
+
+func grantReply(g lease.Grant, received time.Time, publicKey []byte) reply {
+	r := reply{Moved: g.Moved}
+	for _, l := range g.Leases {
+		proxy, err := seal(l.Proxy, publicKey)
+		if err != nil {
+			return errorReply(err)
+		}
+		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy})
+	}
+	return r
+}
+
+func errorReply(err error) reply {
+	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
+		return reply{NoMatch: none}
+	}
+	failure := &holderError{Text: err.Error()}
+	for code, known := range errorCodes() {
+		if errors.Is(err, known) {
+			failure.Code = code
+		}
+	}
+	return reply{Failure: failure}
+}
+
+// result returns what the holder's store has returned.
+func (r reply) result(sent time.Time, key hpke.PrivateKey) (lease.Grant, error) {
+	switch {
+	case r.NoMatch != nil:
+		return lease.Grant{}, r.NoMatch
+	case r.Failure != nil:
+		return lease.Grant{}, r.Failure
+	}
+	g := lease.Grant{Moved: r.Moved}
+	for _, l := range r.Leases {
+		proxy, err := l.Proxy.open(key)
+		if err != nil {
+			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
+		}
+		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy})
+	}
+	return g, nil
+}
+
+// holderError is an error of the holder's store.
+type holderError struct{ Code, Text string }
+
+func (e *holderError) Error() string { return e.Text }
+func (e *holderError) Unwrap() error { return errorCodes()[e.Code] }
+
+func errorCodes() map[string]error {
+	return map[string]error{
+		"unknown": lease.ErrUnknown, "proxy_gone": lease.ErrProxyGone, "ttl": lease.ErrTTL, "invalid_result": lease.ErrInvalidResult,
+		"request_mismatch": lease.ErrRequestMismatch, "not_supported": lease.ErrNotSupported, "not_ready": lease.ErrNotReady,
+	}
+}
