@@ -28,6 +28,8 @@ type Program struct {
 	Providers map[string]ProviderType
 	// Cluster adds "run --kubernetes" and "crds"; see [github.com/proxyfleet/fleet/command/kubernetes.Mode]. Defaults to none.
 	Cluster ClusterMode
+	// LeaseEngine lets --leases be a URL; see [github.com/proxyfleet/fleet/command/valkey.Engine]. Defaults to none.
+	LeaseEngine LeaseEngine
 	// Tracing exports spans; see [github.com/proxyfleet/fleet/command/tracing.Open]. Defaults to no spans.
 	Tracing Tracing
 }

@@ -42,7 +42,7 @@ type runOptions struct {
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
-	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns (default: the state file's name with the extension .leases.db)")
+	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns, or the URL of an engine (default: the state file's name with the extension .leases.db)")
 	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
@@ -121,8 +121,8 @@ const minCheckInterval = 10 * time.Second
 func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	names, why := o.clusterFlags, "only with --kubernetes"
 	if o.kubernetes {
-		names = []string{"state", "secrets-dir", "leases", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url"}
-		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster, and leases are in memory"
+		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url"}
+		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster"
 	}
 	var given []string
 	for _, name := range names {
@@ -164,6 +164,9 @@ func (o *runOptions) validate() error {
 
 // validateSource checks the flags that name the documents and files, or the cluster.
 func (o *runOptions) validateSource() error {
+	if o.kubernetes && o.leases != "" && !o.usesEngine() {
+		return cli.Usagef("with --kubernetes, --leases must be a URL such as valkey://HOST:PORT/NAME: replicas share no file")
+	}
 	if o.kubernetes {
 		return o.program.Cluster.Validate(o.listen)
 	}

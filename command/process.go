@@ -29,6 +29,7 @@ type process struct {
 	targets       targetRules
 	configuration *manifest.Configuration
 	access        access
+	engine        *engine // nil unless --leases is a URL
 
 	log           *slog.Logger
 	metrics       *metrics.Process
@@ -48,6 +49,9 @@ func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Config
 		names[i] = configured.Name
 	}
 	if p.metrics, err = metrics.NewProcess(metrics.Config{Version: version(), Providers: names, Logger: log}); err != nil {
+		return nil, err
+	}
+	if err := p.setUpEngine(); err != nil {
 		return nil, err
 	}
 	tracing := o.program.Tracing

@@ -105,7 +105,7 @@ const noBackup = "the state of this fleet is in its cluster: back up the Proxy o
 func (r *replica) apiConfig() discovery.Config {
 	api := r.process.apiConfig()
 	api.Proxies, api.Name, api.Peers = r.cluster.Store, r.cluster.Fleet, r.cluster.Peers
-	api.Ready = func(context.Context) error { return r.cluster.Store.Ready() }
+	api.Ready = func(context.Context) error { return cmp.Or(r.cluster.Store.Ready(), r.engine.ready()) }
 	api.Backup = func(io.Writer) error { return discovery.NotOffered(noBackup) }
 	return api
 }

@@ -141,7 +141,7 @@ func newReplicaWith(t *testing.T, o runOptions, a access, configuration *manifes
 	}
 	t.Cleanup(func() { _ = p.discard() })
 	p.options.program = Program{Providers: types,
-		Cluster: fakeMode{cluster: clustermode.Cluster{Fleet: "test", Store: r.store, Elector: r.elector, Checks: r.checks}}}
+		Cluster: fakeMode{cluster: clustermode.Cluster{Fleet: "test", Store: r.store, Elector: r.elector, Checks: r.checks, Handover: forbiddenHandover{}}}}
 	r.replica = &replica{process: p}
 	if err := r.join(t.Context()); err != nil {
 		t.Fatal(err)
@@ -472,3 +472,9 @@ func TestOutsideProviders(t *testing.T) {
 		t.Errorf("got %v, want b", got)
 	}
 }
+
+// forbiddenHandover is that of a replica without the right to the Secret.
+type forbiddenHandover struct{}
+
+func (forbiddenHandover) Take(context.Context) ([]byte, error) { return nil, errors.New("forbidden") }
+func (forbiddenHandover) Put(context.Context, []byte) error    { return errors.New("forbidden") }

@@ -34,10 +34,16 @@ const runExamples = `  # Probe and lease the proxies of a list.
   # A fleet for other machines, whose clients must send the token.
   proxyfleet run -f fleet.yaml --listen :8090 --token-file token --tls-cert-file cert.pem --tls-key-file key.pem`
 
+const engineHelp = `
+
+With --leases valkey://[USER@]HOST[:PORT]/NAME, leases are kept in Valkey or Redis, and survive the crash of a leader.
+The scheme valkeys adds TLS. The password is PROXYFLEET_LEASES_PASSWORD, or in the file of ?password_file=FILE. Further
+options: replicas=N (WAIT), master_set=NAME (Sentinel), addr=HOST:PORT, db, term, ca_file, cert_file and key_file.`
+
 const clusterHelp = `
 
 With --kubernetes, the proxies, their status and the Secrets are objects of a cluster. Several replicas may run: the
-leader keeps the fleet, and all of them answer requests. Leases are in the leader's memory and are lost with it.
+leader keeps the fleet, and all of them answer requests. A leader that ends in order hands its leases over.
 "proxyfleet crds" prints the definitions that the cluster needs.`
 
 const clusterExample = `
@@ -67,6 +73,9 @@ func newRun(p Program) *cobra.Command {
 		cmd.Long += clusterHelp
 		cmd.Example += clusterExample
 	}
+	if p.LeaseEngine != nil {
+		cmd.Long += engineHelp
+	}
 	cmd.Flags().SortFlags = false
 	o.addFlags(cmd.Flags())
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
@@ -84,6 +93,9 @@ type server interface {
 func openServer(ctx context.Context, o runOptions, log *slog.Logger) (server, error) {
 	if o.kubernetes {
 		return openReplica(ctx, o, log)
+	}
+	if o.usesEngine() {
+		return openStandby(ctx, o, log)
 	}
 	return openStandalone(ctx, o, log)
 }

@@ -13,25 +13,19 @@ import (
 // the proxies of the documents in it.
 type standalone struct {
 	*process
-	service *service.Service
-	applier *manifest.Applier
+	leaseLog LeaseLog // replaces the lease file unless it is nil
+	service  *service.Service
+	applier  *manifest.Applier
 }
 
 // openStandalone makes the parts and applies the documents. The steps that only read come first, so that a refused start has
 // changed nothing.
 func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*standalone, error) {
-	a, err := readAccess(o, log)
+	p, set, err := openWithDocuments(ctx, o, log)
 	if err != nil {
 		return nil, err
 	}
-	set, _, err := o.load(o.program.Providers)
-	if err != nil {
-		return nil, err
-	}
-	s := &standalone{}
-	if s.process, err = openProcess(ctx, o, a, configuration(set), log); err != nil {
-		return nil, err
-	}
+	s := &standalone{process: p}
 	if err := s.open(ctx, set); err != nil {
 		return nil, errors.Join(err, s.discard())
 	}
@@ -43,11 +37,28 @@ func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*stand
 	return s, nil
 }
 
+// openWithDocuments reads the documents, and opens a process with their configuration.
+func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*process, *manifest.Set, error) {
+	a, err := readAccess(o, log)
+	if err != nil {
+		return nil, nil, err
+	}
+	set, _, err := o.load(o.program.Providers)
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := openProcess(ctx, o, a, configuration(set), log)
+	return p, set, err
+}
+
 // open makes the service and declares the proxies of set in it.
 func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	o, secrets := s.options, manifest.NewSecrets()
 	c := s.serviceConfig()
 	c.StateFile, c.LeaseFile, c.ProviderDir, c.Secrets = o.statePath(), o.leasesPath(), o.providerDir(), secrets
+	if s.leaseLog != nil {
+		c.LeaseFile, c.Lease.Log = "", s.leaseLog
+	}
 	c.API.Warnings = s.warnings
 	if s.service, err = service.New(c); err != nil {
 		return err
@@ -89,10 +100,11 @@ func (s *standalone) followDocuments(ctx context.Context) error {
 }
 
 // discard closes a server that will not run.
-func (s *standalone) discard() error {
-	err := s.process.discard()
-	if s.service != nil {
-		err = errors.Join(err, s.service.Close())
+func (s *standalone) discard() error { return errors.Join(s.process.discard(), s.closeService()) }
+
+func (s *standalone) closeService() error {
+	if s.service == nil {
+		return nil
 	}
-	return err
+	return s.service.Close()
 }

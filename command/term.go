@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/service"
 )
 
@@ -25,21 +26,32 @@ type term struct {
 	ending  chan struct{} // closed to end the requests that wait for the service
 }
 
-// lead runs one term, until ctx ends. A service that does not stop in time ends the process, so that it never runs beside that
-// of the next term.
-func (r *replica) lead(ctx context.Context) (err error) {
+// lead runs one term, until ctx ends or the lease log is lost.
+func (r *replica) lead(ctx context.Context) error {
 	t := &term{replica: r, ending: make(chan struct{})}
-	if t.service, err = service.New(t.serviceConfig()); err != nil {
+	if r.engine == nil {
+		log := r.receiveLeases(ctx)
+		defer func() { r.handOverLeases(ctx, log, t.openLeases()) }()
+		return t.runOver(ctx, log)
+	}
+	return r.engine.hold(ctx, func(log LeaseLog) error {
+		err := t.runOver(ctx, log)
+		if ctx.Err() != nil && errors.Is(err, log.Err()) {
+			return nil // the next leader has taken the log
+		}
+		return err
+	})
+}
+
+// runOver runs a service over a lease log. A service that does not stop in time ends the process, so that it never runs beside
+// that of the next term.
+func (t *term) runOver(ctx context.Context, log lease.Log) (err error) {
+	c := t.serviceConfig()
+	c.Lease.Log = log
+	if t.service, err = service.New(c); err != nil {
 		return err
 	}
-	if r.cluster.Elector.Succeeds() {
-		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
-	}
-	err = runWithShutdownTimeout(ctx, r.options.shutdownTimeout, t.run)
-	if open := t.openLeases(); open > 0 {
-		r.log.Warn("the term has ended: its leases and cooldowns are lost", "leases", open)
-	}
-	return err
+	return runWithShutdownTimeout(ctx, t.replica.options.shutdownTimeout, t.run)
 }
 
 func (t *term) serviceConfig() service.Config {
@@ -113,6 +125,9 @@ func (t *term) pruneChecks(ctx context.Context) {
 }
 
 func (t *term) openLeases() (open int) {
+	if t.service == nil {
+		return 0
+	}
 	for _, n := range t.service.Fleet().Leases().Counts() {
 		open += n
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
@@ -46,6 +47,11 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 		}
 		if c.Metrics, err = metrics.NewProcess(metrics.Config{Providers: names, Logger: c.Logger}); err != nil {
 			return nil, err
+		}
+		if remote, ok := c.Lease.Log.(lease.RemoteLog); ok {
+			if err := c.Metrics.ReadLeaseLog(remote.Ready); err != nil {
+				return nil, err
+			}
 		}
 	}
 	m, err := c.Metrics.NewFleet()

@@ -49,6 +49,9 @@ type Config struct {
 	// Health configures the probes, with the defaults of [fleet.Config]. The service sets its Recorder.
 	Health health.Config
 	// Lease configures the lease store. Each field has a default. The service sets its Recorder.
+	//
+	// The caller closes its Log. The service is not ready during an outage of a [lease.RemoteLog], and stops when a log fails that
+	// has the methods Failed and Err, as boltlog and valkeylog do.
 	Lease lease.Config
 	// Intervals are the delays and timeouts of the reconciler. Each has a default.
 	Intervals fleet.Intervals

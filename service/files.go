@@ -15,6 +15,13 @@ import (
 type files struct {
 	state  *bolt.Store
 	leases *boltlog.Log
+	log    failing // the lease file, or a Lease.Log of the caller that can fail
+}
+
+// failing is a lease log that reports when it takes no more writes.
+type failing interface {
+	Failed() <-chan struct{}
+	Err() error
 }
 
 // openFiles opens an existing file before it creates the other, so that a refused file leaves no new one behind.
@@ -41,8 +48,10 @@ func (f *files) openState(c Config) (err error) {
 }
 
 func (f *files) openLeases(c Config) (err error) {
+	f.log, _ = c.Lease.Log.(failing)
 	if c.LeaseFile != "" {
 		f.leases, err = boltlog.Open(boltlog.Config{Path: c.LeaseFile})
+		f.log = f.leases
 	}
 	return err
 }
@@ -57,8 +66,8 @@ func (f *files) err() (err error) {
 	if f.state != nil {
 		err = f.state.Err()
 	}
-	if err == nil && f.leases != nil {
-		err = f.leases.Err()
+	if err == nil && f.log != nil {
+		err = f.log.Err()
 	}
 	return err
 }
@@ -69,14 +78,14 @@ func (f *files) waitForFailure(ctx context.Context, log *slog.Logger) {
 	if f.state != nil {
 		state = f.state.Failed()
 	}
-	if f.leases != nil {
-		leases = f.leases.Failed()
+	if f.log != nil {
+		leases = f.log.Failed()
 	}
 	select {
 	case <-state:
 		log.Error("the state file takes no more writes: stopping; a restart opens it again", "err", f.state.Err())
 	case <-leases:
-		log.Error("the lease file takes no more writes: stopping; a restart opens it again", "err", f.leases.Err())
+		log.Error("the lease log takes no more writes: stopping; a restart opens it again", "err", f.log.Err())
 	case <-ctx.Done():
 	}
 }

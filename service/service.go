@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/store/bolt"
@@ -91,6 +92,11 @@ func (s *Service) Ready(ctx context.Context) error {
 	case <-s.ending:
 		return errors.New("service: it has stopped, and its proxies are no longer probed")
 	default:
+	}
+	if remote, ok := s.cfg.Lease.Log.(lease.RemoteLog); ok {
+		if err := remote.Ready(); err != nil {
+			return err
+		}
 	}
 	if ready := s.cfg.API.Ready; ready != nil {
 		if err := ready(ctx); err != nil {

@@ -366,8 +366,8 @@ func (r *clusterEnv) handOver(leader *server) (next *server) {
 	if holder := r.kubectl("get", "lease", "proxyfleet", "-o", "jsonpath={.spec.holderIdentity}"); !strings.HasPrefix(holder, strings.TrimPrefix(next.url, "http://")) {
 		t.Errorf("the Lease is held by %q, and %s leads", holder, next.url)
 	}
-	if !strings.Contains(leader.log.String(), `"msg":"the term has ended: its leases and cooldowns are lost","leases":`) {
-		t.Errorf("whose lease %s is lost is not said", held.Proxy.Name)
+	if _, err := next.client.Renew(t.Context(), held.ID, 0); err != nil {
+		t.Errorf("the next leader does not renew a lease of the last: %v", err)
 	}
 	return next
 }

@@ -20,6 +20,10 @@ import (
 // KILLS sets the number of kills. SEED repeats the choices of an earlier run, but not its timing.
 func TestKilledWhileItLeases(t *testing.T) {
 	t.Parallel()
+	killWhileItLeases(t, number("KILLS", 15))
+}
+
+func killWhileItLeases(t *testing.T, kills int, args ...string) {
 	seed := number("SEED", int(time.Now().UnixNano()%1e9))
 	t.Logf("SEED=%d", seed)
 	p := newPlace(t)
@@ -29,14 +33,14 @@ func TestKilledWhileItLeases(t *testing.T) {
 	}
 	p.write("fleet.yaml", documents...)
 	w := &crawl{t: t, leases: map[string]*leased{}, bans: map[string]time.Time{}}
-	s := p.start()
-	s.await(proxies, "Ready")
+	s := p.start(args...)
 	ready(s)
+	s.await(proxies, "Ready")
 	random := rand.New(rand.NewPCG(uint64(seed), 1))
-	for life := range number("KILLS", 15) {
+	for life := range kills {
 		w.life = life
 		w.crawl(s, random)
-		s = p.start()
+		s = p.start(args...)
 		ready(s)
 		w.judge(s)
 		w.repeat(s)

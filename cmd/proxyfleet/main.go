@@ -7,6 +7,7 @@ import (
 	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/command/kubernetes"
 	"github.com/proxyfleet/fleet/command/tracing"
+	"github.com/proxyfleet/fleet/command/valkey"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/kvm"
 	"github.com/proxyfleet/fleet/provider/kvm2"
@@ -25,7 +26,8 @@ func program() command.Program {
 			"local": {New: local.New}, // its instances are listeners of this process
 			"pod":   {New: pod.New, Outlives: true, InCluster: true},
 		},
-		Cluster: kubernetes.Mode(),
-		Tracing: tracing.Open,
+		Cluster:     kubernetes.Mode(),
+		LeaseEngine: valkey.Engine,
+		Tracing:     tracing.Open,
 	}
 }

@@ -74,6 +74,8 @@ func starting() []loss {
 		{"get leases", nil, nil, says(lease)},
 		{"create leases", nil, nil, says(lease)},
 		{"update leases", nil, nil, says(lease)},
+		{"get secrets", nil, nil, says("proxyfleet-leases", "forbidden")},
+		{"update secrets", nil, nil, says("proxyfleet-leases", "forbidden")},
 		{"list providerhealths", nil, leftover, says(kept)},
 		{"delete providerhealths", nil, leftover, says(kept)},
 		{"get providerhealths", nil, nil, shows("")},
@@ -247,6 +249,9 @@ func (i *installation) await(r right, granted bool) {
 	resource, subresource, _ := strings.Cut(resource, "/")
 	attributes := &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: groupOf(resource), Resource: resource,
 		Subresource: subresource, Name: "proxyfleet"}
+	if r == "get secrets" || r == "update secrets" {
+		attributes.Namespace, attributes.Name = "proxyfleet", "proxyfleet-leases"
+	}
 	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{ResourceAttributes: attributes,
 		User: serviceAccount}}
 	eventually(i.T, func() string {

@@ -44,6 +44,10 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 			return c, err
 		}
 	}
+	c.Handover, err = controller.NewHandover(where.rest, cmp.Or(m.electionNamespace, where.namespace), m.electionID+"-leases")
+	if err != nil {
+		return c, err
+	}
 	c.Kubeconfig, c.AllowRestrictedGC = m.kubeconfig, m.gcNamespaced
 	c.Elector, err = m.newElector(r, where)
 	if e, ok := c.Elector.(*controller.Elector); ok {

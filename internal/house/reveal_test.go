@@ -34,6 +34,8 @@ var reveals = []reveal{
 	{"lease/endpoint.go", "Endpoint.WithSession", "puts the session into the user name of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"lease/leasehttp/attempt.go", "attempt.transport", "shows the proxy that is leased its own credentials"},
+	{"lease/internal/engine/credentials.go", "Address.setCredentials", "shows the engine its password"},
+	{"lease/share/endpoint.go", "seal", "encrypts the credentials for the holder of the lease"},
 	{"nocloud/seed.go", "Seed.write", "writes the documents to the disk that the machine boots with"},
 	{"nocloud/proxy.go", "Proxy.credentialProblems", "refuses credentials that Squid cannot take"},
 	{"nocloud/proxy.go", "Proxy.passwd", "hashes the password, which is all that the machine is told of it"},

@@ -58,6 +58,8 @@ type Cluster struct {
 	Elector Elector
 	// Peers authenticates forwarded requests. It is nil if there is no election.
 	Peers discovery.Peers
+	// Handover passes the leases from one leader to the next.
+	Handover Handover
 	// Checks publishes the results of provider checks. It is nil if the cluster has no place for them.
 	Checks Checks
 	// AllowRestrictedGC permits garbage collection although Store is restricted.
@@ -91,4 +93,12 @@ type Checks interface {
 	monitor.Sink
 	// Prune removes the results of providers that are no longer checked. Each term calls it once and logs its error.
 	Prune(ctx context.Context) error
+}
+
+// Handover passes one secret message from each leader to the next. A term calls Take first and Put last, and only logs errors.
+type Handover interface {
+	// Take returns the last message and removes it. It returns nil if there is none.
+	Take(ctx context.Context) ([]byte, error)
+	// Put stores a message of at most 900 KiB. It fails if a later term has called Take.
+	Put(ctx context.Context, message []byte) error
 }

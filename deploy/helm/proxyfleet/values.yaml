@@ -68,7 +68,7 @@ resources:
   limits:
     memory: 512Mi
 
-# Further flags of proxyfleet run, such as --fleet-id=crawl or --log-level=debug.
+# Further flags of proxyfleet run, such as --fleet-id=crawl or --leases=valkey://valkey:6379/crawl.
 extraArgs: []
 # Further variables, volumes and mounts: how credentials of providers get to them.
 env: []

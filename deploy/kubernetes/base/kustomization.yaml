@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
 - serviceaccount.yaml
 - role.yaml
+- secret.yaml
 - deployment.yaml
 - service.yaml
 - poddisruptionbudget.yaml

@@ -1,5 +1,5 @@
-# What a replica needs in its own namespace: a Lease, by which replicas agree who leads, and the namespace itself, whose
-# UID the identity of a fleet is made from that has none declared.
+# What a replica needs in its own namespace: the Lease of the election, the Secret in which leaders hand over their leases,
+# and the namespace itself, whose UID is the source of an identity that is not declared.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -13,6 +13,10 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [proxyfleet]
+  verbs: [get, update]
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [proxyfleet-leases]
   verbs: [get, update]
 # Kubernetes checks the right to read a namespace in that namespace, so a Role is enough.
 - apiGroups: [""]

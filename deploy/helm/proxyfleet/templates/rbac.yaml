@@ -53,6 +53,10 @@ rules:
   resourceNames: [{{ .Release.Name }}]
   verbs: [get, update]
 - apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [{{ .Release.Name }}-leases]
+  verbs: [get, update]
+- apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
 ---

@@ -1,0 +1,90 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// LeaseEngine checks the URL of --leases without calling the engine. Its error must not quote a password. The server calls open
+// once, or once for each term. open waits until the process holds the log or its context ends; any other error ends the process.
+type LeaseEngine func(url string, log *slog.Logger) (open func(context.Context) (LeaseLog, error), err error)
+
+// LeaseLog is a log that one process at a time holds. Its methods may be called concurrently.
+type LeaseLog interface {
+	lease.RemoteLog
+	// Failed is closed when the process has lost the log. The process then ends, unless its term is over anyway.
+	Failed() <-chan struct{}
+	// Err returns why, once Failed is closed, and nil before.
+	Err() error
+	// Close lets another process take the log. The server logs its error.
+	Close() error
+}
+
+var errAwaitingLog = errors.New("waiting for the lease log; the log of the server has the reason")
+
+// engine opens the log that --leases names.
+type engine struct {
+	open    func(context.Context) (LeaseLog, error)
+	log     *slog.Logger
+	opening atomic.Bool
+	held    atomic.Pointer[LeaseLog]
+}
+
+// usesEngine reports whether --leases is a URL.
+func (o *runOptions) usesEngine() bool { return strings.Contains(o.leases, "://") }
+
+// setUpEngine sets p.engine and adds its metric, if --leases is a URL.
+func (p *process) setUpEngine() error {
+	o := p.options
+	switch {
+	case !o.usesEngine():
+		return nil
+	case o.program.LeaseEngine == nil:
+		return cli.Usagef("--leases must be a file: this program was built without command.Program.LeaseEngine")
+	}
+	open, err := o.program.LeaseEngine(o.leases, p.log)
+	if err != nil {
+		return cli.Usagef("--leases: %v", err)
+	}
+	p.engine = &engine{open: open, log: p.log}
+	return p.metrics.ReadLeaseLog(p.engine.ready)
+}
+
+// hold opens the log, calls use, and closes the log. It returns nil if ctx ends first.
+func (e *engine) hold(ctx context.Context, use func(LeaseLog) error) error {
+	e.opening.Store(true)
+	log, err := e.open(ctx)
+	e.opening.Store(false)
+	if errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	e.held.Store(&log)
+	err = use(log)
+	e.held.Store(nil)
+	if err := log.Close(); err != nil && log.Err() == nil {
+		e.log.Warn("the lease log could not be released: the next holder waits for a term", "err", err)
+	}
+	return err
+}
+
+// ready returns why the process cannot use the log although it needs it, or nil. A nil engine is always ready.
+func (e *engine) ready() error {
+	if e == nil {
+		return nil
+	}
+	if e.opening.Load() {
+		return errAwaitingLog
+	}
+	if log := e.held.Load(); log != nil {
+		return (*log).Ready()
+	}
+	return nil
+}

@@ -1,0 +1,8 @@
+# A leader that ends in order leaves its leases here for the next one.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .Release.Name }}-leases
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "proxyfleet.labels" . | nindent 4 }}

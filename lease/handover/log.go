@@ -1,0 +1,120 @@
+// Package handover passes the state of a lease store to a successor in one message of bounded size. It serves processes that end
+// in order and share neither a disk nor an engine. A crash loses the state.
+package handover
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/record"
+)
+
+// Log is a [lease.Log] in memory. It omits ended leases, so the successor refuses late reports on them. The zero value is empty.
+type Log struct {
+	sealed atomic.Bool
+
+	mu       sync.Mutex
+	records  map[string]lease.Record
+	appended uint64
+}
+
+var _ lease.Log = (*Log)(nil)
+
+// Parse returns a log with the records of a message from [Log.Seal]. An empty message has none.
+func Parse(message []byte) (*Log, error) {
+	l := &Log{}
+	if len(message) == 0 {
+		return l, nil
+	}
+	if message[0] > record.Format {
+		return nil, fmt.Errorf("handover: the message has format %d, and this release knows format %d", message[0], record.Format)
+	}
+	for rest := message[1:]; len(rest) > 0; {
+		size, n := binary.Uvarint(rest)
+		if n <= 0 || size > uint64(len(rest)-n) {
+			return nil, errors.New("handover: the message is cut short")
+		}
+		r, err := record.Decode(rest[n:][:size])
+		if err != nil {
+			return nil, fmt.Errorf("handover: a record is damaged: %w", err)
+		}
+		l.Append(r)
+		rest = rest[n:][size:]
+	}
+	return l, nil
+}
+
+// Load calls fn with each record.
+func (l *Log) Load(fn func(lease.Record) error) error {
+	for _, r := range l.records {
+		if err := fn(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Append stores records.
+func (l *Log) Append(records ...lease.Record) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.records == nil {
+		l.records = map[string]lease.Record{}
+	}
+	for _, r := range records {
+		if r.Gone || !r.Ended.IsZero() {
+			delete(l.records, string(record.Key(r)))
+		} else {
+			l.records[string(record.Key(r))] = r
+		}
+	}
+	l.appended += uint64(len(records))
+	return l.appended
+}
+
+// Sync returns at once. It fails after Seal, so that the store confirms nothing that the successor does not get.
+func (l *Log) Sync(context.Context, uint64) error {
+	if l.sealed.Load() {
+		return errors.New("handover: the leases are handed over")
+	}
+	return nil
+}
+
+// Seal ends the log. It returns a message of at most limit bytes, and how many records did not fit. Open leases come first, then
+// cooldowns, then sessions; of each kind, those that last longest. The message holds the IDs of leases: treat it as a secret.
+func (l *Log) Seal(limit int) (message []byte, omitted int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sealed.Store(true)
+	records := slices.SortedFunc(maps.Values(l.records), func(a, b lease.Record) int {
+		return cmp.Or(cmp.Compare(priority(a), priority(b)), b.Expires.Compare(a.Expires), b.Until.Compare(a.Until))
+	})
+	message = []byte{record.Format}
+	for i, r := range records {
+		encoded := record.Append(nil, r)
+		longer := append(binary.AppendUvarint(message, uint64(len(encoded))), encoded...)
+		if len(longer) > limit {
+			return message, len(records) - i
+		}
+		message = longer
+	}
+	return message, 0
+}
+
+func priority(r lease.Record) int {
+	switch {
+	case r.Lease != "":
+		return 0
+	case r.Session == "":
+		return 1
+	}
+	return 2
+}
