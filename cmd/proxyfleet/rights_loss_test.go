@@ -27,7 +27,7 @@ type loss struct {
 	seen func(*installation, *server) string
 }
 
-// losses of rights that show in a replica that runs already.
+// running returns the losses of permissions that affect a running replica.
 func running() []loss {
 	one := func(i *installation) { i.declare("one") }
 	remove := func(resource string) func(*installation) {
