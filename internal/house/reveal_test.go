@@ -17,9 +17,8 @@ type reveal struct {
 	why      string
 }
 
-// reveals names every function that reads a secret in clear. A secret leaks where it is turned into text, so a reader who
-// wants to know that none does reads these functions and no others. The first question about a new row is whether the
-// secret could stay one until a function that is listed already.
+// reveals lists every function that reads a secret in clear, so that an audit for leaks needs to read only these. Before adding a
+// row, try to pass the secret.Text on to a function that is already listed.
 var reveals = []reveal{
 	{"secret/text.go", "Text.IsZero", "tells only whether there is one"},
 	{"secret/text.go", "Text.Equal", "tells only whether two are the same"},
