@@ -43,7 +43,9 @@ func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*pr
 	if err != nil {
 		return nil, nil, err
 	}
+	done := logIfSlow(log, "reading the documents and lists")
 	set, _, err := o.load(o.program.Providers)
+	done()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -60,7 +62,10 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 		c.LeaseFile, c.Lease.Log = "", s.leaseLog
 	}
 	c.API.Warnings = s.warnings
-	if s.service, err = service.New(c); err != nil {
+	done := logIfSlow(s.log, "opening the state and the leases", "state", c.StateFile)
+	s.service, err = service.New(c)
+	done()
+	if err != nil {
 		return err
 	}
 	s.applier, err = manifest.NewApplier(manifest.ApplierConfig{Sources: o.sources(), Store: s.service.State(), Secrets: secrets,
@@ -72,6 +77,7 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	if err := s.metrics.ReadDocuments(s.hasUnappliedEdit); err != nil {
 		return err
 	}
+	defer logIfSlow(s.log, "writing the proxies to the state file", "proxies", len(set.Proxies))()
 	return s.applier.Apply(ctx, set)
 }
 
