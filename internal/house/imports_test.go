@@ -122,7 +122,7 @@ var house = rules{
 			"it runs engines for tests, and judges any lease store by its contract"},
 		{"./hack/testenv/k8s/cluster", "./internal/cluster",
 			"it runs the cluster of the tests for experiments"},
-		{"./internal/house ./internal/released ./internal/walk ./deploy", "",
+		{"./internal/house ./internal/released ./internal/scale ./internal/walk ./deploy", "",
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},

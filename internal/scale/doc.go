@@ -1,0 +1,2 @@
+// Package scale measures a server with many proxies. It holds only tests, which need Linux; see docs/performance.md.
+package scale
