@@ -2,7 +2,8 @@
 # them are applied while the server runs. All fields: https://github.com/proxyfleet/fleet/blob/main/docs/configuration.md
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-# Providers of virtual machines need an ID that no other fleet on their backend has. Set it before the first start.
+# Providers of virtual machines need an ID that no other fleet on their backend has. Choose it before the first start, or later
+# copy the generated one from the log.
 # fleetID: my-fleet
 healthCheck:
   url: https://www.gstatic.com/generate_204

@@ -122,7 +122,7 @@ var house = rules{
 			"it runs engines for tests, and judges any lease store by its contract"},
 		{"./hack/testenv/k8s/cluster", "./internal/cluster",
 			"it runs the cluster of the tests for experiments"},
-		{"./internal/house ./internal/released ./internal/scale ./internal/walk ./deploy", "",
+		{"./internal/house ./internal/guides ./internal/released ./internal/scale ./internal/walk ./deploy", "",
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},
@@ -131,7 +131,7 @@ var house = rules{
 		{"./command", ". " + leaves + " ./service ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, documents and listeners to the service; the large parts are its parameters"},
 		{"./command/internal/remote", "./secret ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
-			"./internal/safejson github.com/spf13/... golang.org/x/sys/unix",
+			"./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
 			"the server's and the client's commands share it, so it knows neither"},
@@ -163,7 +163,7 @@ var house = rules{
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},
-		{who: "./...", except: "./metrics ./service ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet", never: "github.com/prometheus/...",
+		{who: "./...", except: "./metrics ./service ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet ./examples/quickstart", never: "github.com/prometheus/...",
 			why: "packages tell their recorders, and the binary decides where the figures go"},
 		{who: "./service ./command ./command/internal/... ./examples/...",
 			never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/client-go/rest/... cloud.google.com/... google.golang.org/api/... " +
