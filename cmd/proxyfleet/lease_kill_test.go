@@ -37,7 +37,8 @@ func killWhileItLeases(t *testing.T, kills int, args ...string) {
 	ready(s)
 	s.await(proxies, "Ready")
 	random := rand.New(rand.NewPCG(uint64(seed), 1))
-	for life := range kills {
+	triedAll := func() bool { return w.granted > 0 && w.released > 0 && w.unanswered > 0 && len(w.bans) > 0 }
+	for life := 0; life < kills || !triedAll() && life < kills+20; life++ {
 		w.life = life
 		w.crawl(s, random)
 		s = p.start(args...)
@@ -49,7 +50,7 @@ func killWhileItLeases(t *testing.T, kills int, args ...string) {
 		}
 	}
 	t.Logf("%d leases were confirmed, %d released, %d requests unanswered, %d pairs banned", w.granted, w.released, w.unanswered, len(w.bans))
-	if w.granted == 0 || w.released == 0 || w.unanswered == 0 || len(w.bans) == 0 {
+	if !triedAll() {
 		t.Error("the test has not tried everything")
 	}
 }

@@ -58,6 +58,7 @@ func TestPassword(t *testing.T) {
 		write(t, log, lease.Record{Lease: "a"})
 		engine.Await("db3:", "INFO", "keyspace")
 
+		refused(t, valkeylog.Config{URL: engine.URL("addr=127.0.0.1:" + engine.Port)}) // several addresses, but no cluster
 		engine.Do("CONFIG", "SET", "requirepass", "third")
 		refused(t, valkeylog.Config{URL: engine.URL()})
 	})

@@ -153,10 +153,10 @@ func TestManyRecords(t *testing.T) {
 	}
 	write(t, log, records...)
 	engine.Do("FLUSHALL")
-	for _, r := range records[:5000] {
+	for _, r := range records[:3000] {
 		log.Append(lease.Record{Lease: r.Lease, Gone: true})
 	}
-	wantStored(t, log, engine.URL(), 15_000)
+	wantStored(t, log, engine.URL(), 17_000)
 }
 
 func TestClockOfPredecessor(t *testing.T) {

@@ -31,6 +31,7 @@ redis.call('SET', holderKey, fence, 'PX', term)
 // engine loses the fence. Arguments: a token, whether a released log may be taken, and whether an expired one may.
 const takeScript = prelude + `
 local holder = redis.call('GET', holderKey)
+if holder == fence then holder = false end
 if holder and holder ~= 'released' then return answer('held') end
 if ARGV[holder and 4 or 5] ~= 'true' then return answer('early') end
 fence = string.format('%.0f:%s', math.max(epoch(stored) + 1, now[1] * 1000 + math.floor(now[2] / 1000)), ARGV[3])
@@ -38,6 +39,9 @@ redis.call('SET', fenceKey, fence)
 redis.call('SET', holderKey, fence, 'PX', term)
 redis.call('UNLINK', draftKey)
 return answer('ok', fence)`
+
+// renewScript only renews the term.
+const renewScript = guard + `return answer('ok')`
 
 // readScript returns a page of the log. Argument: the cursor.
 const readScript = guard + `

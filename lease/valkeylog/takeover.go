@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/internal/record"
 )
@@ -66,8 +67,8 @@ func (w *writer) tryTakeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := w.adopt(fields); err != nil {
-		return fmt.Errorf("%w: %w; use another NAME, or delete the key %s to start without leases", errUnreadable, err, w.address.Key("log"))
+	if err := w.adopt(ctx, fields); err != nil {
+		return err
 	}
 	w.stage(nil)
 	return w.flush(ctx)
@@ -95,7 +96,7 @@ func (w *writer) read(ctx context.Context) (map[string]string, error) {
 }
 
 // adopt makes the fields of the log the writer's copy.
-func (w *writer) adopt(fields map[string]string) error {
+func (w *writer) adopt(ctx context.Context, fields map[string]string) error {
 	w.records, w.batch, w.loaded = fields, fields[fieldBatch], nil
 	if len(fields) == 0 {
 		return nil
@@ -104,29 +105,39 @@ func (w *writer) adopt(fields map[string]string) error {
 	offset, offsetErr := strconv.ParseInt(fields[fieldOffset], 10, 64)
 	switch {
 	case format > record.Format:
-		return fmt.Errorf("a later release has written it in format %d, and this one knows format %d", format, record.Format)
+		return w.unreadable(fmt.Sprintf("a later release has written it in format %d, and this one knows format %d", format, record.Format))
 	case formatErr != nil || offsetErr != nil:
-		return errors.New("the key holds no lease log")
+		return w.unreadable("the key holds no lease log")
 	}
 	delete(fields, fieldBatch)
 	delete(fields, fieldFormat)
 	delete(fields, fieldOffset)
 	w.offset = w.nearestOffset(time.Duration(offset))
-	return w.decode((w.offset - time.Duration(offset)).Truncate(clockPrecision))
+	return w.decode(ctx, (w.offset - time.Duration(offset)).Truncate(clockPrecision))
 }
 
 // decode prepares the records for Load, and moves their times from the predecessor's clock to this one.
-func (w *writer) decode(shift time.Duration) error {
+func (w *writer) decode(ctx context.Context, shift time.Duration) error {
+	w.loaded = make([]lease.Record, 0, len(w.records))
 	for key, value := range w.records {
 		r, err := record.Decode([]byte(value))
 		if err != nil || string(record.Key(r)) != key {
-			return errors.New("a record is damaged")
+			return w.unreadable("a record is damaged")
 		}
 		if shift != 0 {
 			record.Shift(&r, shift)
 			w.records[key], w.diverged = string(record.Append(nil, r)), true
 		}
 		w.loaded = append(w.loaded, r)
+		if len(w.loaded)%maxBatch == 0 { // a large log may take longer than a term
+			if _, err := w.run(ctx, renewScript); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
+}
+
+func (w *writer) unreadable(why string) error {
+	return fmt.Errorf("%w: %s; use another NAME, or delete the key %s to start without leases", errUnreadable, why, w.address.Key("log"))
 }

@@ -90,7 +90,7 @@ func Misconfigured(err error) bool {
 		return true
 	}
 	refusal, ok := errors.AsType[*valkey.ValkeyError](err)
-	signs := []string{"NOAUTH", "WRONGPASS", "NOPERM", "WRONGTYPE", "DB index", "unknown command"}
+	signs := []string{"NOAUTH", "WRONGPASS", "NOPERM", "WRONGTYPE", "DB index", "unknown command", "cluster support disabled"}
 	return ok && slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(refusal.Error(), sign) })
 }
 
