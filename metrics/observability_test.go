@@ -3,6 +3,7 @@ package metrics_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -197,6 +198,9 @@ func families(text string) [][3]string {
 func fullScrape(t *testing.T) string {
 	m := newMetrics(t, metrics.Config{Providers: []string{"cloud"}})
 	read(t, m, sources())
+	if err := errors.Join(m.ReadDocuments(func() bool { return false }), m.ReadLeaseLog(func() error { return nil })); err != nil {
+		t.Fatal(err)
+	}
 	history(m)
 	return scrape(t, m.Handler())
 }

@@ -358,3 +358,16 @@ tests:
       - {series: 'proxyfleet_api_requests_total{job="proxyfleet", instance="a", route="GET /v1/proxies", code="500"}', values: '3x30'}
     alert_rule_test:
       - {eval_time: 25m, alertname: ApiErrors, exp_alerts: []}
+  - name: 'LeaseLogUnavailable: a takeover, then an outage'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_lease_log_unavailable{instance="a"}', values: '0 1 0 1x5'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LeaseLogUnavailable, exp_alerts: []}
+      - eval_time: 6m
+        alertname: LeaseLogUnavailable
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations:
+              summary: 'a grants no leases'
+              description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'

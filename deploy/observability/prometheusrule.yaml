@@ -166,3 +166,12 @@ spec:
           annotations:
             summary: "The API of {{ $labels.instance }} fails"
             description: "Requests are answered with 500. The log has a line for each."
+
+        - alert: LeaseLogUnavailable
+          expr: proxyfleet_lease_log_unavailable == 1
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.instance }} grants no leases"
+            description: "It cannot open or write its lease log in Valkey or Redis. The log has the reason."
