@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// The defaults of a [Config].
+const (
+	DefaultMaxConnections = 16384
+	DefaultTimeout        = 30 * time.Second
+)
+
+// Config configures a [Gateway].
+type Config struct {
+	// Store grants the leases: a [lease.Memory], or a client of a fleet's API. Required.
+	Store lease.Store
+	// Ports are where clients connect. At least one is required.
+	Ports []Port
+	// Tokens returns the valid passwords. It is called concurrently, for each login. Defaults to asking for no password.
+	Tokens func() []secret.Text
+	// AllowedDestinations are internal addresses that clients may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080. Defaults to none.
+	AllowedDestinations []string
+	// MaxConnections limits the connections of clients; further ones wait. Each takes two file descriptors, and up to six during
+	// a large transfer. Defaults to [DefaultMaxConnections].
+	MaxConnections int
+	// Timeout is how long each proxy may take to open a tunnel or to begin a response. Defaults to [DefaultTimeout].
+	Timeout time.Duration
+	// Drain is how long tunnels and requests may continue after the context of [Gateway.Run] has ended. Defaults to 0.
+	Drain time.Duration
+	// DialContext connects to proxies. Defaults to that of a [net.Dialer].
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+	// ProxyRoots verify proxies with the scheme https. Defaults to the roots of the system.
+	ProxyRoots *x509.CertPool
+	// Logger receives refused requests at level debug, and failed calls of the store as warnings. Defaults to none.
+	Logger *slog.Logger
+}
+
+// Port is one listener of a [Gateway].
+type Port struct {
+	// Listener accepts the clients; see [crypto/tls.NewListener] for TLS. [Gateway.Run] closes it. Required.
+	Listener net.Listener
+	// User is the user name of all clients of this port, which then need no token. Defaults to the login of each client.
+	User string
+	// AnyHost permits an address beyond loopback although clients need no token. Defaults to false.
+	AnyHost bool
+}
+
+func (c Config) withDefaults() Config {
+	c.MaxConnections = cmp.Or(c.MaxConnections, DefaultMaxConnections)
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	if c.DialContext == nil {
+		c.DialContext = (&net.Dialer{KeepAlive: -1}).DialContext // the idle limit ends dead connections
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+func (c Config) validate() error {
+	var problems []error
+	check := func(ok bool, problem string) {
+		if !ok {
+			problems = append(problems, errors.New("gateway: "+problem))
+		}
+	}
+	check(c.Store != nil, "Store is required")
+	check(len(c.Ports) > 0, "Ports needs at least one port")
+	check(c.MaxConnections >= 0, "MaxConnections must not be negative")
+	check(c.Timeout >= 0, "Timeout must not be negative")
+	check(c.Drain >= 0, "Drain must not be negative")
+	for i, p := range c.Ports {
+		if err := p.validate(c.Tokens != nil); err != nil {
+			problems = append(problems, fmt.Errorf("gateway: Ports[%d]: %w", i, err))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (p Port) validate(hasTokens bool) error {
+	if p.Listener == nil {
+		return errors.New("a Listener is required")
+	}
+	needsToken := hasTokens && p.User == ""
+	if a, ok := p.Listener.Addr().(*net.TCPAddr); ok && !a.IP.IsLoopback() && !needsToken && !p.AnyHost {
+		return fmt.Errorf("%v lets other machines in without a token: listen on loopback, or set AnyHost", a)
+	}
+	return ValidateUser(p.User)
+}

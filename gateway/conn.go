@@ -1,0 +1,145 @@
+package gateway
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
+)
+
+const (
+	// readSize holds a usual CONNECT request or its answer.
+	readSize = 512
+	// closeTimeout is how long a refused client may continue to send.
+	closeTimeout = 500 * time.Millisecond
+	// watchDelay is how long a tunnel may take to open before the gateway watches whether its client has left.
+	watchDelay = time.Second
+)
+
+var errLongHead = fmt.Errorf("the head is longer than %d bytes", maxHead)
+
+// peer is a connection with the bytes that were read ahead. Unlike a bufio.Reader, it holds no buffer once they are consumed.
+type peer struct {
+	net.Conn
+	ahead []byte
+}
+
+func (p *peer) Read(b []byte) (int, error) {
+	if len(p.ahead) == 0 {
+		return p.Conn.Read(b)
+	}
+	n := copy(b, p.ahead)
+	p.ahead = p.ahead[n:]
+	return n, nil
+}
+
+// readAhead waits until there is at least one unconsumed byte.
+func (p *peer) readAhead() error {
+	if len(p.ahead) > 0 {
+		return nil
+	}
+	b := make([]byte, readSize)
+	n, err := io.ReadAtLeast(p.Conn, b, 1)
+	p.ahead = b[:n]
+	return err
+}
+
+// unread takes back the bytes that a reader of the peer has buffered.
+func (p *peer) unread(r *bufio.Reader) {
+	buffered, _ := r.Peek(r.Buffered())
+	p.ahead = slices.Concat(buffered, p.ahead)
+}
+
+// flushTo sends the bytes that were read ahead to the other side of a tunnel.
+func (p *peer) flushTo(other net.Conn) (err error) {
+	if len(p.ahead) > 0 {
+		_ = other.SetWriteDeadline(time.Now().Add(headTimeout))
+		_, err = other.Write(p.ahead)
+	}
+	p.ahead = nil
+	return err
+}
+
+// readHead parses the head of an HTTP message, and leaves what follows it unconsumed.
+func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
+	limited := &io.LimitedReader{R: p, N: maxHead}
+	r := bufio.NewReaderSize(limited, readSize)
+	head, err := parse(r)
+	if err != nil && limited.N == 0 {
+		err = errLongHead
+	}
+	p.unread(r)
+	return head, err
+}
+
+// client is the connection of a client. It occupies a slot of the gateway until the goroutine that serves it closes it.
+type client struct {
+	peer
+	portUser string // the user name of its port, or ""
+	control  *user  // its login, if it is a tunnel to controlHost
+	free     func()
+}
+
+func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
+	g.clients.Add(1)
+	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
+	return &client{peer: peer{Conn: conn}, portUser: portUser, free: sync.OnceFunc(func() {
+		stop()
+		<-g.slots
+		g.clients.Done()
+	})}
+}
+
+// Write fails if the client stops reading.
+func (c *client) Write(b []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(forward.IdleTimeout))
+	return c.Conn.Write(b)
+}
+
+func (c *client) Close() error {
+	defer c.free()
+	return c.Conn.Close()
+}
+
+func (c *client) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
+
+// closeGently discards what the client still sends, and closes. A close with unread bytes would reset the connection, and the
+// client might lose the answer.
+func (c *client) closeGently() {
+	_ = c.CloseWrite()
+	_ = c.SetReadDeadline(time.Now().Add(closeTimeout))
+	_, _ = io.Copy(io.Discard, c.Conn)
+	_ = c.Close()
+}
+
+// watch returns a context that ends if the client hangs up without having sent a byte for its tunnel. The caller must not read
+// from the client until it has called stop.
+func (c *client) watch(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	_ = c.SetReadDeadline(time.Time{})
+	done := make(chan struct{})
+	timer := time.AfterFunc(watchDelay, func() {
+		defer close(done)
+		if c.readAhead() != nil {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		cancel()
+		if !timer.Stop() {
+			_ = c.SetReadDeadline(time.Now())
+			<-done
+		}
+	}
+}

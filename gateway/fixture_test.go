@@ -1,0 +1,351 @@
+package gateway_test
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+const token = "s3cret"
+
+// fixture is a gateway over a real lease store and mock proxies. These answer for every site themselves and dial nothing.
+type fixture struct {
+	*testing.T
+	store   *recordingStore
+	address string
+	stop    func() // returns when the gateway has
+	siteTLS *tls.Config
+
+	pipes     bool // instead of TCP, for virtual time
+	listeners sync.Map
+	ports     atomic.Int32
+	seen      events // "proxy METHOD host" for each request to a proxy
+}
+
+type events struct {
+	mu   sync.Mutex
+	list []string
+}
+
+func (e *events) add(words ...string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.list = append(e.list, strings.Join(words, " "))
+}
+
+func (e *events) String() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return strings.Join(e.list, ", ")
+}
+
+// recordingStore records grants and bad outcomes, and can be unavailable.
+type recordingStore struct {
+	*lease.Memory
+	down            atomic.Bool
+	proxies         sync.Map // by lease
+	grants, reports events
+}
+
+func (s *recordingStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	if s.down.Load() {
+		return lease.Grant{}, lease.ErrNotReady
+	}
+	g, err := s.Memory.Acquire(ctx, r)
+	for _, l := range g.Leases {
+		s.proxies.Store(l.ID, l.Proxy.Name)
+		s.grants.add(l.Proxy.Name, l.Target)
+	}
+	return g, err
+}
+
+func (s *recordingStore) Report(ctx context.Context, id string, r lease.Report) error {
+	if name, _ := s.proxies.Load(id); r.Outcome != lease.OK {
+		s.reports.add(name.(string), string(r.Outcome), r.Target)
+	}
+	return s.Memory.Report(ctx, id, r)
+}
+
+// virtual runs a test in virtual time.
+func virtual(t *testing.T, test func(*fixture), options ...func(*gateway.Config)) {
+	synctest.Test(t, func(t *testing.T) { test(start(&fixture{T: t, pipes: true}, options)) })
+}
+
+// overTCP returns a fixture on loopback.
+func overTCP(t *testing.T, options ...func(*gateway.Config)) *fixture {
+	return start(&fixture{T: t}, options)
+}
+
+func start(f *fixture, options []func(*gateway.Config)) *fixture {
+	f.store = &recordingStore{Memory: must(lease.NewMemory(lease.Config{}))}
+	l := f.listen()
+	f.address = l.Addr().String()
+	c := gateway.Config{Store: f.store, Ports: []gateway.Port{{Listener: l}}, DialContext: f.dial,
+		Tokens: func() []secret.Text { return []secret.Text{secret.New("other"), secret.New(token)} }}
+	for _, option := range options {
+		option(&c)
+	}
+	g := must(gateway.New(c))
+	ctx, cancel := context.WithCancel(f.Context())
+	ended := make(chan error)
+	go func() { ended <- g.Run(ctx) }()
+	f.stop = sync.OnceFunc(func() {
+		cancel()
+		f.equal("error of Run", <-ended, nil)
+		f.equal("leases after Run", f.openLeases(), 0)
+	})
+	f.Cleanup(f.stop)
+	return f
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func (f *fixture) equal(what string, got, want any) {
+	f.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		f.Errorf("%s: got %.300s, want %.300s", what, fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+func (f *fixture) contains(text, part string) {
+	f.Helper()
+	if !strings.Contains(text, part) {
+		f.Errorf("%q is missing in %q", part, text)
+	}
+}
+
+func (f *fixture) openLeases() (open int) {
+	if f.pipes {
+		synctest.Wait()
+	}
+	for _, n := range f.store.Counts() {
+		open += n
+	}
+	return open
+}
+
+// queue is a listener that accepts the connections that are put into it.
+type queue struct {
+	port   int
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func newQueue(port int) *queue {
+	return &queue{port: port, conns: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+func (q *queue) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: q.port} }
+func (q *queue) Close() error   { q.once.Do(func() { close(q.closed) }); return nil }
+
+func (q *queue) Accept() (net.Conn, error) {
+	select {
+	case c := <-q.conns:
+		return c, nil
+	case <-q.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (q *queue) put(c net.Conn) error {
+	select {
+	case q.conns <- c:
+		return nil
+	case <-q.closed:
+		return syscall.ECONNREFUSED
+	}
+}
+
+func (f *fixture) listen() (l net.Listener) {
+	if l = newQueue(int(f.ports.Add(1))); !f.pipes {
+		l = must(net.Listen("tcp", "127.0.0.1:0"))
+	}
+	f.listeners.Store(l.Addr().String(), l)
+	return l
+}
+
+// dial fails the test for any address but the fixture's own.
+func (f *fixture) dial(_ context.Context, network, address string) (net.Conn, error) {
+	switch l, _ := f.listeners.Load(address); l := l.(type) {
+	case nil:
+		f.Errorf("%s was dialled, and is no proxy", address)
+		return nil, syscall.ECONNREFUSED
+	case *queue:
+		near, far := net.Pipe()
+		return near, l.put(far)
+	}
+	return net.Dial(network, address)
+}
+
+func (f *fixture) serve(l net.Listener, h http.HandlerFunc) *http.Server {
+	s := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	go s.Serve(l)
+	f.Cleanup(func() { s.Close() })
+	return s
+}
+
+// declare adds a proxy to the store. Among equals, the store offers proxies in the order of their names.
+func (f *fixture) declare(name, address string, options ...func(*lease.Candidate)) {
+	a := netip.MustParseAddrPort(address)
+	c := lease.Candidate{Key: "default/" + name, Healthy: true, MaxLeases: 100, Latency: time.Duration(name[0]) * time.Second,
+		Attributes: map[string]string{"name": name, "wait": name},
+		Endpoint: lease.Endpoint{Namespace: "default", Name: name, Scheme: "http", Host: a.Addr().String(), Port: int(a.Port()),
+			User: secret.New(name), Password: secret.New("pw")}}
+	for _, option := range options {
+		option(&c)
+	}
+	f.store.Set(c)
+}
+
+func oneLease(c *lease.Candidate) { c.MaxLeases = 1 }
+
+// proxy adds a proxy that answers with h. Closing the result kills it.
+func (f *fixture) proxy(name string, h http.HandlerFunc, options ...func(*lease.Candidate)) io.Closer {
+	l := f.listen()
+	f.serve(l, func(w http.ResponseWriter, r *http.Request) {
+		f.seen.add(name, r.Method, r.Host)
+		h(w, r)
+	})
+	f.declare(name, l.Addr().String(), options...)
+	return l
+}
+
+// working adds proxies whose sites answer with the name of the proxy.
+func (f *fixture) working(names ...string) {
+	for _, name := range names {
+		f.proxy(name, f.relayTo(text(name)))
+	}
+}
+
+// relayTo is a proxy behind which every host is the site, except dead.test. Port 7 echoes, between "hi " and " bye".
+func (f *fixture) relayTo(site http.HandlerFunc) http.HandlerFunc {
+	tunnels := newQueue(0)
+	f.serve(tunnels, site)
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Hostname() == "dead.test" {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		if r.Method != http.MethodConnect {
+			site(w, r)
+			return
+		}
+		const opened = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
+		c, _, _ := http.NewResponseController(w).Hijack()
+		switch r.URL.Port() {
+		case "7":
+			io.WriteString(c, opened+"hi ")
+			io.Copy(c, c)
+			io.WriteString(c, " bye")
+			c.Close()
+		case "443":
+			io.WriteString(c, opened)
+			tunnels.put(tls.Server(c, f.siteTLS))
+		default:
+			io.WriteString(c, opened)
+			tunnels.put(c)
+		}
+	}
+}
+
+func text(s string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, s) }
+}
+
+func status(code int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
+}
+
+func silent(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+
+func basic(pair string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(pair)) }
+
+// head returns the head of a request, such as "GET http://shop.test/", with a login.
+func head(user, request string, headers ...string) string {
+	lines := append([]string{request + " HTTP/1.1", "Host: x"}, headers...)
+	return strings.Join(append(lines, "Proxy-Authorization: "+basic(user+":"+token)), "\r\n") + "\r\n\r\n"
+}
+
+// conn is a connection to the gateway with its latest answer.
+type conn struct {
+	net.Conn
+	in   *bufio.Reader
+	resp *http.Response
+	body string
+}
+
+func (f *fixture) open() *conn {
+	c := must(f.dial(f.Context(), "tcp", f.address))
+	f.Cleanup(func() { c.Close() })
+	if !f.pipes {
+		c.SetDeadline(time.Now().Add(time.Minute))
+	}
+	return &conn{Conn: c, in: bufio.NewReader(c)}
+}
+
+func (f *fixture) ask(user, request string, headers ...string) *conn {
+	return f.open().send(head(user, request, headers...))
+}
+
+func (c *conn) send(request string) *conn {
+	go io.WriteString(c, request)
+	c.resp = must(http.ReadResponse(c.in, nil))
+	if !strings.HasPrefix(request, "CONNECT") || c.resp.StatusCode != http.StatusOK {
+		c.body = string(must(io.ReadAll(c.resp.Body)))
+	}
+	return c
+}
+
+// String returns the status and the proxy that the answer names, such as "200 a".
+func (c *conn) String() string {
+	_, hop, _ := strings.Cut(c.resp.Header.Get("Proxy-Status"), `; next-hop="default/`)
+	name, _, _ := strings.Cut(hop, `"`)
+	return strings.TrimSpace(fmt.Sprint(c.resp.StatusCode, " ", name))
+}
+
+func (c *conn) leaseID() string { return c.resp.Header.Get("Proxyfleet-Lease") }
+
+// rest reads until the gateway closes the connection.
+func (c *conn) rest() string { return string(must(io.ReadAll(c.in))) }
+
+func took(do func()) time.Duration {
+	begin := time.Now()
+	do()
+	return time.Since(begin)
+}
+
+const (
+	connect = "CONNECT shop.test:80"
+	get     = "GET http://shop.test/"
+)
+
+// eachKind runs a test in virtual time for a tunnel and for a plain request.
+func eachKind(t *testing.T, test func(f *fixture, request string), options ...func(*gateway.Config)) {
+	for kind, request := range map[string]string{"tunnel": connect, "plain": get} {
+		t.Run(kind, func(t *testing.T) { virtual(t, func(f *fixture) { test(f, request) }, options...) })
+	}
+}

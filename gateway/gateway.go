@@ -1,0 +1,156 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/gateway/internal/socks5"
+	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/forward"
+)
+
+// The limits for clients.
+const (
+	maxHead     = 64 << 10         // bytes of a request line and its headers
+	headTimeout = 10 * time.Second // for the TLS handshake, and a head or SOCKS5 request
+	keepAlive   = time.Minute      // between two plain requests
+)
+
+// Gateway is a forward proxy that sends all traffic through leased proxies.
+type Gateway struct {
+	cfg      Config
+	allowed  destination.List
+	sessions sessionTable
+
+	slots       chan struct{}  // has an element for each client
+	clients     sync.WaitGroup // counts the same
+	lastWarning atomic.Int64   // the minute in which the connection limit was last logged
+
+	server  *http.Server // serves the clients that send plain requests
+	handoff *handoff
+	plain   http.Handler
+	base    *http.Transport
+
+	ctx   context.Context // ends after the drain
+	abort context.CancelFunc
+}
+
+// New makes a gateway. The error names everything that is wrong with the configuration.
+func New(c Config) (*Gateway, error) {
+	allowed, err := destination.ParseList("gateway: AllowedDestinations", c.AllowedDestinations)
+	if err := errors.Join(c.validate(), err); err != nil {
+		return nil, err
+	}
+	c = c.withDefaults()
+	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), handoff: newHandoff()}
+	g.sessions.byKey = map[string]*session{}
+	g.ctx, g.abort = context.WithCancel(context.Background())
+	g.server, g.base = g.newServer(), g.newBaseTransport()
+	g.plain = forward.Handler(routeTransport{}, g.refusePlain, c.Logger)
+	return g, nil
+}
+
+// Run serves until ctx ends or a listener is closed. It then closes the listeners, lets clients finish for [Config.Drain], closes
+// their connections and releases all leases. It may be called once.
+func (g *Gateway) Run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var running, accepting sync.WaitGroup
+	running.Go(func() { _ = g.server.Serve(g.handoff) })
+	failures := make([]error, len(g.cfg.Ports))
+	for i, p := range g.cfg.Ports {
+		accepting.Go(func() {
+			failures[i] = g.accept(ctx, p)
+			stop()
+		})
+	}
+	<-ctx.Done()
+	for _, p := range g.cfg.Ports {
+		_ = p.Listener.Close()
+	}
+	accepting.Wait()
+	g.drain()
+	running.Wait()
+	return errors.Join(failures...)
+}
+
+func (g *Gateway) drain() {
+	defer g.abort()
+	g.server.SetKeepAlivesEnabled(false)
+	limit := time.AfterFunc(g.cfg.Drain, g.abort)
+	defer limit.Stop()
+	g.clients.Wait()
+	_ = g.handoff.Close()
+	g.sessions.close()
+}
+
+// accept serves the clients of a port until ctx ends.
+func (g *Gateway) accept(ctx context.Context, p Port) error {
+	for {
+		conn, err := p.Listener.Accept()
+		switch {
+		case err == nil && g.takeSlot(ctx):
+			go g.serve(g.newClient(conn, p.User))
+		case err == nil:
+			_ = conn.Close()
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("gateway: %w", err)
+		default: // such as too many open files
+			g.cfg.Logger.Warn("the gateway cannot accept a connection", "err", err)
+			pause(ctx, time.Second)
+		}
+	}
+}
+
+// takeSlot waits for room for a client, and reports whether there is some. Each second of waiting closes the connections that
+// are idle between plain requests.
+func (g *Gateway) takeSlot(ctx context.Context) bool {
+	for {
+		select {
+		case g.slots <- struct{}{}:
+			return true
+		case <-ctx.Done():
+			return false
+		case now := <-time.After(time.Second):
+			if minute := now.Unix() / 60; g.lastWarning.Swap(minute) != minute {
+				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait", "limit", g.cfg.MaxConnections)
+			}
+			g.server.SetKeepAlivesEnabled(false)
+			g.server.SetKeepAlivesEnabled(true)
+		}
+	}
+}
+
+// serve recognises the protocol of a new client. Tunnels bypass the HTTP server, whose buffers and goroutines they do not need.
+func (g *Gateway) serve(c *client) {
+	_ = c.SetDeadline(time.Now().Add(headTimeout))
+	switch err := c.readAhead(); {
+	case err != nil:
+		_ = c.Close()
+	case c.ahead[0] == socks5.Version:
+		g.serveSOCKS(c)
+	case bytes.HasPrefix(c.ahead, []byte("CONNECT ")):
+		g.readConnect(c)
+	default:
+		g.handoff.pass(c)
+	}
+}
+
+// pause waits for d, and reports whether ctx is still running.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

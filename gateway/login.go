@@ -1,0 +1,130 @@
+package gateway
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// The limits of a user name. Those of its parts are within the limits of the lease API.
+const (
+	maxUser     = 1024 // bytes
+	maxParts    = 64
+	maxName     = 63
+	maxValue    = 256
+	defaultWait = time.Minute
+	maxWait     = 5 * time.Minute
+)
+
+// user is what a client asks for by its user name.
+type user struct {
+	selector map[string]string
+	session  string
+	target   string
+	wait     time.Duration
+}
+
+// login checks the credentials of a client and reads its user name.
+func (g *Gateway) login(c *client, name, password string) (user, error) {
+	if c.portUser == "" && !g.admits(password) {
+		return user{}, &refusal{status: http.StatusProxyAuthRequired, kind: "http_request_denied", text: "log in with the token of the fleet as the password"}
+	}
+	u, err := parseUser(cmp.Or(c.portUser, name))
+	if err != nil {
+		return user{}, badRequest("%v", err)
+	}
+	return u, nil
+}
+
+func (g *Gateway) loginHTTP(c *client, r *http.Request) (user, error) {
+	pair, ok := forward.ParseBasic(r.Header.Get("Proxy-Authorization"))
+	if !ok {
+		return g.login(c, "", "")
+	}
+	name, password, _ := strings.Cut(string(pair), ":")
+	return g.login(c, name, password)
+}
+
+// admits reports whether a password is valid. It compares digests, so that its time reveals nothing of a token.
+func (g *Gateway) admits(password string) bool {
+	if g.cfg.Tokens == nil {
+		return true
+	}
+	given := sha256.Sum256([]byte(password))
+	return password != "" && slices.ContainsFunc(g.cfg.Tokens(), func(token secret.Text) bool {
+		valid := sha256.Sum256([]byte(token.Reveal()))
+		return subtle.ConstantTimeCompare(given[:], valid[:]) == 1
+	})
+}
+
+// ValidateUser returns an error that names the invalid part of a user name, or nil.
+func ValidateUser(name string) error {
+	_, err := parseUser(name)
+	return err
+}
+
+func parseUser(text string) (user, error) {
+	if len(text) > maxUser || strings.Count(text, ",") >= maxParts || !utf8.ValidString(text) {
+		return user{}, fmt.Errorf("the user name must be UTF-8 of at most %d bytes and %d parts", maxUser, maxParts)
+	}
+	u, seen := user{wait: defaultWait}, map[string]bool{}
+	for i, part := range strings.Split(text, ",") {
+		name, value, isPair := strings.Cut(part, "=")
+		if i == 0 && !isPair { // a label, for clients that need some user name
+			continue
+		}
+		err := u.set(name, value)
+		if seen[name] {
+			err = errRepeated
+		}
+		if err != nil {
+			return user{}, fmt.Errorf("part %.80q of the user name: %w", part, err)
+		}
+		seen[name] = true
+	}
+	return u, nil
+}
+
+var errRepeated = errors.New("the name occurs twice")
+
+func (u *user) set(name, value string) (err error) {
+	if value == "" || len(value) > maxValue {
+		return fmt.Errorf("want NAME=VALUE with a value of 1 to %d bytes", maxValue)
+	}
+	switch name {
+	case "session":
+		u.session = value
+	case "target":
+		u.target = strings.ToLower(value)
+	case "wait":
+		if u.wait, err = time.ParseDuration(value); err != nil || u.wait < 0 || u.wait > maxWait {
+			return errors.New("want a duration from 0s to 5m")
+		}
+	default:
+		return u.require(strings.TrimPrefix(name, "attr."), value)
+	}
+	return nil
+}
+
+func (u *user) require(attribute, value string) error {
+	switch {
+	case attribute == "" || len(attribute) > maxName:
+		return fmt.Errorf("want NAME=VALUE with a name of 1 to %d bytes", maxName)
+	case u.selector[attribute] != "":
+		return errRepeated
+	case u.selector == nil:
+		u.selector = map[string]string{}
+	}
+	u.selector[attribute] = value
+	return nil
+}

@@ -1,0 +1,96 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+
+	"github.com/proxyfleet/fleet/gateway/internal/socks5"
+)
+
+// protocol encodes the answers to a client.
+type protocol interface {
+	// opened announces a tunnel through the proxy of a lease, or to the gateway itself if h is nil.
+	opened(h *hold) []byte
+	// refused is the last message on a connection.
+	refused(r *refusal) []byte
+}
+
+// readConnect serves a client that begins with a CONNECT request.
+func (g *Gateway) readConnect(c *client) {
+	switch r, err := readHead(&c.peer, http.ReadRequest); {
+	case err == nil:
+		g.serveConnect(c, r)
+	case errors.Is(err, errLongHead):
+		g.refuse(c, httpProtocol{}, &refusal{status: http.StatusRequestHeaderFieldsTooLarge, kind: "http_request_error", text: err.Error()})
+	default: // err may quote the line with the token
+		g.refuse(c, httpProtocol{}, badRequest("the CONNECT request is malformed or incomplete"))
+	}
+}
+
+func (g *Gateway) serveConnect(c *client, r *http.Request) {
+	u, err := g.loginHTTP(c, r)
+	if err != nil {
+		g.refuse(c, httpProtocol{}, err)
+		return
+	}
+	g.serveTunnel(c, httpProtocol{}, u, r.URL.Host)
+}
+
+type httpProtocol struct{}
+
+func (httpProtocol) opened(h *hold) []byte {
+	const head = "HTTP/1.1 200 Connection established\r\nProxy-Status: proxyfleet"
+	if h == nil {
+		return []byte(head + "\r\n\r\n")
+	}
+	return []byte(head + nextHop(h.proxy) + "\r\nProxyfleet-Lease: " + printable(h.lease.ID) + "\r\n\r\n")
+}
+
+// refused repeats the reason in the status line, which is all that Python and Java show of a refused CONNECT.
+func (httpProtocol) refused(r *refusal) []byte {
+	reason := r.Error()
+	b := fmt.Appendf(nil, "HTTP/1.1 %d %s: %s\r\nProxy-Status: proxyfleet; error=%s%s; details=%[3]q\r\n",
+		r.status, http.StatusText(r.status), reason, r.kind, r.parameters)
+	switch r.status {
+	case http.StatusProxyAuthRequired:
+		b = append(b, "Proxy-Authenticate: Basic realm=\"proxyfleet\"\r\n"...)
+	case http.StatusServiceUnavailable:
+		b = fmt.Appendf(b, "Retry-After: %.0f\r\n", max(1, math.Ceil(r.retryAfter.Seconds())))
+	}
+	return fmt.Appendf(b, "Connection: close\r\nContent-Type: text/plain\r\nX-Content-Type-Options: nosniff\r\nContent-Length: %d\r\n\r\n%s\n",
+		len(reason)+1, reason)
+}
+
+func (g *Gateway) serveSOCKS(c *client) {
+	var u user
+	var loginErr error
+	hostPort, err := socks5.Accept(c, func(name, password string) bool {
+		u, loginErr = g.login(c, name, password)
+		return loginErr == nil
+	})
+	if err != nil {
+		g.cfg.Logger.Debug("the gateway refused a SOCKS5 client", "client", c.RemoteAddr().String(), "reason", cmp.Or(loginErr, err))
+		c.closeGently()
+		return
+	}
+	g.serveTunnel(c, socksProtocol{}, u, hostPort)
+}
+
+type socksProtocol struct{}
+
+func (socksProtocol) opened(*hold) []byte { return socks5.Succeeded.Message() }
+
+func (socksProtocol) refused(r *refusal) []byte {
+	switch r.status {
+	case http.StatusBadRequest, http.StatusForbidden:
+		return socks5.NotAllowed.Message()
+	case http.StatusBadGateway:
+		return socks5.HostUnreachable.Message()
+	case http.StatusGatewayTimeout:
+		return socks5.TimedOut.Message()
+	}
+	return socks5.GeneralFailure.Message()
+}

@@ -1,0 +1,79 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// maxReason bounds the text of a refusal, which may quote a proxy.
+const maxReason = 400
+
+// refusal is an answer of the gateway itself, in place of a tunnel or a response.
+type refusal struct {
+	status     int
+	kind       string // the error type of RFC 9209
+	text       string
+	parameters string // further ones for Proxy-Status, each after "; "
+	retryAfter time.Duration
+}
+
+func (r *refusal) Error() string { return fmt.Sprintf("%.*s", maxReason, printable(r.text)) }
+
+func badRequest(format string, args ...any) *refusal {
+	return &refusal{status: http.StatusBadRequest, kind: "http_request_error", text: fmt.Sprintf(format, args...)}
+}
+
+func prohibited(format string, args ...any) *refusal {
+	return &refusal{status: http.StatusForbidden, kind: "destination_ip_prohibited", text: fmt.Sprintf(format, args...)}
+}
+
+// proxyFailure is the refusal after the last attempt has failed.
+func proxyFailure(proxy string, attempts int, err error) *refusal {
+	r := &refusal{status: http.StatusBadGateway, kind: "destination_unavailable", parameters: nextHop(proxy),
+		text: fmt.Sprintf("attempt %d, through %s, was the last and failed: %v", attempts, proxy, err)}
+	var timeout interface{ Timeout() bool }
+	if errors.As(err, &timeout) && timeout.Timeout() {
+		r.status, r.kind = http.StatusGatewayTimeout, "connection_timeout"
+	}
+	return r
+}
+
+// refusalOf returns the refusal in err. Any other error means that there is no lease.
+func refusalOf(err error) *refusal {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r
+	}
+	r := &refusal{status: http.StatusServiceUnavailable, kind: "destination_unavailable", text: strings.TrimPrefix(err.Error(), "lease: ")}
+	if n, ok := errors.AsType[*lease.NoMatch](err); ok {
+		r.text, r.retryAfter = strings.TrimPrefix(n.Error(), "lease: "), n.RetryAfter
+		r.parameters = fmt.Sprintf("; considered=%d; unhealthy=%d; at-capacity=%d; in-cooldown=%d", n.Considered, n.Unhealthy, n.AtCapacity, n.InCooldown)
+	}
+	return r
+}
+
+// refuse answers a client with an error and closes it, because what it has sent after a refused request is no request.
+func (g *Gateway) refuse(c *client, p protocol, err error) {
+	r := refusalOf(err)
+	g.cfg.Logger.Debug("the gateway refused a request", "client", c.RemoteAddr().String(), "status", r.status, "reason", r.Error())
+	_, _ = c.Write(p.refused(r))
+	c.closeGently()
+}
+
+// nextHop returns the parameter of Proxy-Status that names a proxy.
+func nextHop(proxy string) string { return "; next-hop=" + strconv.Quote(printable(proxy)) }
+
+// printable replaces what neither a status line nor a structured field may hold.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, text)
+}

@@ -1,0 +1,126 @@
+package gateway_test
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	describe = "GET http://proxyfleet.invalid/"
+	report   = "POST http://proxyfleet.invalid/"
+)
+
+func TestSessionHasOneLease(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		f.store.down.Store(true) // so that all ask at once
+		time.AfterFunc(time.Second, func() { f.store.down.Store(false) })
+		var all sync.WaitGroup
+		for _, request := range []string{connect, get, connect, get} {
+			all.Go(func() { f.equal(request, f.ask("session=s", request), "200 a") })
+		}
+		all.Wait()
+		tunnel := f.ask("session=s", "CONNECT other.test:80")
+		for range 30 {
+			time.Sleep(4 * time.Minute)
+			f.equal("page", tunnel.send(head("", "GET /")).body, "a")
+		}
+		f.equal("grants", &f.store.grants, "a shop.test")
+		tunnel.send(head("", "GET /", "Connection: close")).Close()
+		time.Sleep(59 * time.Second)
+		f.equal("leases after 59s", f.openLeases(), 1)
+		time.Sleep(time.Second)
+		f.equal("leases after 60s", f.openLeases(), 0)
+	})
+}
+
+func TestSessionKeepsItsSelector(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.working("a", "b")
+		f.equal("first", f.ask("session=s,name=a", request), "200 a")
+		f.equal("second", f.ask("session=s,name=b", request), "200 b")
+	})
+}
+
+func TestBanMovesSession(t *testing.T) {
+	for request, want := range map[string]string{
+		report + "banned":                    "a banned shop.test",
+		report + "rate_limited?target=Books": "a rate_limited books",
+		"GET http://banning.test/":           "a banned banning.test",
+	} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", f.relayTo(status(403)))
+			tunnel, other := f.ask("session=s", connect), f.ask("session=t", connect)
+			f.working("b")
+			f.equal("report of ok", f.ask("session=s", report+"ok"), 200)
+			f.equal(request, f.ask("session=s", request).resp.StatusCode, 200)
+			f.equal("reports", &f.store.reports, want)
+			f.equal("time until the tunnel closes", took(func() { tunnel.rest() }), "0s")
+			f.equal("tunnel of another session", other.send(head("", "GET /")), 403)
+			f.equal("next tunnel", f.ask("session=s", "CONNECT images.test:80"), "200 b")
+			f.equal("open leases", f.openLeases(), 2)
+		})
+	}
+}
+
+func TestDeadDestinationMovesNoSession(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.working("a", "b")
+		first := f.ask("session=s", request)
+		f.equal("status", f.ask("session=s", strings.Replace(request, "shop", "dead", 1)).resp.StatusCode, 502)
+		f.equal("lease", f.ask("session=s", request).leaseID(), first.leaseID())
+		f.equal("reports", &f.store.reports, "")
+	})
+}
+
+func TestSessionLeavesBrokenProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(407), status(502), silent} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", broken)
+			f.working("b")
+			c := f.ask("session=s", connect)
+			f.equal("answer", c, "200 b")
+			f.equal("lease", f.ask("session=s", get).leaseID(), c.leaseID())
+			f.equal("reports", &f.store.reports, "a failed shop.test")
+		})
+	}
+}
+
+func TestSessionReplacesLostLease(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		tunnel := f.ask("session=s", connect)
+		f.store.Remove("default/a")
+		time.Sleep(2 * time.Minute)
+		f.equal("new tunnel", f.ask("session=s", connect), "200 b")
+		f.equal("old tunnel", tunnel.send(head("", "GET /")).body, "a")
+	})
+}
+
+func TestControlHost(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		f.ask("session=s", "CONNECT dead.test:80")
+		state := f.ask("session=s", describe).body
+		f.contains(state, `"proxy":"default/a"`)
+		f.contains(state, `"lastFailure":"dead.test: `)
+		tunnel := f.ask("session=s", "CONNECT proxyfleet.invalid:80")
+		f.equal("in a tunnel", tunnel.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n").body, state)
+
+		for _, header := range []string{"Origin: http://shop.test", "Origin: null", "Sec-Fetch-Site: cross-site"} {
+			f.equal(header, f.ask("session=s", report+"banned", header), 403)
+			f.equal(header, f.ask("session=s", describe, header), 403)
+		}
+		f.equal("a page in a tunnel", tunnel.send(head("", "POST /banned", "Origin: null")), 403)
+		f.equal("report by GET", f.ask("session=s", describe+"banned"), 404)
+		f.equal("unknown outcome", f.ask("session=s", report+"other"), 404)
+		f.equal("unknown session", f.ask("session=t", report+"banned"), 409)
+		f.equal("no session", f.ask("", describe), 400)
+		f.equal("TLS", f.ask("session=s", "CONNECT proxyfleet.invalid:443"), 400)
+		f.equal("reports", &f.store.reports, "")
+		f.equal("requests to proxies", &f.seen, "a CONNECT dead.test:80")
+	})
+}
