@@ -16,7 +16,7 @@ type access struct {
 
 // readAccess reads the tokens. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
 func readAccess(o runOptions, log *slog.Logger) (access, error) {
-	tokens, err := cli.ReadTokens(o.tokenFile)
+	tokens, err := followTokens(o.tokenFile, log)
 	if err != nil {
 		return access{}, err
 	}
@@ -24,11 +24,8 @@ func readAccess(o runOptions, log *slog.Logger) (access, error) {
 	switch {
 	case err != nil:
 		return access{}, cli.Usagef("--listen %s: %v", o.listen, err)
-	case len(tokens) > 0:
-		file := &tokenFile{path: o.tokenFile, log: log, tokens: tokens}
-		return access{tokens: file.current}, nil
-	case address.IP.IsLoopback():
-		return access{}, nil
+	case tokens != nil || address.IP.IsLoopback():
+		return access{tokens: tokens}, nil
 	case o.insecureNoToken:
 		return access{anyHost: true}, nil
 	}

@@ -32,6 +32,8 @@ type runOptions struct {
 	certFile, keyFile string
 	shutdownTimeout   time.Duration
 
+	gateway gatewayFlags
+
 	logFormat     logging.Format
 	logLevel      slog.Level
 	metricsListen string
@@ -48,6 +50,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 		o.addClusterFlags(flags)
 	}
 	o.addProcessFlags(flags)
+	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)
@@ -67,16 +70,21 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the tokens that clients may send, one per line; changes apply at once (default: the value of PROXYFLEET_TOKEN)")
 	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
-	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate of the API, read again when it changes (default: no TLS)")
+	o.addServingFlags(flags)
+	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
+	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
+	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
+}
+
+// addServingFlags adds the flags that the command gateway has, too.
+func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate to serve with, read again when it changes (default: no TLS)")
 	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
-	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; requests have half of it")
+	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; the gateway has a quarter of it, API requests half")
 
 	o.logFormat = logging.Auto
 	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "`FORMAT` of the log: text or json; auto is text at a terminal, else json")
 	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "least `LEVEL` that is logged: debug, info, warn or error")
-	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
-	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
-	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
 }
 
 func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
@@ -144,12 +152,11 @@ func (o *runOptions) validate() error {
 	if err := o.validateSource(); err != nil {
 		return err
 	}
+	if err := o.validateServing(); err != nil {
+		return err
+	}
 	checks, intervals := o.service.Checks, o.service.Intervals
 	switch {
-	case (o.certFile == "") != (o.keyFile == ""):
-		return cli.Usagef("--tls-cert-file and --tls-key-file go together")
-	case o.logLevel < slog.LevelDebug:
-		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
 	case o.service.Health.Workers < 1:
 		return cli.Usagef("--health-workers must be at least 1")
 	case checks.Interval > 0 && checks.Interval < minCheckInterval:
@@ -160,6 +167,17 @@ func (o *runOptions) validate() error {
 		return cli.Usagef("--first-retry %s is above --last-retry %s", cli.FormatDuration(intervals.FirstRetry), cli.FormatDuration(intervals.LastRetry))
 	}
 	return o.validateLeases()
+}
+
+// validateServing checks the flags that the command gateway has, too.
+func (o *runOptions) validateServing() error {
+	switch {
+	case (o.certFile == "") != (o.keyFile == ""):
+		return cli.Usagef("--tls-cert-file and --tls-key-file go together")
+	case o.logLevel < slog.LevelDebug:
+		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
+	}
+	return o.gateway.validate()
 }
 
 // validateSource checks the flags that name the documents and files, or the cluster.

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/manifest"
@@ -38,6 +39,7 @@ type process struct {
 
 	apiServer     *serving.Server
 	metricsServer *serving.Server // nil without --metrics-listen
+	gateway       *gatewayServer  // nil if it is off
 	ending        chan struct{}   // closed when the shutdown begins
 }
 
@@ -81,10 +83,21 @@ func (p *process) listen() (err error) {
 	o := p.options
 	p.apiServer, err = serving.Listen(serving.Config{Address: o.listen, CertFile: o.certFile, KeyFile: o.keyFile,
 		Drain: o.shutdownTimeout / 2, Logger: p.log})
-	if err != nil || o.metricsListen == "" {
+	if err != nil {
+		return err
+	}
+	if err := p.listenGateway(); err != nil || o.metricsListen == "" {
 		return err
 	}
 	p.metricsServer, err = serving.Listen(serving.Config{Address: o.metricsListen, MaxConnections: maxScrapers, Brief: true, Logger: p.log})
+	return err
+}
+
+// listenGateway binds the gateway. It leases from the API of this process, which knows where leases are granted at the moment.
+func (p *process) listenGateway() (err error) {
+	if p.gateway, err = listenGateway(p.options, p.access.tokens, p.log); p.gateway != nil {
+		p.gateway.config.Store, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
+	}
 	return err
 }
 
@@ -136,6 +149,9 @@ func (p *process) announce(args ...any) {
 	if p.metricsServer != nil {
 		p.log.Info("serving metrics", "url", p.metricsServer.URL()+"/metrics")
 	}
+	if p.gateway != nil {
+		p.gateway.announce()
+	}
 	p.log.Info("serving", append([]any{"url", p.apiServer.URL()}, args...)...)
 }
 
@@ -144,7 +160,6 @@ func (p *process) announce(args ...any) {
 func (p *process) serve(ctx context.Context, api http.Handler, parts ...func(context.Context) error) error {
 	ctx, shutdown := context.WithCancel(ctx)
 	defer shutdown()
-	context.AfterFunc(ctx, func() { close(p.ending) })
 	if p.metricsServer != nil {
 		parts = append(parts, func(ctx context.Context) error { return p.metricsServer.Run(ctx, p.metricsHandler(api)) })
 	}
@@ -157,10 +172,31 @@ func (p *process) serve(ctx context.Context, api http.Handler, parts ...func(con
 			shutdown()
 		})
 	}
-	err := p.apiServer.Run(ctx, api)
+	err := p.serveClients(ctx, api)
 	stopParts()
 	running.Wait()
 	return errors.Join(err, errors.Join(failures...))
+}
+
+// serveClients serves the gateway and the API until ctx ends or one of them fails. It drains the gateway first, because that
+// releases its leases while the API and the service still take them back.
+func (p *process) serveClients(ctx context.Context, api http.Handler) error {
+	ctx, stopGateway := context.WithCancel(ctx)
+	apiCtx, stopAPI := context.WithCancel(context.WithoutCancel(ctx))
+	apiEnded := make(chan error, 1)
+	go func() {
+		apiEnded <- p.apiServer.Run(apiCtx, api)
+		stopGateway()
+	}()
+	var err error
+	if p.gateway != nil {
+		err = p.gateway.run(ctx)
+	} else {
+		<-ctx.Done()
+	}
+	close(p.ending)
+	stopAPI()
+	return errors.Join(err, <-apiEnded)
 }
 
 // metricsHandler answers at the metrics address. It asks for no token, because its answers hold no secrets.
@@ -186,6 +222,9 @@ func (p *process) discard() (err error) {
 	defer p.flushSpans()
 	if p.apiServer != nil {
 		err = p.apiServer.Close()
+	}
+	if p.gateway != nil {
+		err = errors.Join(err, p.gateway.close())
 	}
 	if p.metricsServer != nil {
 		err = errors.Join(err, p.metricsServer.Close())

@@ -17,6 +17,7 @@ const runHelp = `run keeps the fleet that YAML documents or lists declare, and s
 
 A list (--proxies) has an existing proxy on each line: host:port, host:port:user:pass, user:pass@host:port or
 scheme://user:pass@host:port. It may also be CSV with a header such as host,port,username,password.
+With a list, or with --gateway-listen, run also serves one proxy address for the whole fleet: see "proxyfleet gateway --help".
 
 The documents have the format of kubectl apply: the kinds Proxy and Secret, and one FleetConfiguration. They are
 applied at the start and whenever a file changes; an invalid edit changes nothing. Records are kept in a state file,
@@ -25,8 +26,9 @@ and leases in a lease file beside it, so the fleet continues after a crash.
 The first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the process at once.
 Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts as SIGTERM.`
 
-const runExamples = `  # Probe and lease the proxies of a list.
+const runExamples = `  # Make one proxy address of a list, and use it from another terminal.
   proxyfleet run --proxies proxies.txt
+  curl -x http://localhost:8888 https://example.com/
 
   # A fleet for this machine only; its state is in fleet.db.
   proxyfleet run -f fleet.yaml
@@ -62,6 +64,9 @@ func newRun(p Program) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.refuseOtherMode(cmd.Flags()); err != nil {
 				return err
+			}
+			if len(o.lists) > 0 && o.gateway.listen == "" {
+				o.gateway.listen = defaultGatewayAddress
 			}
 			if err := o.validate(); err != nil {
 				return err

@@ -29,6 +29,9 @@ func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*stand
 	if err := s.open(ctx, set); err != nil {
 		return nil, errors.Join(err, s.discard())
 	}
+	if s.gateway != nil { // this service lasts as long as the process, so the gateway can bypass the API
+		s.gateway.config.Store = serviceLeases{s.service.Fleet().Leases(), s.service.Ready}
+	}
 	fleet := s.service.State().Fleet()
 	if s.configuration.FleetID == "" && len(o.files) > 0 {
 		log.Info("the documents declare no fleetID: the state file keeps a generated one", "fleet", fleet)

@@ -24,6 +24,15 @@ type tokenFile struct {
 	failing bool
 }
 
+// followTokens returns a function for the current tokens of a file or of the environment, or nil if there are none.
+func followTokens(path string, log *slog.Logger) (func() []secret.Text, error) {
+	tokens, err := cli.ReadTokens(path)
+	if len(tokens) == 0 {
+		return nil, err
+	}
+	return (&tokenFile{path: path, log: log, tokens: tokens}).current, nil
+}
+
 // current returns the last valid tokens. A file that is missing, empty or invalid neither opens the API nor locks clients out.
 func (f *tokenFile) current() []secret.Text {
 	f.mu.Lock()

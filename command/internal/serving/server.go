@@ -3,7 +3,6 @@ package serving
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -67,19 +66,15 @@ func Listen(cfg Config) (*Server, error) {
 			return nil, err
 		}
 	}
-	socket, err := net.Listen("tcp", cfg.Address)
+	socket, err := Socket(Config{Address: cfg.Address}) // TLS lies above the limiter
 	if err != nil {
-		return nil, fmt.Errorf("cannot serve at %s: %w", cfg.Address, reason(err))
+		return nil, err
 	}
 	s.limiter = newLimiter(socket, cfg.connections(maxOpenFiles()), cfg.Logger)
 	s.socket = s.limiter
 	if s.cert != nil {
 		s.scheme = "https"
-		s.socket = tls.NewListener(s.socket, &tls.Config{
-			MinVersion:     tls.VersionTLS12,
-			NextProtos:     []string{"h2", "http/1.1"},
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cert.current(), nil },
-		})
+		s.socket = s.cert.secure(s.socket, "h2", "http/1.1")
 	}
 	return s, nil
 }

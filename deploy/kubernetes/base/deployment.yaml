@@ -40,6 +40,8 @@ spec:
         - --listen=:8090
         - --token-file=/etc/proxyfleet/token/token
         - --metrics-listen=:8091
+        - --gateway-listen=:8888
+        - --gateway-max-connections=2048
         - --advertise-address=$(POD_IP)
         - --leader-elect
         - --leader-election-id=proxyfleet
@@ -59,6 +61,8 @@ spec:
           containerPort: 8090
         - name: metrics
           containerPort: 8091
+        - name: gateway
+          containerPort: 8888
         # Waits until the Service has dropped the pod: the process accepts no request after SIGTERM.
         lifecycle:
           preStop:

@@ -20,6 +20,8 @@ spec:
       port: api
     - protocol: TCP
       port: metrics
+    - protocol: TCP
+      port: gateway
   egress:
   - ports:
     - protocol: UDP

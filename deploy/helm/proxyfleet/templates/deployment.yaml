@@ -67,6 +67,8 @@ spec:
         - --listen=:8090
         - --token-file=/etc/proxyfleet/token/token
         - --metrics-listen=:8091
+        - --gateway-listen=:8888
+        - --gateway-max-connections=2048
         - --advertise-address=$(POD_IP)
         - --leader-elect
         - --leader-election-id={{ .Release.Name }}
@@ -99,6 +101,8 @@ spec:
           containerPort: 8090
         - name: metrics
           containerPort: 8091
+        - name: gateway
+          containerPort: 8888
         lifecycle:
           preStop:
             sleep:

@@ -15,3 +15,6 @@ spec:
   - name: metrics
     port: 8091
     targetPort: metrics
+  - name: gateway
+    port: 8888
+    targetPort: gateway

@@ -1,0 +1,75 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/command/internal/remote"
+)
+
+const gatewayHelp = `gateway serves one proxy address in front of a running server, for programs that take a proxy URL and nothing else.
+It speaks HTTP and SOCKS5, and leases a proxy for each tunnel or request. Start as many as the traffic needs;
+"run --gateway-listen" serves one within the server.
+
+The password is the token of the fleet. The user name is a list of these, separated by commas:
+
+  session=NAME   stay with one proxy
+  target=NAME    file bans under this name (default: the registrable domain)
+  wait=30s       wait this long for a free proxy: 0s to 5m (default: 1m)
+  NAME=VALUE     use only proxies with this attribute`
+
+const gatewayExamples = `  proxyfleet gateway --server https://fleet.example.com:8090 --token-file token
+
+  # Fetch a page in a session, and report that the site has banned its proxy.
+  curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" https://example.com/
+  curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" -X POST http://proxyfleet.invalid/banned`
+
+func newGateway() *cobra.Command {
+	var o runOptions
+	var server remote.Server
+	cmd := &cobra.Command{
+		Use:     "gateway",
+		Short:   "Serve one proxy address in front of a running server",
+		Long:    gatewayHelp,
+		Example: gatewayExamples,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.gateway.listen = cmp.Or(o.gateway.listen, defaultGatewayAddress)
+			if !o.gateway.enabled() {
+				return cli.Usagef("--listen off needs a --port")
+			}
+			if err := o.validateServing(); err != nil {
+				return err
+			}
+			return runGateway(cmd.Context(), o, &server, logging.New(cmd.ErrOrStderr(), o.logFormat, o.logLevel))
+		},
+	}
+	cmd.Flags().SortFlags = false
+	server.AddFlags(cmd)
+	o.gateway.addFlags(cmd.Flags(), "", defaultGatewayAddress)
+	o.addServingFlags(cmd.Flags())
+	return cmd
+}
+
+func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *slog.Logger) error {
+	tokens, err := followTokens(server.TokenFile(), log)
+	if err != nil {
+		return err
+	}
+	leases, err := server.Connect(ctx, tokens, log)
+	if err != nil {
+		return err
+	}
+	s, err := listenGateway(o, tokens, log)
+	if err != nil {
+		return err
+	}
+	s.config.Store = leases
+	s.announce()
+	return runWithShutdownTimeout(ctx, o.shutdownTimeout, s.run)
+}

@@ -1,0 +1,81 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/destination"
+)
+
+const (
+	defaultGatewayAddress = "127.0.0.1:8888"
+	gatewayOff            = "off"
+)
+
+// gatewayFlags are the flags that run and gateway share.
+type gatewayFlags struct {
+	prefix         string // of their names
+	listen         string
+	ports          []string
+	allowed        []string
+	maxConnections int
+	timeout        time.Duration
+}
+
+func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault string) {
+	f.prefix = prefix
+	flags.StringVar(&f.listen, prefix+"listen", "", "`ADDRESS` of the gateway, an HTTP and SOCKS5 proxy over the whole fleet, or off (default: "+listenDefault+")")
+	flags.StringArrayVar(&f.ports, prefix+"port", nil,
+		"`[HOST:]PORT=USER` of the gateway for clients that cannot log in, such as 8801=region=eu; on loopback without HOST; may be repeated")
+	flags.StringArrayVar(&f.allowed, prefix+"allow-destination", nil,
+		"internal `NETWORK` that clients of the gateway may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
+	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
+		"`N` clients may be connected to the gateway (default: 16384, or a sixteenth of the open-file limit if that is less)")
+	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
+}
+
+func (f *gatewayFlags) name(flag string) string { return "--" + f.prefix + flag }
+
+func (f *gatewayFlags) listens() bool { return f.listen != "" && f.listen != gatewayOff }
+
+func (f *gatewayFlags) enabled() bool { return f.listens() || len(f.ports) > 0 }
+
+func (f *gatewayFlags) validate() error {
+	_, err := destination.ParseList(f.name("allow-destination"), f.allowed)
+	for _, text := range f.ports {
+		if _, _, problem := parseGatewayPort(text); problem != nil {
+			err = errors.Join(err, fmt.Errorf("%s %s: %w", f.name("port"), text, problem))
+		}
+	}
+	switch {
+	case err != nil:
+		return cli.Usagef("%v", err)
+	case f.maxConnections < 0:
+		return cli.Usagef("%s must not be negative", f.name("max-connections"))
+	case !f.enabled() && (len(f.allowed) > 0 || f.maxConnections > 0 || f.timeout != gateway.DefaultTimeout):
+		return cli.Usagef("the flags of the gateway need %s ADDRESS or %s", f.name("listen"), f.name("port"))
+	}
+	return nil
+}
+
+// parseGatewayPort reads [HOST:]PORT=USER.
+func parseGatewayPort(text string) (address, user string, err error) {
+	address, user, _ = strings.Cut(text, "=")
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		port = address
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil || user == "" {
+		return "", "", errors.New("want PORT=USER, such as 8801=region=eu,session=java")
+	}
+	return net.JoinHostPort(cmp.Or(host, "127.0.0.1"), port), user, gateway.ValidateUser(user)
+}

@@ -1,0 +1,115 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/serving"
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// filesPerGatewayClient is the share of the open-file limit for each client. A busy tunnel takes six files, so the gateway has
+// three eighths at most, beside the API's half.
+const filesPerGatewayClient = 16
+
+// gatewayServer is a gateway whose addresses are bound.
+type gatewayServer struct {
+	config gateway.Config // the caller adds the store
+	tls    bool
+}
+
+// listenGateway binds the addresses of the gateway. It returns nil if the flags name none.
+func listenGateway(o runOptions, tokens func() []secret.Text, log *slog.Logger) (*gatewayServer, error) {
+	f := o.gateway
+	if !f.enabled() {
+		return nil, nil
+	}
+	s := &gatewayServer{tls: o.certFile != "", config: gateway.Config{
+		Tokens: tokens, AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
+		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
+	}}
+	if f.listens() {
+		if err := s.listenForLogins(o); err != nil {
+			return nil, err
+		}
+	}
+	for _, text := range f.ports {
+		address, user, _ := parseGatewayPort(text)
+		socket, err := serving.Socket(serving.Config{Address: address})
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("%s: %w", f.name("port"), err), s.close())
+		}
+		s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket, User: user, AnyHost: true})
+	}
+	return s, nil
+}
+
+func (s *gatewayServer) listenForLogins(o runOptions) error {
+	flag, address := o.gateway.name("listen"), o.gateway.listen
+	switch resolved, err := net.ResolveTCPAddr("tcp", address); {
+	case err != nil:
+		return cli.Usagef("%s %s: %v", flag, address, err)
+	case s.config.Tokens == nil && !resolved.IP.IsLoopback():
+		return cli.Usagef("%s %s would be an open proxy for other machines: give a token by --token-file or %s", flag, address, cli.TokenVariable)
+	}
+	socket, err := serving.Socket(serving.Config{Address: address, CertFile: o.certFile, KeyFile: o.keyFile, Logger: s.config.Logger})
+	if err != nil {
+		return fmt.Errorf("gateway: %w (%s takes another address, or off)", err, flag)
+	}
+	s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket})
+	return nil
+}
+
+// announce logs the addresses.
+func (s *gatewayServer) announce() {
+	for _, p := range s.config.Ports {
+		scheme, address, log := "http://", p.Listener.Addr(), s.config.Logger
+		if p.User != "" {
+			log = log.With("user", p.User)
+		} else if s.tls {
+			scheme = "https://"
+		}
+		log.Info("serving the gateway", "url", scheme+address.String())
+		if a, ok := address.(*net.TCPAddr); ok && p.User != "" && !a.IP.IsLoopback() {
+			log.Warn("this port of the gateway needs no token: any client that reaches it may use the proxies", "address", a.String())
+		}
+	}
+}
+
+// run serves until ctx ends, and then drains the clients.
+func (s *gatewayServer) run(ctx context.Context) error {
+	g, err := gateway.New(s.config)
+	if err != nil {
+		return errors.Join(err, s.close())
+	}
+	return g.Run(ctx)
+}
+
+// close closes the listeners of a server that will not run.
+func (s *gatewayServer) close() (err error) {
+	for _, p := range s.config.Ports {
+		err = errors.Join(err, p.Listener.Close())
+	}
+	return err
+}
+
+// serviceLeases is the lease store of a service in this process.
+type serviceLeases struct {
+	lease.Store
+	ready func(context.Context) error
+}
+
+// Acquire distinguishes a selector that matches no proxy from a service that has not read its records yet.
+func (s serviceLeases) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	if err := s.ready(ctx); err != nil {
+		return lease.Grant{}, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	}
+	return s.Store.Acquire(ctx, r)
+}

@@ -1,0 +1,75 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+const (
+	// idleConnections is how many connections to the server a long-running command keeps for its next calls.
+	idleConnections = 64
+	// firstCallTimeout bounds the call by which it checks its flags.
+	firstCallTimeout = 3 * time.Second
+)
+
+// Server holds the flags by which a long-running command selects its server.
+type Server struct{ flags connection }
+
+// AddFlags adds the flags that all client commands have.
+func (s *Server) AddFlags(cmd *cobra.Command) { s.flags.addFlags(cmd) }
+
+// TokenFile returns the value of --token-file.
+func (s *Server) TokenFile() string { return s.flags.tokenFile }
+
+// Connect returns the server's lease store; see [Leases]. A refused token is an error. A server that does not answer is only
+// logged, because it may start later.
+func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *slog.Logger) (lease.Store, error) {
+	transport, err := s.flags.transport()
+	if err != nil {
+		return nil, err
+	}
+	transport.MaxIdleConnsPerHost = idleConnections
+	leases, err := Leases(s.flags.server, transport, tokens)
+	if err != nil {
+		return nil, cli.Usagef("--server (or %s) %s", serverVariable, serverProblem(s.flags.server))
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstCallTimeout)
+	defer cancel()
+	_, err = leases.Renew(ctx, "none", 0) // needs the token and changes nothing
+	if refused, ok := errors.AsType[*client.APIError](err); ok && refused.Status == http.StatusUnauthorized {
+		return nil, s.flags.withRemedy(err)
+	}
+	if !errors.Is(err, lease.ErrUnknown) {
+		log.Warn("the server grants no leases yet", "err", s.flags.withRemedy(err))
+	}
+	return leases, nil
+}
+
+// Leases returns the lease store of the server at a URL. Each call sends the first of the current tokens, unless tokens is nil.
+func Leases(url string, transport http.RoundTripper, tokens func() []secret.Text) (lease.Store, error) {
+	if tokens != nil {
+		transport = tokenTransport{transport, tokens}
+	}
+	return client.New(client.Config{BaseURL: url, UserAgent: "proxyfleet-gateway", HTTPClient: &http.Client{Transport: transport}})
+}
+
+type tokenTransport struct {
+	next   http.RoundTripper
+	tokens func() []secret.Text
+}
+
+func (t tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+t.tokens()[0].Reveal())
+	return t.next.RoundTrip(r)
+}

@@ -1,0 +1,37 @@
+package serving
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net"
+)
+
+// Socket binds the address of cfg, with its certificate, for a server that has its own limits and speaks no HTTP/2.
+func Socket(cfg Config) (_ net.Listener, err error) {
+	var cert *certificate
+	if cfg.CertFile != "" {
+		if cert, err = openCertificate(cfg.CertFile, cfg.KeyFile, cfg.Logger); err != nil {
+			return nil, err
+		}
+	}
+	socket, err := net.Listen("tcp", cfg.Address)
+	if err != nil {
+		return nil, fmt.Errorf("cannot serve at %s: %w", cfg.Address, reason(err))
+	}
+	if cert != nil {
+		socket = cert.secure(socket, "http/1.1")
+	}
+	return socket, nil
+}
+
+// secure returns a listener that speaks TLS with the current certificate.
+func (c *certificate) secure(l net.Listener, protocols ...string) net.Listener {
+	return tls.NewListener(l, &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		NextProtos:     protocols,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current(), nil },
+	})
+}
+
+// ShareOfFiles returns the nth part of the open-file limit, at least 1.
+func ShareOfFiles(n int) int { return max(1, maxOpenFiles()/n) }
