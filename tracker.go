@@ -17,6 +17,9 @@ const maxQueued = 1024
 type tracker struct {
 	reconciler *reconcile.Reconciler
 
+	// passing is taken by a pass before mu, so that an event waits for one pass and not for hundreds.
+	passing sync.Mutex
+
 	mu        sync.Mutex // makes reading and feeding one step, so an older snapshot never overwrites a newer one
 	feed      *feed
 	filter    *changeFilter
@@ -61,7 +64,7 @@ func (t *tracker) instanceChanged(ctx context.Context, providerName string, in p
 	defer t.mu.Unlock()
 	k, ok := t.feed.watched.report(providerName, in)
 	if ok {
-		t.queued[k] = t.read(ctx, k)
+		t.keep(t.read(ctx, k))
 	}
 	return k, ok
 }
@@ -76,6 +79,8 @@ func (t *tracker) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
 	s := t.take(ctx, k)
 	out := t.reconciler.Pass(ctx, s)
 
+	t.passing.Lock()
+	defer t.passing.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.queued, k) // a snapshot from during the pass may predate its writes
@@ -93,6 +98,8 @@ func affectsFeed(before, after proxy.Status) bool {
 
 // take returns the snapshot of the event that caused a pass. For a pass that a timer caused, it reads one.
 func (t *tracker) take(ctx context.Context, k proxy.Key) reconcile.Snapshot {
+	t.passing.Lock()
+	defer t.passing.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s, ok := t.queued[k]; ok {

@@ -195,6 +195,7 @@ func readRecords(tx *bbolt.Tx) (all []proxy.Record, err error) {
 	if proxies == nil {
 		return nil, errors.New("is damaged: it has no records")
 	}
+	all = make([]proxy.Record, 0, proxies.Stats().KeyN)
 	err = proxies.ForEach(func(k, v []byte) error {
 		r, err := decode(k, v)
 		if err != nil {
