@@ -19,7 +19,7 @@ const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 // Run keeps what the drain of a node needs: a controller for each pod, without which kubectl refuses to evict it, and a budget
 // that paces the evictions. It begins when Watch has listed the pods, and works at most once a second.
 func (p *pods) Run(ctx context.Context) error {
-	warning := warning{log: p.log, text: "pods get no controller and no disruption budget: kubectl drain may refuse their nodes"}
+	warning := warning{log: p.log, effect: "pods get no controller and no disruption budget: kubectl drain may refuse their nodes"}
 	var resync <-chan time.Time
 	for {
 		select {

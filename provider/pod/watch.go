@@ -13,7 +13,7 @@ import (
 // Watch lists the fleet's pods and follows their changes, and starts over when the watch ends. Without the right to watch, that
 // amounts to polling. It also keeps the inventory that Run works from.
 func (p *pods) Watch(ctx context.Context, changed func(provider.Instance)) {
-	warning := warning{log: p.log, text: "pods are not watched, only polled: a deleted pod may stay leased for a while"}
+	warning := warning{log: p.log, effect: "pods are not watched, only polled: a deleted pod may stay leased for a while"}
 	for delay := time.Second; ; delay = min(2*delay, p.settings.period()) {
 		err := p.listAndWatch(ctx, changed)
 		warning.update(ctx, "watch", err)
