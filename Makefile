@@ -81,6 +81,7 @@ test-slow: WALK ?= 20000
 test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all OUTAGES of Valkey, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
 	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...
 	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/walk ./lease ./controller # the race detector needs memory for each history
+	OPERATOR=1 hack/testenv/k8s/newest.sh go test -timeout 2h -count=1 $(TESTFLAGS) ./deploy ./api/... ./controller ./provider/pod
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (1m).
@@ -93,6 +94,7 @@ bench: ## Run the benchmarks that match BENCH (all).
 .PHONY: generate
 generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects.
 	$(call GENERATE,api/v1alpha1)
+	hack/prometheusrule.sh
 
 .PHONY: lint
 lint: ## Check formatting, go.mod, the linters' rules, and that what is generated is up to date.
