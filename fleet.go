@@ -59,7 +59,7 @@ func New(c Config) (*Fleet, error) {
 // hurry returns a function that schedules an immediate probe of a proxy that a crawler reported as failed.
 func (f *Fleet) hurry(also func(string)) func(string) {
 	return func(key string) {
-		f.engine.Hurry(key)
+		f.engine.Verify(key)
 		if also != nil {
 			also(key)
 		}

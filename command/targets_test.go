@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +33,8 @@ type ruled struct {
 	server    *standalone
 	url, file string
 	port      int
-	logins    sync.Map // that the proxy has seen
+	logins    sync.Map    // that the proxy has seen
+	broken    atomic.Bool // the proxy answers 502
 	log       journal
 }
 
@@ -40,7 +42,10 @@ func startRuled(t *testing.T, targets string, rotating bool) *ruled {
 	t.Helper()
 	o := newOptions(t)
 	f := &ruled{T: t, file: o.files[0]}
-	vendor := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if f.broken.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		}
 		r.Header.Set("Authorization", r.Header.Get("Proxy-Authorization"))
 		user, _, _ := r.BasicAuth()
 		f.logins.Store(user, true)
@@ -171,8 +176,13 @@ func TestRotatingProxy(t *testing.T) {
 func TestProbeEndsSuspension(t *testing.T) {
 	f := startRuled(t, "[]", false)
 	for _, l := range []lease.Lease{f.lease(), f.lease(), f.lease(), f.lease()} {
+		f.broken.Store(true)
 		f.check(f.Report(t.Context(), l.ID, lease.Report{Outcome: lease.Failed}))
 	}
+	if out, err := f.command("explain one -o json"); err != nil || !strings.Contains(out, "suspendedUntil") {
+		t.Errorf("explain: %s, %v", out, err)
+	}
+	f.broken.Store(false)
 	f.lease()
 }
 

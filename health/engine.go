@@ -96,9 +96,6 @@ func (e *Engine) update(known *entry, t Target, now time.Time) {
 }
 
 // Remove forgets a target and drops the result of its running probe. It ignores an unknown key.
-//
-// The next two successful probes each send an event, so that the caller learns that the target works: the hurried one, and the
-// regular one after it, which covers failures that the caller has seen in between.
 func (e *Engine) Remove(key string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -121,12 +118,18 @@ func (e *Engine) Remove(key string) {
 
 // Hurry makes the next probe of a target due now, ahead of others. A running probe may have started before the caller saw a
 // failure, so another one follows it. Hurry ignores an unknown key.
-func (e *Engine) Hurry(key string) {
+func (e *Engine) Hurry(key string) { e.hurry(key, 0) }
+
+// Verify is like Hurry, but the next two successful probes each send an event, so that the caller learns that the target works:
+// the hurried probe, and the regular one after it, which covers failures that the caller has seen in between.
+func (e *Engine) Verify(key string) { e.hurry(key, 2) }
+
+func (e *Engine) hurry(key string, confirm int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if known, ok := e.lookup(key); ok {
 		e.schedule.remove(known)
-		known.hurried, known.confirm = true, 2
+		known.hurried, known.confirm = true, max(known.confirm, confirm)
 		known.dueBy(time.Now())
 		e.schedule.add(known)
 	}

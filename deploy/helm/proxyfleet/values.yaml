@@ -11,7 +11,7 @@ replicas: 2
 # The fleet keeps the Proxies of the release's namespace only, and has no rights on any other.
 namespaced: false
 
-# The FleetConfiguration without its apiVersion and kind; docs/configuration.md has its fields. A change restarts the pods.
+# The FleetConfiguration without its apiVersion and kind; docs/configuration.md has its fields. A change restarts the pods, except one of targets.
 fleet:
   providers: []
 
