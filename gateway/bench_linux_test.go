@@ -42,7 +42,7 @@ func serveSubject(kind string, l net.Listener, origin string) error {
 		return http.Serve(l, http.HandlerFunc(bareRelay))
 	}
 	f := &fixture{store: &recordingStore{Memory: must(lease.NewMemory(lease.Config{}))}}
-	for _, name := range strings.Fields("a b c d") {
+	for name := range strings.FieldsSeq("a b c d") {
 		f.declare(name, origin, func(c *lease.Candidate) { c.MaxLeases = 10_000 })
 	}
 	tokens := []secret.Text{secret.New(token)}

@@ -101,7 +101,7 @@ func (everywhere) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero} }
 func TestConfig(t *testing.T) {
 	f := &fixture{T: t}
 	_, err := gateway.New(gateway.Config{MaxConnections: -1, Timeout: -1, Drain: -1, AllowedDestinations: []string{"x"}})
-	for _, field := range strings.Fields("Store Ports MaxConnections Timeout Drain AllowedDestinations") {
+	for field := range strings.FieldsSeq("Store Ports MaxConnections Timeout Drain AllowedDestinations") {
 		f.contains(fmt.Sprint(err), field)
 	}
 	tokens := func() []secret.Text { return nil }

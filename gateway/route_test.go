@@ -93,7 +93,7 @@ func TestFourAttempts(t *testing.T) {
 		f.equal("answer", f.ask("", request), "200 d")
 	})
 	eachKind(t, func(f *fixture, request string) {
-		for _, name := range strings.Fields("a b c d e") {
+		for name := range strings.FieldsSeq("a b c d e") {
 			f.proxy(name, silent)
 		}
 		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), 4*gateway.DefaultTimeout)

@@ -13,8 +13,8 @@ import (
 // IdleTimeout ends a tunnel or a body in which no byte has moved.
 const IdleTimeout = 5 * time.Minute
 
-// shortMessage is the size below which a message is copied without the help of the kernel.
-const shortMessage = 1024
+// shortMessage is the size below which a message is copied without the help of the kernel. A TLS ClientHello fits.
+const shortMessage = 4096
 
 // countInterval is how often a tunnel interrupts its copy to count traffic. A copy in the kernel reports its bytes only when it
 // returns.
