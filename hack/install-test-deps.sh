@@ -31,6 +31,9 @@ need /usr/lib/python3/dist-packages/scrapy python3-scrapy
 need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need redis-server redis-server
+need /usr/lib/python3/dist-packages/requests python3-requests
+need javac default-jdk-headless
+need git git
 need strace strace
 need libvirtd libvirt-daemon-system
 need /usr/lib/libvirt/virt-aa-helper libvirt-daemon-system
