@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"crypto/hpke"
 	"crypto/rand"
@@ -59,8 +60,8 @@ func (c *client) listen(ctx context.Context) error {
 	for err == nil {
 		select {
 		case <-ctx.Done():
-		case <-ended:
-			return errors.New("the connection is lost")
+		case err := <-ended:
+			return cmp.Or(err, valkey.ErrClosing)
 		case <-time.After(c.address.Timeout()):
 		}
 		err = checkPrimary(ctx, conn, c.address)
