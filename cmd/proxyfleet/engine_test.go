@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"strings"
@@ -128,7 +127,7 @@ func TestReplicasWithEngine(t *testing.T) {
 				leader, follower := env.leaderOf(env.replica(args...), env.replica(args...))
 				leader.await(valkeytest.Proxies, "Ready")
 				return valkeytest.Holders{
-					Store:   func() lease.Store { return []*server{leader, follower, follower}[rand.IntN(3)].client },
+					Store:   func() lease.Store { return follower.client },
 					Current: func() *os.Process { return leader.cmd.Process },
 				}
 			})
