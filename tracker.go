@@ -112,6 +112,7 @@ func (t *tracker) take(ctx context.Context, k proxy.Key) reconcile.Snapshot {
 func (t *tracker) read(ctx context.Context, k proxy.Key) reconcile.Snapshot {
 	s := reconcile.Read(ctx, t.reconciler.Store, k)
 	t.feed.update(ctx, s)
+	s.Ended = s.Err == nil && t.feed.watched.ended(s.Record)
 	if name := s.Provider(); name != "" {
 		t.providers[k] = name
 	} else {

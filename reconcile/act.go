@@ -85,7 +85,7 @@ func (r *Reconciler) retire(ctx context.Context, f *facts, st step) (newFacts bo
 
 // forget drops the full ID along with the ID in the status; save writes both.
 func (r *Reconciler) forget(ctx context.Context, f *facts, st step) {
-	if provider.Completes(f.fullID, f.record.Status.Instance.ID) {
+	if st.status.Instance.ID == "" && provider.Completes(f.fullID, f.record.Status.Instance.ID) {
 		f.fullID = ""
 	}
 	if provisioned(st.status.Status).Reason == ReasonInstanceGone {

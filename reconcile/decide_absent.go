@@ -10,12 +10,13 @@ import (
 // decideAbsent handles an ID without an instance: the instance vanished, was deleted for a replacement, or has not appeared yet.
 //
 // Repeating the same Create is always safe, because it returns an existing instance. Forgetting the ID needs a settled answer: a
-// Create that took effect later would leak an instance.
+// Create that took effect later would leak an instance. Before that, NotFound for a known incarnation may be a stale read, unless
+// the provider has announced its end.
 func decideAbsent(f *facts, s *status) step {
 	if f.sameID() && !existed(f) {
 		return decideRetry(f, s)
 	}
-	if f.settled() {
+	if f.settled() || f.ended {
 		return forget(f, s)
 	}
 	if provisioned(s.Status).Reason == ReasonReplacing {
@@ -29,7 +30,8 @@ func existed(f *facts) bool {
 	return f.record.Status.Instance.Incarnation != "" && !createFailed(f.instanceErr)
 }
 
-// forget gives up the ID, so that the next pass creates an instance. The history of attempts stays.
+// forget gives up the incarnation, and the ID if it is settled, so that the next pass creates an instance. The history of attempts
+// stays.
 func forget(f *facts, s *status) step {
 	switch {
 	case !existed(f): // the condition keeps the reason why the attempt failed
@@ -39,7 +41,10 @@ func forget(f *facts, s *status) step {
 		s.setNotProvisioned(ReasonInstanceGone, "")
 	}
 	s.clearEndpoint()
-	s.Instance.Provider, s.Instance.ID, s.Instance.Incarnation = "", "", ""
+	s.Instance.Incarnation = ""
+	if f.settled() {
+		s.Instance.Provider, s.Instance.ID = "", ""
+	}
 	return step{action: actionForget, after: f.intervals.Requeue}
 }
 

@@ -24,6 +24,7 @@ type facts struct {
 	delays        provider.Delays
 	instance      provider.Instance // the answer to Get or Create
 	instanceErr   error             // their error, or errNotAsked
+	ended         bool              // see Snapshot.Ended
 	fullID        string            // the value for proxy.InstanceIDAnnotation
 
 	health     *health.Snapshot // nil without a health engine or an incarnation

@@ -16,7 +16,7 @@ func (r *Reconciler) observe(ctx context.Context, s Snapshot) *facts {
 	prov := r.Providers[providerName(p)]
 	f := &facts{
 		now: time.Now(), started: r.Started, intervals: r.Intervals,
-		record: p, inputsErr: s.InputsErr,
+		record: p, inputsErr: s.InputsErr, ended: s.Ended,
 		providerKnown: prov != nil, delays: delaysOf(prov),
 		instanceErr: errNotAsked, fullID: p.Annotations[proxy.InstanceIDAnnotation],
 	}
@@ -57,7 +57,7 @@ func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provide
 // the provider. A failure to count is ignored here: retire reports it.
 func (r *Reconciler) observeRollout(ctx context.Context, f *facts) {
 	s := f.record.Status
-	if s.Phase == proxy.Ready && f.desired.err == nil && !f.desired.matches(s.Instance.Hash) {
+	if s.Phase == proxy.Ready && !f.ended && f.desired.err == nil && !f.desired.matches(s.Instance.Hash) {
 		f.queued, _ = errors.AsType[limitError](r.limiter.checkRetire(ctx, r.Store, f.record))
 	}
 }

@@ -15,6 +15,8 @@ type Snapshot struct {
 	// Inputs are what the spec refers to, unless InputsErr is set. Both are zero for a record that is being deleted.
 	Inputs    proxy.Inputs
 	InputsErr error
+	// Ended reports whether a provider's watch has announced the end of the incarnation in the status. [Read] leaves it false.
+	Ended bool
 }
 
 // Read reads a record and resolves its inputs.

@@ -19,7 +19,7 @@ const (
 	actionCreate                        // create the instance that the status describes
 	actionDelete                        // delete the incarnation that the status names
 	actionRetire                        // take the instance out of service, so that it can be replaced
-	actionForget                        // give up the ID of an instance that is proven absent
+	actionForget                        // give up an instance that is proven absent
 	actionAddFinalizer                  // keep the record while an instance may exist
 	actionRemoveFinalizer               // let the record go
 )

@@ -123,7 +123,7 @@ func testCorrectedImage(t *testing.T, n *onNode) {
 
 // testDrain checks that kubectl drains a node without --force, and evicts the second pod only when the first has a successor.
 func testDrain(t *testing.T, n *onNode) {
-	f := n.fleet(t, n.image, "15s") // the first pod is missing until then, which must not lower the budget
+	f := n.fleet(t, n.image, "15s")
 	f.declare("one")
 	f.declare("two")
 	one, two := f.awaitSuccessor("one", ""), f.awaitSuccessor("two", "")
