@@ -349,3 +349,9 @@ func eachKind(t *testing.T, test func(f *fixture, request string), options ...fu
 		t.Run(kind, func(t *testing.T) { virtual(t, func(f *fixture) { test(f, request) }, options...) })
 	}
 }
+
+// advance lets virtual time pass, and waits for its effects.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}

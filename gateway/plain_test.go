@@ -87,7 +87,7 @@ func TestPlainStream(t *testing.T) {
 			for range 3 {
 				io.WriteString(w, "x")
 				http.NewResponseController(w).Flush()
-				time.Sleep(4 * time.Minute)
+				advance(4 * time.Minute)
 			}
 			f.equal("leases during the stream", f.store.Active("default/a"), 1)
 			panic(http.ErrAbortHandler)
@@ -112,7 +112,7 @@ func TestPlainUpgrade(t *testing.T) {
 			io.Copy(c, c)
 		})
 		c := f.ask("", get, "Connection: Upgrade", "Upgrade: echo")
-		time.Sleep(2 * time.Minute)
+		advance(2 * time.Minute)
 		io.WriteString(c, "ping\n")
 		f.equal("echo", must(c.in.ReadString('\n')), "ping\n")
 	})

@@ -58,7 +58,7 @@ func TestClientLeavesWhileWaiting(t *testing.T) {
 		c := f.open()
 		io.WriteString(c, head("", request))
 		c.Close()
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		f.equal("grants", &f.store.grants, "")
 	})
 }

@@ -25,14 +25,14 @@ func TestSessionHasOneLease(t *testing.T) {
 		all.Wait()
 		tunnel := f.ask("session=s", "CONNECT other.test:80")
 		for range 30 {
-			time.Sleep(4 * time.Minute)
+			advance(4 * time.Minute)
 			f.equal("page", tunnel.send(head("", "GET /")).body, "a")
 		}
 		f.equal("grants", &f.store.grants, "a shop.test")
 		tunnel.send(head("", "GET /", "Connection: close")).Close()
-		time.Sleep(59 * time.Second)
+		advance(59 * time.Second)
 		f.equal("leases after 59s", f.openLeases(), 1)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		f.equal("leases after 60s", f.openLeases(), 0)
 	})
 }
@@ -94,7 +94,7 @@ func TestSessionReplacesLostLease(t *testing.T) {
 		f.working("a", "b")
 		tunnel := f.ask("session=s", connect)
 		f.store.Remove("default/a")
-		time.Sleep(2 * time.Minute)
+		advance(2 * time.Minute)
 		f.equal("new tunnel", f.ask("session=s", connect), "200 b")
 		f.equal("old tunnel", tunnel.send(head("", "GET /")).body, "a")
 	})
