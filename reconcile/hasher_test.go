@@ -51,6 +51,7 @@ var shaping = map[string]bool{
 	"Credentials":           false, // what they lead to does
 	"Port":                  true,
 	"Endpoint":              false, // External ones have no instance
+	"Rotating":              false, // External only
 	"Attributes":            false,
 	"MaxLeases":             false,
 	"HealthCheck":           false,
@@ -94,6 +95,8 @@ func TestHashFields(t *testing.T) {
 // set gives a field some value other than its zero value.
 func set(t *testing.T, v reflect.Value) {
 	switch v.Kind() {
+	case reflect.Bool:
+		v.SetBool(true)
 	case reflect.String:
 		v.SetString("other")
 	case reflect.Int32, reflect.Int64:

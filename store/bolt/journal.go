@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls and the scheme socks5h.
+// format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls, spec.rotating and the scheme socks5h.
 const format = 2
 
 // migrate converts a file to the next format. Every record of format 1 is valid in format 2, so no record changes.
