@@ -1,6 +1,6 @@
 """Crawls a web site through the proxies of a fleet.
 
-    python3 crawl.py [--fleet URL] [--wait SECONDS] URL...
+    python3 crawl.py [--fleet URL] [--wait SECONDS] [--timeout SECONDS] URL...
 
 It follows the links of each page that stay on the host, and prints a line for each page: status, URL, and the proxy that
 served it. A page that could not be had gets a line with the error.
@@ -37,6 +37,7 @@ if __name__ == "__main__":
     arguments.add_argument("--fleet", default="http://127.0.0.1:8090", help="URL of the fleet's API; its token is in PROXYFLEET_TOKEN")
     arguments.add_argument("--log-level", default="WARNING")
     arguments.add_argument("--wait", type=float, default=60, help="seconds for which a request waits for a proxy")
+    arguments.add_argument("--timeout", type=float, default=180, help="seconds that a download may take")
     arguments.add_argument("url", nargs="+", help="where to begin")
     given = arguments.parse_args()
     process = CrawlerProcess(
@@ -44,6 +45,7 @@ if __name__ == "__main__":
             "DOWNLOADER_MIDDLEWARES": {"proxyfleet.LeaseMiddleware": 740},
             "PROXYFLEET_URL": given.fleet,
             "PROXYFLEET_WAIT": given.wait,
+            "DOWNLOAD_TIMEOUT": given.timeout,
             # A text on this site's block page. Each site has its own.
             "PROXYFLEET_BAN_TEXTS": ["Are you human?"],
             "RETRY_ENABLED": False,  # the fleet's middleware tries other proxies

@@ -190,3 +190,40 @@ func TestRotatingProxyIsTriedAgain(t *testing.T) {
 	}
 	f.wantCooldowns("a")
 }
+
+func TestSilentSiteSuspendsNoProxy(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	f.crawl("--timeout", "0.2", "http://slow/1", "http://slow/2", "http://slow/3")
+	if until := f.store.View("a").SuspendedUntil; !until.IsZero() {
+		t.Errorf("the proxy is suspended until %v", until)
+	}
+}
+
+func TestFailureClasses(t *testing.T) {
+	needModules(t, "scrapy")
+	const script = `
+from proxyfleet import classify_failure, error
+assert classify_failure(error.TimeoutError()) == (None, True, False), "a POST that timed out may have arrived"
+assert classify_failure(error.DNSLookupError()) == ("failed", True, True), "only the names of proxies are resolved"
+`
+	if output, err := exec.CommandContext(t.Context(), python, "-B", "-c", script).CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, output)
+	}
+}
+
+func TestFTPDoesNotBypassProxy(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", http.NotFound)
+	site := httptest.NewUnstartedServer(nil)
+	site.Config.ConnState = func(c net.Conn, _ http.ConnState) {
+		t.Error("the spider has connected without a proxy")
+		_, _ = io.WriteString(c, "421 Closing\r\n")
+		_ = c.Close()
+	}
+	site.Start()
+	defer site.Close()
+	if !strings.Contains(f.crawl("ftp://"+site.Listener.Addr().String()+"/file"), "NoProxy") {
+		t.Error("the request did not fail with NoProxy")
+	}
+}

@@ -72,6 +72,8 @@ class LeaseMiddleware:
         return cls(crawler, reactor)
 
     async def process_request(self, request, spider):
+        if urlparse_cached(request).scheme == "ftp":
+            raise NoProxy("Scrapy would send an ftp request without a proxy: use an http or https URL")
         tried = request.meta.setdefault("proxyfleet_tried", [])
         attempts = request.meta.get("proxyfleet_attempts", 0)
         try:
@@ -113,7 +115,7 @@ class LeaseMiddleware:
         if lease is None:
             return None
         outcome, again, never_left = classify_failure(exception)
-        if outcome is None and isinstance(exception, TunnelError):
+        if outcome is None and isinstance(exception, (TunnelError, error.TimeoutError)):
             suspect(request, lease, {"result": "failed"})
         await self._end(lease, {"result": outcome} if outcome else None)
         if again and (never_left or self._repeatable(request)) and self._attempts_left(request):
@@ -322,10 +324,11 @@ def classify_failure(exception):
         status = re.search(r"'status': (\d+)", str(exception))
         may_be_target = status is not None and (status[1] == "403" or int(status[1]) >= 500)
         return (None if may_be_target else "failed"), True, True
-    if isinstance(exception, error.ConnectError):  # every connection is to a proxy
-        return "failed", True, True
+    # Scrapy raises error.TimeoutError for a slow site too. It is a ConnectError, so it must come first.
     if isinstance(exception, (ResponseFailed, error.ConnectionLost, error.ConnectionDone, error.TimeoutError, defer.TimeoutError)):
         return None, True, False
+    if isinstance(exception, (error.ConnectError, error.DNSLookupError)):  # every connection is to a proxy
+        return "failed", True, True
     return None, False, False
 
 

@@ -33,7 +33,8 @@ func (n *round) judge(a *attempt, resp *http.Response, err error) lease.Report {
 			return n.suspect(a, report)
 		}
 	case lease.Failed:
-		if notConnected(nil, err) { // a classifier that blames the proxy for a response is believed
+		// A proxy is silent while it waits for a dead target. A classifier that blames the proxy for a response is believed.
+		if notConnected(nil, err) || a.stage.Load() == asking && timedOut(err) {
 			return n.suspect(a, report)
 		}
 	default:

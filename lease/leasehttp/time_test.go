@@ -448,3 +448,20 @@ func TestUpgrade(t *testing.T) {
 		store.empty(t)
 	})
 }
+
+// A proxy does not answer CONNECT while it waits for a host that drops packets.
+func TestSilentHostSuspendsNoProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := single(t)
+		rt := newTransport(t, leasehttp.Config{Store: store, Base: newPipes(t, hang)})
+		for range 3 {
+			r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://dead.test/", nil)
+			if _, _, err := send(t, rt, r); err == nil {
+				t.Fatal("the request succeeded")
+			}
+		}
+		if until := store.View("default/berlin").SuspendedUntil; !until.IsZero() {
+			t.Errorf("the proxy is suspended until %v", until)
+		}
+	})
+}

@@ -523,7 +523,7 @@ func TestWhoFailed(t *testing.T) {
 					failure, failure.By, failure.Status, failure.Timeout(), test.by, test.status, test.timeout)
 			}
 			var want []string
-			if test.by == leasehttp.Proxy && test.status != http.StatusForbidden { // a forbidden URL must not suspend every proxy
+			if test.by == leasehttp.Proxy && test.status != http.StatusForbidden && !test.timeout { // a forbidden or silent URL must not suspend every proxy
 				want = []string{"berlin failed"}
 			}
 			if diff := cmp.Diff(want, store.said()); diff != "" {
