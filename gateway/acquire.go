@@ -21,7 +21,7 @@ func (r *route) leaseUntried(ctx context.Context, request lease.Request) (*hold,
 	defer cancel()
 	request.Selector = r.selector
 	for {
-		h, count, err := r.acquire(ctx, request)
+		h, count, err := r.acquire(ctx, request, end)
 		r.waitLeft = max(0, time.Until(end))
 		none, isNone := errors.AsType[*lease.NoMatch](err)
 		switch {
@@ -38,10 +38,15 @@ func (r *route) leaseUntried(ctx context.Context, request lease.Request) (*hold,
 }
 
 // acquire leases a proxy that is not avoided. A request cannot exclude proxies, so after an avoided one it asks for two leases,
-// then three, and releases those that it does not need. It returns the last count. It never waits for several, which may starve.
-func (r *route) acquire(ctx context.Context, request lease.Request) (chosen *hold, count int, err error) {
+// then three, and releases those that it does not need. It returns the last count.
+//
+// A wait for several leases may starve, so it waits only for the rate of the target, which the previous grant has just used up.
+func (r *route) acquire(ctx context.Context, request lease.Request, end time.Time) (chosen *hold, count int, err error) {
 	for request.Count = 1; request.Count <= len(r.avoided)+1; request.Count++ {
 		grant, err := r.g.cfg.Store.Acquire(ctx, request)
+		if request.Wait = time.Until(end); request.Count > 1 && onlyOverRate(err, request) {
+			grant, err = r.g.cfg.Store.Acquire(ctx, request)
+		}
 		for _, l := range grant.Leases {
 			if h := r.g.hold(l); chosen == nil && !slices.Contains(r.avoided, h.proxy) {
 				chosen = h
@@ -55,6 +60,12 @@ func (r *route) acquire(ctx context.Context, request lease.Request) (chosen *hol
 		request.Wait = 0
 	}
 	return nil, 0, errNoOther
+}
+
+// onlyOverRate reports whether enough proxies are free for a refused request, and the rate allows it within its wait.
+func onlyOverRate(err error, r lease.Request) bool {
+	none, ok := errors.AsType[*lease.NoMatch](err)
+	return ok && none.OverRate && none.Eligible >= r.Count && none.RetryAfter < r.Wait
 }
 
 // worthWaiting reports whether to wait after a request for count leases. Once a working proxy has answered, waiting delays that

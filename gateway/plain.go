@@ -99,6 +99,9 @@ func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := transport.RoundTrip(req)
+	if r.session != nil && len(r.attempts) > 0 {
+		r.session.countRequest(r.last(), err == nil && resp.StatusCode != http.StatusBadGateway && resp.StatusCode != http.StatusGatewayTimeout)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -138,3 +138,14 @@ func TestRotatingProxyIsTriedAgain(t *testing.T) {
 		f.equal("reports", &f.store.reports, "")
 	})
 }
+
+// The store offers the tried proxy again, and that grant uses up the rate.
+func TestRetryUnderRate(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.proxy("a", status(502))
+		f.proxy("b", status(502))
+		f.working("c")
+		f.equal("error", f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}}), nil)
+		f.equal("answer", f.ask("", request), "200 c")
+	})
+}

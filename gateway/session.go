@@ -11,6 +11,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+// maxUnanswered is how many plain requests in a row may fail to reach their site before a session releases its lease.
+const maxUnanswered = 3
+
 // session shares one lease among the connections that name it.
 type session struct {
 	name, key string
@@ -25,6 +28,8 @@ type session struct {
 	unbound bool              // the store or a rotating proxy would keep the name on an address that has failed
 	tunnels map[net.Conn]bool // both ends of each
 	failure string
+
+	unanswered int // plain requests in a row on the current lease
 }
 
 // share returns the lease of the session with a further user. If there is none, the route acquires it.
@@ -78,7 +83,7 @@ func (s *session) shareCurrent() (*hold, lease.Request) {
 func (s *session) replace(h *hold) {
 	s.mu.Lock()
 	previous := s.current
-	s.current = h
+	s.current, s.unanswered = h, 0
 	s.mu.Unlock()
 	if previous != nil {
 		previous.release()
@@ -104,6 +109,27 @@ func (s *session) apply(h *hold, r lease.Report) {
 		_ = conn.Close()
 	}
 	h.release()
+}
+
+// countRequest records whether a plain request has reached its site. A failure may be that of the site, so a series of them only
+// ends the lease. The store then grants the same proxy again, unless it knows that the proxy is dead.
+func (s *session) countRequest(h *hold, answered bool) {
+	s.mu.Lock()
+	if s.current != h {
+		s.mu.Unlock()
+		return
+	}
+	if s.unanswered++; answered {
+		s.unanswered = 0
+	}
+	ends := s.unanswered >= maxUnanswered && len(s.tunnels) == 0
+	if ends {
+		s.current = nil
+	}
+	s.mu.Unlock()
+	if ends {
+		h.release()
+	}
 }
 
 // addTunnel registers a tunnel for being closed at a ban. It reports false if the ban came while the tunnel was opening.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease"
 )
 
 const (
@@ -123,4 +125,23 @@ func TestControlHost(t *testing.T) {
 		f.equal("reports", &f.store.reports, "")
 		f.equal("requests to proxies", &f.seen, "a CONNECT dead.test:80")
 	})
+}
+
+func TestPlainSessionLeavesUnhealthyProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(502), silent} {
+		virtual(t, func(f *fixture) {
+			f.proxy("b", broken)
+			f.ask("session=s", get)
+			f.working("a")
+			for range 6 {
+				f.contains(f.ask("session=s", get).String(), " b")
+			}
+			f.proxy("b", broken, func(c *lease.Candidate) { c.Healthy = false })
+			for range 3 {
+				f.ask("session=s", get)
+			}
+			f.equal("answer", f.ask("session=s", get), "200 a")
+			f.equal("reports", &f.store.reports, "")
+		})
+	}
 }
