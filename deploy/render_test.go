@@ -107,3 +107,12 @@ func TestChartRefusesUnknownValues(t *testing.T) {
 		}
 	}
 }
+
+// The lease and the tunnels of a gateway session are in one replica, so its connections and reports must reach that one.
+func TestClientsStayWithOneReplica(t *testing.T) {
+	t.Parallel()
+	service := parse(t, kustomized(t, "deploy/kubernetes"))["Service proxyfleet/proxyfleet"]
+	if got, _, _ := unstructured.NestedString(service, "spec", "sessionAffinity"); got != "ClientIP" {
+		t.Errorf("sessionAffinity is %q, want ClientIP", got)
+	}
+}

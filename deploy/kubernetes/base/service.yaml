@@ -5,6 +5,8 @@ metadata:
   labels:
     app.kubernetes.io/name: proxyfleet
 spec:
+  # A session of the gateway lives in one replica.
+  sessionAffinity: ClientIP
   selector:
     app.kubernetes.io/name: proxyfleet
   ports:

@@ -6,6 +6,8 @@ metadata:
   labels:
     {{- include "proxyfleet.labels" . | nindent 4 }}
 spec:
+  # A session of the gateway lives in one replica.
+  sessionAffinity: ClientIP
   selector:
     {{- include "proxyfleet.labels" . | nindent 4 }}
   ports:
