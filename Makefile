@@ -33,9 +33,13 @@ image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 	install -m 644 $(CA_BUNDLE) bin/image/ca-certificates.crt
 	$(BUILDER) build --platform linux/$(ARCH) --tag $(IMAGE) .
 
+NFPM ?= bin/programs/nfpm
+bin/programs/nfpm: tools/release/go.mod
+	go build -C tools/release -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+
 .PHONY: release
-release: ## Build archives, packages, image and chart of VERSION for PLATFORMS into bin/release.
-	hack/release/build.sh
+release: $(NFPM) ## Build archives, packages, image and chart of VERSION for PLATFORMS into bin/release.
+	NFPM=$(NFPM) hack/release/build.sh
 
 .PHONY: publish
 publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY and GitHub.
@@ -52,6 +56,7 @@ quickstart: ## Run a fleet of three local proxies, and a site to crawl, in the f
 .PHONY: deps
 deps: ## Install what the tests need besides Go (Debian, as root).
 	hack/install-test-deps.sh
+	$(MAKE) $(NFPM)
 
 .PHONY: cluster
 cluster: ## Run a Kubernetes cluster with one node in the foreground (as root).
@@ -103,6 +108,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd tools/generate && go mod tidy -diff
 	cd tools/deploy && go mod tidy -diff
 	cd tools/api && go mod tidy -diff
+	cd tools/release && go mod tidy -diff
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
 	go tool -modfile=tools/go.mod golangci-lint run

@@ -11,9 +11,6 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 )
 
-// The linker sets these in a release. Other builds use what the go command has recorded.
-var releaseVersion, releaseCommit, releaseDate string
-
 // addVersion adds the command version and the flag --version.
 func addVersion(root *cobra.Command) {
 	root.Version = describeBuild()

@@ -66,7 +66,7 @@ need runc runc
 need /usr/lib/cni/bridge containernetworking-plugins
 need buildah buildah
 need skopeo skopeo
-need rpmbuild rpm
+need rpm rpm
 need systemd-nspawn systemd-container
 need man man-db
 need openssl openssl

@@ -3,6 +3,7 @@ package guides
 import (
 	"cmp"
 	"debug/buildinfo"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 
 const (
 	version = "1.2.3-rc.1"
+	nfpm    = "bin/programs/nfpm"
 	host    = "linux/" + runtime.GOARCH
 )
 
@@ -21,7 +23,8 @@ const (
 type release struct{ dir, platforms string }
 
 func (r release) make(target string) []string {
-	return []string{"make", target, "VERSION=" + version, "REGISTRY=registry.invalid/team", "PUSH=no", "DIST=" + r.dir, "PLATFORMS=" + r.platforms}
+	return []string{"make", target, "--old-file=" + nfpm,
+		"VERSION=" + version, "REGISTRY=registry.invalid/team", "PUSH=no", "DIST=" + r.dir, "PLATFORMS=" + r.platforms}
 }
 
 func (r release) file(suffix string) string {
@@ -32,10 +35,13 @@ func TestRelease(t *testing.T) {
 	t.Parallel()
 	needSandbox(t)
 	for program, debian := range map[string]string{
-		"dpkg-deb": "dpkg", "rpmbuild": "rpm", "buildah": "buildah", "skopeo": "skopeo", "man": "man-db",
+		"dpkg-deb": "dpkg", "rpm": "rpm", "buildah": "buildah", "skopeo": "skopeo", "man": "man-db",
 		"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container",
 	} {
 		testenv.Installed(t, program, debian)
+	}
+	if _, err := os.Stat(filepath.Join(module, nfpm)); err != nil {
+		testenv.Unavailable(t, fmt.Errorf("run \"make %s\" before this test: %w", nfpm, err))
 	}
 	r := release{t.TempDir(), cmp.Or(os.Getenv("PLATFORMS"), host)}
 	t.Log(run(t, module, "env", r.make("release")...))

@@ -27,11 +27,11 @@ StandardOutput=append:/output
 EOF
 
 # systemd tracks its services by cgroup, so each machine needs its own.
-groups=()
+name=$(mktemp -u proxyfleet-machine-XXXXXX) groups=()
 for hierarchy in /sys/fs/cgroup{,/systemd,/unified}; do
-	[[ ! -e $hierarchy/cgroup.procs ]] || groups+=("$(mktemp -d "$hierarchy/proxyfleet-machine-XXXXXX")")
+	[[ ! -e $hierarchy/cgroup.procs ]] || groups+=("$hierarchy/$name")
 done
-chmod 755 "${groups[@]}"
+mkdir "${groups[@]}"
 trap 'find "${groups[@]}" -depth -type d -delete || true' EXIT
 (
 	for group in "${groups[@]}"; do
