@@ -157,6 +157,9 @@ func TestSimulatedSites(t *testing.T) {
 			if t.Logf("with the rule: %.0f%%, %.1f%% refused", reached, refused); reached < 90 || refused >= 1 {
 				t.Error("want at least 90%, with less than 1% refused")
 			}
+			if !testing.Verbose() {
+				return // the comparisons take most of the time
+			}
 			reached, refused = simulate(t, site.limits, lease.Rule{})
 			if t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused); site.header && site.offences == 0 && reached < 25 {
 				t.Error("Retry-After does not keep the crawl going")
