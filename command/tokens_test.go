@@ -24,6 +24,8 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 			{"", "alpha beta"},
 			{"gamma\nopen sesame\n", "alpha beta"},
 			{strings.Repeat("gamma\n", 17), "alpha beta"},
+			{"#new\ngamma", "alpha beta"},
+			{"#alone", "#alone"},
 			{"beta", "beta"},
 		} {
 			if err := os.WriteFile(f.path, []byte(step.content), 0o600); err != nil {

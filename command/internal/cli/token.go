@@ -52,6 +52,9 @@ func parseTokens(origin, text string) (tokens []secret.Text, err error) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
+		if line[0] == '#' && line != strings.TrimSpace(text) { // a comment must not become a token
+			return nil, fmt.Errorf("%s has a line that begins with #, but cannot hold comments: remove the line", origin)
+		}
 		token, err := parseToken(origin, line)
 		if err != nil {
 			return nil, err
