@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/manifest"
@@ -29,7 +30,8 @@ func (slowDisk) Commit([]*proxy.Record, []proxy.Key) error {
 }
 
 func TestLargeEditOnSlowDisk(t *testing.T) {
-	bubble(t, "", func(t *testing.T, f *fixture) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, "")
 		f.memory = proxy.NewMemory(proxy.MemoryConfig{Secrets: f.secrets, Journal: slowDisk{}})
 		f.store, f.isList, f.allow = f.memory, true, 2000
 		for _, n := range []int{2000, 1} {

@@ -3,6 +3,7 @@ package scale
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -35,18 +36,26 @@ func startMock(t *testing.T) *mock {
 	m := &mock{port: l.Addr().(*net.TCPAddr).Port}
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go m.answer(conn)
+			go m.answer(t.Context(), conn)
 		}
 	}()
 	return m
 }
 
-func (m *mock) answer(conn net.Conn) {
+func (m *mock) answer(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	if _, err := http.ReadRequest(bufio.NewReaderSize(conn, 512)); err == nil {
-		time.Sleep(*latency)
+		pause(ctx, *latency)
 		m.probes.Add(1)
 		_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
+	}
+}
+
+// pause lets real time pass, which other processes need, until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
 	}
 }
 

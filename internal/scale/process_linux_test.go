@@ -77,7 +77,8 @@ type server struct {
 // startServer returns when the server has logged its addresses.
 func startServer(t *testing.T, args ...string) *server {
 	t.Helper()
-	cmd := child(t, cmp.Or(*program, os.Args[0]), append([]string{"run", "--listen=127.0.0.1:0", "--metrics-listen=127.0.0.1:0"}, args...)...)
+	run := []string{"run", "--listen=127.0.0.1:0", "--metrics-listen=127.0.0.1:0", "--gateway-listen=off"}
+	cmd := child(t, cmp.Or(*program, os.Args[0]), append(run, args...)...)
 	log := bufio.NewScanner(must(cmd.StderrPipe()))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
