@@ -57,6 +57,12 @@ func withPreconditions(o *object, meta patch) patch {
 	return meta
 }
 
+// onlyPreconditions reports whether a patch has nothing but what withPreconditions adds.
+func onlyPreconditions(body patch) bool {
+	meta, _ := body["metadata"].(patch)
+	return len(body) == 1 && len(meta) == 2 && meta["uid"] != nil && meta["resourceVersion"] != nil
+}
+
 // changes returns the merge patch between from and to.
 func changes(from, to map[string]any) patch {
 	changed := patch{}

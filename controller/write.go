@@ -93,6 +93,9 @@ func (s *Store) patch(ctx context.Context, k proxy.Key, subresource string, body
 	if subresource != "" {
 		request.SubResource(subresource)
 	}
+	if onlyPreconditions(body) {
+		request.Param("dryRun", metav1.DryRunAll) // a real write would store the defaults of the CRD under a new version
+	}
 	o, err := s.send(ctx, k, request)
 	if err != nil {
 		return nil, err
