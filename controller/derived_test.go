@@ -94,7 +94,9 @@ func TestAttributesAsLabels(t *testing.T) {
 		{nil, patch{}, "same=x,tier=gold"},
 	} {
 		d.edit(t, "", patch{"metadata": patch{"labels": step.labels}, "spec": patch{"attributes": step.attributes}})
-		p, _ := must(t)(d.UpdateStatus(t.Context(), d.object(t).record("")))
+		p := d.object(t).record("")
+		p.Status.ObservedGeneration = p.Generation
+		p, _ = must(t)(d.UpdateStatus(t.Context(), p))
 		o := d.object(t)
 		if got := labels.Set(o.Labels).String(); got != step.want {
 			t.Errorf("the labels are %s, want %s", got, step.want)

@@ -30,7 +30,10 @@ func (s *Store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy,
 	if err != nil {
 		return nil, err
 	}
-	stored := s.copyAttributes(ctx, now).record(s.cfg.Fleet)
+	if now.ResourceVersion != was.ResourceVersion { // a write without changes must keep the version
+		now = s.copyAttributes(ctx, now)
+	}
+	stored := now.record(s.cfg.Fleet)
 	s.events.emit(stored, statusEvents(was.status, stored.Status)...)
 	return stored, nil
 }
