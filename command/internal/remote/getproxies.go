@@ -37,7 +37,7 @@ func newGetProxies(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "proxies",
 		Short: "List the proxies, with the reason if one is not Ready",
-		Long: `proxies lists the proxies. At a terminal, long cells are cut to its width unless -o wide is given, and phases have
+		Long: `proxies lists the proxies. At a terminal, the table is cut to its width unless -o wide is given, and phases have
 colours unless NO_COLOR is set.`,
 		Example: `  proxyfleet get proxies --watch
   proxyfleet get proxies --all-namespaces -l region=eu -o wide

@@ -3,6 +3,7 @@ package remote
 import (
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -37,12 +38,14 @@ const gap = 3
 type table struct {
 	screen
 	header []string
-	widths []int // nil until the header is printed
+	widths []int    // nil until the header is printed
+	hidden []string // titles of the columns that the screen has no room for
 }
 
 // print prints rows, which have a cell for each column. The first call prints the header too.
 func (t *table) print(w io.Writer, rows [][]string) error {
-	if t.widths == nil {
+	first := t.widths == nil
+	if first {
 		t.widths = make([]int, len(t.header))
 		rows = append([][]string{t.header}, rows...)
 	}
@@ -50,6 +53,9 @@ func (t *table) print(w io.Writer, rows [][]string) error {
 		for i, cell := range cells {
 			t.widths[i] = max(t.widths[i], utf8.RuneCountInString(cell))
 		}
+	}
+	if first {
+		t.hide()
 	}
 	t.fit()
 	var text strings.Builder
@@ -60,16 +66,40 @@ func (t *table) print(w io.Writer, rows [][]string) error {
 	return err
 }
 
-// fit narrows the widest columns until the table fits the screen. Names and IDs stay whole, because other commands take them.
-func (t *table) fit() {
+// staysWhole reports whether a column is never cut. Other commands take these words.
+func staysWhole(title string) bool { return title == "NAME" || title == "ID" || title == "PHASE" }
+
+func (t *table) shows(title string) bool { return !slices.Contains(t.hidden, title) }
+
+// total returns the width of the table if its columns are cut to limit.
+func (t *table) total(limit int) int {
 	total := -gap
-	for _, width := range t.widths {
-		total += width + gap
+	for i, title := range t.header {
+		if staysWhole(title) {
+			total += t.widths[i] + gap
+		} else if t.shows(title) {
+			total += min(t.widths[i], limit) + gap
+		}
 	}
-	for ; t.width > 0 && total > t.width; total-- {
+	return total
+}
+
+// hide leaves out minor columns, so that the others stay readable on a narrow screen.
+func (t *table) hide() {
+	const readable = 24
+	for _, title := range []string{"GRANTED", "LAST CHECK", "LATENCY", "ADDRESS", "LEASES"} {
+		if t.width > 0 && t.total(readable) > t.width {
+			t.hidden = append(t.hidden, title)
+		}
+	}
+}
+
+// fit narrows the widest columns until the table fits the screen.
+func (t *table) fit() {
+	for total := t.total(slices.Max(t.widths)); t.width > 0 && total > t.width; total-- {
 		column, widest := 0, 0
 		for i, title := range t.header {
-			if title != "NAME" && title != "ID" && t.widths[i] > max(widest, len(title)) {
+			if !staysWhole(title) && t.shows(title) && t.widths[i] > max(widest, len(title)) {
 				column, widest = i, t.widths[i]
 			}
 		}
@@ -83,6 +113,9 @@ func (t *table) fit() {
 func (t *table) line(cells []string) string {
 	var line strings.Builder
 	for i, cell := range cells {
+		if !t.shows(t.header[i]) {
+			continue
+		}
 		text := []rune(cli.Printable(cell))
 		if len(text) > t.widths[i] {
 			text = append(text[:t.widths[i]-1], '…')

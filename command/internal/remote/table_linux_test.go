@@ -18,7 +18,7 @@ func TestTableAtATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer terminal.Close()
-	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 24}); err != nil {
+	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 80, Row: 24}); err != nil {
 		t.Fatal(err)
 	}
 	name, message := strings.Repeat("n", 30), strings.Repeat("ü", 200)
@@ -44,11 +44,11 @@ func TestTableAtATerminal(t *testing.T) {
 	}
 	t.Setenv("NO_COLOR", "1")
 	got := printed(screenOf(terminal))
-	if strings.Contains(got, red) || !strings.Contains(got, "30 Failed\n\nNAME") || !strings.Contains(got, name+"29") {
-		t.Errorf("want a summary, whole names and no colours:\n%s", got)
+	if strings.Contains(got, red) || !strings.Contains(got, "30 Failed\n\nNAME") || !strings.Contains(got, name+"29") || !strings.Contains(got, message[:40]) {
+		t.Errorf("want a summary, whole names, readable reasons and no colours:\n%s", got)
 	}
 	for line := range strings.SplitSeq(got, "\n") {
-		if utf8.RuneCountInString(line) > 100 {
+		if utf8.RuneCountInString(line) > 80 {
 			t.Fatalf("too wide: %q", line)
 		}
 	}
