@@ -180,6 +180,7 @@ func (c *crowd) deleteNamespace() {
 
 	began = time.Now()
 	c.kubectl("delete", "namespace", "team", "--wait=false")
+	c.kubectl("delete", "secret", "login", "--namespace=team", "--ignore-not-found") // Kubernetes deletes kinds in any order; this is the worst
 	within(t, 5*patience, 2*time.Second, func() string { return c.kubectl("get", "namespace", "team", "--ignore-not-found") })
 	took, asked := time.Since(began), c.afterEvents(began)
 	t.Logf("until the namespace is gone, in %v: %v", took.Round(time.Second), asked)
