@@ -34,7 +34,7 @@ var reveals = []reveal{
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"lease/leasehttp/attempt.go", "attempt.transport", "shows the proxy that is leased its own credentials"},
 	{"lease/internal/engine/credentials.go", "Address.setCredentials", "shows the engine its password"},
-	{"lease/share/endpoint.go", "seal", "encrypts the credentials for the holder of the lease"},
+	{"lease/share/keyring.go", "keyring.seal", "encrypts the credentials for the holder of the lease"},
 	{"gateway/login.go", "Gateway.admits", "digests the tokens, so that comparing takes constant time"},
 	{"gateway/dial.go", "Gateway.handshake", "shows the proxy that is leased its own credentials"},
 	{"command/internal/remote/server.go", "tokenTransport.RoundTrip", "shows the API the current token"},

@@ -3,7 +3,6 @@ package share
 import (
 	"cmp"
 	"context"
-	"crypto/hpke"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -21,7 +20,7 @@ import (
 type client struct {
 	address *engine.Address
 	name    string
-	key     hpke.PrivateKey
+	keys    *keyring
 
 	mu      sync.Mutex
 	conn    *engine.Conn
@@ -31,8 +30,8 @@ type client struct {
 }
 
 func newClient(address *engine.Address) (*client, error) {
-	key, err := kem().GenerateKey()
-	return &client{address: address, name: rand.Text(), key: key, connErr: errors.New("Store.Run has not connected yet"),
+	keys, err := newKeyring()
+	return &client{address: address, name: rand.Text(), keys: keys, connErr: errors.New("Store.Run has not connected yet"),
 		pending: map[uint64]chan reply{}}, err
 }
 
@@ -107,7 +106,7 @@ func (c *client) ask(ctx context.Context, q call) (lease.Grant, error) {
 	select {
 	case r, ok := <-replies:
 		if ok {
-			return r.result(sent, c.key)
+			return r.result(sent, c.keys)
 		}
 	case <-time.After(time.Until(sent.Add(q.Request.Wait).Add(c.address.Term))):
 	case <-ctx.Done():
@@ -139,7 +138,7 @@ func (c *client) register(q *call) <-chan reply {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls++
-	q.ID, q.PublicKey = callID{c.name, c.calls}, c.key.PublicKey().Bytes()
+	q.ID, q.PublicKey = callID{c.name, c.calls}, c.keys.publicKey()
 	c.pending[c.calls] = make(chan reply, 1)
 	return c.pending[c.calls]
 }

@@ -1,7 +1,6 @@
 package share
 
 import (
-	"crypto/hpke"
 	"errors"
 	"fmt"
 	"time"
@@ -54,10 +53,10 @@ type sentLease struct {
 	Proxy     sentEndpoint
 }
 
-func grantReply(g lease.Grant, received time.Time, publicKey []byte) reply {
+func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []byte) reply {
 	r := reply{Moved: g.Moved}
 	for _, l := range g.Leases {
-		proxy, err := seal(l.Proxy, publicKey)
+		proxy, err := keys.seal(l.Proxy, publicKey)
 		if err != nil {
 			return errorReply(err)
 		}
@@ -80,7 +79,7 @@ func errorReply(err error) reply {
 }
 
 // result returns what the holder's store has returned.
-func (r reply) result(sent time.Time, key hpke.PrivateKey) (lease.Grant, error) {
+func (r reply) result(sent time.Time, keys *keyring) (lease.Grant, error) {
 	switch {
 	case r.NoMatch != nil:
 		return lease.Grant{}, r.NoMatch
@@ -89,7 +88,7 @@ func (r reply) result(sent time.Time, key hpke.PrivateKey) (lease.Grant, error) 
 	}
 	g := lease.Grant{Moved: r.Moved}
 	for _, l := range r.Leases {
-		proxy, err := l.Proxy.open(key)
+		proxy, err := keys.open(l.Proxy)
 		if err != nil {
 			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}

@@ -23,6 +23,7 @@ const (
 type server struct {
 	address        *engine.Address
 	tenure         *tenure
+	keys           *keyring
 	calls, replies *engine.Conn // two, because reading the stream blocks
 	fail           context.CancelCauseFunc
 
@@ -34,6 +35,9 @@ type server struct {
 // serve answers calls until ctx ends or a connection fails.
 func serve(ctx context.Context, address *engine.Address, t *tenure) (err error) {
 	s := &server{address: address, tenure: t, running: map[callID]context.CancelFunc{}}
+	if s.keys, err = newKeyring(); err != nil {
+		return err
+	}
 	if s.calls, err = address.Dial(); err != nil {
 		return err
 	}
@@ -106,7 +110,7 @@ func (s *server) answer(ctx context.Context, c call) {
 	received := time.Now()
 	switch g, err := s.tenure.execute(ctx, c); {
 	case err == nil:
-		s.send(ctx, c, grantReply(g, received, c.PublicKey))
+		s.send(ctx, c, grantReply(g, received, s.keys, c.PublicKey))
 	case ctx.Err() != nil:
 		s.send(ctx, c, errorReply(lease.ErrNotReady))
 	default:
