@@ -126,11 +126,14 @@ func (c *crawl) keepLeases() {
 // proceed waits for further grants.
 func (c *crawl) proceed() {
 	c.t.Helper()
-	want := c.seen().grants + 2*Proxies
+	rounds := 1
 	if Long() {
-		want += 20 * Proxies
+		rounds = 10
 	}
-	Eventually(c.t, "further grants", func() bool { return c.seen().grants >= want })
+	for range rounds {
+		want := c.seen().grants + 2*Proxies
+		Eventually(c.t, "further grants", func() bool { return c.seen().grants >= want })
+	}
 }
 
 func (c *crawl) seen() tally {
