@@ -71,12 +71,12 @@ type Elector struct {
 	cfg       ElectorConfig
 	lock      *lock
 	failures  *failureLog
-	key       ed25519.PrivateKey // signs credentials
-	published time.Time          // when the key was last written to the Lease
+	key       *ed25519.PrivateKey // signs credentials
+	published time.Time           // when the key was last written to the Lease
 
-	mu      sync.Mutex
-	leading func() bool // reports whether the last term still lasts
-	terms   int         // so far, this one included
+	mu    sync.Mutex
+	ended <-chan struct{} // closed when the last term has ended; nil before the first
+	terms int             // so far, this one included
 }
 
 // NewElector makes an elector. It sends no request; the error lists all problems of cfg.
@@ -93,7 +93,7 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 	if err != nil {
 		return nil, fmt.Errorf("elector: %w", err)
 	}
-	return &Elector{cfg: cfg, lock: lock, key: key, leading: func() bool { return false },
+	return &Elector{cfg: cfg, lock: lock, key: &key,
 		failures: newFailureLog(cfg.Logger, "the Lease "+cfg.Namespace+"/"+cfg.Name)}, nil
 }
 
@@ -150,7 +150,7 @@ func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(contex
 	context.AfterFunc(held, end)
 
 	e.mu.Lock()
-	e.leading = func() bool { return ctx.Err() == nil }
+	e.ended = ctx.Done()
 	e.terms++
 	e.mu.Unlock()
 	e.cfg.Logger.InfoContext(ctx, "this replica leads", "identity", e.lock.identity)
@@ -201,6 +201,16 @@ func (e *Elector) Leader() (address string, self bool) {
 		return "", false
 	}
 	return holder[:max(0, strings.LastIndex(holder, "_"))], self
+}
+
+// leading reports whether a term lasts. The caller holds e.mu.
+func (e *Elector) leading() bool {
+	select {
+	case <-e.ended:
+		return false
+	default:
+		return e.ended != nil
+	}
 }
 
 // Succeeds reports whether the current term follows an earlier one, of any replica.

@@ -49,7 +49,7 @@ func (e *Elector) Credential() string {
 		return ""
 	}
 	renewal := seen.Spec.RenewTime.UTC().Format(time.RFC3339)
-	signature := ed25519.Sign(e.key, []byte(seen.holder()+" "+renewal))
+	signature := ed25519.Sign(*e.key, []byte(seen.holder()+" "+renewal))
 	return e.publicKey() + " " + renewal + " " + base64.RawURLEncoding.EncodeToString(signature)
 }
 
