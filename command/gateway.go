@@ -71,5 +71,13 @@ func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *s
 	}
 	s.config.Store = leases
 	s.announce()
-	return runWithShutdownTimeout(ctx, o.shutdownTimeout, s.run)
+	return runWithShutdownTimeout(ctx, o.shutdownTimeout, func(ctx context.Context) error {
+		err := s.run(ctx)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.shutdownTimeout/4)
+		defer cancel()
+		if leases.Flush(ctx) != nil {
+			log.Warn("some releases or reports have not reached the server: their leases stay taken until they expire")
+		}
+		return err
+	})
 }

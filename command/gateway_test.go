@@ -9,10 +9,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -172,5 +175,25 @@ func TestGatewayFlags(t *testing.T) {
 		if code, out := invoke(t, append(run, flag)...); code != cli.ExitUsage || !strings.Contains(out, name) {
 			t.Errorf("%s: exit code %d: %s", flag, code, out)
 		}
+	}
+}
+
+func TestGatewayCommandRetriesReleasesAtExit(t *testing.T) {
+	server := startCommand(t, append(listFlags(t, startVendor(t, func() {})), "--gateway-listen", "off")...)
+	api := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.address("serving")})
+	var releases atomic.Int32
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && releases.Add(1) == 1 {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		api.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	gateway := startCommand(t, "gateway", "--listen", "127.0.0.1:0", "--server", front.URL)
+	address := gateway.address("serving the gateway")
+	pollUntil(t, "a page", func() bool { return download(address, "session=s:", "shop.test:443") == "begin end" })
+	if gateway.stop(); releases.Load() != 2 {
+		t.Errorf("the release was sent %d times before the exit, want 2", releases.Load())
 	}
 }

@@ -33,7 +33,7 @@ func (s *Server) TokenFile() string { return s.flags.tokenFile }
 
 // Connect returns the server's lease store; see [Leases]. A refused token is an error. A server that does not answer is only
 // logged, because it may start later.
-func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *slog.Logger) (lease.Store, error) {
+func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *slog.Logger) (*client.Client, error) {
 	transport, err := s.flags.transport()
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *
 }
 
 // Leases returns the lease store of the server at a URL. Each call sends the first of the current tokens, unless tokens is nil.
-func Leases(url string, transport http.RoundTripper, tokens func() []secret.Text) (lease.Store, error) {
+func Leases(url string, transport http.RoundTripper, tokens func() []secret.Text) (*client.Client, error) {
 	if tokens != nil {
 		transport = tokenTransport{transport, tokens}
 	}
