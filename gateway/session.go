@@ -25,7 +25,7 @@ type session struct {
 	mu      sync.Mutex
 	current *hold             // or nil; the session is one of its users
 	target  string            // of the last ban, which the next lease must respect
-	unbound bool              // the store or a rotating proxy would keep the name on an address that has failed
+	unbound bool              // the store would keep the name on a proxy that has failed
 	tunnels map[net.Conn]bool // both ends of each
 	failure string
 
@@ -97,7 +97,7 @@ func (s *session) apply(h *hold, r lease.Report) {
 		s.mu.Unlock()
 		return
 	}
-	s.current, s.unbound = nil, r.Outcome == lease.Failed || h.lease.Proxy.Rotating
+	s.current, s.unbound = nil, r.Outcome == lease.Failed
 	var banned map[net.Conn]bool
 	if r.Outcome != lease.Failed {
 		h.banned.Store(true)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 const (
@@ -144,4 +145,17 @@ func TestPlainSessionLeavesUnhealthyProxy(t *testing.T) {
 			f.equal("reports", &f.store.reports, "")
 		})
 	}
+}
+
+func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) { text(r.Header.Get("Proxy-Authorization"))(w, r) },
+			func(c *lease.Candidate) { c.Endpoint.Rotating, c.Endpoint.User = true, secret.New("{session}") })
+		banned := f.ask("session=s", get).body
+		f.ask("session=s", report+"banned")
+		next := f.ask("session=s", get).body
+		f.equal("the login has changed", next != banned, true)
+		advance(2 * time.Minute)
+		f.equal("login after a pause", f.ask("session=s", get).body, next)
+	})
 }

@@ -78,9 +78,12 @@ func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool 
 	return true
 }
 
-// cool starts a cooldown for a ban that a lease has reported.
+// cool starts a cooldown for a ban that a lease has reported. On a rotating proxy it ends the vendor session instead.
 func (m *Memory) cool(p *member, by *slot, report Report, r *rule, now time.Time) {
 	if p.candidate.Endpoint.Rotating {
+		if by.vendor != nil {
+			by.vendor.refused = true
+		}
 		return
 	}
 	c := p.cooldowns[report.Target]

@@ -25,6 +25,7 @@ type Endpoint struct {
 	Password secret.Text
 	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and clients may
 	// retry through it. In a lease, "{session}" in User is replaced by the session of the request, or else by the lease's ID.
+	// After a ban or a rate limit, further leases of the session have another name there.
 	Rotating bool
 	// Attributes describe the proxy. All leases of a proxy share this map: do not change it.
 	Attributes map[string]string

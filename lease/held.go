@@ -28,8 +28,8 @@ func (h *held) heapIndex() *int { return &h.position }
 
 func (h *held) lease() Lease {
 	session := h.id
-	if h.session != nil {
-		session = h.session.name
+	if h.vendor != nil {
+		session = h.vendor.name
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl}
 }

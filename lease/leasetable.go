@@ -32,6 +32,8 @@ type slot struct {
 	open     *held     // nil once it has ended
 	forget   time.Time // when to forget it; zero while it is open
 	after    *slot     // the one that ended next
+
+	vendor *vendorSession // or nil; used only if the proxy rotates
 }
 
 const (

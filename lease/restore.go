@@ -78,8 +78,8 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 	if r.Request == nil {
 		return
 	}
-	if r.Place == 0 {
-		h.session = m.sessions.byName[r.Request.Session]
+	if s := m.sessions.byName[r.Request.Session]; s != nil && r.Place == 0 {
+		h.session, h.vendor = s, s.vendorFor(h.id)
 	}
 	if r.Request.ID == "" {
 		return

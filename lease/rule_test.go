@@ -169,3 +169,25 @@ func TestSessionInUserOfRotatingProxy(t *testing.T) {
 		t.Errorf("the user %q cannot log in", user)
 	}
 }
+
+func TestBanRenamesSessionOfRotatingProxy(t *testing.T) {
+	p := proxy("a", 10)
+	p.Endpoint.Rotating, p.Endpoint.User = true, secret.New("{session}")
+	m := newMemory(t, lease.Config{}, p)
+	c, cart := crawler{t, m}, lease.Request{Session: "cart"}
+	userAfterBan := func(l lease.Lease) string {
+		_ = m.Release(t.Context(), l.ID)
+		if err := m.Report(t.Context(), l.ID, lease.Report{Outcome: lease.Banned}); err != nil {
+			t.Fatal(err)
+		}
+		return c.gets(cart, "a").Proxy.User.Reveal()
+	}
+	first, late := c.gets(cart, "a"), c.gets(cart, "a")
+	second := userAfterBan(first)
+	if user := userAfterBan(late); user != second {
+		t.Errorf("a late report has changed the user from %q to %q", second, user)
+	}
+	if third := userAfterBan(c.gets(cart, "a")); second == "cart" || third == "cart" || third == second {
+		t.Errorf("the users after two bans are %q and %q", second, third)
+	}
+}

@@ -9,6 +9,25 @@ type session struct {
 	last             string // ID of its latest lease
 	forget           time.Time
 	position         int
+	vendor           *vendorSession // nil until it uses a rotating proxy
+}
+
+// vendorSession is the name under which a rotating proxy keeps a session on one address. The leases with that name share it, so
+// a late report does not affect its successor. It is not logged.
+type vendorSession struct {
+	name    string
+	refused bool // a target has banned or limited the address
+}
+
+// vendorFor returns the vendor session for a lease. The first has the name of the session, later ones the ID of their first lease.
+func (s *session) vendorFor(id string) *vendorSession {
+	switch {
+	case s.vendor == nil:
+		s.vendor = &vendorSession{name: s.name}
+	case s.vendor.refused:
+		s.vendor = &vendorSession{name: id}
+	}
+	return s.vendor
 }
 
 func (s *session) due() time.Time  { return s.forget }
@@ -32,6 +51,9 @@ func (t *sessionTable) join(name string, h *held, now time.Time) *session {
 	previous := *s
 	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
 	h.session = s
+	if h.granted.Endpoint.Rotating {
+		h.vendor = s.vendorFor(h.id)
+	}
 	t.extend(s, now)
 	return &previous
 }

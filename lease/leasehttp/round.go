@@ -62,8 +62,8 @@ func (n *round) count(a *attempt, report lease.Report) {
 	n.attempts++
 	switch {
 	case a.proxy.Rotating:
-		if o := a.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
-			n.session = "" // the vendor would keep the session on the refused address
+		if o := a.verdict.Outcome; o == lease.Banned && report.Outcome == "" {
+			n.session = "" // the report is postponed, so the store would keep the session on the refused address
 		}
 	case report.RetryAfter == 0:
 		n.tried = append(n.tried, nameOf(a.proxy))
