@@ -79,8 +79,9 @@ type routeTransport struct{}
 
 func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	r := routeOf(req)
+	store := &routeStore{route: r}
 	transport, err := leasehttp.New(leasehttp.Config{
-		Store:   &routeStore{route: r},
+		Store:   store,
 		Target:  func(*http.Request) string { return r.target },
 		Retries: maxAttempts - 1,
 		Wait:    -1, // the route waits
@@ -99,9 +100,7 @@ func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := transport.RoundTrip(req)
-	if r.session != nil && len(r.attempts) > 0 {
-		r.session.countRequest(r.last(), err == nil && resp.StatusCode != http.StatusBadGateway && resp.StatusCode != http.StatusGatewayTimeout)
-	}
+	store.conclude(resp)
 	if err != nil {
 		return nil, err
 	}

@@ -132,6 +132,22 @@ func (s *session) countRequest(h *hold, answered bool) {
 	}
 }
 
+// failing reports whether one more unanswered request completes a series.
+func (s *session) failing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unanswered >= maxUnanswered-1
+}
+
+// adopt makes the session a user of a lease, unless it has one.
+func (s *session) adopt(h *hold) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current == nil && h.share() {
+		s.current, s.unanswered = h, 0
+	}
+}
+
 // addTunnel registers a tunnel for being closed at a ban. It reports false if the ban came while the tunnel was opening.
 func (s *session) addTunnel(near, far net.Conn, h *hold) bool {
 	s.mu.Lock()

@@ -129,17 +129,18 @@ func TestControlHost(t *testing.T) {
 }
 
 func TestPlainSessionLeavesUnhealthyProxy(t *testing.T) {
+	const post = "POST http://shop.test/" // is not repeated through another proxy
 	for _, broken := range []http.HandlerFunc{status(502), silent} {
 		virtual(t, func(f *fixture) {
 			f.proxy("b", broken)
 			f.ask("session=s", get)
 			f.working("a")
 			for range 6 {
-				f.contains(f.ask("session=s", get).String(), " b")
+				f.contains(f.ask("session=s", post).String(), " b")
 			}
 			f.proxy("b", broken, func(c *lease.Candidate) { c.Healthy = false })
 			for range 3 {
-				f.ask("session=s", get)
+				f.ask("session=s", post)
 			}
 			f.equal("answer", f.ask("session=s", get), "200 a")
 			f.equal("reports", &f.store.reports, "")
@@ -157,5 +158,33 @@ func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
 		f.equal("the login has changed", next != banned, true)
 		advance(2 * time.Minute)
 		f.equal("login after a pause", f.ask("session=s", get).body, next)
+	})
+}
+
+func TestPlainSessionLeavesBrokenProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(502), status(504), silent} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", broken)
+			f.working("b", "c")
+			for range 2 {
+				f.contains(f.ask("session=s", get).String(), " a")
+			}
+			third := f.ask("session=s", get)
+			f.equal("status", third.resp.StatusCode, 200)
+			f.equal("lease", f.ask("session=s", get).leaseID(), third.leaseID())
+			f.equal("reports", &f.store.reports, "a failed shop.test")
+			f.equal("open leases", f.openLeases(), 1)
+		})
+	}
+}
+
+func TestPlainSessionOutlastsDeadDestination(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		for range 7 {
+			f.equal("status", f.ask("session=s", "GET http://dead.test/").resp.StatusCode, 502)
+		}
+		f.equal("answer", f.ask("session=s", get), "200 a")
+		f.equal("reports", &f.store.reports, "")
 	})
 }
