@@ -32,9 +32,19 @@ func (n notice) call() call {
 	return call{method: http.MethodPost, path: path + "/report", body: n.report}
 }
 
+// deliver sends the notice. A server of the first release refuses retryAfterSeconds, and gets the report again without it.
+func (n notice) deliver(send func(call) error) error {
+	err := send(n.call())
+	if refused, ok := errors.AsType[*APIError](err); ok && refused.Code == wire.InvalidRequest && n.report.RetryAfterSeconds > 0 {
+		n.report.RetryAfterSeconds = 0
+		return send(n.call())
+	}
+	return err
+}
+
 // notify sends a notice, and adds it to the backlog if the server is unavailable.
 func (c *Client) notify(ctx context.Context, n notice) error {
-	err := c.do(ctx, n.call())
+	err := n.deliver(func(k call) error { return c.do(ctx, k) })
 	if unavailable(err) && c.backlog.add(n) {
 		return fmt.Errorf("%w (retrying in the background)", err)
 	}
@@ -97,7 +107,10 @@ func (b *backlog) add(n notice) bool {
 func (b *backlog) drain() {
 	for n, ok := b.first(); ok; n, ok = b.first() {
 		ctx, cancel := context.WithTimeout(context.Background(), backlogTimeout)
-		_, err := b.send(ctx, n.call())
+		err := n.deliver(func(k call) error {
+			_, err := b.send(ctx, k)
+			return err
+		})
 		cancel()
 		if unavailable(err) {
 			time.AfterFunc(backlogInterval, b.drain)

@@ -124,12 +124,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 		return lease.ErrUnknown
 	}
 	report := wire.ReportRequest{Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0))}
-	err := c.notify(ctx, notice{leaseID: id, report: report})
-	if refused, ok := errors.AsType[*APIError](err); ok && refused.Code == wire.InvalidRequest && report.RetryAfterSeconds > 0 {
-		report.RetryAfterSeconds = 0 // a server of the first release does not know the field
-		return c.notify(ctx, notice{leaseID: id, report: report})
-	}
-	return err
+	return c.notify(ctx, notice{leaseID: id, report: report})
 }
 
 // read converts a lease from its JSON form.

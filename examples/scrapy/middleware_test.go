@@ -227,3 +227,19 @@ func TestFTPDoesNotBypassProxy(t *testing.T) {
 		t.Error("the request did not fail with NoProxy")
 	}
 }
+
+func TestReportToServerWithoutRetryAfter(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "3600")
+		w.WriteHeader(http.StatusTooManyRequests)
+	})
+	api := f.api
+	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("retryAfterSeconds"), []byte("unknownField"))))
+		api.ServeHTTP(w, r)
+	})
+	f.crawl("http://shop/")
+	f.wantCooldowns("a", "shop")
+}

@@ -373,7 +373,11 @@ class Fleet:
                 return False
             if status >= 500:
                 return False
-            del calls[0]
+            _, _, body = calls[0]
+            if status == 400 and body and "retryAfterSeconds" in body:
+                del body["retryAfterSeconds"]  # a server of the first release does not know the field
+            else:
+                del calls[0]
         return True
 
     async def call(self, method, path, body=None, wait=0):
