@@ -28,6 +28,7 @@ type Gateway struct {
 	cfg      Config
 	allowed  destination.List
 	sessions sessionTable
+	tunnels  forward.Tunnels
 
 	slots       chan struct{}  // has an element for each client
 	clients     sync.WaitGroup // counts the same
@@ -114,6 +115,11 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 // takeSlot waits for room for a client, and reports whether there is some. Each second of waiting closes the connections that
 // are idle between plain requests.
 func (g *Gateway) takeSlot(ctx context.Context) bool {
+	select {
+	case g.slots <- struct{}{}: // the usual case needs no timer
+		return true
+	default:
+	}
 	for {
 		select {
 		case g.slots <- struct{}{}:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -53,7 +52,7 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 		}
 	}
 	if _, err := c.Write(p.opened(h)); err == nil && c.flushTo(far.Conn) == nil && far.flushTo(c.Conn) == nil {
-		forward.Relay(c.Conn, far.Conn)
+		g.tunnels.Relay(c.Conn, far.Conn)
 	}
 	return nil
 }

@@ -20,10 +20,13 @@ const shortMessage = 4096
 // returns.
 const countInterval = 10 * time.Second
 
+// Tunnels relays tunnels and reuses their buffers. The zero value is ready, and safe for concurrent use.
+type Tunnels struct{ buffers sync.Pool }
+
 // Relay copies between two connections, both ways, until both directions have ended or nothing has moved for IdleTimeout. One direction may
 // end long before the other. The caller closes the connections.
-func Relay(client, destination net.Conn) {
-	t := tunnel{since: time.Now()}
+func (ts *Tunnels) Relay(client, destination net.Conn) {
+	t := tunnel{since: time.Now(), buffers: &ts.buffers}
 	var back sync.WaitGroup
 	back.Go(func() { t.copy(client, destination) })
 	t.copy(destination, client)
@@ -34,6 +37,9 @@ func Relay(client, destination net.Conn) {
 type tunnel struct {
 	since time.Time
 	moved atomic.Int64 // time of the last traffic, relative to since
+	ended atomic.Bool  // one direction has reached its end
+
+	buffers *sync.Pool
 }
 
 func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
@@ -46,20 +52,26 @@ func (t *tunnel) idle() bool {
 
 // copy copies in one direction. An error ends the other direction too.
 func (t *tunnel) copy(to, from net.Conn) {
-	first := make([]byte, shortMessage)
+	first, ok := t.buffers.Get().(*[shortMessage]byte)
+	if !ok {
+		first = new([shortMessage]byte)
+	}
+	defer t.buffers.Put(first)
 	for {
 		next := time.Now().Add(countInterval)
 		// A write timeout loses the bytes already read, so it must end the tunnel.
 		stuck := next.Add(IdleTimeout)
 		_ = from.SetReadDeadline(next) // fails only on a closed connection, which the copy reports
 		_ = to.SetWriteDeadline(stuck)
-		n, err := move(to, from, first)
+		n, err := move(to, from, first[:])
 		if n > 0 || err == nil {
 			t.touch()
 		}
 		switch {
 		case err == nil:
-			if half, ok := to.(interface{ CloseWrite() error }); ok {
+			if t.ended.Swap(true) {
+				_ = to.Close() // saves the system call of a half-close
+			} else if half, ok := to.(interface{ CloseWrite() error }); ok {
 				_ = half.CloseWrite()
 			}
 			return

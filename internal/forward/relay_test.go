@@ -17,7 +17,7 @@ func tunnelled(t *testing.T) (client, destination net.Conn, ended <-chan struct{
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		Relay(a, b)
+		new(Tunnels).Relay(a, b)
 		_, _ = a.Close(), b.Close()
 	}()
 	t.Cleanup(func() { _, _ = client.Close(), destination.Close() })

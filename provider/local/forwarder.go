@@ -19,6 +19,7 @@ type forwarder struct {
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	transport *http.Transport
 	relay     http.Handler // of requests with absolute URLs
+	tunnels   forward.Tunnels
 }
 
 // newForwarder returns a forwarder that ignores proxy environment variables, never recodes bodies, and verifies TLS for absolute https
@@ -79,7 +80,7 @@ func (f *forwarder) tunnel(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.CopyN(destination, buffered, int64(buffered.Reader.Buffered())); err != nil {
 		return
 	}
-	forward.Relay(unwrapped(client), unwrapped(destination))
+	f.tunnels.Relay(unwrapped(client), unwrapped(destination))
 }
 
 // refuse answers a request that could not be relayed.
