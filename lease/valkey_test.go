@@ -87,6 +87,8 @@ func TestRestartsOverEngine(t *testing.T) {
 						outside.do(func() { engine.Do("FLUSHALL") })
 					case 4:
 						outside.do(func() { engine.Do("CLIENT", "KILL", "TYPE", "normal") })
+						// Wait for the new connection: losing that too within one commit would be an outage.
+						w.wants(nil, w.config.Log.Sync(t.Context(), log.Append(lease.Record{Lease: "none", Gone: true})))
 					}
 				}
 				w.forgetsAll()
