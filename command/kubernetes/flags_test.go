@@ -15,8 +15,8 @@ func TestClusterFlags(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"--state x", "-"},
 		{"--kubernetes --state x", "--state has a meaning only without --kubernetes"},
-		{"--kubernetes --leases x --secrets-dir x --allow-delete 3 --documents-poll 2s",
-			"--secrets-dir, --leases, --allow-delete, --documents-poll have a meaning only without --kubernetes"},
+		{"--kubernetes --secrets-dir x --allow-delete 3 --documents-poll 2s",
+			"--secrets-dir, --allow-delete, --documents-poll have a meaning only without --kubernetes"},
 		{"--kubeconfig x --namespace x --fleet-id x --advertise-address x:1 --gc-allow-namespaced",
 			"--kubeconfig, --namespace, --fleet-id, --advertise-address, --gc-allow-namespaced have a meaning only with --kubernetes"},
 		{"--leader-elect=false", "--leader-elect has a meaning only with --kubernetes"},

@@ -3,6 +3,8 @@
 # other fields, schemaFields has them; goOnly says why it cannot refuse a row at all.
 
 valid:
+- name: a rotating gateway
+  spec: {mode: External, rotating: true, endpoint: {scheme: http, host: proxy.example, port: 3128}}
 - name: managed, with nothing but what is required
   spec: {provider: lab}
 - name: managed, with everything
@@ -390,8 +392,6 @@ invalid:
     cloudInit: {}
     endpoint: {scheme: http, host: proxy.example, port: 3128}
   fields: [spec.cloudInit]
-- name: a rotating gateway
-  spec: {mode: External, rotating: true, endpoint: {scheme: http, host: proxy.example, port: 3128}}
 - name: a Managed proxy that rotates
   spec: {provider: cloud, rotating: true}
   fields: [spec.rotating]
