@@ -87,7 +87,7 @@ func (g *gcpEnv) standIn() http.Handler {
 func (g *gcpEnv) document(zones map[string]string) {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-fleetID: gcpEnv
+fleetID: googled
 healthCheck: {url: %q, interval: 1s, timeout: 5s}
 providers:
 - name: google
