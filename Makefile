@@ -3,6 +3,8 @@ export PATH := $(PATH):/usr/local/sbin:/usr/sbin:/sbin
 
 # Extra flags of go test, as in: make test TESTFLAGS='-v -run Reconcile'
 TESTFLAGS ?=
+# Packages that are tested at once: more than there are cores, because many tests wait for servers.
+JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 FUZZTIME ?= 1m
 BENCH ?= .
 GOBUILD = CGO_ENABLED=0 go build -trimpath
@@ -73,7 +75,7 @@ compat: ## Check that programs written for the released Go API still compile.
 
 .PHONY: test
 test: ## Run every test under the race detector.
-	go test -race -timeout 25m $(TESTFLAGS) ./...
+	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...
 	cd examples/colly && go test -race $(TESTFLAGS) ./...
 
 .PHONY: test-slow
