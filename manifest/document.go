@@ -65,7 +65,11 @@ type listDocument struct {
 func (b *builder) addDocument(at place, v any) {
 	object, ok := v.(map[string]any)
 	if !ok {
-		b.problems.add(at, errors.New("must be an object with apiVersion and kind, not "+kindOf(v)))
+		problem := "must be an object with apiVersion and kind, not " + kindOf(v)
+		if _, text := v.(string); text {
+			problem += "; a list of proxies needs --proxies"
+		}
+		b.problems.add(at, errors.New(problem))
 		return
 	}
 	var header struct{ kind, apiVersion string }
