@@ -154,6 +154,9 @@ func TestCooldownsAreShownAndCleared(t *testing.T) {
 	if _, err := f.command("cooldown clear"); err == nil {
 		t.Error("clear works without a filter or --all")
 	}
+	if _, err := f.command("cooldown clear --proxy= --target shop"); err == nil {
+		t.Error("an empty --proxy selected all proxies")
+	}
 	_, err = f.command("cooldown clear --target news")
 	f.check(err)
 	f.refusal()

@@ -62,6 +62,11 @@ func (a *api) cooldownRequest(r *http.Request) (store CooldownStore, f lease.Coo
 	if err != nil {
 		return nil, f, err
 	}
+	for name, value := range query {
+		if value == "" { // such as an unset variable of a shell, which must not clear all cooldowns
+			return nil, f, invalid("%s is empty: give it a value, or leave it out to select all", name)
+		}
+	}
 	f = lease.CooldownFilter{Key: query["proxy"], Target: query["target"]}
 	if f.Key != "" && !strings.Contains(f.Key, "/") {
 		f.Key = "default/" + f.Key

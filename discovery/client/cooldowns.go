@@ -31,5 +31,12 @@ func (c *Client) ClearCooldowns(ctx context.Context, f lease.CooldownFilter) (in
 }
 
 func cooldownQuery(f lease.CooldownFilter) url.Values {
-	return url.Values{"proxy": {f.Key}, "target": {f.Target}}
+	query := url.Values{}
+	if f.Key != "" {
+		query.Set("proxy", f.Key)
+	}
+	if f.Target != "" {
+		query.Set("target", f.Target)
+	}
+	return query
 }

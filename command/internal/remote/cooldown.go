@@ -14,17 +14,20 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-func addCooldownFlags(flags *pflag.FlagSet, f *lease.CooldownFilter) {
+func addCooldownFlags(cmd *cobra.Command, c *connection, f *lease.CooldownFilter) {
+	flags := cmd.Flags()
 	flags.StringVar(&f.Key, "proxy", "", "only those of the proxy `NAME`, or NAMESPACE/NAME")
 	flags.StringVar(&f.Target, "target", "", "only those for the target with exactly this `NAME`")
+	cli.CompleteFlag(cmd, "proxy", c.completeProxies(&namespace{name: "default", flag: &pflag.Flag{}}))
 }
 
 func newGetCooldowns(c *connection) *cobra.Command {
 	var filter lease.CooldownFilter
 	var flags listFlags
 	cmd := &cobra.Command{
-		Use:   "cooldowns",
-		Short: "List which proxies are kept from which targets, and why",
+		Use:     "cooldowns",
+		Aliases: []string{"cooldown"},
+		Short:   "List which proxies are kept from which targets, and why",
 		Long: `cooldowns lists the pairs of proxy and target for which a ban or a rate limit was reported. A pair is cooling
 until its time has passed, and then half-open: one lease may try it.`,
 		Example: "  proxyfleet get cooldowns\n  proxyfleet get cooldowns --target example.com",
@@ -37,7 +40,7 @@ until its time has passed, and then half-open: one lease may try it.`,
 		},
 	}
 	flags.add(cmd)
-	addCooldownFlags(cmd.Flags(), &filter)
+	addCooldownFlags(cmd, c, &filter)
 	return cmd
 }
 
@@ -76,6 +79,11 @@ first one. "proxyfleet get cooldowns" with the same --proxy and --target shows w
 		Example: "  proxyfleet cooldown clear --target example.com\n  proxyfleet cooldown clear --proxy one\n  proxyfleet cooldown clear --all",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, name := range []string{"proxy", "target"} {
+				if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+					return cli.Usagef("--%s is empty: give it a value, or leave it out", name)
+				}
+			}
 			if unfiltered := filter == (lease.CooldownFilter{}); unfiltered != all {
 				return cli.Usagef("choose the cooldowns either with --proxy and --target, or with --all")
 			}
@@ -88,7 +96,7 @@ first one. "proxyfleet get cooldowns" with the same --proxy and --target shows w
 			})
 		},
 	}
-	addCooldownFlags(cmd.Flags(), &filter)
+	addCooldownFlags(cmd, c, &filter)
 	cmd.Flags().BoolVar(&all, "all", false, "those of all proxies and targets")
 	return cmd
 }

@@ -67,7 +67,9 @@ func (t *table) print(w io.Writer, rows [][]string) error {
 }
 
 // staysWhole reports whether a column is never cut. Other commands take these words.
-func staysWhole(title string) bool { return title == "NAME" || title == "ID" || title == "PHASE" }
+func staysWhole(title string) bool {
+	return slices.Contains([]string{"NAME", "ID", "PHASE", "PROXY"}, title)
+}
 
 func (t *table) shows(title string) bool { return !slices.Contains(t.hidden, title) }
 
@@ -87,7 +89,7 @@ func (t *table) total(limit int) int {
 // hide leaves out minor columns, so that the others stay readable on a narrow screen.
 func (t *table) hide() {
 	const readable = 24
-	for _, title := range []string{"GRANTED", "LAST CHECK", "LATENCY", "ADDRESS", "LEASES"} {
+	for _, title := range []string{"GRANTED", "LAST CHECK", "LATENCY", "ADDRESS", "LEASES", "REPORTED", "IN A ROW", "REPORT"} {
 		if t.width > 0 && t.total(readable) > t.width {
 			t.hidden = append(t.hidden, title)
 		}
