@@ -16,3 +16,8 @@ func lock(file *os.File) error {
 	}
 	return err
 }
+
+// unlock releases the lock and closes file. Closing alone keeps the lock while a child process that is starting shares the file.
+func unlock(file *os.File) error {
+	return errors.Join(syscall.Flock(int(file.Fd()), syscall.LOCK_UN), file.Close())
+}

@@ -130,7 +130,7 @@ func (p *listeners) Run(ctx context.Context) error {
 	close(p.opened)
 	<-ctx.Done()
 	p.stop()
-	return p.held.Close()
+	return unlock(p.held)
 }
 
 // Opened waits until Run has opened the listeners.
@@ -155,7 +155,7 @@ func (p *listeners) start() error {
 		return fmt.Errorf("state directory of the local provider: %w", err)
 	}
 	if err := p.load(); err != nil { // again: another process may have had the directory since New
-		return errors.Join(err, held.Close())
+		return errors.Join(err, unlock(held))
 	}
 	p.held = held
 	p.running = true

@@ -60,7 +60,7 @@ func (d records) prepare() (held *os.File, err error) {
 		return nil, err
 	}
 	if err := d.clear(); err != nil {
-		return nil, errors.Join(err, held.Close())
+		return nil, errors.Join(err, unlock(held))
 	}
 	return held, nil
 }
@@ -81,7 +81,7 @@ func (d records) clear() error {
 
 var errInUse = errors.New("is in use by another process")
 
-// hold locks the directory until the returned file is closed. It locks a file, because directory locks do not work over NFS.
+// hold locks the directory until unlock is called with the returned file. It locks a file, because directory locks do not work over NFS.
 func (d records) hold() (*os.File, error) {
 	file, err := os.OpenFile(filepath.Join(d.dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -122,7 +122,7 @@ func (c *Cloud) open() (err error) {
 		return err
 	}
 	if err := c.takeOver(); err != nil {
-		return errors.Join(err, c.lock.Close())
+		return errors.Join(err, unlock(c.lock))
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (c *Cloud) Close() error {
 		return nil
 	}
 	close(c.closed)
-	return c.lock.Close()
+	return unlock(c.lock)
 }
 
 func (c *Cloud) isClosed() bool {
