@@ -29,8 +29,15 @@ func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
 	return &handover.Log{}
 }
 
-// handOverLeases leaves the records of a term that has ended for the next leader.
+// handOverLeases leaves the records of a term that has ended for the next leader, if the process is shutting down. A replica
+// that has lost the election must end its term before the next one begins, so it does not wait for the API server.
 func (r *replica) handOverLeases(ctx context.Context, log *handover.Log, open int) {
+	select {
+	case <-r.ending:
+	default:
+		r.log.Warn("the term has ended: its leases and cooldowns are lost", "leases", open)
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.shutdownTimeout/4)
 	defer cancel()
 	message, omitted := log.Seal(maxHandover)
