@@ -361,13 +361,13 @@ tests:
   - name: 'LeaseLogUnavailable: a takeover, then an outage'
     interval: 1m
     input_series:
-      - {series: 'proxyfleet_lease_log_unavailable{instance="a"}', values: '0 1 0 1x5'}
+      - {series: 'proxyfleet_lease_log_unavailable{job="proxyfleet", instance="a"}', values: '0 1 0 1x5'}
     alert_rule_test:
       - {eval_time: 1m, alertname: LeaseLogUnavailable, exp_alerts: []}
       - eval_time: 6m
         alertname: LeaseLogUnavailable
         exp_alerts:
-          - exp_labels: {instance: a, severity: critical}
+          - exp_labels: {job: proxyfleet, instance: a, severity: critical}
             exp_annotations:
               summary: 'a grants no leases'
               description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'
