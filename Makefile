@@ -12,6 +12,10 @@ GOBUILD = CGO_ENABLED=0 go build -trimpath
 GENERATE = go tool -modfile=tools/generate/go.mod controller-gen paths=./api/v1alpha1 \
 	object output:object:dir=$(1) crd output:crd:dir=$(1)/crds
 
+# The checks compile as GOBUILD does, so that the dependencies are compiled once for them, the programs and the image.
+lint compat: export CGO_ENABLED = 0
+lint compat: export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -37,7 +41,7 @@ image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 
 NFPM ?= bin/programs/nfpm
 bin/programs/nfpm: tools/release/go.mod
-	go build -C tools/release -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+	CGO_ENABLED=0 go build -C tools/release -trimpath -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 .PHONY: release
 release: $(NFPM) ## Build archives, packages, image and chart of VERSION for PLATFORMS into bin/release.

@@ -99,8 +99,8 @@ func testMutants(t *testing.T, pkg string, mutants []mutant, histories int) {
 			if testing.Short() {
 				t.Skip("builds the package once for each mutant")
 			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", m.detector.run, m.detector.dir)
-			cmd.Env = append(os.Environ(), "WALK="+strconv.Itoa(histories))
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-overlay", overlay, "-run", m.detector.run, m.detector.dir)
+			cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "WALK="+strconv.Itoa(histories))
 			out, err := cmd.CombinedOutput()
 			flaw := regexp.MustCompile(m.detector.flaw).Find(out)
 			if err == nil || flaw == nil {

@@ -120,7 +120,8 @@ spec: {mode: External, endpoint: {scheme: http, host: %s, port: %s}}
 func (r *Trial) run() string {
 	_, here, _, _ := runtime.Caller(0)
 	binary := filepath.Join(r.dir, "proxyfleet")
-	build := exec.CommandContext(r.ctx, "go", "build", "-o", binary, "./cmd/proxyfleet")
+	build := exec.CommandContext(r.ctx, "go", "build", "-trimpath", "-o", binary, "./cmd/proxyfleet")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make build, to share its cache
 	build.Dir = filepath.Join(filepath.Dir(here), "../../..")
 	if output, err := build.CombinedOutput(); err != nil {
 		r.t.Fatalf("%v: %s", err, output)
