@@ -16,8 +16,11 @@ func decideAbsent(f *facts, s *status) step {
 	if f.sameID() && !existed(f) {
 		return decideRetry(f, s)
 	}
-	if f.settled() || f.ended {
+	if f.settled() {
 		return forget(f, s)
+	}
+	if f.ended {
+		return forgetIncarnation(f, s)
 	}
 	if provisioned(s.Status).Reason == ReasonReplacing {
 		s.setNotProvisioned(ReasonReplacing, settleMessage(f))
@@ -30,9 +33,14 @@ func existed(f *facts) bool {
 	return f.record.Status.Instance.Incarnation != "" && !createFailed(f.instanceErr)
 }
 
-// forget gives up the incarnation, and the ID if it is settled, so that the next pass creates an instance. The history of attempts
-// stays.
+// forget gives up the ID and the incarnation, so that the next pass creates an instance. The history of attempts stays.
 func forget(f *facts, s *status) step {
+	s.Instance.Provider, s.Instance.ID = "", ""
+	return forgetIncarnation(f, s)
+}
+
+// forgetIncarnation gives up the incarnation alone, so that the next pass repeats the Create of the same ID.
+func forgetIncarnation(f *facts, s *status) step {
 	switch {
 	case !existed(f): // the condition keeps the reason why the attempt failed
 	case s.Instance.Retiring != "" || provisioned(s.Status).Reason == ReasonReplacing:
@@ -42,9 +50,6 @@ func forget(f *facts, s *status) step {
 	}
 	s.clearEndpoint()
 	s.Instance.Incarnation = ""
-	if f.settled() {
-		s.Instance.Provider, s.Instance.ID = "", ""
-	}
 	return step{action: actionForget, after: f.intervals.Requeue}
 }
 
