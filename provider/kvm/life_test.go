@@ -22,7 +22,9 @@ func TestDiskFull(t *testing.T) {
 	r.CloudInit = secret.New("#cloud-config\nruncmd:\n- dd if=/dev/zero of=/dev/vda bs=1M count=100 conv=fsync\n")
 	r.Placement.DiskSizeGb = 1
 	in := libvirttest.Made(t, p, r)
-	const ballast = `cd /var/lib/libvirt/images/fleet; free=$(df --output=avail -k . | tail -1); dd if=/dev/zero of=ballast bs=1k count=$((free - 40000)) status=none`
+	// The guest writes meanwhile, so dd may find the pool full.
+	const ballast = `cd /var/lib/libvirt/images/fleet; free() { df --output=avail -m . | tail -1; }
+		dd if=/dev/zero of=ballast bs=1M count=$(($(free) - 40)) status=none || [ $(free) -le 40 ]`
 	if out, err := bed.Exec(t.Context(), "sh", "-c", ballast); err != nil {
 		t.Fatal(err, out)
 	}
