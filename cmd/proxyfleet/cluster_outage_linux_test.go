@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	apitypes "k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
@@ -195,6 +196,24 @@ func (m *clusterWorld) contended() {
 	}
 	leader, _ = m.leader()
 	m.calm(leader)
+	within(m.t, patience, time.Second, m.outdatedLabel) // a write of labels that had a conflict is repeated within a minute
+}
+
+// outdatedLabel describes a label that differs from its attribute, or returns "".
+func (m *clusterWorld) outdatedLabel() string {
+	list, err := m.at("proxies").List(m.t.Context(), metav1.ListOptions{})
+	if err != nil {
+		return err.Error()
+	}
+	for _, o := range list.Items {
+		attributes, _, _ := unstructured.NestedStringMap(o.Object, "spec", "attributes")
+		for name, want := range attributes {
+			if got := o.GetLabels()[name]; got != want && len(validation.IsValidLabelValue(want)) == 0 {
+				return fmt.Sprintf("%s has the label %s=%s, want %s", o.GetName(), name, got, want)
+			}
+		}
+	}
+	return ""
 }
 
 // steady counts the requests of an idle fleet.
