@@ -28,7 +28,7 @@ func priorityOf(e *entry) priority {
 	return priorityFailing
 }
 
-// fairTurn says that every eighth probe goes to the entry that has waited longest, so that no priority starves.
+// fairTurn gives every eighth probe to the entry that has waited longest, so that no priority starves.
 const fairTurn = 8
 
 // schedule holds the entries that wait for their next probe, in one queue per priority.
