@@ -1,39 +1,31 @@
 package cloud
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
+	"syscall"
 	"testing"
 )
 
-// A pid that was reused by another process must never be taken for an instance.
-func TestAPidThatIsUsedAgainIsLeftAlone(t *testing.T) {
-	stranger := exec.Command("sleep", "60")
-	if err := stranger.Start(); err != nil {
+// A PID that another process has reused must never be taken for an instance.
+func TestReusedPIDIsNotKilled(t *testing.T) {
+	other := exec.CommandContext(t.Context(), "sleep", "600")
+	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- stranger.Wait() }()
-	t.Cleanup(func() {
-		_ = stranger.Process.Kill()
-		if err := <-ended; err == nil {
-			t.Error("the stranger ended by itself, so nothing was shown")
-		}
-	})
-
-	handle, err := os.FindProcess(stranger.Process.Pid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	once := &process{Process: handle, conf: filepath.Join(t.TempDir(), "17.conf")}
-	if once.alive() {
+	instance := &process{Process: other.Process, conf: filepath.Join(t.TempDir(), "17.conf")}
+	if instance.alive() {
 		t.Error("a process with another command line passes for the instance")
 	}
-	once.kill()
-	if line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(stranger.Process.Pid), "cmdline")); err != nil || len(line) == 0 {
-		t.Errorf("the stranger was killed: %q, %v", line, err)
+	instance.kill()
+
+	// A SIGKILL that was sent first would end the process before this signal does.
+	if err := other.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	err := other.Wait()
+	if status, ok := other.ProcessState.Sys().(syscall.WaitStatus); !ok || status.Signal() != syscall.SIGTERM {
+		t.Errorf("the other process ended with %v, want SIGTERM", err)
 	}
 }
 
