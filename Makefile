@@ -86,10 +86,11 @@ test: ## Run every test under the race detector.
 test-slow: export KILLS ?= 500
 test-slow: export CONFORMANCE ?= all
 test-slow: export GUESTS ?= 1
+test-slow: export MUTANTS ?= all
 test-slow: export OUTAGES ?= all
 test-slow: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 test-slow: WALK ?= 20000
-test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all OUTAGES of Valkey, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
+test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all MUTANTS, all OUTAGES of Valkey, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
 	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...
 	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/walk ./lease ./controller # the race detector needs memory for each history
 	OPERATOR=1 hack/testenv/k8s/newest.sh go test -timeout 2h -count=1 $(TESTFLAGS) ./deploy ./api/... ./controller ./provider/pod

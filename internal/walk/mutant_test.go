@@ -90,14 +90,14 @@ func TestMutants(t *testing.T) { testMutants(t, "../../reconcile", mutants, enou
 
 func TestSweepMutants(t *testing.T) { testMutants(t, "../../gc", sweepMutants, 3*enough) }
 
-// testMutants builds each mutant of a package, and expects its detector to fail. With -short it only checks that each mutation
-// still applies.
+// testMutants checks that each mutation of a package still applies. With MUTANTS=all it builds each mutant, and expects its
+// detector to fail.
 func testMutants(t *testing.T, pkg string, mutants []mutant, histories int) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			overlay := m.overlay(t, pkg)
-			if testing.Short() {
-				t.Skip("builds the package once for each mutant")
+			if os.Getenv("MUTANTS") != "all" {
+				t.Skip("compiles the package once for each mutant: set MUTANTS=all, or run make test-slow")
 			}
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-overlay", overlay, "-run", m.detector.run, m.detector.dir)
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "WALK="+strconv.Itoa(histories))
