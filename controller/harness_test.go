@@ -47,7 +47,7 @@ func startCluster(ctx context.Context) (*cluster.Cluster, error) {
 		}
 	}
 	if err == nil {
-		_, err = c.Kubectl(ctx, "wait", "--for=condition=Established", "--all", "crd")
+		err = c.AwaitCRDs(ctx)
 	}
 	return c, err
 }

@@ -78,6 +78,7 @@ func (b *testbed) kustomization() {
 	documents := kustomized(b.T, "deploy/kubernetes")
 
 	b.kubectl("apply", "--server-side", "--validate=strict", "-k", shipped)
+	testenv.Check(b.T, b.AwaitCRDs(b.Context())) // until then their status is written
 	first := b.there(documents)
 	if want := parse(b.T, documents); len(first) != len(want) {
 		b.Errorf("%d objects were applied, and there are %d", len(want), len(first))
@@ -141,6 +142,7 @@ func (b *testbed) podMayRun(all objects) {
 func (b *testbed) release() {
 	proxies := filepath.Join(module, "examples/kubernetes/proxies.yaml")
 	b.helm("install", "proxyfleet", olderChart(b.T), "--namespace=crawl", "--create-namespace")
+	testenv.Check(b.T, b.AwaitCRDs(b.Context()))
 	if columns := b.columns(); strings.HasPrefix(columns, "Phase") {
 		b.Fatalf("the older CRD has the columns %s", columns)
 	}

@@ -13,7 +13,7 @@ func TestUserRoles(t *testing.T) {
 	t.Parallel()
 	b := &testbed{t, testenv.Cluster(t, cluster.Config{Controllers: true})} // a controller aggregates roles
 	b.kubectl("apply", "--server-side", "-k", "kubernetes")
-	b.kubectl("wait", "--for=condition=Established", "crd", "--all")
+	testenv.Check(t, b.AwaitCRDs(t.Context()))
 	mayWrite := map[string]bool{"view": false, "edit": true, "admin": true, "proxyfleet-edit": true}
 	for role := range mayWrite {
 		b.kubectl("create", "rolebinding", role, "--clusterrole="+role, "--user="+role)

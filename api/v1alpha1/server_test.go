@@ -50,7 +50,7 @@ func start(t *testing.T) *server {
 	if _, err := c.KubectlInput(t.Context(), string(v1alpha1.CRDs()), "apply", "--filename=-"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Kubectl(t.Context(), "wait", "--for=condition=established", "--all", "crd", "--timeout=30s"); err != nil {
+	if err := c.AwaitCRDs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return &server{c, client(t, c.Kubeconfig())}

@@ -33,7 +33,7 @@ func newClusterEnv(t *testing.T, config cluster.Config) *clusterEnv {
 	r := &clusterEnv{newPlace(t), c}
 	crds := call(t, "crds")
 	r.input(crds.stdout, "apply", "--server-side", "-f", "-")
-	r.kubectl("wait", "--for=condition=Established", "customresourcedefinition", "--all", "--timeout=60s")
+	testenv.Check(t, c.AwaitCRDs(t.Context()))
 	return r
 }
 

@@ -47,7 +47,9 @@ func TestClusterOperations(t *testing.T) {
 // inspect finds proxies and their problems with kubectl, in a cluster where another kind has the plural "proxies".
 func (c *crowd) inspect() {
 	c.apply(otherProxies)
-	c.kubectl("wait", "--for=condition=Established", "crd", "--all")
+	if err := c.cluster.AwaitCRDs(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
 	c.apply("apiVersion: config.openshift.io/v1\nkind: Proxy\nmetadata: {name: cluster}\n")
 	const document = `apiVersion: crawl.example.com/v1alpha1
 kind: Proxy

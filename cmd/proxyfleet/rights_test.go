@@ -49,7 +49,7 @@ func newInstallation(t *testing.T) *installation {
 		t.Fatal(err)
 	}
 	i.kubectl("apply", "--server-side", "-k", "../../examples/kubernetes")
-	i.kubectl("wait", "--for=condition=Established", "crd/proxies.crawl.example.com", "crd/providerhealths.crawl.example.com")
+	testenv.Check(t, c.AwaitCRDs(t.Context()))
 	if i.kubeconfig, err = c.KubeconfigFor(t.Context(), "proxyfleet", "proxyfleet"); err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,19 @@ func (c *Cluster) KubectlInput(ctx context.Context, stdin string, args ...string
 	return output(command)
 }
 
+// AwaitCRDs waits until the API server serves the kinds of all CustomResourceDefinitions. "kubectl wait" is not enough: it fails on
+// a definition that has no conditions yet, and may return before discovery lists the kind.
+func (c *Cluster) AwaitCRDs(ctx context.Context) error {
+	names, err := c.Kubectl(ctx, "get", "crd", "--output=jsonpath={.items[*].metadata.name}")
+	if err != nil {
+		return err
+	}
+	return c.api.until(ctx, func(ctx context.Context) error {
+		_, err := c.Kubectl(ctx, "get", strings.ReplaceAll(names, " ", ","))
+		return err
+	})
+}
+
 // writeKubeconfig writes NAME.kubeconfig for a user with a certificate who reaches the API server at address.
 func (c *Cluster) writeKubeconfig(name, user, group, address string) error {
 	var groups []string
