@@ -3,6 +3,7 @@ package deploy
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/cluster"
 	"github.com/proxyfleet/fleet/internal/testenv"
@@ -18,13 +19,27 @@ func TestUserRoles(t *testing.T) {
 	for role := range mayWrite {
 		b.kubectl("create", "rolebinding", role, "--clusterrole="+role, "--user="+role)
 	}
-	b.kubectl("wait", `--for=jsonpath={.rules[?(@.apiGroups[0]=="crawl.example.com")].verbs[0]}`, "clusterrole/view", "--timeout=2m")
 	for role, writes := range mayWrite {
+		b.awaitRight(role, map[bool]string{false: "watch", true: "create"}[writes]) // each role is aggregated separately
 		for request, want := range map[string]bool{"watch": true, "create": writes, "patch --subresource=status": false} {
 			_, err := b.Kubectl(withTimeout(t), strings.Fields("auth can-i "+request+" proxies.crawl.example.com --as="+role)...)
 			if (err == nil) != want {
 				t.Errorf("%s may %s: want %t, got the error %v", role, request, want, err)
 			}
+		}
+	}
+}
+
+// awaitRight waits until a user may apply a verb to proxies.
+func (b *testbed) awaitRight(user, verb string) {
+	b.Helper()
+	for ctx := withTimeout(b.T); ; <-time.After(100 * time.Millisecond) {
+		_, err := b.Kubectl(ctx, "auth", "can-i", verb, "proxies.crawl.example.com", "--as="+user)
+		if err == nil {
+			return
+		}
+		if ctx.Err() != nil {
+			b.Fatalf("%s may not %s proxies: %v", user, verb, err)
 		}
 	}
 }
