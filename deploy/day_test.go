@@ -40,7 +40,7 @@ func TestOperatorsDay(t *testing.T) {
 	day := exec.CommandContext(t.Context(), filepath.Join(current, "hack/testenv/k8s/day.sh"))
 	day.Env = append(os.Environ(), "PATH="+strings.Join(path, ":"), "KUBECACHEDIR="+t.TempDir(), "DAY_KUBECONFIG="+c.Kubeconfig(),
 		"RELEASED="+released, "CURRENT="+current, "SQUID="+squid, "SITE="+startSite(t, c.Gateway()))
-	day.Dir, day.Stdout, day.Stderr, day.WaitDelay = t.TempDir(), t.Output(), t.Output(), time.Second
+	day.Dir, day.Stdout, day.Stderr, day.WaitDelay = t.TempDir(), t.Output(), t.Output(), 30*time.Second
 	if err := day.Run(); err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func newBuildah(t *testing.T) *buildah {
 // command returns a command that runs as root and needs no namespaces.
 func (b *buildah) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.WaitDelay = module, time.Second
+	cmd.Dir, cmd.WaitDelay = module, 30*time.Second
 	cmd.Env = append(os.Environ(), "BUILDAH_ISOLATION=chroot", "_CONTAINERS_USERNS_CONFIGURED=1")
 	return cmd
 }

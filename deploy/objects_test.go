@@ -33,7 +33,7 @@ func attempt(t *testing.T, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(withTimeout(t), testenv.Program(t, name), args...)
 	cmd.Dir = module
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, 30*time.Second
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%s %s: %w\n%s%s", name, strings.Join(args, " "), err, &stdout, &stderr)
 	}

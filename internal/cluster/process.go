@@ -101,7 +101,7 @@ func run(ctx context.Context, script string, args ...string) (string, error) {
 func output(command *exec.Cmd) (string, error) {
 	var complaints bytes.Buffer
 	command.Stderr = &complaints
-	command.WaitDelay = time.Second
+	command.WaitDelay = 30 * time.Second // it also bounds reading the output of a command that succeeded
 	out, err := command.Output()
 	text := strings.TrimSpace(string(out))
 	if err != nil {
