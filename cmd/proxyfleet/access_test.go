@@ -84,7 +84,14 @@ func TestTokenAndTLS(t *testing.T) {
 // With --insecure-no-token, a client may change the fleet under any host name.
 func TestInsecureNoToken(t *testing.T) {
 	s := startEmpty(t, "--listen", "0.0.0.0:0", "--insecure-no-token")
-	if r := s.cli("lease", "acquire"); r.code != 1 || !strings.Contains(r.stderr, "no proxies") {
+	var r result
+	eventually(t, func() string { // the server listens before its fleet runs
+		if r = s.cli("lease", "acquire"); strings.Contains(r.stderr, "not_ready") {
+			return r.stderr
+		}
+		return ""
+	})
+	if r.code != 1 || !strings.Contains(r.stderr, "no proxies") {
 		t.Errorf("at %s: got %+v", s.url, r)
 	}
 	local := startEmpty(t, "--insecure-no-token")

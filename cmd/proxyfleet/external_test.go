@@ -57,7 +57,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 		t.Errorf("the refused login is not reported:\n%s", list)
 	}
 	for _, name := range []string{"anna", "bert", "secure", "socks"} {
-		granted, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": name}})
+		granted, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": name}, Wait: leaseWait})
 		if err != nil {
 			t.Fatal(err)
 		}

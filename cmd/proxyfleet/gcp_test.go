@@ -171,7 +171,7 @@ func TestComputeEngine(t *testing.T) {
 	s := g.run().serving()
 	before := g.settled(s, zones)
 
-	granted, err := s.client.Acquire(t.Context(), lease.Request{})
+	granted, err := s.client.Acquire(t.Context(), lease.Request{Wait: leaseWait})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,9 @@ func TestMain(m *testing.M) {
 // patience bounds every wait. It is long enough for a loaded machine.
 const patience = 4 * time.Minute
 
+// leaseWait is the wait of a request for a proxy that has just become Ready: the lease store is updated after the record.
+const leaseWait = 30 * time.Second
+
 // eventually polls a function that describes what is missing until it returns "". It fails the test after patience.
 func eventually(t *testing.T, missing func() string) {
 	t.Helper()

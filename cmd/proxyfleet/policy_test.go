@@ -2,7 +2,6 @@ package main
 
 import (
 	"testing"
-	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -14,7 +13,7 @@ func TestLeasePolicy(t *testing.T) {
 	p.write("fleet.yaml", p.configuration(), login("pw"), declared{name: "a"}.String(), declared{name: "b"}.String(), declared{name: "c"}.String())
 	s := p.start("--lease-policy", "spread")
 	s.await(3, "Ready")
-	all, err := s.client.Acquire(t.Context(), lease.Request{Count: 3, Wait: 30 * time.Second}) // the lease store is updated a moment later
+	all, err := s.client.Acquire(t.Context(), lease.Request{Count: 3, Wait: leaseWait})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestKilledFleetGoesOn(t *testing.T) {
 	s := p.start()
 	before := s.await(3, "Ready")
 	instances := p.incarnations()
-	if _, err := s.client.Acquire(t.Context(), lease.Request{}); err != nil {
+	if _, err := s.client.Acquire(t.Context(), lease.Request{Wait: leaseWait}); err != nil {
 		t.Fatal(err)
 	}
 	for life := range 2 {

@@ -248,8 +248,8 @@ func (i *installation) declare(name string) {
 func (i *installation) awaitMade(name string) {
 	i.Helper()
 	eventually(i.T, func() string {
+		names := i.kubectl("get", "pods,secrets", "--namespace=proxies", "--output=name") // first: a missing pod has no gates either
 		gates := i.kubectl("get", "pods", "--namespace=proxies", "--output=jsonpath={.items[*].spec.schedulingGates}")
-		names := i.kubectl("get", "pods,secrets", "--namespace=proxies", "--output=name")
 		if gates != "" || strings.Count(names, "pod/") != 1 || !strings.Contains(names, "secret/") {
 			return fmt.Sprintf("of %s there are %s, with the gates %q", name, names, gates)
 		}

@@ -147,9 +147,12 @@ func TestSpans(t *testing.T) {
 		}
 		return "the request is not below the span of its caller"
 	})
-	if !strings.Contains(s.log.String(), `"traceID":"`+trace+`"`) {
-		t.Error("the line of the request does not say to which trace it belongs")
-	}
+	eventually(t, func() string { // the log arrives through a pipe
+		if !strings.Contains(s.log.String(), `"traceID":"`+trace+`"`) {
+			return "the line of the request does not say to which trace it belongs"
+		}
+		return ""
+	})
 
 	for _, name := range []string{"Traceparent", "Tracestate", "Baggage"} {
 		if value, ok := p.target.header(name); ok {
