@@ -29,6 +29,8 @@ type gcpEnv struct {
 	cloud *gcptest.Server
 	url   string
 
+	settle time.Duration // of the provider; calls time out after half of it
+
 	mu    sync.Mutex
 	hosts map[string]string // by the name of the machine
 }
@@ -36,7 +38,7 @@ type gcpEnv struct {
 // newGCPEnv serves a cloud. Its machines take a moment to boot, and to stop.
 func newGCPEnv(t *testing.T) *gcpEnv {
 	t.Helper()
-	g := &gcpEnv{place: newPlace(t), hosts: map[string]string{}}
+	g := &gcpEnv{place: newPlace(t), settle: 3 * time.Second, hosts: map[string]string{}}
 	g.cloud = gcptest.New(gcptest.Config{Project: "test-project", Address: g.host,
 		Boot: 100 * time.Millisecond, Insert: 50 * time.Millisecond, Stop: 100 * time.Millisecond})
 	server := httptest.NewServer(g.cloud)
@@ -98,8 +100,8 @@ providers:
     address: ipv4
     endpoint: %q
     withoutAuthentication: true
-    settle: 3s
-`, g.target.plain.URL+"/healthz", g.url), login("")}
+    settle: %v
+`, g.target.plain.URL+"/healthz", g.url, g.settle), login("")}
 	for _, name := range slices.Sorted(maps.Keys(zones)) {
 		documents = append(documents, declared{name: name, provider: "google", more: fmt.Sprintf(
 			"placement: {zone: %s, machineType: e2-micro, image: projects/debian-cloud/global/images/family/debian-12}", zones[name])}.String())
@@ -166,6 +168,7 @@ func (g *gcpEnv) settled(s *server, zones map[string]string) map[string]client.P
 func TestComputeEngine(t *testing.T) {
 	t.Parallel()
 	g := newGCPEnv(t)
+	g.settle = 8 * time.Second // deletes are counted, so none may time out on a loaded machine
 	zones := map[string]string{"p0": "us-central1-a", "p1": "us-central1-b", "p2": "europe-west1-b"}
 	g.document(zones)
 	s := g.run().serving()
@@ -269,6 +272,9 @@ func TestComputeEngineCrashes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := newGCPEnv(t)
+			if tt.edit && !tt.hold { // the insert must take effect within Settle on a loaded machine too
+				g.settle = 6 * time.Second
+			}
 			zones := map[string]string{"p0": zone}
 			g.document(zones)
 			held := make(chan struct{})
