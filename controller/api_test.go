@@ -356,6 +356,9 @@ func TestWatchIsCut(t *testing.T) {
 		o.sees(t, key(name))
 	}
 	for _, tooOld := range []bool{false, true} {
+		last := key(fmt.Sprint("z-", tooOld)) // it is delivered after all earlier changes, which must not count below
+		d.declare(t, last, external())
+		o.sees(t, last)
 		way.sever()
 		o.take()
 		d.declare(t, key("changes"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"too-old": fmt.Sprint(tooOld)}})

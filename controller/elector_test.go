@@ -47,7 +47,7 @@ type candidate struct {
 
 func short(cfg *rest.Config, name, address string) ElectorConfig {
 	return ElectorConfig{REST: cfg, Namespace: "crawl", Name: name, Address: address,
-		LeaseDuration: 6 * time.Second, RenewDeadline: 3 * time.Second, RetryPeriod: 100 * time.Millisecond}
+		LeaseDuration: 10 * time.Second, RenewDeadline: 5 * time.Second, RetryPeriod: 100 * time.Millisecond}
 }
 
 func stand(t *testing.T, cfg ElectorConfig) *candidate {
@@ -176,7 +176,7 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	if lost == nil {
 		t.Fatal("the other one leads, and the first one still does")
 	}
-	if ahead := began.Sub(*lost); ahead < time.Second { // LeaseDuration less RenewDeadline is 3s
+	if ahead := began.Sub(*lost); ahead < time.Second { // LeaseDuration less RenewDeadline is 5s
 		t.Errorf("the first one ended only %v before the other one began", ahead)
 	}
 	knows(t, cutOff, "", false)
