@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -769,7 +770,13 @@ func TestBrokenCheckWithoutRun(t *testing.T) {
 // requireCaught runs the one case that is to catch a broken provider.
 func requireCaught(t *testing.T, name string, open func(*broken) provider.Provider, outlives bool) {
 	t.Helper()
-	requireCaughtBy(t, name, brokenHarness(open, outlives))
+	run := func(t *testing.T) { requireCaughtBy(t, name, brokenHarness(open, outlives)) }
+	switch name {
+	case "lag", "many-at-once", "check-at-once": // the fault shows only if two calls are milliseconds apart
+		synctest.Test(t, run)
+	default: // some providers block for ever, which a bubble does not allow
+		run(t)
+	}
 }
 
 // requireCaughtBy runs one case that is to fail with a harness.

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -96,7 +98,7 @@ func (p *namesakes) Create(ctx context.Context, r provider.Request) (provider.In
 		return provider.Instance{ID: id, Marks: r.Marks, State: provider.Provisioning, Reason: "WaitsForList"}, nil
 	}
 	one := r
-	one.Name = fmt.Sprintf("%s/%d", r.Name, time.Now().UnixNano())
+	one.Name = fmt.Sprintf("%s/%d", r.Name, rand.Uint64())
 	in, err := p.memoryProvider.Create(ctx, one)
 	p.created(r.Name, err)
 	return named(in, id), err
@@ -206,16 +208,18 @@ func TestHastyNamesakes(t *testing.T) {
 		"lag-unanswered": true, "lag-restart": true,
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := namesakesHarness(true)
-			h.Settle = time.Second
-			if !caught {
-				caseOf(t, name).run(t, h)
-				return
-			}
-			requireCaughtBy(t, name, h)
-			uncounted := namesakesHarness(true)
-			uncounted.Settle, uncounted.Count = time.Second, nil
-			requireCaughtBy(t, name, uncounted)
+			synctest.Test(t, func(t *testing.T) {
+				h := namesakesHarness(true)
+				h.Settle = time.Second
+				if !caught {
+					caseOf(t, name).run(t, h)
+					return
+				}
+				requireCaughtBy(t, name, h)
+				uncounted := namesakesHarness(true)
+				uncounted.Settle, uncounted.Count = time.Second, nil
+				requireCaughtBy(t, name, uncounted)
+			})
 		})
 	}
 }
