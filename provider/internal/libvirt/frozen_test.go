@@ -74,6 +74,7 @@ func TestFrozenAtEachCall(t *testing.T) {
 			}
 			wantFailure(t, err, provider.ErrTransient, "")
 			relay.Rule(nil)
+			once.Do(func() {}) // waits for a STOP that is under way, and prevents a later one
 			signal(t, host, "CONT")
 			removeBegun(t, p, requestFor("uid-frozen"))
 		})
