@@ -405,7 +405,8 @@ func (c *place) refused(t *testing.T, why string) {
 				t.Fatal(err)
 			}
 		}
-		return err != nil && strings.Contains(err.Error(), why)
+		// A quota whose status is not cached yet refuses as well, with a transient error.
+		return err != nil && provider.ClassOf(err) != provider.ErrTransient && strings.Contains(err.Error(), why)
 	})
 }
 
