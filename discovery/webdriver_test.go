@@ -75,6 +75,22 @@ func driverURL(t *testing.T, output io.Reader) string {
 // do sends a command and reads its value.
 func (b *browser) do(method, command string, body, value any) {
 	b.t.Helper()
+	if !b.try(method, command, body, value) {
+		b.t.Fatalf("%s %s: the element was replaced", method, command)
+	}
+}
+
+// onElement sends a command to an element. It finds the element again if a refresh of the page has just replaced it.
+func (b *browser) onElement(selector, method, command string, body, value any) {
+	b.t.Helper()
+	if !b.try(method, b.find(selector)+command, body, value) {
+		b.do(method, b.find(selector)+command, body, value)
+	}
+}
+
+// try is like do, but returns false if the command's element is no longer in the page.
+func (b *browser) try(method, command string, body, value any) bool {
+	b.t.Helper()
 	content := []byte("{}")
 	if body != nil {
 		var err error
@@ -93,14 +109,18 @@ func (b *browser) do(method, command string, body, value any) {
 	defer resp.Body.Close()
 	answer := struct{ Value json.RawMessage }{}
 	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || resp.StatusCode != http.StatusOK {
+		if bytes.Contains(answer.Value, []byte(`"stale element reference"`)) {
+			return false
+		}
 		b.t.Fatalf("%s %s: %s %v: %.1000s", method, command, resp.Status, err, answer.Value)
 	}
 	if value == nil {
-		return
+		return true
 	}
 	if err := json.Unmarshal(answer.Value, value); err != nil {
 		b.t.Fatalf("%s %s: %v: %.1000s", method, command, err, answer.Value)
 	}
+	return true
 }
 
 func (b *browser) open(url string) {
@@ -122,18 +142,18 @@ func (b *browser) find(selector string) string {
 
 func (b *browser) click(selector string) {
 	b.t.Helper()
-	b.do("POST", b.find(selector)+"/click", nil, nil)
+	b.onElement(selector, "POST", "/click", nil, nil)
 }
 
 func (b *browser) typeInto(selector, text string) {
 	b.t.Helper()
-	b.do("POST", b.find(selector)+"/value", map[string]any{"text": text}, nil)
+	b.onElement(selector, "POST", "/value", map[string]any{"text": text}, nil)
 }
 
 // text returns the visible text of an element.
 func (b *browser) text(selector string) (text string) {
 	b.t.Helper()
-	b.do("GET", b.find(selector)+"/text", nil, &text)
+	b.onElement(selector, "GET", "/text", nil, &text)
 	return text
 }
 
@@ -143,14 +163,16 @@ func (b *browser) eval(expression string, value any) {
 	b.do("POST", "/execute/sync", map[string]any{"script": "return " + expression, "args": []any{}}, value)
 }
 
-// await waits until an expression of the page is true.
+// await waits until an expression of the page is true. It polls, because a script that waits ends with its document.
 func (b *browser) await(expression string) {
 	b.t.Helper()
-	script := `const done = arguments[0];
-		const look = () => { if (` + expression + `) done(true); };
-		new MutationObserver(look).observe(document, {subtree: true, childList: true, characterData: true, attributes: true});
-		look();`
-	b.do("POST", "/execute/async", map[string]any{"script": script, "args": []any{}}, nil)
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
+		var ok bool
+		if b.eval(expression, &ok); ok {
+			return
+		}
+	}
+	b.t.Fatalf("still not true: %s", expression)
 }
 
 // devtools sends a command of the Chrome DevTools protocol.
