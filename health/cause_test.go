@@ -5,8 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -14,10 +13,8 @@ import (
 )
 
 func TestUnreachableURLIsNamed(t *testing.T) {
-	gone := httptest.NewServer(http.NotFoundHandler())
 	proxies := map[string]string{"http": forwardProxy(t, false, "", ""), "socks5h": socksProxy{}.start(t)}
-	address := gone.Listener.Addr().String()
-	gone.Close()
+	address := "127.0.0.1:" + strconv.Itoa(reservePort(t))
 	for scheme, proxy := range proxies {
 		for _, url := range []string{"http://" + address, "https://" + address} {
 			r := health.HTTPProber{}.Probe(t.Context(), through(t, scheme, proxy, url))

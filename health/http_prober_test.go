@@ -196,12 +196,7 @@ func TestRefusals(t *testing.T) {
 		})
 	}
 	closed := serve(t, func(context.Context, net.Conn) {})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closedPort := l.Addr().String()
-	_ = l.Close()
+	closedPort := fmt.Sprint("127.0.0.1:", reservePort(t))
 	for name, c := range map[string]struct {
 		scheme, address, url string
 		party                health.Party

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,17 +27,35 @@ const (
 	realHash     = "$6$proxyfleet$1kmnO1nC5kPE7ZvLd04ZGG4Bt1f785U/EfjbcANGzfLml5XxgKg/q5xvAKqaD2jpRP.a/5c/PgTMuY4mRA1UE/" // of realPassword, for crypt(3)
 )
 
-// daemon runs a server with a configuration, which may hold the placeholders PORT and DIR, and returns its address once it
-// has said that it is ready. It ends with the test.
-func daemon(t *testing.T, ready, config, path string, args ...string) string {
+// reservePort returns a port that refuses connections until a server binds it. A connection stays open on it, so that the kernel
+// assigns it to no other socket during the test.
+func reservePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := l.Addr().String()
-	_ = l.Close() // another process may take the port now; the server then says so and the test fails
-	_, port, _ := net.SplitHostPort(address)
+	defer l.Close()
+	port := l.Addr().(*net.TCPAddr).Port
+	near, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = near.Close() })
+	far, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = far.Close() })
+	return port
+}
+
+// daemon runs a server with a configuration, which may hold the placeholders PORT and DIR, and returns its address once it
+// has said that it is ready. It ends with the test.
+func daemon(t *testing.T, ready, config, path string, args ...string) string {
+	t.Helper()
+	port := strconv.Itoa(reservePort(t))
+	address := "127.0.0.1:" + port
 	dir := t.TempDir()
 	// A server that was started by root reads its files as another user.
 	for _, d := range []string{dir, filepath.Dir(dir)} {
@@ -135,7 +154,7 @@ access_log none
 cache_store_log none
 cache_mem 8 MB
 coredump_dir DIR
-`, path, "-N", "-d1", "-f")
+`, path, "-N", "-n", "health", "-d1", "-f") // Squids of one name replace each other's shared memory
 }
 
 func tinyproxy(t *testing.T) string {

@@ -47,7 +47,11 @@ type forward struct {
 func newForward(t testing.TB, scheme, source string) *forward {
 	t.Helper()
 	f := &forward{source: source, scheme: scheme, open: map[net.Conn]bool{}}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	host := source // where no other server takes the port of a closed proxy
+	if scheme == "https" {
+		host = "127.0.0.1" // as in the certificate
+	}
+	l, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +77,7 @@ func newForward(t testing.TB, scheme, source string) *forward {
 
 // endpoint is what a store leases.
 func (f *forward) endpoint(name string) lease.Endpoint {
-	e := lease.Endpoint{Namespace: "default", Name: name, Scheme: f.scheme, Host: "127.0.0.1", Port: int(f.addr.Port())}
+	e := lease.Endpoint{Namespace: "default", Name: name, Scheme: f.scheme, Host: f.addr.Addr().Unmap().String(), Port: int(f.addr.Port())}
 	if f.ask {
 		e.User, e.Password = secret.New(user), secret.New(password)
 	}

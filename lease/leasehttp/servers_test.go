@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,19 +21,37 @@ import (
 
 // These tests send requests through the proxy servers that Debian packages: squid, tinyproxy and dante-server.
 
-// daemon runs a server with a configuration, in which PORT and DIR are replaced, and returns its port once it has said that
-// it is ready. It ends with the test.
-func daemon(t *testing.T, ready, config, path string, args ...string) int {
+// reservePort returns a port that refuses connections until a server binds it. A connection stays open on it, so that the kernel
+// assigns it to no other socket during the test.
+func reservePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	_ = l.Close() // another process may take it now; the server then says so and the test fails
+	near, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = near.Close() })
+	far, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = far.Close() })
+	return port
+}
+
+// daemon runs a server with a configuration, in which PORT and DIR are replaced, and returns its port once it has said that
+// it is ready. It ends with the test.
+func daemon(t *testing.T, ready, config, path string, args ...string) int {
+	t.Helper()
+	port := reservePort(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.conf")
-	_, text, _ := net.SplitHostPort(l.Addr().String())
+	text := strconv.Itoa(port)
 	config = strings.NewReplacer("PORT", text, "DIR", dir).Replace(config)
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
@@ -72,7 +91,7 @@ func daemon(t *testing.T, ready, config, path string, args ...string) int {
 	}
 	_ = output.SetReadDeadline(time.Time{})
 	go func() { _, _ = io.Copy(io.Discard, output) }()
-	reach(t, l.Addr().String())
+	reach(t, "127.0.0.1:"+text)
 	return port
 }
 
@@ -104,7 +123,7 @@ access_log none
 cache_store_log none
 cache_mem 8 MB
 coredump_dir DIR
-`, testenv.Installed(t, "/usr/sbin/squid", "squid"), "-N", "-d1", "-f")
+`, testenv.Installed(t, "/usr/sbin/squid", "squid"), "-N", "-n", "leasehttp", "-d1", "-f") // Squids of one name replace each other's shared memory
 	return lease.Endpoint{Name: "real", Scheme: "http", Host: "127.0.0.1", Port: port}
 }
 

@@ -216,13 +216,12 @@ func TestRetryThroughSameProxy(t *testing.T) {
 }
 
 func TestDeadSiteSuspendsNoProxy(t *testing.T) {
-	dead := newTarget(t, true, site)
-	dead.Close()
+	dead := fmt.Sprint("https://127.0.0.1:", reservePort(t))
 	for _, scheme := range []string{"http", "socks5"} {
 		store := newStore(t, map[string]lease.Endpoint{
 			"a": newForward(t, scheme, "127.0.0.1").endpoint("a"), "b": newForward(t, scheme, "127.0.0.1").endpoint("b"),
 		})
-		_, _, err := get(t, newTransport(t, leasehttp.Config{Store: store}), dead.URL)
+		_, _, err := get(t, newTransport(t, leasehttp.Config{Store: store}), dead)
 		if said := store.said(); err == nil || len(said) > 0 {
 			t.Errorf("%s: error %v, reports %v", scheme, err, said)
 		}
