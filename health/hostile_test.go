@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -88,6 +89,9 @@ func TestHostilePeers(t *testing.T) {
 	endlessBody := endless("HTTP/1.1 204 OK\r\nContent-Length: 999999999\r\n\r\n", "x")
 	endlessNoise := endless("", "\x00\xff\x17")
 	inTunnel := func(m misdeed) misdeed { return after(m, greeted, connected) }
+	// All cases wait for their timeouts together, which t.Parallel would limit to one for each CPU.
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for name, c := range map[string]struct {
 		scheme, url string
 		does        misdeed
@@ -132,11 +136,10 @@ func TestHostilePeers(t *testing.T) {
 		"target: 1xx":                   {"socks5", plain, inTunnel(endlessInterim), health.PartyTarget, "too many 1xx"},
 		"target: body":                  {"socks5", plain, inTunnel(endlessBody), "", ""},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			one := through(t, c.scheme, serve(t, c.does), c.url)
 			if c.party == health.PartyTimeout {
-				one.Timeout = time.Second
+				one.Timeout = 8 * time.Second // includes the phases before the one that hangs
 			}
 			if strings.HasSuffix(name, "login") {
 				one = withLogin(one, testUser, testPassword)
@@ -149,6 +152,7 @@ func TestHostilePeers(t *testing.T) {
 			if r.Latency > one.Timeout+patience/4 {
 				t.Errorf("the probe took %v, its timeout was %v", r.Latency, one.Timeout)
 			}
-		})
+		}
+		cases.Go(func() { t.Run(name, test) })
 	}
 }

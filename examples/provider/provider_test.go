@@ -308,7 +308,11 @@ func TestCheck(t *testing.T) {
 			if !ok {
 				t.Fatal("the provider has no Check")
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			timeout := time.Minute
+			if tt.want == provider.Timeout {
+				timeout = 5 * time.Second // in which the other zone has to answer
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			want := []provider.TargetStatus{{Target: "a", Ready: tt.want == "", Reason: tt.want}, {Target: "b", Ready: true}}
 			if diff := cmp.Diff(want, p.Check(ctx), cmpopts.IgnoreFields(provider.TargetStatus{}, "Message")); diff != "" {

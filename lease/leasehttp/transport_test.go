@@ -504,7 +504,8 @@ func TestWhoFailed(t *testing.T) {
 			var log bytes.Buffer
 			c := leasehttp.Config{Store: store, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 			if test.timeout {
-				c.Timeout = time.Second
+				t.Parallel()
+				c.Timeout = 5 * time.Second // includes the stages before the one that hangs
 			}
 			if test.distrust {
 				c.Base = &http.Transport{}

@@ -183,7 +183,7 @@ func TestImageBesideCalls(t *testing.T) {
 			<-half
 		}
 		b := longBudgets()
-		b.RPC = 2 * time.Second
+		b.RPC = 5 * time.Second // also bounds the calls that have to succeed
 		p := opened(t, config, b)
 		asked(p)
 		d.Once(hypervisor.ConnectListAllDomains, hypervisor.Swallow)
