@@ -329,6 +329,9 @@ func readTrace(t *testing.T, trace, path string) (events []event) {
 			if strings.Contains(lines.Text(), "exited") || strings.Contains(lines.Text(), "SIG") {
 				continue
 			}
+			if strings.Contains(lines.Text(), "???") || strings.HasSuffix(lines.Text(), "= ?") {
+				continue // a call of the runtime that the exit cut off, after the log was closed
+			}
 			t.Fatalf("what is %.200q?", lines.Text())
 		}
 		file := string(unquote(t, m[4]))
