@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
 func TestUnreachableURLIsNamed(t *testing.T) {
 	proxies := map[string]string{"http": forwardProxy(t, false, "", ""), "socks5h": socksProxy{}.start(t)}
-	address := "127.0.0.1:" + strconv.Itoa(reservePort(t))
+	address := "127.0.0.1:" + strconv.Itoa(testenv.ReservePort(t))
 	for scheme, proxy := range proxies {
 		for _, url := range []string{"http://" + address, "https://" + address} {
 			r := health.HTTPProber{}.Probe(t.Context(), through(t, scheme, proxy, url))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testenv"
 )
 
 // Every character that has a meaning somewhere between a URL and a header.
@@ -196,7 +197,7 @@ func TestRefusals(t *testing.T) {
 		})
 	}
 	closed := serve(t, func(context.Context, net.Conn) {})
-	closedPort := fmt.Sprint("127.0.0.1:", reservePort(t))
+	closedPort := fmt.Sprint("127.0.0.1:", testenv.ReservePort(t))
 	for name, c := range map[string]struct {
 		scheme, address, url string
 		party                health.Party

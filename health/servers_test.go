@@ -27,34 +27,11 @@ const (
 	realHash     = "$6$proxyfleet$1kmnO1nC5kPE7ZvLd04ZGG4Bt1f785U/EfjbcANGzfLml5XxgKg/q5xvAKqaD2jpRP.a/5c/PgTMuY4mRA1UE/" // of realPassword, for crypt(3)
 )
 
-// reservePort returns a port that refuses connections until a server binds it. A connection stays open on it, so that the kernel
-// assigns it to no other socket during the test.
-func reservePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	port := l.Addr().(*net.TCPAddr).Port
-	near, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = near.Close() })
-	far, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = far.Close() })
-	return port
-}
-
 // daemon runs a server with a configuration, which may hold the placeholders PORT and DIR, and returns its address once it
 // has said that it is ready. It ends with the test.
 func daemon(t *testing.T, ready, config, path string, args ...string) string {
 	t.Helper()
-	port := strconv.Itoa(reservePort(t))
+	port := strconv.Itoa(testenv.ReservePort(t))
 	address := "127.0.0.1:" + port
 	dir := t.TempDir()
 	// A server that was started by root reads its files as another user.

@@ -47,7 +47,7 @@ func setUp(t *testing.T, p nocloud.Proxy, more ...string) (address, said string)
 		testenv.Unavailable(t, errors.New("to mount file systems takes root"))
 	}
 	testenv.Installed(t, "/usr/sbin/squid", "squid")
-	p.Port = reservePort(t)
+	p.Port = testenv.ReservePort(t)
 	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation", "private", "sh", "-c", machine)
 	cmd.Env = append(os.Environ(), "PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"MORE_CONFIG="+strings.Join(more, "\n")+"\n")
@@ -111,29 +111,6 @@ func reach(t *testing.T, address string) {
 		case <-time.After(time.Millisecond):
 		}
 	}
-}
-
-// reservePort returns a port that refuses connections until a server binds it. A connection stays open on it, so that the kernel
-// assigns it to no other socket during the test.
-func reservePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", ":0") // Squid binds all addresses
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	port := l.Addr().(*net.TCPAddr).Port
-	near, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = near.Close() })
-	far, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = far.Close() })
-	return port
 }
 
 // get requests a URL through a proxy and returns the status and the body, or 0 and the error.
@@ -323,6 +300,9 @@ func resolve(t *testing.T, names map[string][]string) string {
 	t.Helper()
 	const address = "127.0.80.53"
 	conn, err := net.ListenPacket("udp", address+":53")
+	if errors.Is(err, os.ErrPermission) {
+		testenv.Unavailable(t, fmt.Errorf("run as root: Squid asks name servers only on port 53: %w", err))
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,34 +21,11 @@ import (
 
 // These tests send requests through the proxy servers that Debian packages: squid, tinyproxy and dante-server.
 
-// reservePort returns a port that refuses connections until a server binds it. A connection stays open on it, so that the kernel
-// assigns it to no other socket during the test.
-func reservePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	port := l.Addr().(*net.TCPAddr).Port
-	near, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = near.Close() })
-	far, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = far.Close() })
-	return port
-}
-
 // daemon runs a server with a configuration, in which PORT and DIR are replaced, and returns its port once it has said that
 // it is ready. It ends with the test.
 func daemon(t *testing.T, ready, config, path string, args ...string) int {
 	t.Helper()
-	port := reservePort(t)
+	port := testenv.ReservePort(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.conf")
 	text := strconv.Itoa(port)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
@@ -216,7 +217,7 @@ func TestRetryThroughSameProxy(t *testing.T) {
 }
 
 func TestDeadSiteSuspendsNoProxy(t *testing.T) {
-	dead := fmt.Sprint("https://127.0.0.1:", reservePort(t))
+	dead := fmt.Sprint("https://127.0.0.1:", testenv.ReservePort(t))
 	for _, scheme := range []string{"http", "socks5"} {
 		store := newStore(t, map[string]lease.Endpoint{
 			"a": newForward(t, scheme, "127.0.0.1").endpoint("a"), "b": newForward(t, scheme, "127.0.0.1").endpoint("b"),
