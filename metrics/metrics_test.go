@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testenv"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -51,7 +52,7 @@ func TestPromtoolFindsNothing(t *testing.T) {
 	history(m)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	promtool := exec.CommandContext(ctx, "promtool", "check", "metrics")
+	promtool := exec.CommandContext(ctx, testenv.Installed(t, "promtool", "prometheus"), "check", "metrics")
 	promtool.Stdin = strings.NewReader(scrape(t, m.Handler()))
 	if out, err := promtool.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testenv"
 	"github.com/proxyfleet/fleet/metrics"
 )
 
@@ -26,7 +27,7 @@ func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "promtool", args...)
+	cmd := exec.CommandContext(ctx, testenv.Installed(t, "promtool", "prometheus"), args...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %v: %v\n%s", args, err, out)

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -228,10 +229,7 @@ func (k *knowledge) judge(path string, image []byte) (problems []string) {
 // TestPowerLoss simulates a power failure after each write and sync. No granted lease is lost, no ended one returns, and no proxy
 // exceeds its limit.
 func TestPowerLoss(t *testing.T) {
-	strace, err := exec.LookPath("strace")
-	if err != nil {
-		t.Fatal("strace is not installed: hack/install-test-deps.sh")
-	}
+	strace := testenv.Installed(t, "strace", "strace")
 	steps := 72
 	if n, err := strconv.Atoi(os.Getenv("KILLS")); err == nil {
 		steps = 2 * n
