@@ -26,7 +26,7 @@ const pages = 300
 // patience bounds every wait. It is long enough for a loaded machine.
 const patience = 90 * time.Second
 
-// Trial is a site and a fleet. The fleet is the binary, with Managed and External proxies.
+// Trial is a site and a fleet. The fleet is the program of the quickstart, with Managed and External proxies.
 //
 // During the crawl, one proxy of each kind is banned, one of each is killed, one is rate-limited, one gets a CAPTCHA, and two are
 // added.
@@ -82,7 +82,7 @@ func (r *Trial) declare(made ...string) {
 	addresses := fmt.Sprintf("%s1-%s20", r.net, r.net)
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-healthCheck: {url: %q, interval: 1s, timeout: 5s}
+healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 8} # a crawler finds a killed proxy before the probes do
 providers:
 - name: here
   type: local
@@ -120,7 +120,7 @@ spec: {mode: External, endpoint: {scheme: http, host: %s, port: %s}}
 func (r *Trial) run() string {
 	_, here, _, _ := runtime.Caller(0)
 	binary := filepath.Join(r.dir, "proxyfleet")
-	build := exec.CommandContext(r.ctx, "go", "build", "-trimpath", "-o", binary, "./cmd/proxyfleet")
+	build := exec.CommandContext(r.ctx, "go", "build", "-trimpath", "-o", binary, "./examples/quickstart")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make build, to share its cache
 	build.Dir = filepath.Join(filepath.Dir(here), "../../..")
 	if output, err := build.CombinedOutput(); err != nil {
