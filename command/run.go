@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -118,9 +119,14 @@ func runServer(ctx context.Context, o runOptions, log *slog.Logger) error {
 		return err
 	}
 	go forEachSignal(ctx, reloads, s.reload)
-	stop := context.AfterFunc(ctx, func() { log.Info("ending", "timeout", o.shutdownTimeout.String()) })
+	logEnding := sync.OnceFunc(func() { log.Info("ending", "timeout", o.shutdownTimeout.String()) })
+	stop := context.AfterFunc(ctx, logEnding)
 	defer stop()
-	return runWithShutdownTimeout(ctx, o.shutdownTimeout, s.run)
+	err = runWithShutdownTimeout(ctx, o.shutdownTimeout, s.run)
+	if ctx.Err() != nil {
+		logEnding() // a quick exit must not lose the line
+	}
+	return err
 }
 
 // runWithShutdownTimeout calls run, and abandons it if it has not returned within timeout after ctx ended. That is safe, because
