@@ -176,7 +176,7 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	if lost == nil {
 		t.Fatal("the other one leads, and the first one still does")
 	}
-	if ahead := began.Sub(*lost); ahead < time.Second { // LeaseDuration less RenewDeadline is 5s
+	if ahead := began.Sub(*lost); ahead < 3*time.Second { // LeaseDuration less RenewDeadline is 5s
 		t.Errorf("the first one ended only %v before the other one began", ahead)
 	}
 	knows(t, cutOff, "", false)
