@@ -26,6 +26,7 @@ type Engine struct {
 	entries  map[string]*entry
 	schedule schedule
 	urls     urlTable
+	packer   packer
 }
 
 // New returns an engine without targets. It probes while Run runs. The error lists all problems of cfg.
@@ -58,20 +59,19 @@ func (e *Engine) Set(t Target) error {
 	if err := t.Validate(); err != nil {
 		return fmt.Errorf("health: target %s: %w", t.Key, err)
 	}
-	t.URLs = slices.Clone(t.URLs) // they are keys of e.urls, and must not change
 	now := time.Now()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	known, ok := e.lookup(t.Key)
 	if ok {
 		e.schedule.remove(known)
-		e.update(known, t, now)
+		e.update(known, e.packer.pack(t), now)
 	} else {
 		if known == nil {
 			known = &entry{}
 			e.entries[t.Key] = known
 		}
-		known.reset(t, now)
+		known.reset(e.packer.pack(t), now)
 		e.urls.add(known)
 	}
 	e.schedule.add(known)
@@ -79,20 +79,21 @@ func (e *Engine) Set(t Target) error {
 }
 
 // update replaces the target of an entry. A shorter interval takes effect at once.
-func (e *Engine) update(known *entry, t Target, now time.Time) {
-	replaced := known.target.Incarnation != t.Incarnation
-	if replaced || !slices.Equal(known.target.urls(), t.urls()) {
+func (e *Engine) update(known *entry, t packedTarget, now time.Time) {
+	t.key = known.target.key // one copy of the string is enough
+	replaced := known.target.incarnation != t.incarnation
+	if replaced || !slices.Equal(known.target.check.urls(), t.check.urls()) {
 		known.abandon()
 		e.urls.remove(known)
 		defer e.urls.add(known)
 	}
 	if replaced {
-		t.Seed = Unknown
+		t.seed = Unknown
 		known.reset(t, now)
 		return
 	}
 	known.target = t
-	known.dueBy(now.Add(t.Interval))
+	known.dueBy(now.Add(t.check.Interval))
 }
 
 // Remove forgets a target and drops the result of its running probe. It ignores an unknown key.
@@ -124,7 +125,7 @@ func (e *Engine) Hurry(key string) { e.hurry(key, 0) }
 // the hurried probe, and the regular one after it, which covers failures that the caller has seen in between.
 func (e *Engine) Verify(key string) { e.hurry(key, 2) }
 
-func (e *Engine) hurry(key string, confirm int) {
+func (e *Engine) hurry(key string, confirm uint8) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if known, ok := e.lookup(key); ok {
@@ -141,7 +142,7 @@ func (e *Engine) Snapshot(key, incarnation string) (Snapshot, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	known, ok := e.lookup(key)
-	if !ok || known.target.Incarnation != incarnation {
+	if !ok || known.target.incarnation != incarnation {
 		return Snapshot{}, false
 	}
 	return known.snapshot(), true

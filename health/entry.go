@@ -7,7 +7,7 @@ import (
 
 // entry is a target that the engine knows. It is either in the schedule or being probed, so no target is probed twice at once.
 type entry struct {
-	target   Target
+	target   packedTarget
 	tally    tally
 	last     sample // the newest result in tally
 	history  history
@@ -18,7 +18,7 @@ type entry struct {
 	probe    *probe    // the running one, or nil
 	index    int       // in its queue of the schedule
 	priority priority  // of that queue
-	confirm  int       // successful probes that send an event even if nothing has changed
+	confirm  uint8     // successful probes that send an event even if nothing has changed
 	hurried  bool      // Hurry was called since the last probe started
 	removed  bool      // Remove was called during the running probe
 }
@@ -32,13 +32,13 @@ func (e *entry) abandon() {
 }
 
 // reset starts the entry afresh with a target and its seed.
-func (e *entry) reset(t Target, now time.Time) {
+func (e *entry) reset(t packedTarget, now time.Time) {
 	e.abandon()
 	*e = entry{target: t, probe: e.probe, due: now}
-	if t.Seed != Unknown {
-		e.tally.verdict = t.Seed
-		e.report = report{verdict: t.Seed, sample: newSample(Result{OK: t.Seed == Healthy, Latency: t.SeedLatency})}
-		e.due = now.Add(rand.N(t.Interval))
+	if t.seed != Unknown {
+		e.tally.verdict = t.seed
+		e.report = report{verdict: t.seed, sample: newSample(Result{OK: t.seed == Healthy, Latency: t.seedLatency})}
+		e.due = now.Add(rand.N(t.check.Interval))
 	}
 }
 
@@ -52,7 +52,7 @@ func (e *entry) dueBy(latest time.Time) {
 // planNext makes the next probe due one interval after the start of the last, less up to a tenth. Without this jitter, targets
 // that were set together would always be probed together.
 func (e *entry) planNext(started, now time.Time) {
-	interval := e.target.Interval
+	interval := e.target.check.Interval
 	e.due = started.Add(interval - rand.N(interval/10+1))
 	if e.hurried {
 		e.dueBy(now)
@@ -65,16 +65,16 @@ func (e *entry) count(r Result) {
 	e.history.add(e.last)
 	switch {
 	case r.OK:
-		e.tally.pass(e.target.SuccessThreshold)
+		e.tally.pass(e.target.check.SuccessThreshold)
 	case e.refusals.excused():
 		e.excuse()
 	default:
-		e.tally.fail(e.target.FailureThreshold, r.Party)
+		e.tally.fail(e.target.check.FailureThreshold, r.Party)
 	}
 }
 
 // excuse takes back the failures that the refusals of the last interval caused.
 func (e *entry) excuse() {
-	e.refusals.before.excuse(e.target.SuccessThreshold)
+	e.refusals.before.excuse(e.target.check.SuccessThreshold)
 	e.tally = e.refusals.before
 }

@@ -54,7 +54,7 @@ func (e *Engine) Recent(key, incarnation string) []Result {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	known, ok := e.lookup(key)
-	if !ok || known.target.Incarnation != incarnation {
+	if !ok || known.target.incarnation != incarnation {
 		return nil
 	}
 	results := make([]Result, 0, len(known.history))

@@ -76,7 +76,7 @@ func (e *entry) refreshDue(now time.Time, refresh time.Duration) bool {
 	case refresh == 0, e.report.verdict == Unknown, passed != (e.report.verdict == Healthy):
 		return false
 	case e.report.at.IsZero():
-		return rand.N(refresh) < 4*e.target.Interval
+		return rand.N(refresh) < 4*e.target.check.Interval
 	}
 	return now.Sub(e.report.at) >= refresh
 }

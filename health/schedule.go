@@ -93,7 +93,7 @@ func (s *schedule) done(p priority) {
 func (s *schedule) lateness(now time.Time) (late time.Duration) {
 	for _, q := range s.queues {
 		if len(q) > 0 {
-			late = max(late, now.Sub(q[0].due)-q[0].target.Interval)
+			late = max(late, now.Sub(q[0].due)-q[0].target.check.Interval)
 		}
 	}
 	return late

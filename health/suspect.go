@@ -60,7 +60,7 @@ type urlTable map[string]*probeURL
 
 // add counts a target for its URLs.
 func (t urlTable) add(e *entry) {
-	for _, raw := range e.target.urls() {
+	for _, raw := range e.target.check.urls() {
 		if t[raw] == nil {
 			u, _ := url.Parse(raw) // Set has validated it
 			t[raw] = &probeURL{origin: u.Scheme + "://" + u.Host, https: u.Scheme == schemeHTTPS, groups: map[int]*refusalGroup{}}
@@ -72,7 +72,7 @@ func (t urlTable) add(e *entry) {
 // remove undoes add and record.
 func (t urlTable) remove(e *entry) {
 	e.leaveGroups()
-	for _, raw := range e.target.urls() {
+	for _, raw := range e.target.check.urls() {
 		if t[raw].targets--; t[raw].targets == 0 {
 			delete(t, raw)
 		}
@@ -95,7 +95,7 @@ func (t urlTable) record(p *probe, results []Result, now time.Time) {
 		return
 	}
 	e.refusals = &refusals{groups: groups, failed: decisive(results).Party == PartyStatus, before: e.tally, since: now}
-	if earlier != nil && earlier.failed && now.Sub(earlier.since) < e.target.Interval {
+	if earlier != nil && earlier.failed && now.Sub(earlier.since) < e.target.check.Interval {
 		e.refusals.before, e.refusals.since = earlier.before, earlier.since
 	}
 }

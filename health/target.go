@@ -126,7 +126,10 @@ func parseURL(raw string) (*url.URL, int, error) {
 	case !isASCII(u.Host):
 		return nil, 0, errors.New("URL: the host is not ASCII; write it in its xn-- form")
 	}
-	usual := map[string]string{schemeHTTP: "80", schemeHTTPS: "443"}[u.Scheme]
+	usual := "80"
+	if u.Scheme == schemeHTTPS {
+		usual = "443"
+	}
 	port, err := strconv.Atoi(cmp.Or(u.Port(), usual))
 	if err != nil || !isPort(port) {
 		return nil, 0, errors.New("URL: the port is not within 1 to 65535")

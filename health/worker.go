@@ -62,7 +62,7 @@ func (e *Engine) take(ctx context.Context) (probeCtx context.Context, p *probe, 
 	}
 	probeCtx, cancel := context.WithCancel(ctx)
 	next.hurried = false
-	next.probe = &probe{entry: next, target: next.target, priority: next.priority, started: now, cancel: cancel}
+	next.probe = &probe{entry: next, target: next.target.unpack(), priority: next.priority, started: now, cancel: cancel}
 	return probeCtx, next.probe, e.schedule.peek(now) != nil
 }
 
@@ -179,12 +179,12 @@ func (e *Engine) suspicionChanged(g *refusalGroup, now time.Time) []logLine {
 func (e *Engine) publish(known *entry, now time.Time) []logLine {
 	before, verdict := known.report.verdict, known.tally.verdict
 	if known.updateReport(now, e.cfg.MinReportInterval, e.cfg.RefreshInterval) {
-		e.events.push(known.target.Key, before == Healthy && verdict == Unhealthy)
+		e.events.push(known.target.key, before == Healthy && verdict == Unhealthy)
 	}
 	if verdict == before {
 		return nil
 	}
-	args := []any{"proxy", known.target.Key, "verdict", string(verdict)}
+	args := []any{"proxy", known.target.key, "verdict", string(verdict)}
 	if r := known.report.sample.result(); verdict == Unhealthy {
 		args = append(args, "party", string(r.Party), "message", r.Message)
 	}

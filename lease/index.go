@@ -220,11 +220,8 @@ func (x *index) add(p *member, now time.Time) {
 	}
 	p.own = entry{lane: x.all, proxy: p}
 	x.all.add(&p.own, now)
-	p.attributes = append(p.attributes, attribute{})
-	for k, v := range p.candidate.Attributes {
-		p.attributes = append(p.attributes, attribute{k, v})
-	}
-	for _, a := range p.attributes {
+	p.attributes = p.candidate.Attributes
+	for a := range p.groups {
 		s := x.group(a)
 		s.members[p] = struct{}{}
 		for l := range s.lanes {
@@ -243,7 +240,7 @@ func (x *index) remove(p *member) {
 		e.lane.remove(e)
 	}
 	x.entries -= len(p.entries)
-	for _, a := range p.attributes {
+	for a := range p.groups {
 		s := x.groups[a]
 		delete(s.members, p)
 		x.dropIfEmpty(a, s)

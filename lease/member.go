@@ -13,6 +13,7 @@ const notifyInterval = 5 * time.Second
 type member struct {
 	candidate *Candidate // never changed, only replaced
 	known     bool       // false once it was removed
+	freed     bool       // it is in waitQueue.proxies
 	open      timeline[*held]
 	inline    [2]*held             // initial storage of open
 	cooldowns map[string]*cooldown // by target
@@ -27,10 +28,19 @@ type member struct {
 	front   Rank
 	random  float64
 
-	own        entry       // in the lane of all proxies
-	entries    []*entry    // in the other lanes
-	attributes []attribute // under which the index has it
-	freed      bool        // it is in waitQueue.proxies
+	own        entry             // in the lane of all proxies
+	entries    []*entry          // in the other lanes
+	attributes map[string]string // under which the index has it
+}
+
+// groups yields the attributes whose groups have the proxy.
+func (p *member) groups(yield func(attribute) bool) {
+	for k, v := range p.attributes {
+		if a := (attribute{k, v}); a != (attribute{}) && !yield(a) {
+			return
+		}
+	}
+	yield(attribute{})
 }
 
 // dropEntry removes an entry from p.entries.

@@ -90,6 +90,7 @@ func (m *Memory) Set(c Candidate) {
 	if p == nil {
 		p = m.newMember(c.Key)
 	}
+	c.Key = p.candidate.Key // one copy of the string is enough
 	moves := !p.known || !maps.Equal(p.candidate.Attributes, c.Attributes)
 	if moves {
 		c.Attributes = m.index.intern(c.Attributes)
