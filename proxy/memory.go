@@ -55,21 +55,44 @@ func NewMemory(cfg MemoryConfig) *Memory {
 	cfg.Fleet = cmp.Or(cfg.Fleet, strings.ToLower(rand.Text()))
 	m := &Memory{cfg: cfg, life: rand.Text()[:8], staged: map[Key]*batch{}, table: newTable(), watchers: map[*watcher]bool{}}
 	for _, r := range cfg.Records {
-		m.table.set(r.clone())
+		m.Restore(r.clone())
 	}
 	m.cfg.Records = nil
 	return m
 }
 
+// Restore adds a record of the journal and takes ownership of it, for a caller that has too many to collect them in
+// [MemoryConfig.Records]. It must not be called after, or concurrently with, any other method.
+func (m *Memory) Restore(r *Record) {
+	m.table.sharer.shareStrings(r)
+	m.table.set(r)
+}
+
 // Get returns a record as it is now.
 func (m *Memory) Get(_ context.Context, k Key) (*Proxy, error) {
+	p, err := m.peek(k)
+	if err != nil {
+		return nil, err
+	}
+	return p.Clone(), nil
+}
+
+// Peek is [Store.Get] for a caller that does not modify the record. Like [View], it makes no copy if s is a *Memory.
+func Peek(ctx context.Context, s Store, k Key) (*Proxy, error) {
+	if m, ok := s.(*Memory); ok {
+		return m.peek(k)
+	}
+	return s.Get(ctx, k)
+}
+
+func (m *Memory) peek(k Key) (*Proxy, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	r := m.table.records[k]
 	if r == nil {
 		return nil, fmt.Errorf("%v: %w", k, ErrNotFound)
 	}
-	return r.Proxy.Clone(), nil
+	return &r.Proxy, nil
 }
 
 // List returns all records as they are now, in the order of their keys.
@@ -145,12 +168,15 @@ func (m *Memory) Delete(_ context.Context, k Key) error {
 // Declared returns the keys that belong to a source.
 func (m *Memory) Declared(_ context.Context, source string) ([]Key, error) {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
-	var keys []Key
+	keys := make([]Key, 0, len(m.table.records))
 	for k, r := range m.table.records {
 		if r.Source == source && !r.Deleting {
 			keys = append(keys, k)
 		}
+	}
+	m.mu.RUnlock()
+	if len(keys) == 0 {
+		return nil, nil
 	}
 	slices.SortFunc(keys, Key.Compare)
 	return keys, nil

@@ -1,9 +1,9 @@
 package proxy
 
 import (
-	"cmp"
 	"log/slog"
 	"maps"
+	"strings"
 )
 
 // The finalizer, annotations and labels that the fleet uses on records and Secrets.
@@ -41,7 +41,10 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
 // Compare orders keys by namespace, then name.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.Namespace, o.Namespace), cmp.Compare(k.Name, o.Name))
+	if k.Namespace != o.Namespace {
+		return strings.Compare(k.Namespace, o.Namespace)
+	}
+	return strings.Compare(k.Name, o.Name)
 }
 
 // Proxy is one record.

@@ -61,7 +61,7 @@ func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in
 	if c := s.CloudInit; c != nil {
 		in.CloudInit = secret.New(c.Inline)
 		if r := c.SecretRef; r != nil {
-			if in.CloudInit, err = value(ctx, secrets, namespace, CloudInitLabel, *r); err != nil {
+			if err = read(ctx, secrets, Key{namespace, r.Name}, CloudInitLabel, value{r.Key, &in.CloudInit}); err != nil {
 				return Inputs{}, &InputError{CloudInitError, err}
 			}
 		}
@@ -70,10 +70,8 @@ func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in
 		return in, nil
 	}
 	ref := s.Credentials.SecretRef
-	in.Username, err = value(ctx, secrets, namespace, CredentialsLabel, SecretKeyRef{ref.Name, cmp.Or(ref.UsernameKey, "username")})
-	if err == nil {
-		in.Password, err = value(ctx, secrets, namespace, CredentialsLabel, SecretKeyRef{ref.Name, cmp.Or(ref.PasswordKey, "password")})
-	}
+	err = read(ctx, secrets, Key{namespace, ref.Name}, CredentialsLabel,
+		value{cmp.Or(ref.UsernameKey, "username"), &in.Username}, value{cmp.Or(ref.PasswordKey, "password"), &in.Password})
 	if err == nil && s.Mode != External && in.Username.IsZero() && in.Password.IsZero() {
 		err = fmt.Errorf("Secret %s/%s: user and password are both empty, and the proxy would ask its clients for nothing: "+
 			"fill them in, with quotes if they begin with '!', '&' or '#', or remove spec.credentials", namespace, ref.Name)
@@ -84,26 +82,31 @@ func Resolve(ctx context.Context, secrets Secrets, namespace string, s Spec) (in
 	return in, nil
 }
 
-// value returns one value of a Secret that has the label. One without the label counts as missing.
-func value(ctx context.Context, secrets Secrets, namespace, label string, r SecretKeyRef) (secret.Text, error) {
-	missing := func() error {
-		return fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\": %w", namespace, r.Name, label, ErrSecretNotFound)
+// value is a key of a Secret, and where its text goes.
+type value struct {
+	key  string
+	text *secret.Text
+}
+
+// read reads values from one version of a Secret. A Secret without the label counts as missing.
+func read(ctx context.Context, secrets Secrets, name Key, label string, values ...value) error {
+	s, err := Secret{}, ErrSecretNotFound
+	if secrets != nil {
+		s, err = secrets.Get(ctx, name.Namespace, name.Name)
 	}
-	if secrets == nil {
-		return secret.Text{}, missing()
-	}
-	s, err := secrets.Get(ctx, namespace, r.Name)
 	switch {
 	case errors.Is(err, ErrSecretNotFound), err == nil && s.Labels[label] != "true":
-		return secret.Text{}, missing()
+		return fmt.Errorf("no Secret %v that is labelled %s: \"true\": %w", name, label, ErrSecretNotFound)
 	case err != nil:
-		return secret.Text{}, fmt.Errorf("Secret %s/%s: %w", namespace, r.Name, err)
+		return fmt.Errorf("Secret %v: %w", name, err)
 	}
-	text, ok := s.Data[r.Key]
-	if !ok {
-		return secret.Text{}, fmt.Errorf("Secret %s/%s has no key %q: %w", namespace, r.Name, r.Key, ErrSecretNotFound)
+	for _, v := range values {
+		var ok bool
+		if *v.text, ok = s.Data[v.key]; !ok {
+			return fmt.Errorf("Secret %v has no key %q: %w", name, v.key, ErrSecretNotFound)
+		}
 	}
-	return text, nil
+	return nil
 }
 
 // secretRefs names the Secrets that a spec refers to.

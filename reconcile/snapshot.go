@@ -21,7 +21,7 @@ type Snapshot struct {
 
 // Read reads a record and resolves its inputs.
 func Read(ctx context.Context, store proxy.Store, k proxy.Key) Snapshot {
-	p, err := store.Get(ctx, k)
+	p, err := proxy.Peek(ctx, store, k)
 	if err != nil {
 		return Snapshot{Key: k, Err: err}
 	}

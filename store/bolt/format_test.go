@@ -51,8 +51,7 @@ func TestFormat1IsMigrated(t *testing.T) {
 			if got := string(tx.Bucket([]byte(bucketMeta)).Get([]byte(boltfile.KeyFormat))); got != want {
 				t.Errorf("%s has the format %q, want %q", file, got, want)
 			}
-			_, err := readRecords(tx)
-			return err
+			return readRecords(tx, func(*proxy.Record) {})
 		})
 	}
 }

@@ -189,29 +189,30 @@ func readHeader(tx *bbolt.Tx) (fleet string, err error) {
 	return string(b), nil
 }
 
-// readRecords returns all records, or an error that names the one that cannot be read.
-func readRecords(tx *bbolt.Tx) (all []proxy.Record, err error) {
+// readRecords calls add for each record. Its error names the one that cannot be read.
+func readRecords(tx *bbolt.Tx, add func(*proxy.Record)) error {
 	proxies := tx.Bucket([]byte(bucketProxies))
 	if proxies == nil {
-		return nil, errors.New("is damaged: it has no records")
+		return errors.New("is damaged: it has no records")
 	}
-	all = make([]proxy.Record, 0, proxies.Stats().KeyN)
-	err = proxies.ForEach(func(k, v []byte) error {
+	n := 0
+	err := proxies.ForEach(func(k, v []byte) error {
 		r, err := decode(k, v)
 		if err != nil {
 			return fmt.Errorf("record %s cannot be read: %w", k, err)
 		}
-		all = append(all, r)
+		add(&r)
+		n++
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	want, err := records(tx)
-	if err == nil && want != len(all) {
-		err = fmt.Errorf("is damaged: it should hold %d records and holds %d", want, len(all))
+	if err == nil && want != n {
+		err = fmt.Errorf("is damaged: it should hold %d records and holds %d", want, n)
 	}
-	return all, err
+	return err
 }
 
 // decode reads a record. A field that this release does not know is an error, because the next write would lose it.

@@ -91,26 +91,24 @@ func open(cfg Config) (*Store, error) {
 
 // load makes a store of an open file.
 func load(db *bbolt.DB, cfg Config) (*Store, error) {
-	var fleet string
-	var records []proxy.Record
+	s := &Store{journal: &journal{update: db.Update, view: db.View, close: db.Close, ended: make(chan struct{})}}
 	err := boltfile.Guard(func() error {
 		return db.View(func(tx *bbolt.Tx) (err error) {
-			if fleet, err = readHeader(tx); err == nil {
-				records, err = readRecords(tx)
+			if s.fleet, err = readHeader(tx); err != nil {
+				return err
 			}
-			return err
+			s.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: s.fleet, Secrets: cfg.Secrets, Journal: s.journal})
+			return readRecords(tx, s.Restore)
 		})
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case cfg.Fleet != "" && cfg.Fleet != fleet:
+	case cfg.Fleet != "" && cfg.Fleet != s.fleet:
 		return nil, fmt.Errorf("belongs to fleet %q, not to the declared %q: declare the one that it belongs to, or name another file",
-			fleet, cfg.Fleet)
+			s.fleet, cfg.Fleet)
 	}
-	j := &journal{update: db.Update, view: db.View, close: db.Close, ended: make(chan struct{})}
-	m := proxy.NewMemory(proxy.MemoryConfig{Fleet: fleet, Secrets: cfg.Secrets, Journal: j, Records: records})
-	return &Store{Memory: m, journal: j, fleet: fleet}, nil
+	return s, nil
 }
 
 // Fleet returns the identity of the fleet that the file belongs to.
