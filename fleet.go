@@ -160,7 +160,7 @@ func (f *Fleet) watch(ctx context.Context, q *queue) error {
 	f.readiness.watching.Store(true)
 	err := f.cfg.Store.Watch(ctx, func(k proxy.Key) {
 		if f.tracker.recordChanged(ctx, k) {
-			q.add(k)
+			q.addChanged(k)
 		}
 		f.readiness.markDelivered(k)
 	})

@@ -21,6 +21,8 @@ const (
 	laneWorkers = 3
 	// conflictRetry is the wait after a pass that started from stale data: a cache has to catch up.
 	conflictRetry = 50 * time.Millisecond
+	// maxAdmitted is how many keys may wait for a worker before further ones stay in the backlog.
+	maxAdmitted = 512
 )
 
 // queue schedules passes. A key waits in it once, however often it is added, and no key is in two
@@ -28,6 +30,9 @@ const (
 //
 // Each provider has a lane with workers of its own, so that a hung backend stalls no other. A key enters the lane of the
 // provider that has its instance, and keeps out of the others until its pass is done.
+//
+// The first passes over External proxies come from a backlog, a few at a time, so that verdicts and edits do not wait behind a long
+// list.
 type queue struct {
 	work    workqueue.TypedRateLimitingInterface[proxy.Key]
 	backoff workqueue.TypedRateLimiter[proxy.Key]          // that of work
@@ -37,8 +42,9 @@ type queue struct {
 	// workers replaces laneWorkers for some lanes. It is set before run.
 	workers map[string]int
 
-	mu     sync.Mutex
-	passes map[proxy.Key]Pass // the last one of each record
+	mu      sync.Mutex
+	passes  map[proxy.Key]Pass // the last one of each record
+	backlog []proxy.Key
 }
 
 // passRunner makes the passes that a queue schedules. Its methods are called concurrently, for different keys.
@@ -68,6 +74,31 @@ func newQueue(runner passRunner, providers []string, intervals Intervals, log *s
 
 // add schedules a pass as soon as possible.
 func (q *queue) add(k proxy.Key) { q.work.Add(k) }
+
+// addChanged is add for a change of the record, except that a new External proxy goes through the backlog.
+func (q *queue) addChanged(k proxy.Key) {
+	if q.last(k) != nil || q.runner.provider(k) != "" {
+		q.add(k)
+		return
+	}
+	q.mu.Lock()
+	q.backlog = append(q.backlog, k)
+	q.mu.Unlock()
+	q.admit()
+}
+
+// admit adds keys from the backlog while there is room. It is called whenever a key stops waiting.
+func (q *queue) admit() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.backlog) > 0 && q.work.Len()+q.lanes[""].Len() < maxAdmitted {
+		q.add(q.backlog[0])
+		q.backlog = q.backlog[1:]
+	}
+	if len(q.backlog) == 0 {
+		q.backlog = nil // frees the array
+	}
+}
 
 // run makes passes until ctx ends, and returns when the last one has.
 func (q *queue) run(ctx context.Context) error {
@@ -99,6 +130,7 @@ func (q *queue) dispatch() {
 		if lane.ShuttingDown() {
 			q.work.Done(k)
 		}
+		q.admit()
 	}
 }
 
@@ -108,6 +140,9 @@ func (q *queue) depths() map[string]int {
 	for name, lane := range q.lanes {
 		depths[name] = lane.Len()
 	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	depths[""] += len(q.backlog)
 	return depths
 }
 
@@ -119,6 +154,7 @@ func (q *queue) serve(ctx context.Context, lane workqueue.TypedInterface[proxy.K
 			return
 		}
 		if ctx.Err() == nil {
+			q.admit()
 			q.pass(ctx, k)
 		}
 		lane.Done(k)

@@ -415,3 +415,28 @@ func TestFailuresAreTraced(t *testing.T) {
 		}
 	})
 }
+
+func TestVerdictDoesNotWaitForALongList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 10 * maxAdmitted
+		passes := &traffic{hanging: hang(time.Millisecond)}
+		q := runQueue(t, scripts{"": passes})
+		for i := range n {
+			q.addChanged(proxy.Key{Name: strconv.Itoa(i)})
+		}
+		synctest.Wait()
+		if got := q.depths()[""]; got != n-laneWorkers {
+			t.Errorf("%d proxies wait, want %d", got, n-laneWorkers)
+		}
+		verdict := proxy.Key{Name: "verdict"}
+		q.add(verdict)
+		time.Sleep(maxAdmitted * time.Millisecond)
+		if q.last(verdict) == nil {
+			t.Error("the pass for the verdict waits for the list")
+		}
+		time.Sleep(n * time.Millisecond)
+		if got := len(passes.take()); got != n+1 {
+			t.Errorf("%d passes, want %d", got, n+1)
+		}
+	})
+}
