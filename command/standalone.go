@@ -73,7 +73,7 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	}
 	s.applier, err = manifest.NewApplier(manifest.ApplierConfig{Sources: o.sources(), Store: s.service.State(), Secrets: secrets,
 		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll,
-		Accepted: func(set *manifest.Set) { s.targets.apply(set, s.service.Fleet().Leases()) }})
+		Accepted: func(c *manifest.Configuration) { s.targets.apply(c, s.service.Fleet().Leases()) }})
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ type targetRules struct {
 	log     *slog.Logger
 }
 
-// apply gives the store the targets of a set, if they have changed.
-func (r *targetRules) apply(set *manifest.Set, store *lease.Memory) {
-	c := configuration(set)
+// apply gives the store the targets of a configuration, which may be nil, if they have changed.
+func (r *targetRules) apply(c *manifest.Configuration, store *lease.Memory) {
+	c = cmp.Or(c, &manifest.Configuration{})
 	if slices.Equal(c.Targets, r.current.Targets) {
 		return
 	}
@@ -41,7 +41,7 @@ func (r *targetRules) follow(ctx context.Context, sources manifest.Sources, poll
 		if set, err := manifest.Load(sources); err == nil {
 			targets := configuration(set).Targets
 			if slices.Equal(targets, previous) {
-				r.apply(set, store)
+				r.apply(set.Configuration, store)
 			}
 			previous, logged = targets, ""
 		} else if err.Error() != logged {

@@ -39,8 +39,9 @@ type ApplierConfig struct {
 	AllowDelete int
 	// Poll is the time between two reads of the sources. A change is applied when two reads in a row agree. Defaults to 1s.
 	Poll time.Duration
-	// Accepted is called with each set that is not refused, before its proxies are written. Defaults to none.
-	Accepted func(*Set)
+	// Accepted is called for each set that is not refused, before its proxies are written. It gets the configuration of the set,
+	// which may be nil. Defaults to none.
+	Accepted func(*Configuration)
 }
 
 // Applier keeps a store and its [Secrets] in step with the sources. Reload and Problems may be called at any time; the
@@ -55,7 +56,7 @@ type Applier struct {
 	reload   chan struct{}
 	problems atomic.Pointer[[]string]
 
-	applied *Set           // configuration and lists of the last accepted set; nil before the first
+	applied *Set           // configuration, lists and fingerprints of the last accepted set; nil before the first
 	running *Configuration // of the first accepted set
 	pending *plan          // nil when no writes remain
 	decided version        // of the last accepted or refused sources
@@ -111,14 +112,14 @@ func (a *Applier) Apply(ctx context.Context, set *Set) error {
 	if a.applied == nil {
 		a.running = set.Configuration
 	} else {
-		p.changedSecrets = a.cfg.Secrets.changes(set.Secrets)
+		p.changedSecrets = a.cfg.Secrets.changes(set)
 	}
 	p.dropUnchanged()
 	a.logWarnings(set)
 	if a.cfg.Accepted != nil {
-		a.cfg.Accepted(set)
+		a.cfg.Accepted(set.Configuration)
 	}
-	a.applied = &Set{Configuration: set.Configuration, lists: set.lists}
+	a.applied = &Set{Configuration: set.Configuration, lists: set.lists, fingerprints: set.fingerprints}
 	a.pending, a.decided, a.refusal = p, set.version, nil
 	a.poller.reset(set.version)
 	return a.writePending(ctx)
@@ -140,7 +141,7 @@ func (a *Applier) writePending(ctx context.Context) error {
 	a.cfg.Secrets.add(p.set.Secrets)
 	err := p.execute(ctx, a.cfg.Store)
 	if p.remaining() == 0 {
-		a.cfg.Secrets.keepOnly(p.set.Secrets)
+		a.cfg.Secrets.keepOnly(p.set)
 		a.pending = nil
 	}
 	if !p.started || p.remaining() == 0 {
@@ -151,7 +152,8 @@ func (a *Applier) writePending(ctx context.Context) error {
 	return err
 }
 
-// Run applies changes of the sources until ctx ends.
+// Run applies changes of the sources until ctx ends. It writes an External proxy only if its text or its Secret has changed, or
+// its record is missing.
 func (a *Applier) Run(ctx context.Context) {
 	ticker := time.NewTicker(a.cfg.Poll)
 	defer ticker.Stop()
@@ -202,7 +204,7 @@ func (a *Applier) poll(ctx context.Context) {
 }
 
 func (a *Applier) applyContents(ctx context.Context, c contents) error {
-	set, err := parse(c)
+	set, err := parse(c, a.baseline(ctx))
 	if err != nil {
 		err = &refusedError{err}
 	} else {
@@ -212,6 +214,18 @@ func (a *Applier) applyContents(ctx context.Context, c contents) error {
 		a.decided, a.refusal = c.version, err
 	}
 	return err
+}
+
+// baseline returns what the next edit need not write again.
+func (a *Applier) baseline(ctx context.Context) baseline {
+	if a.applied == nil || a.pending != nil {
+		return baseline{}
+	}
+	declared, err := a.cfg.Store.Declared(ctx, source)
+	if err != nil {
+		return baseline{} // the plan asks again, and reports the error
+	}
+	return baseline{a.applied.fingerprints, declared, a.cfg.Secrets}
 }
 
 // report publishes the result of an attempt for Problems, and logs an error unless it repeats the previous one.

@@ -17,6 +17,9 @@ type listText struct {
 // isCutOff reports whether a list looks like an interrupted download. A missing final line break is not enough, because many
 // complete lists have none.
 func (l *listText) isCutOff(previous *listText) bool {
+	if strings.HasSuffix(l.text, "\n") {
+		return false
+	}
 	now, before := strings.Split(l.text, "\n"), strings.Split(previous.text, "\n")
 	last, lastBefore := now[len(now)-1], before[len(before)-1]
 	switch {

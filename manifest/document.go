@@ -123,9 +123,9 @@ func (b *builder) addProxy(at place, object map[string]any) {
 		problems = append(problems, proxy.ValidateKey(key), proxy.Validate(doc.Spec))
 	}
 	b.problems.add(at, problems...)
-	if b.claim(at) {
+	if b.claimProxy(key, at) {
 		b.set.Proxies[key] = proxy.Declaration{Spec: doc.Spec, Annotations: doc.Metadata.Annotations}
-		b.set.places[key] = at
+		b.rememberDocument(at, key, b.set.Proxies[key])
 	}
 }
 
@@ -163,7 +163,7 @@ func (b *builder) addSecret(at place, object map[string]any) {
 	b.problems.add(at, problems...)
 	if b.claim(at) {
 		b.set.Secrets[key] = proxy.Secret{Labels: doc.Metadata.Labels, Data: data}
-		b.blanks[key] = blanks(at, b.body, object, data)
+		b.blanks[key] = blanks(at, b.current.body, object, data)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 
 // read parses the text of a file.
 func read(data string) (*Set, error) {
-	return parse(contents{files: []file{{path: "fleet.yaml", data: []byte(data)}}})
+	return parse(contents{files: []file{{path: "fleet.yaml", data: []byte(data)}}}, baseline{})
 }
 
 var sameSet = cmp.Options{

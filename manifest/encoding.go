@@ -26,10 +26,12 @@ func decodeText(data []byte) ([]byte, error) {
 	if bytes.IndexByte(data[:min(len(data), 8)], 0) >= 0 {
 		return nil, errors.New("is binary, UTF-32, or UTF-16 without a byte-order mark: save the file as UTF-8 text")
 	}
-	for _, end := range []string{"\r\n", "\r"} {
-		data = bytes.ReplaceAll(data, []byte(end), []byte("\n"))
+	for _, end := range []string{"\r\n", "\r", "\n" + byteOrderMark} {
+		if bytes.Contains(data, []byte(end)) { // ReplaceAll copies in any case
+			data = bytes.ReplaceAll(data, []byte(end), []byte("\n"))
+		}
 	}
-	return bytes.ReplaceAll(bytes.TrimLeft(data, byteOrderMark), []byte("\n"+byteOrderMark), []byte("\n")), nil
+	return bytes.TrimLeft(data, byteOrderMark), nil
 }
 
 func decodeUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {

@@ -50,6 +50,11 @@ func (p *plan) checkDeletions(allow int) error {
 	}
 	before, after, deleted := map[group]int{}, map[group]int{}, map[group][]string{}
 	for _, k := range p.before.declared {
+		if u, ok := p.set.unchanged[k]; ok {
+			before[u.group()]++
+			after[u.group()]++
+			continue
+		}
 		g := p.before.records[k].group
 		before[g]++
 		if _, stays := p.set.Proxies[k]; !stays {

@@ -6,6 +6,7 @@ import (
 	"encoding/base32"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/proxyfleet/fleet/manifest/internal/proxylist"
@@ -24,11 +25,16 @@ type Lists struct {
 	HealthCheck proxy.HealthCheck
 }
 
-// listEntry is a valid entry with its place.
+// listEntry is a valid entry with its file.
 type listEntry struct {
 	proxylist.Entry
-	at   place
-	spec proxy.Spec
+	file string
+}
+
+func (e *listEntry) hasCredentials() bool { return e.Username != "" || e.Password != "" }
+
+func (l *Lists) spec(endpoint *proxy.Endpoint, attributes map[string]string) proxy.Spec {
+	return proxy.Spec{Mode: proxy.External, Endpoint: endpoint, Attributes: attributes, HealthCheck: l.HealthCheck}
 }
 
 // account identifies an entry regardless of its position and password.
@@ -46,7 +52,7 @@ func (b *builder) addLists(files []file, settings Lists) {
 	for _, f := range files {
 		entries = append(entries, b.parseList(f, settings)...)
 	}
-	passwords, shared := map[account]string{}, map[account]bool{}
+	passwords, shared := make(map[account]string, len(entries)), map[account]bool{}
 	for _, e := range entries {
 		if other, seen := passwords[e.account()]; seen && other != e.Password {
 			shared[e.account()] = true
@@ -56,7 +62,7 @@ func (b *builder) addLists(files []file, settings Lists) {
 	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
 	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
 	for _, e := range entries {
-		b.addEntry(proxy.Key{Namespace: "default", Name: e.name(shared[e.account()])}, e)
+		b.addEntry(proxy.Key{Namespace: "default", Name: e.name(shared[e.account()])}, e, &settings)
 	}
 }
 
@@ -70,15 +76,14 @@ func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
 	b.set.lists[f.path] = list
 	var firstErr error
 	for e, err := range proxylist.Parse(list.text, settings.Scheme) {
-		at := place{file: f.path, line: e.Line}
-		spec := proxy.Spec{Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: settings.HealthCheck}
-		if err = cmp.Or(err, proxy.Validate(spec)); err != nil {
-			b.warnings.add(at, fmt.Errorf("skipped: %w", err))
+		entry := &listEntry{e, f.path}
+		if err = cmp.Or(err, proxy.Validate(settings.spec(&entry.Endpoint, e.Attributes))); err != nil {
+			b.warnings.add(place{file: f.path, line: e.Line}, fmt.Errorf("skipped: %w", err))
 			firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", e.Line, err))
 			list.lastUnreadable = e.Line
 			continue
 		}
-		entries = append(entries, &listEntry{e, at, spec})
+		entries = append(entries, entry)
 	}
 	if len(entries) == 0 {
 		b.problems.add(place{file: f.path}, errors.New("holds no proxy: write one on each line, such as host:port:user:pass"), firstErr)
@@ -89,30 +94,41 @@ func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
 // name returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
 // not change.
 func (e *listEntry) name(withPassword bool) string {
-	id := fmt.Appendf(nil, "%s\n%s\n%d\n%s", e.Endpoint.Scheme, e.Endpoint.Host, e.Endpoint.Port, e.Username)
+	port := strconv.Itoa(int(e.Endpoint.Port))
+	id := string(e.Endpoint.Scheme) + "\n" + e.Endpoint.Host + "\n" + port + "\n" + e.Username
 	if withPassword {
-		id = fmt.Appendf(id, "\n%s", e.Password)
+		id += "\n" + e.Password
 	}
-	sum := sha256.Sum256(id)
+	sum := sha256.Sum256([]byte(id))
+	name := make([]byte, 0, 64)
 	host := strings.ToLower(e.Endpoint.Host[:min(len(e.Endpoint.Host), 40)])
-	parts := strings.FieldsFunc(host, func(r rune) bool { return strings.ContainsRune("-_.:%", r) })
-	return strings.Join(append(parts, fmt.Sprintf("%d-%.10s", e.Endpoint.Port, strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])))), "-")
+	for part := range strings.FieldsFuncSeq(host, func(r rune) bool { return strings.ContainsRune("-_.:%", r) }) {
+		name = append(append(name, part...), '-')
+	}
+	return string(name) + port + "-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:10])[:10])
 }
 
-// addEntry adds a proxy, and a Secret of the same name if it has credentials.
-func (b *builder) addEntry(k proxy.Key, e *listEntry) {
+// addEntry adds a proxy, and a Secret of the same name if it has credentials. It copies their strings, each of which would keep
+// the whole text of the list in memory.
+func (b *builder) addEntry(k proxy.Key, e *listEntry, settings *Lists) {
+	at := place{file: e.file, line: e.Line}
 	if other, twice := b.set.places[k]; twice {
-		b.warnings.add(e.at, fmt.Errorf("skipped: repeats %v", other))
+		b.warnings.add(at, fmt.Errorf("skipped: repeats %v", other))
 		return
 	}
-	if e.Username != "" || e.Password != "" {
-		b.claim(place{file: e.at.file, line: e.at.line, subject: "Secret " + k.String()})
-		e.spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}
-		b.set.Secrets[k] = proxy.Secret{
-			Labels: b.listLabels,
-			Data:   map[string]secret.Text{"username": secret.New(e.Username), "password": secret.New(e.Password)},
-		}
+	b.set.places[k] = at
+	if _, taken := b.set.Secrets[k]; taken && e.hasCredentials() {
+		at.subject = "Secret " + k.String()
+		b.claim(at) // reports the conflict
 	}
-	b.set.Proxies[k] = proxy.Declaration{Spec: e.spec, Annotations: b.listAnnotations}
-	b.set.places[k] = e.at
+	if b.skipEntry(k, e) {
+		return
+	}
+	spec := settings.spec(new(e.Endpoint), e.Attributes)
+	spec.Endpoint.Host = strings.Clone(e.Endpoint.Host)
+	if e.hasCredentials() {
+		spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}
+		b.set.Secrets[k] = login{secret.New(strings.Clone(e.Username)), secret.New(strings.Clone(e.Password))}.secret(b.listLabels)
+	}
+	b.set.Proxies[k] = proxy.Declaration{Spec: spec, Annotations: b.listAnnotations}
 }

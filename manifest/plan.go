@@ -26,7 +26,7 @@ type plan struct {
 // snapshot is what the store held when the plan was made.
 type snapshot struct {
 	declared []proxy.Key          // by this package
-	records  map[proxy.Key]record // declared or in the set, and not being deleted
+	records  map[proxy.Key]record // to be written or removed, and not being deleted
 }
 
 // record is the part of a stored proxy that a plan compares.
@@ -58,7 +58,7 @@ func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, erro
 	}
 	p := &plan{set: set, before: snapshot{declared: declared}, put: slices.SortedFunc(maps.Keys(set.Proxies), proxy.Key.Compare)}
 	for _, k := range declared {
-		if _, stays := set.Proxies[k]; !stays {
+		if !set.hasProxy(k) {
 			p.remove = append(p.remove, k)
 		}
 	}
@@ -72,7 +72,7 @@ func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, erro
 }
 
 func readRecords(ctx context.Context, store Store, set *Set, keys []proxy.Key) (map[proxy.Key]record, error) {
-	records := make(map[proxy.Key]record, len(keys))
+	records := map[proxy.Key]record{}
 	for _, k := range keys {
 		p, err := store.Get(ctx, k)
 		switch {

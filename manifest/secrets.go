@@ -8,14 +8,13 @@ import (
 	"sync"
 
 	"github.com/proxyfleet/fleet/proxy"
-	"github.com/proxyfleet/fleet/secret"
 )
 
 // Secrets holds the Secrets of the set that an [Applier] applied last. Open the store with it, and give both to the
 // applier.
 type Secrets struct {
 	mu       sync.Mutex
-	secrets  map[proxy.Key]proxy.Secret
+	secrets  map[proxy.Key]packedSecret
 	watchers map[*secretsWatcher]bool
 }
 
@@ -23,7 +22,7 @@ var _ proxy.Secrets = (*Secrets)(nil)
 
 // NewSecrets returns an empty Secrets.
 func NewSecrets() *Secrets {
-	return &Secrets{secrets: map[proxy.Key]proxy.Secret{}, watchers: map[*secretsWatcher]bool{}}
+	return &Secrets{secrets: map[proxy.Key]packedSecret{}, watchers: map[*secretsWatcher]bool{}}
 }
 
 // Get returns the Secret of that name, or an error that wraps [proxy.ErrSecretNotFound].
@@ -34,7 +33,7 @@ func (s *Secrets) Get(_ context.Context, namespace, name string) (proxy.Secret, 
 	if !ok {
 		return proxy.Secret{}, fmt.Errorf("%s/%s: %w", namespace, name, proxy.ErrSecretNotFound)
 	}
-	return found, nil
+	return found.unpack(), nil
 }
 
 // Watch calls fn with the name of each existing Secret, and then of each one that is added, changed or removed, until
@@ -102,19 +101,19 @@ func (s *Secrets) add(more map[proxy.Key]proxy.Secret) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, next := range more {
-		if old, ok := s.secrets[k]; !ok || !equal(old, next) {
-			s.secrets[k] = next
+		if old, ok := s.secrets[k]; !ok || !old.equal(pack(next)) {
+			s.secrets[k] = pack(next)
 			s.notify(k)
 		}
 	}
 }
 
-// keepOnly removes the Secrets whose keys are not in all.
-func (s *Secrets) keepOnly(all map[proxy.Key]proxy.Secret) {
+// keepOnly removes the Secrets that a set does not have.
+func (s *Secrets) keepOnly(set *Set) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k := range s.secrets {
-		if _, stays := all[k]; !stays {
+		if !set.hasSecret(k) {
 			delete(s.secrets, k)
 			s.notify(k)
 		}
@@ -128,24 +127,28 @@ func (s *Secrets) notify(k proxy.Key) {
 	}
 }
 
-// changes returns the keys of the Secrets that all adds, changes or omits.
-func (s *Secrets) changes(all map[proxy.Key]proxy.Secret) map[proxy.Key]bool {
+// has reports whether a Secret exists with that content.
+func (s *Secrets) has(k proxy.Key, want proxy.Secret) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	found, ok := s.secrets[k]
+	return ok && found.equal(pack(want))
+}
+
+// changes returns the keys of the Secrets that a set adds, changes or omits.
+func (s *Secrets) changes(set *Set) map[proxy.Key]bool {
 	changed := map[proxy.Key]bool{}
-	for k, old := range s.secrets {
-		if next, ok := all[k]; !ok || !equal(old, next) {
+	for k, next := range set.Secrets {
+		if !s.has(k, next) {
 			changed[k] = true
 		}
 	}
-	for k := range all {
-		if _, ok := s.secrets[k]; !ok {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range s.secrets {
+		if !set.hasSecret(k) {
 			changed[k] = true
 		}
 	}
 	return changed
-}
-
-func equal(a, b proxy.Secret) bool {
-	return maps.Equal(a.Labels, b.Labels) && maps.EqualFunc(a.Data, b.Data, secret.Text.Equal)
 }

@@ -27,11 +27,25 @@ type Set struct {
 	places  map[proxy.Key]place  // of the proxies
 	lists   map[string]*listText // by path
 	version version              // of the sources
+
+	fingerprints fingerprints
+	unchanged    map[proxy.Key]unchanged // further proxies; only in the sets of Applier.Run
 }
 
 // Load reads a set. Its error joins all problems; each is one line that names its place.
 func Load(s Sources) (*Set, error) {
-	return parse(s.read())
+	return parse(s.read(), baseline{})
+}
+
+func (s *Set) hasProxy(k proxy.Key) bool {
+	_, declared := s.Proxies[k]
+	_, unchanged := s.unchanged[k]
+	return declared || unchanged
+}
+
+func (s *Set) hasSecret(k proxy.Key) bool {
+	_, declared := s.Secrets[k]
+	return declared || s.unchanged[k].ownSecret
 }
 
 // where returns the place of a proxy.
@@ -46,26 +60,38 @@ func (s *Set) where(k proxy.Key) string {
 type builder struct {
 	set                *Set
 	problems, warnings problemList
-	claimed            map[string]place // by subject
-	body               []byte           // of the current document
+	claimed            map[string]place // by subject, except for proxies
+	current            document
+	base               baseline
+	skipped            []skippedDocument
 	blanks             map[proxy.Key]map[string]blank
 
 	listLabels, listAnnotations map[string]string // shared by all entries of lists
 }
 
+// document is the text of a document with its value.
+type document struct {
+	rawDocument
+	parsed
+}
+
 // parse builds a set, or returns all its problems.
-func parse(c contents) (*Set, error) {
-	b := &builder{claimed: map[string]place{}, blanks: map[proxy.Key]map[string]blank{}, set: &Set{
+func parse(c contents, base baseline) (*Set, error) {
+	b := &builder{base: base, claimed: map[string]place{}, blanks: map[proxy.Key]map[string]blank{}, set: &Set{
 		Proxies: map[proxy.Key]proxy.Declaration{},
 		Secrets: map[proxy.Key]proxy.Secret{},
-		places:  map[proxy.Key]place{},
+		places:  make(map[proxy.Key]place, len(base.declared)),
 		lists:   map[string]*listText{},
 		version: c.version,
+
+		fingerprints: fingerprints{make(map[uint64]bool, len(base.entries)), make(map[uint64]knownDocument, len(base.documents))},
+		unchanged:    make(map[proxy.Key]unchanged, len(base.declared)),
 	}}
 	for _, f := range c.files {
 		b.addFile(f)
 	}
 	b.addSecretFiles(c.secrets)
+	b.addAffected()
 	b.refuseBlanks()
 	b.addLists(c.lists, c.listSettings)
 	if err := errors.Join(b.problems.all()...); err != nil {
@@ -76,12 +102,19 @@ func parse(c contents) (*Set, error) {
 }
 
 // claim reserves the subject of a place, and reports whether it was free.
-func (b *builder) claim(at place) bool {
-	if other, twice := b.claimed[at.subject]; twice {
-		b.problems.add(at, fmt.Errorf("is declared twice; the other one is at %v", other))
+func (b *builder) claim(at place) bool { return claimIn(b.claimed, at.subject, at, &b.problems) }
+
+// claimProxy is claim for a proxy.
+func (b *builder) claimProxy(k proxy.Key, at place) bool {
+	return claimIn(b.set.places, k, at, &b.problems)
+}
+
+func claimIn[K comparable](claimed map[K]place, k K, at place, problems *problemList) bool {
+	if other, twice := claimed[k]; twice {
+		problems.add(at, fmt.Errorf("is declared twice; the other one is at %v", other))
 		return false
 	}
-	b.claimed[at.subject] = at
+	claimed[k] = at
 	return true
 }
 
@@ -100,11 +133,16 @@ func (b *builder) addFile(f file) {
 	}
 	budget := maxExpanded
 	for _, doc := range split(text) {
+		next := place{file: f.path, line: doc.contentLine, document: at.document + 1}
+		if b.skipDocument(next, doc, &budget) {
+			at = next
+			continue
+		}
 		p := parseYAML(doc.body, &budget)
 		if p.value == nil && len(p.problems) == 0 {
 			continue
 		}
-		at.line, at.document = doc.contentLine, at.document+1
+		at = next
 		b.addParsed(at, doc, p)
 		if budget < 0 {
 			return
@@ -123,7 +161,7 @@ func (b *builder) addParsed(at place, doc rawDocument, p parsed) {
 	before := b.problems.count
 	b.problems.addFindings(at, doc, p.problems...)
 	if len(p.problems) == 0 {
-		b.body = doc.body
+		b.current = document{doc, p}
 		b.addDocument(at, p.value)
 	}
 	if b.problems.count > before {

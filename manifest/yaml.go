@@ -60,6 +60,7 @@ type finding struct {
 // parsed is a document as maps with string keys, lists and scalars. The value is usable only if there are no problems.
 type parsed struct {
 	value              any
+	size               int // with all aliases expanded
 	problems, warnings []finding
 }
 
@@ -77,8 +78,9 @@ func parseYAML(body []byte, budget *int) parsed {
 	if err := d.Decode(&next); !errors.Is(err, io.EOF) {
 		return parsed{problems: []finding{{text: "continues after its end: begin each document with a line that holds only ---"}}}
 	}
-	c := converter{budget: budget}
+	c, before := converter{budget: budget}, *budget
 	c.value = c.convert(root.Content[0], 0)
+	c.size = before - *budget
 	return c.parsed
 }
 

@@ -22,8 +22,10 @@ var (
 
 // parseLine parses a line that is not a row of a table.
 func parseLine(line string) (fields, error) {
-	line = trim(trailingComment.ReplaceAllString(line, ""))
-	if strings.HasPrefix(line, `"`) { // a spreadsheet with one column
+	if strings.Contains(line, "#") {
+		line = trailingComment.ReplaceAllString(line, "")
+	}
+	if line = trim(line); strings.HasPrefix(line, `"`) { // a spreadsheet with one column
 		if cells, err := splitRow(line, ','); err == nil && len(cells) == 1 {
 			line = cells[0]
 		}
@@ -40,6 +42,9 @@ func parseAddress(s string) (fields, error) {
 	}
 	if m := hostFirst.FindStringSubmatch(s); m != nil {
 		first = fields{scheme: scheme, host: m[1], port: m[2], username: m[3], password: m[4]}
+	}
+	if !strings.Contains(s, "@") { // saves the slowest expression
+		return choose(first, last)
 	}
 	if m := hostLast.FindStringSubmatch(s); m != nil {
 		last = fields{scheme: scheme, host: m[3], port: m[4], username: m[1], password: m[2]}

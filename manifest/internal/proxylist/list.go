@@ -23,7 +23,8 @@ type Entry struct {
 	Line               int
 	Endpoint           proxy.Endpoint
 	Username, Password string
-	Attributes         map[string]string
+	// Attributes may be shared with other entries.
+	Attributes map[string]string
 }
 
 // Parse yields an entry for each line that is not empty, a comment or a header. With an error, only the Line of the entry

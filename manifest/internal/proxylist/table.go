@@ -28,6 +28,8 @@ const (
 // attributeColumns become attributes. Unknown columns do not: attributes are public, and a column may hold a secret.
 var attributeColumns = [...]column{"country", "region", "state", "city", "isp", "asn", "vendor", "pool", "tag"}
 
+type attributeValues [len(attributeColumns)]string
+
 // columnOf returns the meaning of a title. It ignores case, punctuation and the prefix "proxy".
 func columnOf(title string) column {
 	words := strings.FieldsFunc(strings.ToLower(title), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
@@ -57,20 +59,23 @@ type table struct {
 	separator rune
 	width     int
 	index     map[column]int // of the first column with each meaning
+	// attributes are those of earlier rows, by their values. Most rows repeat one.
+	attributes map[attributeValues]map[string]string
 }
 
 // parseHeader returns nil unless a line is a header: it has a column for the host, and no cell that is a number or a proxy.
 func parseHeader(line string) *table {
-	t := &table{separator: ',', index: map[column]int{}}
+	separator := ','
 	for _, s := range separators {
-		if strings.Count(line, string(s)) > strings.Count(line, string(t.separator)) {
-			t.separator = s
+		if strings.Count(line, string(s)) > strings.Count(line, string(separator)) {
+			separator = s
 		}
 	}
-	titles, err := splitRow(line, t.separator)
+	titles, err := splitRow(line, separator)
 	if err != nil || slices.ContainsFunc(titles, isData) {
 		return nil
 	}
+	t := &table{separator: separator, index: map[column]int{}, attributes: map[attributeValues]map[string]string{}}
 	for i, title := range slices.Backward(titles) {
 		t.index[columnOf(title)] = i
 	}
@@ -98,7 +103,7 @@ func (t *table) has(c column) bool {
 // splitRow splits one line. A quoted cell cannot span lines, so an unclosed quote costs only its own row.
 func splitRow(line string, separator rune) ([]string, error) {
 	cells := strings.Split(line, string(separator))
-	if slices.ContainsFunc(cells, func(cell string) bool { return strings.HasPrefix(trim(cell), `"`) }) {
+	if strings.Contains(line, `"`) && slices.ContainsFunc(cells, func(cell string) bool { return strings.HasPrefix(trim(cell), `"`) }) {
 		r := csv.NewReader(strings.NewReader(strings.TrimRight(line, " ")))
 		r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
 		var err error
@@ -112,29 +117,29 @@ func splitRow(line string, separator rune) ([]string, error) {
 	return cells, nil
 }
 
-// cells returns the cells of a row by column. Empty cells at its end may be missing, but not the password of a user.
-func (t *table) cells(line string) (map[column]string, error) {
+// readCells puts the cells of a line into row. Empty cells at its end may be missing, but not the password of a user.
+func (t *table) readCells(line string, row map[column]string) error {
 	cells, err := splitRow(line, t.separator)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if len(cells) > t.width && strings.Join(cells[t.width:], "") != "" {
-		return nil, fmt.Errorf("has %d cells, and the header has %d: put a cell that contains %q in quotes", len(cells), t.width, t.separator)
+		return fmt.Errorf("has %d cells, and the header has %d: put a cell that contains %q in quotes", len(cells), t.width, t.separator)
 	}
-	row := map[column]string{}
 	for c, i := range t.index {
 		if i < len(cells) {
 			row[c] = cells[i]
 		}
 	}
 	if _, ok := row[passwordColumn]; !ok && row[usernameColumn] != "" || row[passwordColumn] != "" && !t.has(usernameColumn) {
-		return nil, errors.New("needs both columns username and password, even if one is empty")
+		return errors.New("needs both columns username and password, even if one is empty")
 	}
-	return row, nil
+	return nil
 }
 
 func (t *table) parseRow(line string) (fields, error) {
-	row, err := t.cells(line)
+	row := map[column]string{}
+	err := t.readCells(line, row)
 	if err != nil {
 		return fields{}, err
 	}
@@ -150,11 +155,24 @@ func (t *table) parseRow(line string) (fields, error) {
 		f.scheme = cmp.Or(f.scheme, kind)
 	}
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
-	f.attributes = map[string]string{}
-	for _, c := range attributeColumns {
-		if row[c] != "" {
-			f.attributes[string(c)] = row[c]
-		}
-	}
+	f.attributes = t.attributesOf(row)
 	return f, nil
+}
+
+func (t *table) attributesOf(row map[column]string) map[string]string {
+	var values attributeValues
+	for i, c := range attributeColumns {
+		values[i] = row[c]
+	}
+	attributes := t.attributes[values]
+	if attributes == nil {
+		attributes = map[string]string{}
+		for i, value := range values {
+			if value != "" {
+				attributes[string(attributeColumns[i])] = strings.Clone(value) // or it would keep the whole list in memory
+			}
+		}
+		t.attributes[values] = attributes
+	}
+	return attributes
 }

@@ -1,0 +1,124 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// An edit of a large fleet changes few of its declarations. A set that the applier builds for an edit therefore only names the
+// External proxies whose text is unchanged: they are not decoded, compared with the store or written again.
+
+// fingerprints identify the texts that declare the External proxies of a set.
+type fingerprints struct {
+	entries   map[uint64]bool // of lists
+	documents map[uint64]knownDocument
+}
+
+// knownDocument describes a document that declares one External proxy and has no findings.
+type knownDocument struct {
+	key    proxy.Key
+	secret string // the name of its credentials, or ""
+	size   int    // with its aliases expanded
+}
+
+func fingerprint(text []byte) uint64 {
+	sum := sha256.Sum256(text)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// fingerprint omits endpoint and user, from which the name is derived. The order of the attributes does not affect it.
+func (e *listEntry) fingerprint(name string) uint64 {
+	sum := fingerprint([]byte(name + "\n" + e.Password))
+	for k, v := range e.Attributes {
+		sum += fingerprint([]byte(k + "=" + v))
+	}
+	return sum
+}
+
+// baseline describes a set that was applied completely. With the zero value, every proxy counts as changed.
+type baseline struct {
+	fingerprints
+	declared []proxy.Key // in the store now, sorted
+	secrets  *Secrets
+}
+
+func (b *baseline) isDeclared(k proxy.Key) bool {
+	_, ok := slices.BinarySearchFunc(b.declared, k, proxy.Key.Compare)
+	return ok
+}
+
+// unchanged stands for the declaration of a proxy that the store has already.
+type unchanged struct {
+	listed    bool
+	ownSecret bool // the Secret of the same name is unchanged too
+}
+
+func (u unchanged) group() group {
+	if u.listed {
+		return listedGroup
+	}
+	return externalGroup
+}
+
+// skippedDocument is an unchanged document that refers to a Secret.
+type skippedDocument struct {
+	knownDocument
+	at  place
+	raw rawDocument
+}
+
+// skipEntry records the fingerprint of an entry, and reports whether the entry is unchanged.
+func (b *builder) skipEntry(k proxy.Key, e *listEntry) bool {
+	sum := e.fingerprint(k.Name)
+	b.set.fingerprints.entries[sum] = true
+	if !b.base.entries[sum] || !b.base.isDeclared(k) {
+		return false
+	}
+	b.set.unchanged[k] = unchanged{listed: true, ownSecret: e.hasCredentials()}
+	return true
+}
+
+// skipDocument reports whether a document is unchanged. If so, it adds the proxy as such, and subtracts its size from budget.
+func (b *builder) skipDocument(at place, raw rawDocument, budget *int) bool {
+	sum := fingerprint(raw.body)
+	doc, ok := b.base.documents[sum]
+	if !ok || doc.size > *budget || !b.base.isDeclared(doc.key) {
+		return false
+	}
+	*budget -= doc.size
+	if at.subject = "Proxy " + doc.key.String(); b.claimProxy(doc.key, at) {
+		b.set.fingerprints.documents[sum], b.set.unchanged[doc.key] = doc, unchanged{}
+		if doc.secret != "" {
+			b.skipped = append(b.skipped, skippedDocument{doc, at, raw})
+		}
+	}
+	return true
+}
+
+// rememberDocument records the fingerprint of the current document, which declares a proxy, if the next edit may skip it.
+func (b *builder) rememberDocument(at place, k proxy.Key, d proxy.Declaration) {
+	if at.item > 0 || len(b.current.warnings) > 0 || groupOf(d) != externalGroup {
+		return
+	}
+	doc := knownDocument{key: k, size: b.current.size}
+	if d.Spec.Credentials != nil {
+		doc.secret = d.Spec.Credentials.SecretRef.Name
+	}
+	b.set.fingerprints.documents[fingerprint(b.current.body)] = doc
+}
+
+// addAffected decodes the skipped documents whose Secret has changed or has a blank value.
+func (b *builder) addAffected() {
+	for _, doc := range b.skipped {
+		name := proxy.Key{Namespace: doc.key.Namespace, Name: doc.secret}
+		if s, ok := b.set.Secrets[name]; ok && b.base.secrets.has(name, s) && len(b.blanks[name]) == 0 {
+			continue
+		}
+		delete(b.set.unchanged, doc.key)
+		delete(b.set.places, doc.key)
+		b.addParsed(doc.at, doc.raw, parseYAML(doc.raw.body, new(maxExpanded)))
+	}
+}
