@@ -1,0 +1,11 @@
+package command
+
+import "testing"
+
+func TestGCPercent(t *testing.T) {
+	for live, want := range map[uint64]int{0: 100, 64 << 20: 100, 128 << 20: 50, 1 << 40: leastGCPercent} {
+		if got := gcPercent(live); got != want {
+			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
+		}
+	}
+}
