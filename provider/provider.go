@@ -73,6 +73,13 @@ type Opener interface {
 	Opened(ctx context.Context) error
 }
 
+// Shortener is a [Provider] whose earlier release accepts only shorter IDs. The fleet stores the short ID in the status, where that
+// release reads it, and the full ID in an annotation. Get and Delete must accept both.
+type Shortener interface {
+	// ShortID returns the short form of an ID from Plan, which that ID [Completes]. It is pure.
+	ShortID(id string) string
+}
+
 // Delayer is a [Provider] that states the delays of its backend. Other providers get [DefaultDelays].
 type Delayer interface {
 	Delays() Delays

@@ -43,6 +43,9 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 		return true, nil
 	}
 	defer permit.release()
+	if err := r.planFullID(ctx, f); err != nil {
+		return false, err
+	}
 	if err := r.writeStatus(ctx, f, st); err != nil {
 		return false, err
 	}
@@ -55,6 +58,19 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 	r.observeHealth(f)
 	r.logCreated(ctx, f)
 	return true, nil
+}
+
+// planFullID writes the annotation for a new ID, or removes an outdated one. It has no effect until the status has that ID, so a
+// crash between the two writes is harmless.
+func (r *Reconciler) planFullID(ctx context.Context, f *facts) error {
+	switch {
+	case f.record.Status.Instance.ID != "": // a repeated attempt keeps both forms
+	case f.desired.shortID == f.desired.id:
+		f.fullID = ""
+	default:
+		f.fullID = f.desired.id
+	}
+	return r.writeFullID(ctx, f)
 }
 
 // delete writes the status and then deletes the incarnation in it. Even an unchanged status is written: the write compares the
@@ -119,7 +135,7 @@ func (r *Reconciler) save(ctx context.Context, f *facts, st step) (err error) {
 			err = r.writeStatus(ctx, f, st)
 		}
 	}
-	if err == nil && f.fullID != f.record.Annotations[proxy.InstanceIDAnnotation] {
+	if err == nil {
 		err = r.writeFullID(ctx, f)
 	}
 	if errors.Is(err, proxy.ErrNotFound) {
@@ -144,13 +160,20 @@ func (r *Reconciler) writeStatus(ctx context.Context, f *facts, st step) error {
 	return nil
 }
 
+// writeFullID writes the full ID if it differs from the stored one.
 func (r *Reconciler) writeFullID(ctx context.Context, f *facts) error {
+	if f.fullID == f.record.Annotations[proxy.InstanceIDAnnotation] {
+		return nil
+	}
 	p := *f.record
 	p.Annotations = map[string]string{}
 	maps.Copy(p.Annotations, f.record.Annotations)
 	if p.Annotations[proxy.InstanceIDAnnotation] = f.fullID; f.fullID == "" {
 		delete(p.Annotations, proxy.InstanceIDAnnotation)
 	}
-	_, err := r.Store.UpdateMeta(ctx, &p)
+	stored, err := r.Store.UpdateMeta(ctx, &p)
+	if err == nil {
+		f.record = stored
+	}
 	return err
 }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -87,7 +88,8 @@ func decideCreate(f *facts, s *status) step {
 	return step{action: actionCreate}
 }
 
-// recordIntent describes the coming instance in the status, so that a later pass finds it even if this process dies.
+// recordIntent describes the coming instance in the status, so that a later pass finds it even if this process dies. The
+// status has no ID, or the desired one.
 func recordIntent(f *facts, s *status) {
 	last := s.Instance
 	attempt := int32(1)
@@ -96,11 +98,11 @@ func recordIntent(f *facts, s *status) {
 	}
 	s.clearEndpoint()
 	s.Instance = proxy.Instance{
-		Provider: f.record.Spec.Provider, ID: f.desired.id, Hash: f.desired.hash, Retiring: last.Retiring,
+		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.shortID), Hash: f.desired.hash, Retiring: last.Retiring,
 		Attempt: attempt, Planned: proxy.At(f.now), Asked: f.record.Annotations[proxy.RetryAnnotation],
 	}
 	s.Instance.Retry = nextAttempt(f, s.Instance, nil)
-	if last.ID != f.desired.id || provisioned(s.Status).Reason != ReasonProvisioning { // otherwise keep the progress message
+	if last.ID == "" || provisioned(s.Status).Reason != ReasonProvisioning { // otherwise keep the progress message
 		s.setNotProvisioned(ReasonProvisioning, "")
 	}
 }

@@ -63,8 +63,7 @@ func (f *facts) settlesAt() time.Time {
 
 // sameID reports whether the spec asks for the provider and ID of the last attempt.
 func (f *facts) sameID() bool {
-	last := f.record.Status.Instance
-	return f.desired.err == nil && f.desired.id == last.ID && f.record.Spec.Provider == last.Provider
+	return f.desired.err == nil && f.desired.id == InstanceRef(f.record).ID && f.record.Spec.Provider == f.record.Status.Instance.Provider
 }
 
 // interrupted reports whether a call failed because it was canceled, which says nothing about the provider.

@@ -52,6 +52,56 @@ func TestFullID(t *testing.T) {
 	})
 }
 
+// shortening is a provider whose earlier release knew the instance as cloud/a.
+type shortening struct{ *cloud }
+
+func (shortening) ShortID(string) string { return "cloud/a" }
+
+// TestShortID checks that the full ID is stored before the intent, and is not replaced while a create may take effect.
+func TestShortID(t *testing.T) {
+	const other, meta, intent = "projects/q/cloud/a", "finalizer true", "status Provisioning Provisioning"
+	noted := func(id string) edit { return annotated(proxy.InstanceIDAnnotation, id) }
+	for name, c := range map[string]struct {
+		record         *proxy.Proxy
+		refuse         error
+		calls          []string
+		id, annotation string
+	}{
+		"new":                        {declared(), nil, []string{meta, intent, "create " + fullID, intent}, "cloud/a", fullID},
+		"annotation refused":         {declared(), proxy.ErrConflict, []string{meta}, "", ""},
+		"outdated annotation":        {declared(noted(other)), nil, []string{meta, intent, "create " + fullID, intent}, "cloud/a", fullID},
+		"repeated":                   {planned(time.Minute, noted(fullID)), nil, []string{"get " + fullID, intent, "create " + fullID, intent}, "cloud/a", fullID},
+		"planned in another project": {planned(time.Minute, noted(other)), nil, []string{"get " + other}, "cloud/a", other},
+		"planned by an old release":  {planned(time.Minute), nil, []string{"get cloud/a"}, "cloud/a", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, c.record)
+				w.cloud.name, w.reconciler.Providers["cloud"], w.store.refuse = "projects/p/cloud", shortening{w.cloud}, c.refuse
+				if _, err := w.reconcile(); !errors.Is(err, c.refuse) {
+					t.Errorf("the pass returned %v, want %v", err, c.refuse)
+				}
+				if diff := cmp.Diff(c.calls, w.journal.take()); diff != "" {
+					t.Errorf("calls (-want +got):\n%s", diff)
+				}
+				if p := w.record(t); p.Status.Instance.ID != c.id || p.Annotations[proxy.InstanceIDAnnotation] != c.annotation {
+					t.Errorf("the record has %q and %v, want %q and %q", p.Status.Instance.ID, p.Annotations, c.id, c.annotation)
+				}
+			})
+		})
+	}
+}
+
+// TestOutdatedFullID checks that an annotation that an older release has left does not apply to another provider's instance.
+func TestOutdatedFullID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, declared(annotated(proxy.InstanceIDAnnotation, fullID)))
+		if _, err := w.reconcile(); err != nil || InstanceRef(w.record(t)).ID != "cloud/a" {
+			t.Errorf("the pass returned %v and left %+v, want cloud/a", err, InstanceRef(w.record(t)))
+		}
+	})
+}
+
 // TestFullIDIsDeleted checks that a deletion names the full ID as well.
 func TestFullIDIsDeleted(t *testing.T) {
 	runRows(t, []row{{

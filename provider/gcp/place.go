@@ -23,6 +23,11 @@ func (a place) id() string {
 // instanceID matches an ID. The first release wrote IDs without a project.
 var instanceID = regexp.MustCompile(`^(?:projects/([a-z0-9.:-]+)/)?zones/([a-z0-9-]+)/instances/([a-z][a-z0-9-]*)$`)
 
+// ShortID omits the project, because the first release refuses an ID with one.
+func (p *machines) ShortID(id string) string {
+	return strings.TrimPrefix(id, "projects/"+p.settings.Project+"/")
+}
+
 // parseID returns the place in an ID, which may differ from the current configuration and spec.
 func (p *machines) parseID(op, id string) (place, error) {
 	parts := instanceID.FindStringSubmatch(id)

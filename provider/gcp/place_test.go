@@ -10,6 +10,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 const otherProject = "other-project"
@@ -55,6 +57,32 @@ func TestAnotherProjectIsConfigured(t *testing.T) {
 		if !ok || e.Class != provider.ErrPermanent || e.Reason != provider.NotConfigured || !strings.Contains(err.Error(), project) {
 			t.Errorf("for a machine that cannot be found in another project the error is %v, want NotConfigured that names the project", err)
 		}
+	}
+}
+
+// The status of a new machine has an ID that the first release accepts, and the fleet still finds the machine after an edit of the project.
+func TestStatusHasShortID(t *testing.T) {
+	first, second, url := twoProjects(t)
+	store, key := proxy.NewMemory(proxy.MemoryConfig{Fleet: "f"}), proxy.Key{Namespace: "default", Name: "p"}
+	at := request("us-central1-a").Placement
+	spec := proxy.Spec{Provider: "gcp", Placement: proxy.Placement{Zone: at.Zone, MachineType: at.MachineType, Image: at.Image}}
+	if _, err := store.Put(t.Context(), key, proxy.Declaration{Spec: spec}, ""); err != nil {
+		t.Fatal(err)
+	}
+	for _, configured := range []string{project, project, otherProject} { // the finalizer, Create, and the first Get
+		p := open(t, "f", url, map[string]any{"project": configured, "allowedClients": []string{"192.0.2.0/24"}})
+		r := &reconcile.Reconciler{Fleet: "f", Store: store, Providers: map[string]provider.Provider{"gcp": p}}
+		if _, err := r.Reconcile(t.Context(), key); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, err := store.Get(t.Context(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "zones/us-central1-a/instances/" + provider.Name("f", p.UID)
+	if in := p.Status.Instance; in.ID != want || in.Host == "" || count(first) != 1 || count(second) != 0 {
+		t.Errorf("the status is %+v with %d and %d machines, want %s running in the first project", p.Status, count(first), count(second), want)
 	}
 }
 

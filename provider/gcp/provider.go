@@ -33,6 +33,7 @@ type machines struct {
 var (
 	_ provider.Provider    = (*machines)(nil)
 	_ provider.Delayer     = (*machines)(nil)
+	_ provider.Shortener   = (*machines)(nil)
 	_ provider.Checker     = (*machines)(nil)
 	_ provider.Runner      = (*machines)(nil)
 	_ provider.Constructor = New
