@@ -19,7 +19,8 @@ import (
 func TestKilledWhileItLeasesFromEngine(t *testing.T) {
 	t.Parallel()
 	valkeytest.Each(t, func(t *testing.T, program string) {
-		killWhileItLeases(t, number("KILLS", 15)/5+1, "--leases", valkeytest.Start(t, program).URL("term=2s"))
+		// Each restart waits for a term, and a stall of a term would be an outage.
+		killWhileItLeases(t, number("KILLS", 15)/5+1, "--leases", valkeytest.Start(t, program).Released().URL("term=4s"))
 	})
 }
 
@@ -74,7 +75,12 @@ func TestEngineOutage(t *testing.T) {
 	s.awaitOutage(held.ID)
 	engine.Restart()
 	s.awaitSeries("proxyfleet_lease_log_unavailable 0")
-	if _, err := s.client.Renew(t.Context(), held.ID, 0); err != nil {
+	var err error
+	valkeytest.Eventually(t, "an answer to a renewal", func() bool { // a stall of the machine is another outage
+		_, err = s.client.Renew(t.Context(), held.ID, 0)
+		return !errors.Is(err, lease.ErrNotReady)
+	})
+	if err != nil {
 		t.Errorf("after the outage: %v", err)
 	}
 

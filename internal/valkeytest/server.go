@@ -71,10 +71,16 @@ func (s *Server) path() string {
 }
 
 // FreePort returns an unused port below the range of outgoing connections, so that it stays free while its server is down.
+// A UDP socket with the same number reserves it against other tests, also those of other processes.
 func FreePort(t testing.TB) (port string) {
 	t.Helper()
 	Eventually(t, "a free port", func() bool {
 		port = strconv.Itoa(12000 + rand.IntN(18000))
+		reserved, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:"+port)
+		if err != nil {
+			return false
+		}
+		t.Cleanup(func() { _ = reserved.Close() })
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:"+port)
 		return err == nil && l.Close() == nil
 	})
@@ -84,6 +90,16 @@ func FreePort(t testing.TB) (port string) {
 // URL returns the URL of the log "test", with options such as "term=1s".
 func (s *Server) URL(options ...string) string {
 	return "valkey://127.0.0.1:" + s.Port + "/test?" + strings.Join(options, "&")
+}
+
+// LongTerm is an option of a URL with which neither a call nor a term ends while a loaded machine stalls for seconds.
+const LongTerm = "term=10s"
+
+// Released marks the log "test" as released, so that its first holder does not wait for a term. It returns s.
+func (s *Server) Released() *Server {
+	s.t.Helper()
+	s.Do("SET", "{test}:holder", "released")
+	return s
 }
 
 // Kill ends the server as kill -9 does.

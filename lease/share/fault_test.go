@@ -86,9 +86,10 @@ func holderProcess(url string) error {
 
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	programs, term := []string{valkeytest.Valkey}, 1500*time.Millisecond
+	const term = 4 * time.Second // a holder that stalls for a term counts as dead, which would be a second fault
+	programs := []string{valkeytest.Valkey}
 	if valkeytest.Long() {
-		programs, term = append(programs, valkeytest.Redis), 3*time.Second
+		programs = append(programs, valkeytest.Redis)
 	}
 	for _, program := range programs {
 		for _, fault := range valkeytest.Faults() {

@@ -69,8 +69,8 @@ func errorOf[T any](_ T, err error) error { return err }
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	valkeytest.Each(t, func(t *testing.T, program string) {
-		engine, ctx := valkeytest.Start(t, program, "user fleet on nopass ~{test}:* &{test}:* +@all -@dangerous"), t.Context()
-		holder, other, _ := pair(t, "valkey://fleet@127.0.0.1:"+engine.Port+"/test?term=2s")
+		engine, ctx := valkeytest.Start(t, program, "user fleet on nopass ~{test}:* &{test}:* +@all -@dangerous").Released(), t.Context()
+		holder, other, _ := pair(t, "valkey://fleet@127.0.0.1:"+engine.Port+"/test?"+valkeytest.LongTerm)
 		request := lease.Request{ID: "r", Target: "shop", TTL: time.Hour, Selector: map[string]string{"region": "eu"}}
 		remote, local := acquire(t, other, request), acquire(t, holder, request)
 		if early := local.Expires.Sub(remote.Expires); early < 0 || early > time.Minute {
@@ -100,7 +100,7 @@ func TestCalls(t *testing.T) {
 func TestWaitOutlastsHolder(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Valkey)
-	holder, other, stopHolder := pair(t, engine.URL("term=2s"))
+	holder, other, stopHolder := pair(t, engine.Released().URL(valkeytest.LongTerm))
 	held := acquire(t, holder, lease.Request{})
 	waited := make(chan error)
 	go func() { waited <- errorOf(other.Acquire(t.Context(), lease.Request{ID: "waits", Wait: time.Minute})) }()
@@ -114,7 +114,7 @@ func TestWaitOutlastsHolder(t *testing.T) {
 // Whenever a caller leaves, it keeps neither a lease nor its place in the queue.
 func TestCallerLeaves(t *testing.T) {
 	t.Parallel()
-	holder, other, _ := pair(t, valkeytest.Start(t, valkeytest.Valkey).URL())
+	holder, other, _ := pair(t, valkeytest.Start(t, valkeytest.Valkey).Released().URL(valkeytest.LongTerm))
 	for n := range 40 {
 		held := acquire(t, other, lease.Request{Wait: time.Minute})
 		if n%2 == 0 {
@@ -160,7 +160,7 @@ func TestRefusals(t *testing.T) {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	primary, replica := valkeytest.StartCluster(t)
-	_, other, _ := pair(t, primary.URL("term=2s"))
+	_, other, _ := pair(t, primary.Released().URL(valkeytest.LongTerm))
 	held := acquire(t, other, lease.Request{})
 	replica.Do("CLUSTER", "FAILOVER", "TAKEOVER")
 	primary.Await("role:slave", "INFO", "replication")

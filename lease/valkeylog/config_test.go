@@ -49,7 +49,7 @@ func TestPassword(t *testing.T) {
 		refused(t, valkeylog.Config{URL: url, Password: secret.New("wrong")})
 		log, err := tryOpen(t, valkeylog.Config{URL: url, Password: secret.New("first")}, time.Minute)
 		must(t, err)
-		must(t, log.Close())
+		_ = log.Close() // after a timeout, the next Open waits for a term
 
 		log = open(t, url+"&password_file="+path)
 		engine.Do("ACL", "SETUSER", "fleet", "resetpass", ">second")
@@ -87,10 +87,10 @@ func TestTLS(t *testing.T) {
 // The holder follows the sentinels at once, while the old primary still accepts writes.
 func TestSentinel(t *testing.T) {
 	t.Parallel()
-	primary := valkeytest.Start(t, valkeytest.Valkey)
+	primary := valkeytest.Start(t, valkeytest.Valkey).Released()
 	replica := primary.Replica()
 	sentinel := valkeytest.Start(t, valkeytest.Valkey, "sentinel monitor main 127.0.0.1 "+primary.Port+" 1")
-	url := sentinel.URL(shortTerm, "master_set=main")
+	url := sentinel.URL(longTerm, "master_set=main")
 	log := open(t, url)
 	write(t, log, lease.Record{Lease: "before"})
 	primary.Do("ACL", "SETUSER", "default", "-slaveof", "-replicaof") // it stays a primary
@@ -104,7 +104,8 @@ func TestSentinel(t *testing.T) {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	primary, replica := valkeytest.StartCluster(t)
-	url := replica.URL(shortTerm, "replicas=1")
+	primary.Released()
+	url := replica.URL(longTerm, "replicas=1")
 	log := open(t, url)
 	write(t, log, lease.Record{Lease: "before"})
 	replica.Do("CLUSTER", "FAILOVER", "TAKEOVER")

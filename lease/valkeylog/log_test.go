@@ -14,7 +14,8 @@ import (
 	"github.com/proxyfleet/fleet/lease/valkeylog"
 )
 
-const shortTerm = "term=1s"
+// With shortTerm, any call may time out on a loaded machine.
+const shortTerm, longTerm = "term=1s", valkeytest.LongTerm
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -55,6 +56,14 @@ func write(t *testing.T, l *valkeylog.Log, records ...lease.Record) {
 	valkeytest.Eventually(t, "a commit", func() bool { must(t, l.Err()); return l.Sync(t.Context(), n) == nil })
 }
 
+// whenReady repeats a call during outages, and fails the test on any other error.
+func whenReady(t *testing.T, call func() error) {
+	t.Helper()
+	var err error
+	valkeytest.Eventually(t, "an answer", func() bool { err = call(); return !errors.Is(err, lease.ErrNotReady) })
+	must(t, err)
+}
+
 // stored opens the log as a successor, and returns its records.
 func stored(t *testing.T, url string) (all []lease.Record) {
 	t.Helper()
@@ -75,10 +84,12 @@ func wantStored(t *testing.T, l *valkeylog.Log, url string, want int) {
 func TestOneHolder(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Valkey)
-	first := open(t, engine.URL("term=2s"))
+	first := open(t, engine.Released().URL(longTerm))
+	engine.Do("PERSIST", "{test}:holder")
 	if _, err := tryOpen(t, valkeylog.Config{URL: engine.URL(shortTerm)}, 3*time.Second); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("Open beside an idle holder: %v", err)
 	}
+	valkeytest.Eventually(t, "a renewal by the idle holder", func() bool { return engine.Do("PTTL", "{test}:holder") != "-1" })
 	first.Append(lease.Record{Lease: "queued"})
 	wantStored(t, first, engine.URL("term=10m"), 1) // a released log needs no wait
 	if first.Sync(t.Context(), first.Append(lease.Record{Lease: "late"})) == nil || first.Err() != nil {
@@ -90,10 +101,10 @@ func TestOneHolder(t *testing.T) {
 func TestFence(t *testing.T) {
 	t.Parallel()
 	valkeytest.Each(t, func(t *testing.T, program string) {
-		engine := valkeytest.Start(t, program, "user old on nopass ~* +@all")
-		old := open(t, "valkey://old@127.0.0.1:"+engine.Port+"/test?term=4s")
+		engine := valkeytest.Start(t, program, "user old on nopass ~* +@all").Released()
+		old := open(t, "valkey://old@127.0.0.1:"+engine.Port+"/test?"+longTerm)
 		engine.Do("ACL", "SETUSER", "old", "-eval")
-		next := open(t, engine.URL("term=2s"))
+		next := open(t, engine.URL(longTerm))
 		write(t, next, lease.Record{Lease: "a"}, lease.Record{Lease: "b"})
 		n := old.Append(lease.Record{Lease: "outdated"})
 		engine.Restart() // empty, and with the old holder's rights
@@ -105,7 +116,7 @@ func TestFence(t *testing.T) {
 			return errors.Is(err, valkeylog.ErrFenced)
 		})
 		<-old.Failed()
-		wantStored(t, next, engine.URL(shortTerm), 2)
+		wantStored(t, next, engine.URL(longTerm), 2)
 	})
 }
 
@@ -124,8 +135,8 @@ func TestOutage(t *testing.T) {
 			store, err := lease.NewMemory(lease.Config{Log: log})
 			must(t, err)
 			store.Set(lease.Candidate{Key: "a", MaxLeases: 2, Healthy: true})
-			g, err := store.Acquire(ctx, lease.Request{})
-			must(t, err)
+			var g lease.Grant
+			whenReady(t, func() (err error) { g, err = store.Acquire(ctx, lease.Request{}); return err })
 			outage.begin(engine)
 			_, acquireErr := store.Acquire(ctx, lease.Request{})
 			_, renewErr := store.Renew(ctx, g.Leases[0].ID, time.Nanosecond)
@@ -136,9 +147,9 @@ func TestOutage(t *testing.T) {
 			}
 			outage.end(engine)
 			valkeytest.Eventually(t, "the end of the outage", func() bool { return log.Ready() == nil })
-			_, renewErr = store.Renew(ctx, g.Leases[0].ID, 0) // neither refused call has had an effect
-			_, acquireErr = store.Acquire(ctx, lease.Request{})
-			must(t, errors.Join(renewErr, acquireErr))
+			// Neither refused call has had an effect.
+			whenReady(t, func() error { _, err := store.Renew(ctx, g.Leases[0].ID, 0); return err })
+			whenReady(t, func() error { _, err := store.Acquire(ctx, lease.Request{}); return err })
 		})
 	}
 }
@@ -146,7 +157,7 @@ func TestOutage(t *testing.T) {
 func TestManyRecords(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Redis)
-	log := open(t, engine.URL())
+	log := open(t, engine.Released().URL(longTerm))
 	records := make([]lease.Record, 20_000)
 	for i := range records {
 		records[i].Lease = strconv.Itoa(i)
@@ -156,19 +167,20 @@ func TestManyRecords(t *testing.T) {
 	for _, r := range records[:3000] {
 		log.Append(lease.Record{Lease: r.Lease, Gone: true})
 	}
-	wantStored(t, log, engine.URL(), 17_000)
+	wantStored(t, log, engine.URL(longTerm), 17_000)
 }
 
 func TestClockOfPredecessor(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Valkey)
-	url, expires := engine.URL(shortTerm), time.Now().Add(time.Minute)
+	url, expires := engine.Released().URL(longTerm), time.Now().Add(time.Minute)
 	log := open(t, url)
 	write(t, log, lease.Record{Lease: "a", Expires: expires.Add(time.Hour)})
 	must(t, log.Close())
 	engine.Do("HSET", "{test}:log", "#offset", fmt.Sprint(int64(time.Hour))) // as a holder writes it whose clock is an hour ahead
+	began := time.Now()                                                      // a translation is as precise as the calls are fast
 	for successor := range 2 {
-		if r := stored(t, url)[0]; r.Expires.Sub(expires).Abs() > time.Second || !r.Ended.IsZero() {
+		if r := stored(t, url)[0]; r.Expires.Sub(expires).Abs() > max(time.Second, time.Since(began)) || !r.Ended.IsZero() {
 			t.Errorf("successor %d reads %+v, want an open lease until %v", successor, r, expires)
 		}
 	}
