@@ -11,9 +11,17 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// LeaseEngine checks the URL of --leases without calling the engine. Its error must not quote a password. The server calls open
-// once, or once for each term. open waits until the process holds the log or its context ends; any other error ends the process.
-type LeaseEngine func(url string, log *slog.Logger) (open func(context.Context) (LeaseLog, error), err error)
+// LeaseEngine checks the URL of --leases without calling the engine. Its error must not quote a password.
+type LeaseEngine func(url string, log *slog.Logger) (LeaseStandby, error)
+
+// LeaseStandby opens the log in an engine. Its methods may be called concurrently.
+type LeaseStandby interface {
+	// Run prepares for Open until ctx ends, without taking the log. A replica calls it once; a standalone server does not.
+	Run(ctx context.Context)
+	// Open waits until the process holds the log or ctx ends; any other error ends the process. The server calls it once, or once
+	// for each term.
+	Open(ctx context.Context) (LeaseLog, error)
+}
 
 // LeaseLog is a log that one process at a time holds. Its methods may be called concurrently.
 type LeaseLog interface {
@@ -30,7 +38,7 @@ var errAwaitingLog = errors.New("waiting for the lease log; the log of the serve
 
 // engine opens the log that --leases names.
 type engine struct {
-	open    func(context.Context) (LeaseLog, error)
+	standby LeaseStandby
 	log     *slog.Logger
 	opening atomic.Bool
 	held    atomic.Pointer[LeaseLog]
@@ -48,18 +56,18 @@ func (p *process) setUpEngine() error {
 	case o.program.LeaseEngine == nil:
 		return cli.Usagef("--leases must be a file: this program was built without command.Program.LeaseEngine")
 	}
-	open, err := o.program.LeaseEngine(o.leases, p.log)
+	standby, err := o.program.LeaseEngine(o.leases, p.log)
 	if err != nil {
 		return cli.Usagef("--leases: %v", err)
 	}
-	p.engine = &engine{open: open, log: p.log}
+	p.engine = &engine{standby: standby, log: p.log}
 	return p.metrics.ReadLeaseLog(p.engine.ready)
 }
 
 // hold opens the log, calls use, and closes the log. It returns nil if ctx ends first.
 func (e *engine) hold(ctx context.Context, use func(LeaseLog) error) error {
 	e.opening.Store(true)
-	log, err := e.open(ctx)
+	log, err := e.standby.Open(ctx)
 	e.opening.Store(false)
 	if errors.Is(err, context.Canceled) {
 		return nil

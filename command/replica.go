@@ -136,6 +136,9 @@ func (r *replica) run(ctx context.Context) error {
 
 // campaign runs the store, and takes part in elections once the store has read the records. The store stops after the last term.
 func (r *replica) campaign(ctx context.Context) error {
+	if r.engine != nil {
+		defer inBackground(ctx, r.engine.standby.Run)()
+	}
 	storeCtx, stopStore := context.WithCancel(context.WithoutCancel(ctx))
 	stopped := make(chan error, 1)
 	go func() { stopped <- r.cluster.Store.Run(storeCtx) }()

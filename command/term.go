@@ -43,6 +43,17 @@ func (r *replica) lead(ctx context.Context) error {
 	})
 }
 
+// inBackground calls run in a goroutine. stop ends its context and waits for it.
+func inBackground(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 // runOver runs a service over a lease log. A service that does not stop in time ends the process, so that it never runs beside
 // that of the next term.
 func (t *term) runOver(ctx context.Context, log lease.Log) (err error) {

@@ -14,7 +14,15 @@ import (
 
 // Engine is the value for [command.Program.LeaseEngine]. It accepts the URLs of [valkeylog.Config]. The password defaults to the
 // value of PROXYFLEET_LEASES_PASSWORD.
-func Engine(url string, log *slog.Logger) (open func(context.Context) (command.LeaseLog, error), err error) {
-	c := valkeylog.Config{URL: url, Password: secret.New(os.Getenv("PROXYFLEET_LEASES_PASSWORD")), Logger: log}
-	return func(ctx context.Context) (command.LeaseLog, error) { return valkeylog.Open(ctx, c) }, c.Validate()
+func Engine(url string, log *slog.Logger) (command.LeaseStandby, error) {
+	s, err := valkeylog.NewStandby(valkeylog.Config{URL: url, Password: secret.New(os.Getenv("PROXYFLEET_LEASES_PASSWORD")), Logger: log})
+	if err != nil {
+		return nil, err
+	}
+	return standby{s}, nil
 }
+
+type standby struct{ *valkeylog.Standby }
+
+// Open returns the log as an interface.
+func (s standby) Open(ctx context.Context) (command.LeaseLog, error) { return s.Standby.Open(ctx) }

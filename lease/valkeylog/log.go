@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -57,26 +56,27 @@ type Log struct {
 
 var _ lease.RemoteLog = (*Log)(nil)
 
-// Open takes the log over and holds it until [Log.Close]. That takes a term, unless the last holder has just closed it.
+// Open takes the log over and holds it until [Log.Close]. That takes a term, unless the last holder has just closed it. See
+// also [Standby].
 //
 // While another process holds the log or the engine cannot be reached, Open waits until ctx ends. It does not retry after refused
 // credentials, an untrusted certificate or an unreadable log.
 func Open(ctx context.Context, c Config) (*Log, error) {
-	address, err := c.address()
+	s, err := NewStandby(c)
 	if err != nil {
 		return nil, fmt.Errorf("valkeylog: %w", err)
 	}
-	w := &writer{session: session{address: address}, logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)).With("leases", address.String())}
-	if err := w.takeOver(ctx); err != nil {
-		w.disconnect()
-		return nil, fmt.Errorf("lease log %v: %w", address, err)
-	}
+	return s.Open(ctx)
+}
+
+// start runs a log over a writer that has taken over.
+func start(ctx context.Context, w *writer) *Log {
 	w.logger.Info("holding the lease log", "records", len(w.records))
 	l := &Log{writer: w, wake: make(chan struct{}, 1), failed: make(chan struct{}), ended: make(chan struct{}), changed: make(chan struct{})}
 	l.confirm(0)
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	go l.run(ctx)
-	return l, nil
+	return l
 }
 
 // Load calls fn with the records that Open has read. Their times are translated to the clock of this process.

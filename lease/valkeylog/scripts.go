@@ -40,6 +40,11 @@ redis.call('SET', holderKey, fence, 'PX', term)
 redis.call('UNLINK', draftKey)
 return answer('ok', fence)`
 
+// probeScript fails unless the engine is a primary. Its write has no effect.
+const probeScript = prelude + `
+redis.call('HDEL', draftKey, '#none')
+return answer('ok')`
+
 // renewScript only renews the term.
 const renewScript = guard + `return answer('ok')`
 
