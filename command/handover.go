@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease/handover"
 )
@@ -9,11 +10,11 @@ import (
 // maxHandover leaves room for metadata in an object of 1 MiB.
 const maxHandover = 900 << 10
 
-// receiveLeases returns a log with what the last leader has handed over. The log is empty after a crash or a failure.
-func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
-	var log *handover.Log
+// receiveLeases returns a log with what the last leader has handed over. The log is empty after a crash or a failure. taken
+// reports whether Take has succeeded.
+func (r *replica) receiveLeases(ctx context.Context) (log *handover.Log, taken bool) {
 	message, err := r.cluster.Handover.Take(ctx)
-	if err == nil {
+	if taken = err == nil; taken {
 		log, err = handover.Parse(message)
 	}
 	switch {
@@ -21,12 +22,27 @@ func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
 		r.log.Warn("leases cannot be received from an earlier leader", "err", err)
 	case len(message) > 0:
 		r.log.Info("received the leases and cooldowns of the earlier leader")
-		return log
+		return log, taken
 	}
 	if r.cluster.Elector.Succeeds() {
 		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
 	}
-	return &handover.Log{}
+	return &handover.Log{}, taken
+}
+
+// discardHandover repeats a failed Take until it succeeds or ctx ends. Otherwise the Put of this term would be refused, and the
+// next leader would get the outdated message.
+func (r *replica) discardHandover(ctx context.Context) {
+	for delay := time.Second; ; delay = min(2*delay, time.Minute) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(delay):
+		}
+		if _, err := r.cluster.Handover.Take(ctx); err == nil {
+			return
+		}
+	}
 }
 
 // handOverLeases leaves the records of a term that has ended for the next leader, if the process is shutting down. A replica

@@ -95,7 +95,8 @@ type Checks interface {
 	Prune(ctx context.Context) error
 }
 
-// Handover passes one secret message from each leader to the next. A term calls Take first and Put last, and only logs errors.
+// Handover passes one secret message from each leader to the next. A term calls Take until it succeeds, and Put last, never
+// concurrently. No error ends the term.
 type Handover interface {
 	// Take returns the last message and removes it. It returns nil if there is none.
 	Take(ctx context.Context) ([]byte, error)
