@@ -86,10 +86,10 @@ func holderProcess(url string) error {
 
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	const term = 4 * time.Second // a holder that stalls for a term counts as dead, which would be a second fault
+	term := 4 * time.Second // a holder that stalls for a term counts as dead, which would be a second fault
 	programs := []string{valkeytest.Valkey}
 	if valkeytest.Long() {
-		programs = append(programs, valkeytest.Redis)
+		programs, term = append(programs, valkeytest.Redis), 3*time.Second // the default
 	}
 	for _, program := range programs {
 		for _, fault := range valkeytest.Faults() {
