@@ -73,7 +73,9 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
 	p, instance := s.Record, s.Record.Status.Instance
 	if s.InputsErr == nil && (p.Spec.Mode == proxy.External || f.hasher.Matches(instance.Hash, p.UID, p.Spec, s.Inputs)) {
-		f.logins[p.Key] = login{instance.Incarnation, s.Inputs}
+		if p.Spec.Mode != proxy.External || p.Annotations[proxy.ListedAnnotation] == "" { // a listed proxy cannot lose its Secret
+			f.logins[p.Key] = login{instance.Incarnation, s.Inputs}
+		}
 		return s.Inputs, originalLogin
 	}
 	if last, ok := f.logins[p.Key]; ok && last.incarnation == instance.Incarnation {

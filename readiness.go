@@ -62,7 +62,8 @@ func (r *readiness) listOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range records {
+	r.awaited = make([]proxy.Key, 0, records.Len())
+	for _, p := range records.All() {
 		r.awaited = append(r.awaited, p.Key)
 	}
 	r.listed = true

@@ -100,40 +100,45 @@ func (f *filter) matches(p *proxy.Proxy) bool {
 func leasable(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Ready && !p.Deleting }
 
 // page returns the requested page of the sorted records, the number of matches on all pages, and the token of the next page.
-func (f *filter) page(all []*proxy.Proxy) (page []*proxy.Proxy, count int, token string) {
+func (f *filter) page(all proxy.Listing) (page []*proxy.Proxy, count int, token string) {
 	if f.namespace != "" {
-		all = all[sort.Search(len(all), func(i int) bool { return all[i].Namespace >= f.namespace }):]
-		all = all[:sort.Search(len(all), func(i int) bool { return all[i].Namespace > f.namespace })]
+		from := search(all, func(k proxy.Key) bool { return k.Namespace >= f.namespace })
+		all = all.Slice(from, search(all, func(k proxy.Key) bool { return k.Namespace > f.namespace }))
 	}
 	var next position
 	count, next.count = f.count(all)
-	first := sort.Search(len(all), func(i int) bool { return all[i].Key.Compare(f.from.after) > 0 })
-	for _, p := range all[first:] {
+	all = all.Slice(search(all, func(k proxy.Key) bool { return k.Compare(f.from.after) > 0 }), all.Len())
+	for i, p := range all.All() {
 		switch {
 		case !f.matches(p):
 		case len(page) == f.limit:
 			return page, count, next.token()
 		default:
-			page, next.after = append(page, p), p.Key
+			page, next.after = append(page, all.At(i)), p.Key
 		}
 	}
 	return page, count, ""
 }
 
+// search returns the index of the first of the sorted records whose key has reached a bound.
+func search(all proxy.Listing, reached func(proxy.Key) bool) int {
+	return sort.Search(all.Len(), func(i int) bool { return reached(all.At(i).Key) })
+}
+
 // count returns the number of matches. If counting costs more than a page, it also returns the number for later pages to reuse.
-func (f *filter) count(all []*proxy.Proxy) (n, reuse int) {
+func (f *filter) count(all proxy.Listing) (n, reuse int) {
 	switch {
 	case f.healthy == nil && len(f.attributes) == 0:
-		return len(all), 0
+		return all.Len(), 0
 	case f.from.count > 0:
 		return f.from.count, f.from.count
 	}
-	for _, p := range all {
+	for _, p := range all.All() {
 		if f.matches(p) {
 			n++
 		}
 	}
-	if len(all) > maxLimit {
+	if all.Len() > maxLimit {
 		return n, n
 	}
 	return n, 0

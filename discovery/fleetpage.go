@@ -74,8 +74,8 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 		List:      q.table(all, active),
 	}
 	ready := counts.phases[proxy.Ready]
-	view.Headline = headline(ready, len(all))
-	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(len(all)))
+	view.Headline = headline(ready, all.Len())
+	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(all.Len()))
 	if a.Leader != nil {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}

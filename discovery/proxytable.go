@@ -95,14 +95,14 @@ func (q fleetQuery) href() string {
 }
 
 // table returns the requested page, or the last one if there are fewer.
-func (q fleetQuery) table(all []*proxy.Proxy, active map[string]int) proxyTable {
+func (q fleetQuery) table(all proxy.Listing, active map[string]int) proxyTable {
 	matching := q.matching(all)
 	pages := max(1, (len(matching)+tableRows-1)/tableRows)
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
 	t := proxyTable{Phase: q.phase, Text: q.text, Everything: fleetQuery{}.href(), Range: rangeOf(first, last, len(matching))}
-	for _, p := range matching[first:last] {
-		t.Rows = append(t.Rows, rowOf(showOnPage(p, active)))
+	for _, i := range matching[first:last] {
+		t.Rows = append(t.Rows, rowOf(showOnPage(all.At(i), active)))
 	}
 	if page > 1 {
 		t.Previous = fleetQuery{q.phase, q.text, page - 1}.href()
@@ -113,15 +113,15 @@ func (q fleetQuery) table(all []*proxy.Proxy, active map[string]int) proxyTable 
 	return t
 }
 
-// matching returns the proxies that the query selects, the most urgent first.
-func (q fleetQuery) matching(all []*proxy.Proxy) []*proxy.Proxy {
-	var byRank [1 + len(urgency)][]*proxy.Proxy
+// matching returns the indexes of the proxies that the query selects, the most urgent first.
+func (q fleetQuery) matching(all proxy.Listing) []int {
+	var byRank [1 + len(urgency)][]int
 	words := strings.Fields(strings.ToLower(q.text))
-	for _, p := range all {
+	for i, p := range all.All() {
 		phase := phaseOf(p)
 		if (q.phase == "" || q.phase == phase) && (len(words) == 0 || containsAll(showOnPage(p, nil), words)) {
-			i := 1 + rank(phase)
-			byRank[i] = append(byRank[i], p)
+			r := 1 + rank(phase)
+			byRank[r] = append(byRank[r], i)
 		}
 	}
 	return slices.Concat(byRank[:]...)

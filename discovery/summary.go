@@ -16,9 +16,9 @@ type summary struct {
 	latencies []int64
 }
 
-func summarize(all []*proxy.Proxy) summary {
+func summarize(all proxy.Listing) summary {
 	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}}
-	for _, p := range all {
+	for _, p := range all.All() {
 		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)
 		s.phases[proxy.Phase(phaseOf(p))]++
 		if provider != "" {

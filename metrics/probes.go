@@ -42,10 +42,10 @@ func newProbes() *probes {
 		"proxy", "party")
 	p := &probes{proxies: map[string]*probed{}}
 	p.readings = readings{[]*prometheus.Desc{duration, failed}, func(ch chan<- prometheus.Metric) {
-		for key, of := range p.snapshot() {
-			ch <- prometheus.MustNewConstSummary(duration, of.count, of.seconds, nil, key)
+		for _, of := range p.snapshot() {
+			ch <- prometheus.MustNewConstSummary(duration, of.count, of.seconds, nil, of.key)
 			for _, f := range of.failures {
-				ch <- prometheus.MustNewConstMetric(failed, prometheus.CounterValue, float64(f.count), key, string(f.party))
+				ch <- prometheus.MustNewConstMetric(failed, prometheus.CounterValue, float64(f.count), of.key, string(f.party))
 			}
 		}
 	}}
@@ -84,14 +84,18 @@ func (p *probes) Forgotten(key string) {
 	delete(p.proxies, key)
 }
 
-func (p *probes) snapshot() map[string]probed {
+// keyedProbed is a copy of what the probes of a proxy found.
+type keyedProbed struct {
+	key string
+	probed
+}
+
+func (p *probes) snapshot() []keyedProbed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := make(map[string]probed, len(p.proxies))
+	all := make([]keyedProbed, 0, len(p.proxies))
 	for key, of := range p.proxies {
-		copied := *of
-		copied.failures = slices.Clone(of.failures)
-		all[key] = copied
+		all = append(all, keyedProbed{key, probed{of.count, of.seconds, slices.Clone(of.failures)}})
 	}
 	return all
 }

@@ -19,6 +19,8 @@ const readTimeout = 5 * time.Second
 type Sources struct {
 	// Proxies returns all records, like the List of a store. After an error a scrape omits only the series that depend on it.
 	Proxies func(context.Context) ([]*proxy.Proxy, error)
+	// Listing replaces Proxies, without a copy of each record; see [proxy.View].
+	Listing func(context.Context) (proxy.Listing, error)
 	// Leases returns how many leases are open of each proxy that has any.
 	Leases func() map[string]int
 	// Cooldowns returns how many pairs of proxy and target are cooling or on trial.
@@ -31,12 +33,20 @@ type Sources struct {
 	Checks func() []monitor.Result
 }
 
+func (s Sources) records(ctx context.Context) (proxy.Listing, error) {
+	if s.Listing != nil {
+		return s.Listing(ctx)
+	}
+	all, err := s.Proxies(ctx)
+	return proxy.ListingOf(all), err
+}
+
 // Read makes each scrape read the sources too. Call it once, after the fleet is built. It is separate from New because building
 // the fleet needs the recorders.
 func (m *Metrics) Read(s Sources) error {
 	var all []prometheus.Collector
-	if s.Proxies != nil {
-		all = append(all, newRecords(s.Proxies))
+	if s.Listing != nil || s.Proxies != nil {
+		all = append(all, newRecords(s.records))
 	}
 	if s.Leases != nil {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -93,7 +103,7 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 }
 
 // newRecords collects the series that come from the records.
-func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.Collector {
+func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Collector {
 	proxies := desc("proxies", "Proxies that are declared, by phase. Only Ready ones are leased.", "phase")
 	capacity := desc("lease_capacity", "Leases that all Ready proxies together allow at once.")
 	suspect := desc("healthcheck_url_suspect_proxies",
@@ -116,12 +126,12 @@ func newRecords(list func(context.Context) ([]*proxy.Proxy, error)) prometheus.C
 }
 
 // tally counts the proxies of each phase, and the leases that the Ready ones allow.
-func tally(all []*proxy.Proxy) (phases map[proxy.Phase]int, leasable int) {
+func tally(all proxy.Listing) (phases map[proxy.Phase]int, leasable int) {
 	phases = map[proxy.Phase]int{
 		proxy.Pending: 0, proxy.Provisioning: 0, proxy.Probing: 0, proxy.Ready: 0,
 		proxy.Unhealthy: 0, proxy.Replacing: 0, proxy.Deleting: 0, proxy.Failed: 0,
 	}
-	for _, p := range all {
+	for _, p := range all.All() {
 		phase := p.Status.Phase
 		if phase == "" {
 			phase = proxy.Pending // no pass has seen it yet
@@ -134,8 +144,8 @@ func tally(all []*proxy.Proxy) (phases map[proxy.Phase]int, leasable int) {
 	return phases, leasable
 }
 
-func countSuspect(all []*proxy.Proxy) (n int) {
-	for _, p := range all {
+func countSuspect(all proxy.Listing) (n int) {
+	for _, p := range all.All() {
 		if c, _ := p.Status.Condition(proxy.Healthy); c.Reason == proxy.ReasonProbeURLSuspect {
 			n++
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,7 +31,7 @@ type Memory struct {
 	// life makes versions unique across processes, because idempotency tokens are derived from them.
 	life string
 
-	// writing is held while a write is staged or published, but not during its commit. Its holder may read table.records.
+	// writing is held while a write is staged or published, but not during its commit. Its holder may call table.get.
 	writing sync.Mutex
 	seq     uint64
 	staged  map[Key]*batch // the writes that are not durable yet
@@ -63,10 +62,7 @@ func NewMemory(cfg MemoryConfig) *Memory {
 
 // Restore adds a record of the journal and takes ownership of it, for a caller that has too many to collect them in
 // [MemoryConfig.Records]. It must not be called after, or concurrently with, any other method.
-func (m *Memory) Restore(r *Record) {
-	m.table.sharer.shareStrings(r)
-	m.table.set(r)
-}
+func (m *Memory) Restore(r *Record) { m.table.set(r) }
 
 // Get returns a record as it is now.
 func (m *Memory) Get(_ context.Context, k Key) (*Proxy, error) {
@@ -77,7 +73,7 @@ func (m *Memory) Get(_ context.Context, k Key) (*Proxy, error) {
 	return p.Clone(), nil
 }
 
-// Peek is [Store.Get] for a caller that does not modify the record. Like [View], it makes no copy if s is a *Memory.
+// Peek is [Store.Get] for a caller that does not modify the record. If s is a *Memory, it copies no map or slice.
 func Peek(ctx context.Context, s Store, k Key) (*Proxy, error) {
 	if m, ok := s.(*Memory); ok {
 		return m.peek(k)
@@ -88,7 +84,7 @@ func Peek(ctx context.Context, s Store, k Key) (*Proxy, error) {
 func (m *Memory) peek(k Key) (*Proxy, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	r := m.table.records[k]
+	r := m.table.get(k)
 	if r == nil {
 		return nil, fmt.Errorf("%v: %w", k, ErrNotFound)
 	}
@@ -97,23 +93,20 @@ func (m *Memory) peek(k Key) (*Proxy, error) {
 
 // List returns all records as they are now, in the order of their keys.
 func (m *Memory) List(context.Context) ([]*Proxy, error) {
-	all := slices.Clone(m.view())
-	for i, p := range all {
+	listing := m.listing()
+	all := make([]*Proxy, listing.Len())
+	for i, p := range listing.All() {
 		all[i] = p.Clone()
 	}
 	return all, nil
 }
 
-// View is [Store.List] for a caller that modifies neither the slice nor the records. If s is a *Memory, View copies no record.
-// A store that wraps one may have a List of its own, which View calls.
-func View(ctx context.Context, s Store) ([]*Proxy, error) {
-	if m, ok := s.(*Memory); ok {
-		return m.view(), nil
-	}
-	return s.List(ctx)
+func (m *Memory) listing() Listing {
+	rows := m.view()
+	return Listing{to: len(rows), load: func(i int, b *buffer) *Proxy { return &rows[i].unpack(b).Proxy }}
 }
 
-func (m *Memory) view() []*Proxy {
+func (m *Memory) view() []*row {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.table.view()
@@ -121,9 +114,9 @@ func (m *Memory) view() []*Proxy {
 
 // Live returns what each UID holds now.
 func (m *Memory) Live(context.Context) (map[string]Held, error) {
-	all := m.view()
-	live := make(map[string]Held, len(all))
-	for _, p := range all {
+	all := m.listing()
+	live := make(map[string]Held, all.Len())
+	for _, p := range all.All() {
 		live[p.UID] = HeldBy(p)
 	}
 	return live, nil
@@ -167,18 +160,16 @@ func (m *Memory) Delete(_ context.Context, k Key) error {
 
 // Declared returns the keys that belong to a source.
 func (m *Memory) Declared(_ context.Context, source string) ([]Key, error) {
-	m.mu.RLock()
-	keys := make([]Key, 0, len(m.table.records))
-	for k, r := range m.table.records {
-		if r.Source == source && !r.Deleting {
-			keys = append(keys, k)
+	rows := m.view()
+	keys := make([]Key, 0, len(rows))
+	for _, r := range rows {
+		if r.rest.Source == source && !r.rest.Deleting {
+			keys = append(keys, r.key())
 		}
 	}
-	m.mu.RUnlock()
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	slices.SortFunc(keys, Key.Compare)
 	return keys, nil
 }
 

@@ -1,36 +1,43 @@
 package proxy
 
 import (
-	"hash/maphash"
 	"maps"
 	"slices"
 )
 
-// table holds records and their indexes. A record in it is replaced, never modified, so records may share their parts with
-// each other and with readers. A table is not safe for concurrent use.
+// table holds records and their indexes. It is not safe for concurrent use, except for get and referrers.
 type table struct {
-	records map[Key]*Record
+	rows map[Key]*row
 	// refs holds the records that refer to each Secret, except the one with the name of the Secret: a list of proxies has
 	// such a Secret for each line.
 	refs   map[Key]map[Key]bool
-	sharer sharer
+	packer *packer
+	buffer buffer // for removeRefs
 
-	sorted []*Proxy // by key; nil after a key was added or removed
-	lent   bool     // a reader has sorted, so a change needs a copy
+	sorted []*row // by key; nil after a key was added or removed
+	lent   bool   // a reader has sorted, so a change needs a copy
 }
 
 func newTable() table {
-	return table{records: map[Key]*Record{}, refs: map[Key]map[Key]bool{}, sharer: sharer{seed: maphash.MakeSeed()}}
+	return table{rows: map[Key]*row{}, refs: map[Key]map[Key]bool{}, packer: newPacker()}
 }
 
-// set adds or replaces a record, and takes ownership of it.
+// get returns a record, or nil. Its maps and slices must not be modified.
+func (t *table) get(k Key) *Record {
+	if r := t.rows[k]; r != nil {
+		return r.unpack(new(buffer))
+	}
+	return nil
+}
+
+// set adds or replaces a record, which must not be modified afterwards.
 func (t *table) set(r *Record) {
-	t.sharer.share(r)
+	packed := t.packer.pack(r)
 	t.removeRefs(r.Key)
-	t.records[r.Key] = r
+	t.rows[packed.key()] = packed
 	t.addRefs(r)
 
-	i, found := slices.BinarySearchFunc(t.sorted, r.Key, func(p *Proxy, k Key) int { return p.Key.Compare(k) })
+	i, found := slices.BinarySearchFunc(t.sorted, r.Key, func(r *row, k Key) int { return r.key().Compare(k) })
 	if !found {
 		t.sorted = nil
 		return
@@ -38,23 +45,23 @@ func (t *table) set(r *Record) {
 	if t.lent {
 		t.sorted, t.lent = slices.Clone(t.sorted), false
 	}
-	t.sorted[i] = &r.Proxy
+	t.sorted[i] = packed
 }
 
 func (t *table) remove(k Key) {
 	t.removeRefs(k)
-	delete(t.records, k)
+	delete(t.rows, k)
 	t.sorted = nil
 }
 
-// view returns all records in the order of their keys. Later changes do not affect the result.
-func (t *table) view() []*Proxy {
+// view returns all rows in the order of their keys. Later changes do not affect the result.
+func (t *table) view() []*row {
 	if t.sorted == nil {
-		t.sorted = make([]*Proxy, 0, len(t.records))
-		for _, r := range t.records {
-			t.sorted = append(t.sorted, &r.Proxy)
+		t.sorted = make([]*row, 0, len(t.rows))
+		for _, r := range t.rows {
+			t.sorted = append(t.sorted, r)
 		}
-		slices.SortFunc(t.sorted, func(a, b *Proxy) int { return a.Key.Compare(b.Key) })
+		slices.SortFunc(t.sorted, func(a, b *row) int { return a.key().Compare(b.key()) })
 	}
 	t.lent = true
 	return slices.Clip(t.sorted)
@@ -63,7 +70,7 @@ func (t *table) view() []*Proxy {
 // referrers returns the keys of the records that refer to a Secret.
 func (t *table) referrers(secret Key) []Key {
 	keys := slices.Collect(maps.Keys(t.refs[secret]))
-	if r := t.records[secret]; r != nil && slices.Contains(secretRefs(r.Spec), secret.Name) {
+	if r := t.get(secret); r != nil && slices.Contains(secretRefs(r.Spec), secret.Name) {
 		keys = append(keys, r.Key)
 	}
 	return keys
@@ -83,11 +90,11 @@ func (t *table) addRefs(r *Record) {
 }
 
 func (t *table) removeRefs(k Key) {
-	r := t.records[k]
+	r := t.rows[k]
 	if r == nil {
 		return
 	}
-	for _, name := range secretRefs(r.Spec) {
+	for _, name := range secretRefs(r.unpack(&t.buffer).Spec) {
 		ref := Key{k.Namespace, name}
 		if delete(t.refs[ref], k); len(t.refs[ref]) == 0 {
 			delete(t.refs, ref)

@@ -49,7 +49,7 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	if t.IsZero() {
 		return []byte("null"), nil
 	}
-	return json.Marshal(t.Std().Format(time.RFC3339))
+	return append(t.Std().AppendFormat(append(make([]byte, 0, 24), '"'), time.RFC3339), '"'), nil
 }
 
 // UnmarshalJSON reads RFC 3339 or null, and drops fractions of a second. The year in UTC must have four digits, or it could not

@@ -104,7 +104,7 @@ func (m *Memory) watchSecrets(ctx context.Context) error {
 func (m *Memory) attach(w *watcher) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for k := range m.table.records {
+	for k := range m.table.rows {
 		w.add(k)
 	}
 	m.watchers[w] = true

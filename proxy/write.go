@@ -34,7 +34,7 @@ func (m *Memory) stage(k Key, e edit) (r *Record, wait func() error, err error) 
 		<-b.done
 		m.writing.Lock()
 	}
-	old := m.table.records[k]
+	old := m.table.get(k)
 	if r, err = e(old); err != nil || r == old {
 		return r, nil, err
 	}

@@ -80,7 +80,7 @@ func TestWriteWaitsForItsKey(t *testing.T) {
 
 func TestViewIsASnapshot(t *testing.T) {
 	m := proxy.NewMemory(proxy.MemoryConfig{})
-	var views [][]*proxy.Proxy
+	var views []proxy.Listing
 	view := func(err error) {
 		all, viewErr := proxy.View(t.Context(), m)
 		if err := errors.Join(err, viewErr); err != nil {
@@ -95,7 +95,7 @@ func TestViewIsASnapshot(t *testing.T) {
 	view(m.Delete(t.Context(), numbered(1)))
 	for i, want := range []string{"1", "21", "23", "3"} {
 		got := ""
-		for _, p := range views[i] {
+		for _, p := range views[i].All() {
 			got += fmt.Sprint(p.Spec.Port)
 		}
 		if got != want {

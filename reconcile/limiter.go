@@ -139,13 +139,13 @@ func (l *rolloutLimiter) resync(ctx context.Context, store proxy.Store) error {
 		return fmt.Errorf("count the proxies of the provider: %w", err)
 	}
 	l.count = instanceCount{}
-	for _, p := range records {
+	for _, p := range records.All() {
 		l.count.set(p.Key, usageOf(p))
 	}
 	for k, u := range l.permits {
 		l.count.set(k, u)
 	}
-	l.resyncAt = time.Now().Add(max(resyncFloor, time.Duration(len(records))*resyncPerRecord))
+	l.resyncAt = time.Now().Add(max(resyncFloor, time.Duration(records.Len())*resyncPerRecord))
 	return nil
 }
 

@@ -140,7 +140,7 @@ func (s *Service) warnings() []string {
 func (s *Service) metricSources() metrics.Sources {
 	leases := s.fleet.Leases()
 	return metrics.Sources{
-		Proxies:   func(ctx context.Context) ([]*proxy.Proxy, error) { return proxy.View(ctx, s.cfg.Store) },
+		Listing:   func(ctx context.Context) (proxy.Listing, error) { return proxy.View(ctx, s.cfg.Store) },
 		Leases:    leases.Counts,
 		Cooldowns: leases.Cooldowns,
 		Targets:   leases.Targets,

@@ -57,12 +57,13 @@ type change struct{ key, value []byte }
 // Commit saves and removes records in one transaction.
 func (j *journal) Commit(save []*proxy.Record, remove []proxy.Key) error {
 	changes := make([]change, 0, len(save)+len(remove))
+	var text bytes.Buffer
 	for _, r := range save {
-		b, err := json.Marshal(r)
-		if err != nil {
+		text.Reset()
+		if err := json.NewEncoder(&text).Encode(r); err != nil {
 			return err
 		}
-		changes = append(changes, change{[]byte(r.Key.String()), seal(b)})
+		changes = append(changes, change{[]byte(r.Key.String()), seal(bytes.TrimSpace(text.Bytes()))})
 	}
 	for _, k := range remove {
 		changes = append(changes, change{key: []byte(k.String())})
