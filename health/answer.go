@@ -34,7 +34,7 @@ type answer struct {
 // back as they are; others are this package's and quote nothing of what was read.
 func readAnswer(r io.Reader, method string) (answer, error) {
 	source := &boundedReader{from: r, left: maxAnswerBytes}
-	buffered := bufio.NewReader(source)
+	buffered := bufio.NewReaderSize(source, 1024) // enough for most heads
 	if startsHTTP2(buffered) {
 		return answer{}, errHTTP2
 	}

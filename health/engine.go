@@ -18,6 +18,7 @@ type Engine struct {
 	cfg     Config
 	tracer  trace.Tracer
 	events  *eventQueue
+	wake    chan struct{} // for an idle worker
 	running atomic.Bool
 	late    throttle
 	local   throttle
@@ -39,6 +40,7 @@ func New(cfg Config) (*Engine, error) {
 		cfg:      cfg,
 		tracer:   cfg.TracerProvider.Tracer("github.com/proxyfleet/fleet/health"),
 		events:   newEventQueue(),
+		wake:     make(chan struct{}, 1),
 		urls:     urlTable{},
 		schedule: schedule{failingSlots: (cfg.Workers + 1) / 2},
 		entries:  map[string]*entry{},
@@ -73,6 +75,7 @@ func (e *Engine) Set(t Target) error {
 		}
 		known.reset(e.packer.pack(t), now)
 		e.urls.add(known)
+		signal(e.wake)
 	}
 	e.schedule.add(known)
 	return nil
@@ -166,19 +169,18 @@ func (e *Engine) Run(ctx context.Context) error {
 		return errors.New("health: the engine runs already")
 	}
 	defer e.running.Store(false)
-	wake := make(chan struct{}, 1)
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	workers.Go(func() { e.events.deliver(ctx) })
 	for range e.cfg.Workers {
-		workers.Go(func() { e.work(ctx, wake) })
+		workers.Go(func() { e.work(ctx) })
 	}
 	ticker := time.NewTicker(e.cfg.Tick)
 	defer ticker.Stop()
 	for {
 		late, due := e.lateness(time.Now())
 		if due {
-			signal(wake)
+			signal(e.wake)
 		}
 		if late > e.cfg.Tick && e.late.allow() { // a probe may wait for a tick even if workers are idle
 			e.cfg.Logger.WarnContext(ctx, "health probes run late: raise the number of workers or the intervals",

@@ -29,12 +29,12 @@ type logLine struct {
 }
 
 // work runs the probes that are due whenever it is woken. It wakes another worker if more than one is due.
-func (e *Engine) work(ctx context.Context, wake chan struct{}) {
+func (e *Engine) work(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-wake:
+		case <-e.wake:
 		}
 		for ctx.Err() == nil {
 			probeCtx, p, more := e.take(ctx)
@@ -42,7 +42,7 @@ func (e *Engine) work(ctx context.Context, wake chan struct{}) {
 				break
 			}
 			if more {
-				signal(wake)
+				signal(e.wake)
 			}
 			for _, line := range e.finish(ctx, p, e.probe(probeCtx, p.target)) {
 				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...) //nolint:sloglint // each logLine has a literal message
