@@ -15,7 +15,7 @@ import (
 )
 
 // stateFileWriters is how many statuses of External proxies can share a commit of the state file.
-const stateFileWriters = 512
+const stateFileWriters = 128
 
 // assemble makes the parts of the service, each after those that it uses.
 func (s *Service) assemble() (err error) {
