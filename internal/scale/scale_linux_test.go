@@ -37,9 +37,10 @@ func TestScale(t *testing.T) {
 			alone, perProbe := m.baseline()
 			m.start(alone)
 			m.requests()
+			m.peak("peak memory after these requests")
 			m.edit("an edit that adds one proxy", 1)
 			m.edit("an edit that adds 2,000, or doubles the fleet", min(n, 2000))
-			m.add("peak memory after scrapes and edits", "%.0f MB", m.server.memory("VmHWM")/1e6)
+			m.peak("peak memory after the edits")
 			m.restart(perProbe)
 		})
 	}
@@ -97,16 +98,17 @@ func (m *measurement) launch() (mark func(row string) time.Duration) {
 }
 
 func (m *measurement) start(alone time.Duration) {
+	m.mock.probes.Store(0)
 	mark := m.launch()
 	m.get(m.server.api + "/healthz")
 	mark("the API answers")
 	m.until("a lease", m.lease)
 	mark("first lease")
-	m.until("all Ready", m.allReady)
+	m.until("all Ready", func() bool { return m.mock.probes.Load() >= int64(m.n) && m.allReady() }) // counting costs the server time
 	m.add("ratio to the engine alone", "%.2f", float64(mark("all Ready"))/float64(alone))
-	own := m.server.memory("RssAnon")
-	m.add("memory then", "%.0f MB (%.1f KB a proxy)", own/1e6, own/1e3/float64(m.n))
-	m.add("with mapped files", "%.0f MB", m.server.memory("VmRSS")/1e6)
+	resident := m.server.memory("VmRSS")
+	m.add("resident memory then", "%.0f MB (%.1f KB a proxy)", resident/1e6, resident/1e3/float64(m.n))
+	m.peak("peak memory until then")
 }
 
 func (m *measurement) requests() {
@@ -161,8 +163,11 @@ func (m *measurement) restart(cpuPerProbe time.Duration) {
 	cpu, probes = m.server.cpu()-cpu, m.mock.probes.Load()-probes
 	m.add("idle: share of a core", "%.1f %%", 100*float64(cpu)/float64(*idle))
 	m.add("idle: beyond the probes", "%.1f %%", 100*float64(cpu-time.Duration(probes)*cpuPerProbe)/float64(*idle))
-	m.add("idle: memory", "%.0f MB", m.server.memory("RssAnon")/1e6)
+	m.add("idle: memory", "%.0f MB", m.server.memory("VmRSS")/1e6)
+	m.peak("peak memory of the new process")
 }
+
+func (m *measurement) peak(row string) { m.add(row, "%.0f MB", m.server.memory("VmHWM")/1e6) }
 
 func (m *measurement) median(row string, do func()) {
 	var times [5]time.Duration
@@ -181,7 +186,7 @@ func (m *measurement) patience() time.Duration {
 
 // until polls less often in a large fleet, so that it adds little to the CPU time of the server.
 func (m *measurement) until(what string, done func() bool) {
-	for began := time.Now(); !done(); pause(m.t.Context(), 20*time.Millisecond+time.Duration(m.n)*3*time.Microsecond) {
+	for began := time.Now(); !done(); pause(m.t.Context(), 20*time.Millisecond+time.Duration(m.n)*time.Microsecond) {
 		if time.Since(began) > m.patience() {
 			m.t.Fatalf("waited %v for %s", m.patience(), what)
 		}
