@@ -43,7 +43,7 @@ type queue struct {
 	workers map[string]int
 
 	mu      sync.Mutex
-	passes  map[proxy.Key]Pass // the last one of each record
+	passes  map[proxy.Key]packedPass // the last one of each record
 	backlog []proxy.Key
 }
 
@@ -64,7 +64,7 @@ func newQueue(runner passRunner, providers []string, intervals Intervals, log *s
 		lanes:   map[string]workqueue.TypedInterface[proxy.Key]{"": workqueue.NewTyped[proxy.Key]()},
 		runner:  runner,
 		log:     log,
-		passes:  map[proxy.Key]Pass{},
+		passes:  map[proxy.Key]packedPass{},
 	}
 	for _, name := range providers {
 		q.lanes[name] = workqueue.NewTyped[proxy.Key]()
@@ -207,10 +207,10 @@ func (q *queue) remember(k proxy.Key, gone bool, p Pass, wait time.Duration) {
 	if wait > 0 {
 		p.Next = p.At.Add(wait)
 	}
-	if pending := q.passes[k].Next; pending.After(p.At) && (wait <= 0 || pending.Before(p.Next)) {
+	if pending := q.passes[k].unpack().Next; pending.After(p.At) && (wait <= 0 || pending.Before(p.Next)) {
 		p.Next = pending // the pass that an earlier one scheduled is still due
 	}
-	q.passes[k] = p
+	q.passes[k] = pack(p)
 }
 
 // last returns the last pass over a record, or nil.
@@ -218,7 +218,7 @@ func (q *queue) last(k proxy.Key) *Pass {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if p, ok := q.passes[k]; ok {
-		return &p
+		return new(p.unpack())
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 // Go lets the heap grow to twice its live data. Those of a large fleet hardly change, so less room costs little CPU time.
 const (
-	heapRoom       = 64 << 20 // bytes by which the heap may grow between two collections
-	leastGCPercent = 30       // of the live data, where that is more
+	heapRoom       = 48 << 20 // bytes by which the heap may grow between two collections
+	leastGCPercent = 20       // of the live data, where that is more
 )
 
 // limitHeapGrowth adjusts Go's garbage collector to the live data until ctx ends, unless the environment configures it.

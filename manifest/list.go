@@ -25,11 +25,13 @@ type Lists struct {
 	HealthCheck proxy.HealthCheck
 }
 
-// listEntry is a valid entry with its file.
+// listEntry is a valid entry with its file and its name.
 type listEntry struct {
 	proxylist.Entry
-	file string
+	file, name string
 }
+
+func (e *listEntry) place() place { return place{file: e.file, line: e.Line} }
 
 func (e *listEntry) hasCredentials() bool { return e.Username != "" || e.Password != "" }
 
@@ -37,33 +39,48 @@ func (l *Lists) spec(endpoint *proxy.Endpoint, attributes map[string]string) pro
 	return proxy.Spec{Mode: proxy.External, Endpoint: endpoint, Attributes: attributes, HealthCheck: l.HealthCheck}
 }
 
-// account identifies an entry regardless of its position and password.
-type account struct {
-	endpoint proxy.Endpoint
-	username string
-}
-
-func (e *listEntry) account() account { return account{e.Endpoint, e.Username} }
-
-// addLists adds the entries of all lists. Entries that differ only in their passwords are separate proxies, because some
-// vendors select the exit address by a part of the password.
+// addLists adds the entries of all lists.
 func (b *builder) addLists(files []file, settings Lists) {
 	var entries []*listEntry
 	for _, f := range files {
 		entries = append(entries, b.parseList(f, settings)...)
 	}
-	passwords, shared := make(map[account]string, len(entries)), map[account]bool{}
-	for _, e := range entries {
-		if other, seen := passwords[e.account()]; seen && other != e.Password {
-			shared[e.account()] = true
-		}
-		passwords[e.account()] = e.Password
-	}
 	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
 	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
+	first := nameEntries(entries)
 	for _, e := range entries {
-		b.addEntry(proxy.Key{Namespace: "default", Name: e.name(shared[e.account()])}, e, &settings)
+		k := proxy.Key{Namespace: "default", Name: e.name}
+		other, twice := b.set.places[k]
+		if !twice && first[e.name] != e {
+			other, twice = first[e.name].place(), true
+		}
+		if twice {
+			b.warnings.add(e.place(), fmt.Errorf("skipped: repeats %v", other))
+		} else {
+			b.addEntry(k, e, &settings)
+		}
 	}
+}
+
+// nameEntries names the entries, and returns the first with each name. Entries that differ only in their passwords are separate
+// proxies, because some vendors select the exit address by a part of the password.
+func nameEntries(entries []*listEntry) (first map[string]*listEntry) {
+	first, shared := make(map[string]*listEntry, len(entries)), map[string]bool{}
+	for _, e := range entries {
+		e.name = e.deriveName(false)
+		if other := first[e.name]; other == nil {
+			first[e.name] = e
+		} else if other.Password != e.Password {
+			shared[e.name] = true
+		}
+	}
+	for _, e := range entries {
+		if shared[e.name] {
+			e.name = e.deriveName(true)
+			first[e.name] = cmp.Or(first[e.name], e)
+		}
+	}
+	return first
 }
 
 func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
@@ -76,9 +93,9 @@ func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
 	b.set.lists[f.path] = list
 	var firstErr error
 	for e, err := range proxylist.Parse(list.text, settings.Scheme) {
-		entry := &listEntry{e, f.path}
+		entry := &listEntry{Entry: e, file: f.path}
 		if err = cmp.Or(err, proxy.Validate(settings.spec(&entry.Endpoint, e.Attributes))); err != nil {
-			b.warnings.add(place{file: f.path, line: e.Line}, fmt.Errorf("skipped: %w", err))
+			b.warnings.add(entry.place(), fmt.Errorf("skipped: %w", err))
 			firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", e.Line, err))
 			list.lastUnreadable = e.Line
 			continue
@@ -91,9 +108,9 @@ func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
 	return entries
 }
 
-// name returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
+// deriveName returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
 // not change.
-func (e *listEntry) name(withPassword bool) string {
+func (e *listEntry) deriveName(withPassword bool) string {
 	port := strconv.Itoa(int(e.Endpoint.Port))
 	id := string(e.Endpoint.Scheme) + "\n" + e.Endpoint.Host + "\n" + port + "\n" + e.Username
 	if withPassword {
@@ -111,15 +128,8 @@ func (e *listEntry) name(withPassword bool) string {
 // addEntry adds a proxy, and a Secret of the same name if it has credentials. It copies their strings, each of which would keep
 // the whole text of the list in memory.
 func (b *builder) addEntry(k proxy.Key, e *listEntry, settings *Lists) {
-	at := place{file: e.file, line: e.Line}
-	if other, twice := b.set.places[k]; twice {
-		b.warnings.add(at, fmt.Errorf("skipped: repeats %v", other))
-		return
-	}
-	b.set.places[k] = at
 	if _, taken := b.set.Secrets[k]; taken && e.hasCredentials() {
-		at.subject = "Secret " + k.String()
-		b.claim(at) // reports the conflict
+		b.claim(place{file: e.file, line: e.Line, subject: "Secret " + k.String()}) // reports the conflict
 	}
 	if b.skipEntry(k, e) {
 		return
@@ -131,4 +141,5 @@ func (b *builder) addEntry(k proxy.Key, e *listEntry, settings *Lists) {
 		b.set.Secrets[k] = login{secret.New(strings.Clone(e.Username)), secret.New(strings.Clone(e.Password))}.secret(b.listLabels)
 	}
 	b.set.Proxies[k] = proxy.Declaration{Spec: spec, Annotations: b.listAnnotations}
+	b.set.places[k] = e.place()
 }

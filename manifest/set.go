@@ -24,7 +24,7 @@ type Set struct {
 	// Warnings are likely mistakes that do not make the set invalid. Each is one line that names its place.
 	Warnings []error
 
-	places  map[proxy.Key]place  // of the proxies
+	places  map[proxy.Key]place  // of the proxies, except for unchanged entries of lists
 	lists   map[string]*listText // by path
 	version version              // of the sources
 
@@ -80,7 +80,7 @@ func parse(c contents, base baseline) (*Set, error) {
 	b := &builder{base: base, claimed: map[string]place{}, blanks: map[proxy.Key]map[string]blank{}, set: &Set{
 		Proxies: map[proxy.Key]proxy.Declaration{},
 		Secrets: map[proxy.Key]proxy.Secret{},
-		places:  make(map[proxy.Key]place, len(base.declared)),
+		places:  make(map[proxy.Key]place, len(base.documents)),
 		lists:   map[string]*listText{},
 		version: c.version,
 

@@ -30,8 +30,8 @@ func fingerprint(text []byte) uint64 {
 }
 
 // fingerprint omits endpoint and user, from which the name is derived. The order of the attributes does not affect it.
-func (e *listEntry) fingerprint(name string) uint64 {
-	sum := fingerprint([]byte(name + "\n" + e.Password))
+func (e *listEntry) fingerprint() uint64 {
+	sum := fingerprint([]byte(e.name + "\n" + e.Password))
 	for k, v := range e.Attributes {
 		sum += fingerprint([]byte(k + "=" + v))
 	}
@@ -72,7 +72,7 @@ type skippedDocument struct {
 
 // skipEntry records the fingerprint of an entry, and reports whether the entry is unchanged.
 func (b *builder) skipEntry(k proxy.Key, e *listEntry) bool {
-	sum := e.fingerprint(k.Name)
+	sum := e.fingerprint()
 	b.set.fingerprints.entries[sum] = true
 	if !b.base.entries[sum] || !b.base.isDeclared(k) {
 		return false
