@@ -10,7 +10,7 @@ import (
 
 // listText is kept of a list to recognize that its next version is cut off.
 type listText struct {
-	text           string
+	path, text     string
 	lastUnreadable int // line
 }
 

@@ -25,87 +25,108 @@ type Lists struct {
 	HealthCheck proxy.HealthCheck
 }
 
-// listEntry is a valid entry with its file and its name.
+// listEntry is a line with a valid entry.
 type listEntry struct {
-	proxylist.Entry
-	file, name string
+	*proxylist.Entry // nil while the line is known and has not been parsed
+	knownEntry
+	line proxylist.Line
+	list *listText
 }
 
-func (e *listEntry) place() place { return place{file: e.file, line: e.Line} }
+func (e *listEntry) place() place { return place{file: e.list.path, line: e.line.Number} }
 
-func (e *listEntry) hasCredentials() bool { return e.Username != "" || e.Password != "" }
+func (e *listEntry) key() proxy.Key { return proxy.Key{Namespace: "default", Name: e.name} }
 
 func (l *Lists) spec(endpoint *proxy.Endpoint, attributes map[string]string) proxy.Spec {
 	return proxy.Spec{Mode: proxy.External, Endpoint: endpoint, Attributes: attributes, HealthCheck: l.HealthCheck}
 }
 
+// parse parses and validates the line of e, and names it regardless of its password.
+func (l *Lists) parse(e *listEntry) error {
+	entry, err := e.line.Entry(l.Scheme)
+	if err != nil {
+		return err
+	}
+	e.Entry = &entry
+	e.knownEntry = knownEntry{name: e.deriveName(false), hasCredentials: e.Username != "" || e.Password != ""}
+	return proxy.Validate(l.spec(&e.Endpoint, e.Attributes))
+}
+
 // addLists adds the entries of all lists.
-func (b *builder) addLists(files []file, settings Lists) {
-	var entries []*listEntry
+func (b *builder) addLists(files []file, settings *Lists) {
+	entries := make([]*listEntry, 0, len(b.base.entries))
 	for _, f := range files {
-		entries = append(entries, b.parseList(f, settings)...)
+		entries = b.appendEntries(entries, f, settings)
 	}
 	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
 	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
-	first := nameEntries(entries)
+	first := b.separateByPassword(entries, settings)
 	for _, e := range entries {
-		k := proxy.Key{Namespace: "default", Name: e.name}
-		other, twice := b.set.places[k]
+		other, twice := b.set.places[e.key()]
 		if !twice && first[e.name] != e {
 			other, twice = first[e.name].place(), true
 		}
 		if twice {
 			b.warnings.add(e.place(), fmt.Errorf("skipped: repeats %v", other))
 		} else {
-			b.addEntry(k, e, &settings)
+			b.addEntry(e, settings)
 		}
 	}
 }
 
-// nameEntries names the entries, and returns the first with each name. Entries that differ only in their passwords are separate
-// proxies, because some vendors select the exit address by a part of the password.
-func nameEntries(entries []*listEntry) (first map[string]*listEntry) {
+func (b *builder) appendEntries(entries []*listEntry, f file, settings *Lists) []*listEntry {
+	text, err := f.text()
+	if err != nil {
+		b.problems.add(place{file: f.path}, err)
+		return entries
+	}
+	list, before := &listText{path: f.path, text: string(text)}, len(entries)
+	b.set.lists[f.path] = list
+	var firstErr error
+	for line := range proxylist.Lines(list.text) {
+		e := &listEntry{line: line, list: list}
+		if known, ok := b.base.entries[e.fingerprint()]; ok && !known.byPassword {
+			e.knownEntry = known
+		} else if err := settings.parse(e); err != nil {
+			b.warnings.add(e.place(), fmt.Errorf("skipped: %w", err))
+			firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", line.Number, err))
+			list.lastUnreadable = line.Number
+			continue
+		}
+		entries = append(entries, e)
+	}
+	if len(entries) == before {
+		b.problems.add(place{file: f.path}, errors.New("holds no proxy: write one on each line, such as host:port:user:pass"), firstErr)
+	}
+	return entries
+}
+
+// complete parses a known line whose fields are needed after all, and reports whether e has them.
+func (b *builder) complete(e *listEntry, settings *Lists) bool {
+	if e.Entry == nil {
+		b.problems.add(e.place(), settings.parse(e))
+	}
+	return e.Entry != nil
+}
+
+// separateByPassword renames the entries that differ only in their passwords, because some vendors select the exit address by a
+// part of the password. It returns the first entry with each name.
+func (b *builder) separateByPassword(entries []*listEntry, settings *Lists) (first map[string]*listEntry) {
 	first, shared := make(map[string]*listEntry, len(entries)), map[string]bool{}
 	for _, e := range entries {
-		e.name = e.deriveName(false)
 		if other := first[e.name]; other == nil {
 			first[e.name] = e
-		} else if other.Password != e.Password {
+		} else if b.complete(other, settings) && b.complete(e, settings) && other.Password != e.Password {
 			shared[e.name] = true
 		}
 	}
 	for _, e := range entries {
-		if shared[e.name] {
-			e.name = e.deriveName(true)
+		if shared[e.name] && e.Entry != nil {
+			e.name, e.byPassword = e.deriveName(true), true
 			first[e.name] = cmp.Or(first[e.name], e)
 		}
 	}
 	return first
-}
-
-func (b *builder) parseList(f file, settings Lists) (entries []*listEntry) {
-	text, err := f.text()
-	if err != nil {
-		b.problems.add(place{file: f.path}, err)
-		return nil
-	}
-	list := &listText{text: string(text)}
-	b.set.lists[f.path] = list
-	var firstErr error
-	for e, err := range proxylist.Parse(list.text, settings.Scheme) {
-		entry := &listEntry{Entry: e, file: f.path}
-		if err = cmp.Or(err, proxy.Validate(settings.spec(&entry.Endpoint, e.Attributes))); err != nil {
-			b.warnings.add(entry.place(), fmt.Errorf("skipped: %w", err))
-			firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", e.Line, err))
-			list.lastUnreadable = e.Line
-			continue
-		}
-		entries = append(entries, entry)
-	}
-	if len(entries) == 0 {
-		b.problems.add(place{file: f.path}, errors.New("holds no proxy: write one on each line, such as host:port:user:pass"), firstErr)
-	}
-	return entries
 }
 
 // deriveName returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
@@ -127,16 +148,17 @@ func (e *listEntry) deriveName(withPassword bool) string {
 
 // addEntry adds a proxy, and a Secret of the same name if it has credentials. It copies their strings, each of which would keep
 // the whole text of the list in memory.
-func (b *builder) addEntry(k proxy.Key, e *listEntry, settings *Lists) {
-	if _, taken := b.set.Secrets[k]; taken && e.hasCredentials() {
-		b.claim(place{file: e.file, line: e.Line, subject: "Secret " + k.String()}) // reports the conflict
+func (b *builder) addEntry(e *listEntry, settings *Lists) {
+	k := e.key()
+	if _, taken := b.set.Secrets[k]; taken && e.hasCredentials {
+		b.claim(place{file: e.list.path, line: e.line.Number, subject: "Secret " + k.String()}) // reports the conflict
 	}
-	if b.skipEntry(k, e) {
+	if b.skipEntry(e) || !b.complete(e, settings) {
 		return
 	}
 	spec := settings.spec(new(e.Endpoint), e.Attributes)
 	spec.Endpoint.Host = strings.Clone(e.Endpoint.Host)
-	if e.hasCredentials() {
+	if e.hasCredentials {
 		spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}
 		b.set.Secrets[k] = login{secret.New(strings.Clone(e.Username)), secret.New(strings.Clone(e.Password))}.secret(b.listLabels)
 	}

@@ -84,7 +84,7 @@ func parse(c contents, base baseline) (*Set, error) {
 		lists:   map[string]*listText{},
 		version: c.version,
 
-		fingerprints: fingerprints{make(map[uint64]bool, len(base.entries)), make(map[uint64]knownDocument, len(base.documents))},
+		fingerprints: fingerprints{make(map[uint64]knownEntry, len(base.entries)), make(map[uint64]knownDocument, len(base.documents))},
 		unchanged:    make(map[proxy.Key]unchanged, len(base.declared)),
 	}}
 	for _, f := range c.files {
@@ -93,7 +93,7 @@ func parse(c contents, base baseline) (*Set, error) {
 	b.addSecretFiles(c.secrets)
 	b.addAffected()
 	b.refuseBlanks()
-	b.addLists(c.lists, c.listSettings)
+	b.addLists(c.lists, &c.listSettings)
 	if err := errors.Join(b.problems.all()...); err != nil {
 		return nil, err
 	}

@@ -13,8 +13,15 @@ import (
 
 // fingerprints identify the texts that declare the External proxies of a set.
 type fingerprints struct {
-	entries   map[uint64]bool // of lists
+	entries   map[uint64]knownEntry
 	documents map[uint64]knownDocument
+}
+
+// knownEntry describes a valid line of a list.
+type knownEntry struct {
+	name           string
+	byPassword     bool // the name depends on the password, and so on other lines
+	hasCredentials bool
 }
 
 // knownDocument describes a document that declares one External proxy and has no findings.
@@ -29,13 +36,8 @@ func fingerprint(text []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// fingerprint omits endpoint and user, from which the name is derived. The order of the attributes does not affect it.
 func (e *listEntry) fingerprint() uint64 {
-	sum := fingerprint([]byte(e.name + "\n" + e.Password))
-	for k, v := range e.Attributes {
-		sum += fingerprint([]byte(k + "=" + v))
-	}
-	return sum
+	return fingerprint(e.line.AppendSource(make([]byte, 0, 256)))
 }
 
 // baseline describes a set that was applied completely. With the zero value, every proxy counts as changed.
@@ -71,13 +73,13 @@ type skippedDocument struct {
 }
 
 // skipEntry records the fingerprint of an entry, and reports whether the entry is unchanged.
-func (b *builder) skipEntry(k proxy.Key, e *listEntry) bool {
+func (b *builder) skipEntry(e *listEntry) bool {
 	sum := e.fingerprint()
-	b.set.fingerprints.entries[sum] = true
-	if !b.base.entries[sum] || !b.base.isDeclared(k) {
+	b.set.fingerprints.entries[sum] = e.knownEntry
+	if b.base.entries[sum] != e.knownEntry || !b.base.isDeclared(e.key()) {
 		return false
 	}
-	b.set.unchanged[k] = unchanged{listed: true, ownSecret: e.hasCredentials()}
+	b.set.unchanged[e.key()] = unchanged{listed: true, ownSecret: e.hasCredentials}
 	return true
 }
 

@@ -95,7 +95,7 @@ func compareEdits(t *testing.T, r *rand.Rand) {
 	for step := range 100 {
 		nextDocuments, nextRows := randomEdit(r, documents, randomDocument(r)), randomEdit(r, rows, randomRow(r))
 		writeFile(t, yaml, config+strings.Join(nextDocuments, ""))
-		writeFile(t, list, "host,port,username,password,country\n"+strings.Join(nextRows, ""))
+		writeFile(t, list, "host,port,username,password,"+pick(r, "country", "country", "country", "pool")+"\n"+strings.Join(nextRows, ""))
 		running.Reload()
 		synctest.Wait()
 		set, err := manifest.Load(sources)

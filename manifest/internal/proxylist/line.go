@@ -26,7 +26,7 @@ func parseLine(line string) (fields, error) {
 		line = trailingComment.ReplaceAllString(line, "")
 	}
 	if line = trim(line); strings.HasPrefix(line, `"`) { // a spreadsheet with one column
-		if cells, err := splitRow(line, ','); err == nil && len(cells) == 1 {
+		if cells, err := splitRow(nil, line, ','); err == nil && len(cells) == 1 {
 			line = cells[0]
 		}
 	}

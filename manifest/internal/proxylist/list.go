@@ -19,38 +19,65 @@ const maxLine = 4096
 
 // Entry is one proxy of a list. It holds the credentials as plain strings and must not be printed.
 type Entry struct {
-	// Line counts from 1.
-	Line               int
 	Endpoint           proxy.Endpoint
 	Username, Password string
 	// Attributes may be shared with other entries.
 	Attributes map[string]string
 }
 
-// Parse yields an entry for each line that is not empty, a comment or a header. With an error, only the Line of the entry
-// is valid; the following lines are not affected. Entries without a scheme get the given one. Lines end with LF.
-func Parse(text string, scheme proxy.Scheme) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		var p parser
-		n := 0
-		for line := range strings.SplitSeq(text, "\n") {
-			n++
-			if isComment(line) {
+// Line is a line that should hold an entry. It must not be printed.
+type Line struct {
+	// Number counts from 1.
+	Number int
+	text   string
+	table  *table // of the latest header, or nil
+}
+
+// Lines yields each line that is not empty, a comment or a header. Lines end with LF.
+func Lines(text string) iter.Seq[Line] {
+	return func(yield func(Line) bool) {
+		var l Line
+		for l.text = range strings.SplitSeq(text, "\n") {
+			if l.Number++; isComment(l.text) {
 				continue
 			}
-			f, err := p.parse(line)
-			if errors.Is(err, errHeader) {
-				continue
-			}
-			var e Entry
-			if err == nil {
-				e, err = f.entry(scheme)
-			}
-			if e.Line = n; !yield(e, err) {
+			if t := parseHeader(l.text); t != nil {
+				l.table = t
+			} else if !yield(l) {
 				return
 			}
 		}
 	}
+}
+
+// AppendSource appends the text that determines the entry: the line and its header.
+func (l Line) AppendSource(b []byte) []byte {
+	b = append(b, l.text...)
+	if l.table != nil {
+		b = append(append(b, '\n'), l.table.header...)
+	}
+	return b
+}
+
+// Entry parses the line. An entry without a scheme gets the given one. Calls for one list must not run concurrently.
+func (l Line) Entry(scheme proxy.Scheme) (Entry, error) {
+	f, err := l.fields()
+	if err != nil {
+		return Entry{}, err
+	}
+	return f.entry(scheme)
+}
+
+func (l Line) fields() (fields, error) {
+	switch {
+	case len(l.text) > maxLine:
+		return fields{}, fmt.Errorf("is longer than %d bytes: write one proxy per line", maxLine)
+	case !utf8.ValidString(l.text):
+		return fields{}, errors.New("is not UTF-8 (it may be Latin-1 or Windows-1252): save the file as UTF-8")
+	case l.table != nil && l.table.width > 1:
+		return l.table.parseRow(l.text)
+	}
+	return parseLine(l.text)
 }
 
 // isComment reports whether a line is a comment, is empty, or is the line by which Excel names the separator.
@@ -62,28 +89,5 @@ func isComment(line string) bool {
 
 // trim removes blanks, and the invisible characters that copying from a web page adds.
 func trim(s string) string {
-	return strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
-}
-
-// errHeader marks a line that is a header and has no problem.
-var errHeader = errors.New("is a header")
-
-// parser remembers the latest header.
-type parser struct{ table *table }
-
-func (p *parser) parse(line string) (fields, error) {
-	if len(line) > maxLine {
-		return fields{}, fmt.Errorf("is longer than %d bytes: write one proxy per line", maxLine)
-	}
-	if t := parseHeader(line); t != nil {
-		p.table = t
-		return fields{}, errHeader
-	}
-	if !utf8.ValidString(line) {
-		return fields{}, errors.New("is not UTF-8 (it may be Latin-1 or Windows-1252): save the file as UTF-8")
-	}
-	if p.table != nil && p.table.width > 1 {
-		return p.table.parseRow(line)
-	}
-	return parseLine(line)
+	return strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || r > unicode.MaxASCII && unicode.Is(unicode.Cf, r) })
 }

@@ -10,13 +10,14 @@ import (
 func describe(t *testing.T, text string) string {
 	t.Helper()
 	var all []string
-	for e, err := range Parse(text, "") {
+	for line := range Lines(text) {
+		e, err := line.Entry("")
 		s := fmt.Sprintf("%s %s %d %s/%s", e.Endpoint.Scheme, e.Endpoint.Host, e.Endpoint.Port, e.Username, e.Password)
 		if len(e.Attributes) > 0 {
 			s += fmt.Sprint(" ", e.Attributes)
 		}
 		if err != nil {
-			s = fmt.Sprint("!", e.Line)
+			s = fmt.Sprint("!", line.Number)
 			if strings.Contains(err.Error(), "sesame") {
 				t.Errorf("the error quotes the list: %v", err)
 			}

@@ -12,6 +12,9 @@ import (
 
 const separators = ",;\t|"
 
+// usualWidth is how many cells of a row need no allocation.
+const usualWidth = 16
+
 // column is the meaning of a column. Those that are neither constants nor attributeColumns are ignored.
 type column string
 
@@ -56,6 +59,7 @@ func columnOf(title string) column {
 
 // table is the header of CSV.
 type table struct {
+	header    string
 	separator rune
 	width     int
 	index     map[column]int // of the first column with each meaning
@@ -65,17 +69,20 @@ type table struct {
 
 // parseHeader returns nil unless a line is a header: it has a column for the host, and no cell that is a number or a proxy.
 func parseHeader(line string) *table {
+	if len(line) > maxLine {
+		return nil
+	}
 	separator := ','
 	for _, s := range separators {
 		if strings.Count(line, string(s)) > strings.Count(line, string(separator)) {
 			separator = s
 		}
 	}
-	titles, err := splitRow(line, separator)
+	titles, err := splitRow(make([]string, 0, usualWidth), line, separator)
 	if err != nil || slices.ContainsFunc(titles, isData) {
 		return nil
 	}
-	t := &table{separator: separator, index: map[column]int{}, attributes: map[attributeValues]map[string]string{}}
+	t := &table{header: line, separator: separator, index: map[column]int{}, attributes: map[attributeValues]map[string]string{}}
 	for i, title := range slices.Backward(titles) {
 		t.index[columnOf(title)] = i
 	}
@@ -100,9 +107,11 @@ func (t *table) has(c column) bool {
 	return ok
 }
 
-// splitRow splits one line. A quoted cell cannot span lines, so an unclosed quote costs only its own row.
-func splitRow(line string, separator rune) ([]string, error) {
-	cells := strings.Split(line, string(separator))
+// splitRow splits one line into an empty buffer. A quoted cell cannot span lines, so an unclosed quote costs only its own row.
+func splitRow(cells []string, line string, separator rune) ([]string, error) {
+	for cell := range strings.SplitSeq(line, string(separator)) {
+		cells = append(cells, cell)
+	}
 	if strings.Contains(line, `"`) && slices.ContainsFunc(cells, func(cell string) bool { return strings.HasPrefix(trim(cell), `"`) }) {
 		r := csv.NewReader(strings.NewReader(strings.TrimRight(line, " ")))
 		r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
@@ -119,7 +128,7 @@ func splitRow(line string, separator rune) ([]string, error) {
 
 // readCells puts the cells of a line into row. Empty cells at its end may be missing, but not the password of a user.
 func (t *table) readCells(line string, row map[column]string) error {
-	cells, err := splitRow(line, t.separator)
+	cells, err := splitRow(make([]string, 0, usualWidth), line, t.separator)
 	if err != nil {
 		return err
 	}
