@@ -72,7 +72,7 @@ func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 		return err
 	}
 	s.applier, err = manifest.NewApplier(manifest.ApplierConfig{Sources: o.sources(), Store: s.service.State(), Secrets: secrets,
-		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll,
+		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll, SkipUnchanged: true,
 		Accepted: func(c *manifest.Configuration) { s.targets.apply(c, s.service.Fleet().Leases()) }})
 	if err != nil {
 		return err

@@ -101,8 +101,8 @@ func (b *builder) appendEntries(entries []*listEntry, f file, settings *Lists) [
 	return entries
 }
 
-// complete parses a known line whose fields are needed after all, and reports whether e has them.
-func (b *builder) complete(e *listEntry, settings *Lists) bool {
+// ensureParsed parses a known line whose fields are needed after all, and reports whether e has them.
+func (b *builder) ensureParsed(e *listEntry, settings *Lists) bool {
 	if e.Entry == nil {
 		b.problems.add(e.place(), settings.parse(e))
 	}
@@ -116,7 +116,7 @@ func (b *builder) separateByPassword(entries []*listEntry, settings *Lists) (fir
 	for _, e := range entries {
 		if other := first[e.name]; other == nil {
 			first[e.name] = e
-		} else if b.complete(other, settings) && b.complete(e, settings) && other.Password != e.Password {
+		} else if b.ensureParsed(other, settings) && b.ensureParsed(e, settings) && other.Password != e.Password {
 			shared[e.name] = true
 		}
 	}
@@ -153,7 +153,7 @@ func (b *builder) addEntry(e *listEntry, settings *Lists) {
 	if _, taken := b.set.Secrets[k]; taken && e.hasCredentials {
 		b.claim(place{file: e.list.path, line: e.line.Number, subject: "Secret " + k.String()}) // reports the conflict
 	}
-	if b.skipEntry(e) || !b.complete(e, settings) {
+	if b.skipEntry(e) || !b.ensureParsed(e, settings) {
 		return
 	}
 	spec := settings.spec(new(e.Endpoint), e.Attributes)

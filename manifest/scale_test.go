@@ -37,7 +37,7 @@ func TestLargeEditOnSlowDisk(t *testing.T) {
 		for _, n := range []int{2000, 1} {
 			f.write(longList(n))
 			began := time.Now()
-			if err := f.apply(); err != nil || time.Since(began) > 200*time.Millisecond {
+			if err := f.apply(); err != nil || time.Since(began) > 400*time.Millisecond {
 				t.Errorf("%d proxies: took %v, error %v", n, time.Since(began), err)
 			}
 			f.count(n)

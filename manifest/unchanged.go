@@ -8,8 +8,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// An edit of a large fleet changes few of its declarations. A set that the applier builds for an edit therefore only names the
-// External proxies whose text is unchanged: they are not decoded, compared with the store or written again.
+// An edit of a large fleet changes few of its declarations. With ApplierConfig.SkipUnchanged, the set of an edit therefore
+// only names the External proxies whose text is unchanged: they are not decoded, compared with the store or written again.
 
 // fingerprints identify the texts that declare the External proxies of a set.
 type fingerprints struct {

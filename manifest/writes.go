@@ -11,6 +11,8 @@ import (
 const (
 	// maxOrdered is the largest number of writes that are made one after the other.
 	maxOrdered = 16
+	// rounds is into how many parts more writes are split at least. The memory of a commit grows with its size.
+	rounds = 8
 	// maxWriters bounds the concurrent writes, and with them the size of a commit that other writers wait for.
 	maxWriters = 1024
 )
@@ -20,7 +22,7 @@ const (
 func writeEach(ctx context.Context, keys []proxy.Key, write func(proxy.Key) error) []error {
 	writers := 1
 	if len(keys) > maxOrdered {
-		writers = min(len(keys), maxWriters)
+		writers = min(len(keys)/rounds, maxWriters)
 	}
 	errs := make([]error, len(keys))
 	var taken atomic.Int64
