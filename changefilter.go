@@ -33,6 +33,12 @@ func (c *changeFilter) changed(s reconcile.Snapshot) bool {
 	return !known || sum != last
 }
 
+// knows reports whether the last call of changed for a key had a record.
+func (c *changeFilter) knows(k proxy.Key) bool {
+	_, ok := c.seen[k]
+	return ok
+}
+
 // digest hashes the declaration, its annotations and its inputs.
 func (c *changeFilter) digest(s reconcile.Snapshot) uint64 {
 	var h maphash.Hash

@@ -73,7 +73,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
 	p, instance := s.Record, s.Record.Status.Instance
 	if s.InputsErr == nil && (p.Spec.Mode == proxy.External || f.hasher.Matches(instance.Hash, p.UID, p.Spec, s.Inputs)) {
-		if p.Spec.Mode != proxy.External || p.Annotations[proxy.ListedAnnotation] == "" { // a listed proxy cannot lose its Secret
+		if !listed(p) {
 			f.logins[p.Key] = login{instance.Incarnation, s.Inputs}
 		}
 		return s.Inputs, originalLogin
@@ -85,6 +85,12 @@ func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
 		return s.Inputs, noLogin
 	}
 	return s.Inputs, declaredLogin
+}
+
+// listed reports whether a proxy is a line of a list. That line also has its credentials, so they need not be remembered.
+func listed(p *proxy.Proxy) bool {
+	c := p.Spec.Credentials
+	return p.Spec.Mode == proxy.External && p.Annotations[proxy.ListedAnnotation] != "" && (c == nil || c.SecretRef.Name == p.Name)
 }
 
 // leasable reports whether the probes of this process allow leases. The status has the verdict too, but only after a pass, which

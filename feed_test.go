@@ -61,6 +61,7 @@ func (f *testFeed) restart() {
 }
 
 func (f *testFeed) probe(_ context.Context, t health.Target) health.Result {
+	time.Sleep(time.Millisecond) // so that a test can look before the result
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.probed = append(f.probed, t)

@@ -159,8 +159,11 @@ func (f *Fleet) lastPass(k proxy.Key) *Pass {
 func (f *Fleet) watch(ctx context.Context, q *queue) error {
 	f.readiness.watching.Store(true)
 	err := f.cfg.Store.Watch(ctx, func(k proxy.Key) {
-		if f.tracker.recordChanged(ctx, k) {
-			q.addChanged(k)
+		switch changed, first := f.tracker.recordChanged(ctx, k); {
+		case first:
+			q.addNew(k)
+		case changed:
+			q.add(k)
 		}
 		f.readiness.markDelivered(k)
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -23,6 +24,8 @@ const (
 	conflictRetry = 50 * time.Millisecond
 	// maxAdmitted is how many keys may wait for a worker before further ones stay in the backlog.
 	maxAdmitted = 512
+	// backlogTurn is after how many passes a key leaves the backlog even if there is no room.
+	backlogTurn = 8
 )
 
 // queue schedules passes. A key waits in it once, however often it is added, and no key is in two
@@ -45,6 +48,7 @@ type queue struct {
 	mu      sync.Mutex
 	passes  map[proxy.Key]packedPass // the last one of each record
 	backlog []proxy.Key
+	served  atomic.Int64 // passes since a key left the backlog
 }
 
 // passRunner makes the passes that a queue schedules. Its methods are called concurrently, for different keys.
@@ -75,9 +79,9 @@ func newQueue(runner passRunner, providers []string, intervals Intervals, log *s
 // add schedules a pass as soon as possible.
 func (q *queue) add(k proxy.Key) { q.work.Add(k) }
 
-// addChanged is add for a change of the record, except that a new External proxy goes through the backlog.
-func (q *queue) addChanged(k proxy.Key) {
-	if q.last(k) != nil || q.runner.provider(k) != "" {
+// addNew is add for the first event of a proxy. An External one goes through the backlog.
+func (q *queue) addNew(k proxy.Key) {
+	if q.runner.provider(k) != "" {
 		q.add(k)
 		return
 	}
@@ -91,7 +95,8 @@ func (q *queue) addChanged(k proxy.Key) {
 func (q *queue) admit() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.backlog) > 0 && q.work.Len()+q.lanes[""].Len() < maxAdmitted {
+	for len(q.backlog) > 0 && (q.work.Len()+q.lanes[""].Len() < maxAdmitted || q.served.Load() >= backlogTurn) {
+		q.served.Store(0)
 		q.add(q.backlog[0])
 		q.backlog = q.backlog[1:]
 	}
@@ -154,6 +159,7 @@ func (q *queue) serve(ctx context.Context, lane workqueue.TypedInterface[proxy.K
 			return
 		}
 		if ctx.Err() == nil {
+			q.served.Add(1)
 			q.admit()
 			q.pass(ctx, k)
 		}

@@ -422,7 +422,7 @@ func TestVerdictDoesNotWaitForALongList(t *testing.T) {
 		passes := &traffic{hanging: hang(time.Millisecond)}
 		q := runQueue(t, scripts{"": passes})
 		for i := range n {
-			q.addChanged(proxy.Key{Name: strconv.Itoa(i)})
+			q.addNew(proxy.Key{Name: strconv.Itoa(i)})
 		}
 		synctest.Wait()
 		if got := q.depths()[""]; got != n-laneWorkers {
@@ -437,6 +437,25 @@ func TestVerdictDoesNotWaitForALongList(t *testing.T) {
 		time.Sleep(n * time.Millisecond)
 		if got := len(passes.take()); got != n+1 {
 			t.Errorf("%d passes, want %d", got, n+1)
+		}
+	})
+}
+
+func TestBacklogMovesWhileTheQueueIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := runQueue(t, scripts{"": {hanging: hang(time.Millisecond)}})
+		fresh := proxy.Key{Name: "new"}
+		for round := range 10 {
+			for i := range 2 * maxAdmitted {
+				q.add(proxy.Key{Name: strconv.Itoa(i)})
+			}
+			if round == 0 {
+				q.addNew(fresh)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		if q.last(fresh) == nil {
+			t.Error("the new proxy has had no pass")
 		}
 	})
 }

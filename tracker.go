@@ -32,16 +32,18 @@ func newTracker(r *reconcile.Reconciler, f *feed) *tracker {
 		providers: map[proxy.Key]string{}, queued: map[proxy.Key]reconcile.Snapshot{}}
 }
 
-// recordChanged handles an event of the store, and reports whether the caller must queue a pass.
-func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) bool {
+// recordChanged handles an event of the store. It reports whether the caller must queue a pass, and whether that is because
+// the record is new to the tracker.
+func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) (changed, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.read(ctx, k)
-	changed := t.filter.changed(s)
+	first = !t.filter.knows(k)
+	changed = t.filter.changed(s)
 	if _, waits := t.queued[k]; changed || waits {
 		t.keep(s)
 	}
-	return changed
+	return changed, first
 }
 
 // verdictChanged handles an event of the health engine. The caller must queue a pass.
