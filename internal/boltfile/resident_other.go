@@ -4,5 +4,4 @@ package boltfile
 
 import "go.etcd.io/bbolt"
 
-// DropResident does nothing on this system.
-func DropResident(*bbolt.Tx) {}
+func dropPages(*bbolt.Tx) {}

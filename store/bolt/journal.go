@@ -32,16 +32,13 @@ const (
 	keyRecords = "records" // their count, which reveals a lost record: bbolt has no checksum for that
 )
 
-// maxResident is how many changed records may keep their pages in the memory of the process.
-const maxResident = 128
-
 // journal writes each batch of changes in one transaction.
 type journal struct {
 	update, view func(func(*bbolt.Tx) error) error
 	close        func() error
 
-	mu      sync.Mutex
-	changed int // records since the resident pages were dropped
+	mu       sync.Mutex
+	resident boltfile.Resident
 	// failed is why nothing is written any more.
 	failed error
 	ended  chan struct{} // closed when failed is set
@@ -75,10 +72,7 @@ func (j *journal) Commit(save []*proxy.Record, remove []proxy.Key) error {
 	// bbolt splits pages only at the commit, so inserts in any other order take quadratic time.
 	slices.SortFunc(changes, func(a, b change) int { return bytes.Compare(a.key, b.key) })
 	return j.write(func(tx *bbolt.Tx) error {
-		if j.changed += len(changes); j.changed >= maxResident {
-			j.changed = 0
-			boltfile.DropResident(tx)
-		}
+		j.resident.Changing(tx, len(changes))
 		return apply(tx, changes)
 	})
 }

@@ -98,7 +98,7 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 				return err
 			}
 			s.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: s.fleet, Secrets: cfg.Secrets, Journal: s.journal})
-			defer boltfile.DropResident(tx) // reads are answered from memory
+			defer s.journal.resident.Loaded(tx) // reads are answered from memory
 			return readRecords(tx, s.Restore)
 		})
 	})
