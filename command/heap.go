@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Go lets the heap grow to twice its live data. Those of a large fleet hardly change, so less room costs little CPU time.
+// By default Go lets the heap grow to twice its live data. A large fleet makes little garbage, so collecting earlier is cheap.
 const (
-	heapRoom       = 48 << 20 // bytes by which the heap may grow between two collections
-	leastGCPercent = 20       // of the live data, where that is more
+	largeHeap      = 240 << 20 // bytes beyond which the heap grows only by leastGCPercent
+	leastGCPercent = 20
 )
 
 // limitHeapGrowth adjusts Go's garbage collector to the live data until ctx ends, unless the environment configures it.
@@ -19,7 +19,7 @@ func limitHeapGrowth(ctx context.Context) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	tick := time.NewTicker(250 * time.Millisecond)
+	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	for current := gcPercent(0); ; {
@@ -36,7 +36,8 @@ func limitHeapGrowth(ctx context.Context) {
 	}
 }
 
-// gcPercent returns the value of GOGC for a heap with that many live bytes. It is Go's default up to heapRoom.
+// gcPercent returns the value of GOGC for a heap with that many live bytes.
 func gcPercent(live uint64) int {
-	return max(int(100*heapRoom/max(float64(live), heapRoom)), leastGCPercent)
+	toLarge := 100*largeHeap/max(float64(live), largeHeap/2) - 100
+	return max(int(toLarge), leastGCPercent)
 }
