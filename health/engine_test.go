@@ -947,3 +947,15 @@ func TestSetRefusesTheInvalid(t *testing.T) {
 		t.Error("the invalid target changed what was known")
 	}
 }
+
+func TestNewTargetDoesNotWaitForATick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := run(t, health.Config{Prober: newFake(t)})
+		synctest.Wait()
+		set(t, e, target(key))
+		synctest.Wait()
+		if got := recent(e); len(got) != 1 {
+			t.Errorf("probes: %v, want one", got)
+		}
+	})
+}

@@ -26,7 +26,10 @@ var bubble = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 func TestRecent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
-		e := run(t, health.Config{Prober: f})
+		e, err := health.New(health.Config{Prober: f})
+		if err != nil {
+			t.Fatal(err)
+		}
 		set(t, e, target(key))
 		want := func(what string, want ...string) {
 			t.Helper()
@@ -39,6 +42,9 @@ func TestRecent(t *testing.T) {
 		for i, r := range answers {
 			f.answer(r)
 			e.Hurry(key)
+			if i == 0 {
+				go e.Run(t.Context())
+			}
 			tick()
 			if i == 2 {
 				want("three probes", "3s false local", "2s false dial", "0s true ")

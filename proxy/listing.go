@@ -30,10 +30,15 @@ func ListingOf(records []*Proxy) Listing {
 func (l Listing) Len() int { return l.to - l.from }
 
 // At returns the record with an index from 0 to Len()-1.
-func (l Listing) At(i int) *Proxy { return l.load(l.from+i, new(buffer)) }
+func (l Listing) At(i int) *Proxy { return l.load(l.Slice(i, i+1).from, new(buffer)) }
 
-// Slice returns the records with the indexes from to to-1.
-func (l Listing) Slice(from, to int) Listing { return Listing{l.from + from, l.from + to, l.load} }
+// Slice returns the records with the indexes from to to-1. It panics if one is out of range.
+func (l Listing) Slice(from, to int) Listing {
+	if from < 0 || from > to || to > l.Len() {
+		panic("proxy: index of a Listing out of range")
+	}
+	return Listing{l.from + from, l.from + to, l.load}
+}
 
 // All yields each record with its index. A record is valid only until the next one; [Listing.At] returns one to keep.
 func (l Listing) All() iter.Seq2[int, *Proxy] {

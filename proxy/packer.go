@@ -19,7 +19,7 @@ type packer struct {
 	buffer     buffer
 }
 
-// kind has the fields in which the rests of rows tend to differ. A difference in another one only costs memory.
+// kind has the fields in which the values of row.rest often differ. A difference in another one only costs memory.
 type kind struct {
 	namespace   string
 	generation  int64
