@@ -57,10 +57,12 @@ func (f *fake) Probe(ctx context.Context, t health.Target) health.Result {
 	f.starts[t.Key] = append(f.starts[t.Key], time.Now())
 	result, delay := f.result, f.delay[t.Key]
 	f.mu.Unlock()
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
-		result = health.Result{Party: health.PartyTimeout}
+	if delay > 0 { // concurrent timers of zero length crash the race detector: go.dev/issue/78156
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			result = health.Result{Party: health.PartyTimeout}
+		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
