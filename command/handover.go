@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"time"
 
 	"github.com/proxyfleet/fleet/lease/handover"
 )
@@ -10,11 +9,10 @@ import (
 // maxHandover leaves room for metadata in an object of 1 MiB.
 const maxHandover = 900 << 10
 
-// receiveLeases returns a log with what the last leader has handed over. The log is empty after a crash or a failure. taken
-// reports whether Take has succeeded.
-func (r *replica) receiveLeases(ctx context.Context) (log *handover.Log, taken bool) {
+// receiveLeases returns a log with what the last leader has handed over. The log is empty after a crash or a failure.
+func (r *replica) receiveLeases(ctx context.Context) (log *handover.Log) {
 	message, err := r.cluster.Handover.Take(ctx)
-	if taken = err == nil; taken {
+	if err == nil {
 		log, err = handover.Parse(message)
 	}
 	switch {
@@ -22,27 +20,12 @@ func (r *replica) receiveLeases(ctx context.Context) (log *handover.Log, taken b
 		r.log.Warn("leases cannot be received from an earlier leader", "err", err)
 	case len(message) > 0:
 		r.log.Info("received the leases and cooldowns of the earlier leader")
-		return log, taken
+		return log
 	}
 	if r.cluster.Elector.Succeeds() {
 		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
 	}
-	return &handover.Log{}, taken
-}
-
-// discardHandover repeats a failed Take until it succeeds or ctx ends. Otherwise the Put of this term would be refused, and the
-// next leader would get the outdated message.
-func (r *replica) discardHandover(ctx context.Context) {
-	for delay := time.Second; ; delay = min(2*delay, time.Minute) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(delay):
-		}
-		if _, err := r.cluster.Handover.Take(ctx); err == nil {
-			return
-		}
-	}
+	return &handover.Log{}
 }
 
 // handOverLeases leaves the records of a term that has ended for the next leader, if the process is shutting down. A replica

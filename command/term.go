@@ -30,11 +30,8 @@ type term struct {
 func (r *replica) lead(ctx context.Context) error {
 	t := &term{replica: r, ending: make(chan struct{})}
 	if r.engine == nil {
-		log, taken := r.receiveLeases(ctx)
+		log := r.receiveLeases(ctx)
 		defer func() { r.handOverLeases(ctx, log, t.openLeases()) }()
-		if !taken {
-			defer inBackground(ctx, r.discardHandover)()
-		}
 		return t.runOver(ctx, log)
 	}
 	return r.engine.hold(ctx, func(log LeaseLog) error {

@@ -17,10 +17,15 @@ const (
 	handoverMessage = "leases" // key of the message in the Secret
 	handoverTerm    = "term"   // key of a random text that identifies the last Take
 	handoverTimeout = 10 * time.Second
+	handoverRetries = 4
+	handoverDelay   = 200 * time.Millisecond // before the first retry; it doubles
 )
 
+var errOtherTerm = errors.New("it belongs to another term")
+
 // Handover passes one message from each leader to the next through a Secret. It needs the rights to get and update that Secret,
-// and to create it if it does not exist. It is not safe for concurrent use.
+// and to create it if it does not exist. A call retries transient failures for about 3 seconds, and lasts at most 10.
+// It is not safe for concurrent use.
 type Handover struct {
 	client          rest.Interface
 	namespace, name string
@@ -44,6 +49,10 @@ func NewHandover(cfg *rest.Config, namespace, name string) (*Handover, error) {
 func (h *Handover) Take(ctx context.Context) (message []byte, err error) {
 	h.term = rand.Text()
 	err = h.edit(ctx, func(data map[string][]byte) error {
+		if string(data[handoverTerm]) == h.term {
+			// An earlier attempt has read the message, and only the answer to its write was lost.
+			return nil
+		}
 		message, data[handoverTerm] = data[handoverMessage], []byte(h.term)
 		delete(data, handoverMessage)
 		return nil
@@ -58,25 +67,40 @@ func (h *Handover) Take(ctx context.Context) (message []byte, err error) {
 func (h *Handover) Put(ctx context.Context, message []byte) error {
 	return h.edit(ctx, func(data map[string][]byte) error {
 		if term, taken := data[handoverTerm]; taken && string(term) != h.term {
-			return errors.New("it belongs to another term")
+			return errOtherTerm
 		}
 		data[handoverMessage] = message
 		return nil
 	})
 }
 
-// edit changes the data of the Secret, and starts again after a conflict.
+// edit changes the data of the Secret, and starts again after a conflict or a transient failure.
 func (h *Handover) edit(ctx context.Context, change func(data map[string][]byte) error) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	err := h.tryEdit(ctx, change)
-	for apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		err = h.tryEdit(ctx, change)
+	for retries := 0; err != nil && ctx.Err() == nil; err = h.tryEdit(ctx, change) {
+		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+			continue
+		}
+		if retries == handoverRetries || handoverRefused(err) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(handoverDelay << retries):
+		}
+		retries++
 	}
 	if err != nil {
 		return fmt.Errorf("handover through Secret %s/%s: %w", h.namespace, h.name, err)
 	}
 	return nil
+}
+
+// handoverRefused reports whether a retry would fail the same way.
+func handoverRefused(err error) bool {
+	return errors.Is(err, errOtherTerm) || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 }
 
 func (h *Handover) tryEdit(ctx context.Context, change func(data map[string][]byte) error) error {

@@ -1,6 +1,15 @@
 package controller
 
-import "testing"
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"net/http"
+	"testing"
+	"testing/synctest"
+
+	"k8s.io/client-go/rest"
+)
 
 // A message reaches only the next leader, and a leader with a successor cannot leave one.
 func TestHandover(t *testing.T) {
@@ -25,4 +34,49 @@ func TestHandover(t *testing.T) {
 		t.Error("Put succeeds after the next leader's Take")
 	}
 	lead("")
+}
+
+// faultySecret stores one Secret. It applies every write, even if it answers with a failure.
+type faultySecret struct {
+	body        []byte
+	contentType string
+	failures    map[int]int // status by the number of the request
+	requests    int
+}
+
+func (s *faultySecret) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	if s.requests++; r.Method == http.MethodPut {
+		s.contentType = r.Header.Get("Content-Type")
+		s.body, err = io.ReadAll(r.Body)
+	}
+	return &http.Response{StatusCode: cmp.Or(s.failures[s.requests], http.StatusOK),
+		Header: http.Header{"Content-Type": {s.contentType}}, Body: io.NopCloser(bytes.NewReader(s.body))}, err
+}
+
+func TestHandoverRetries(t *testing.T) {
+	for name, c := range map[string]struct {
+		failures map[int]int
+		want     string
+		canPut   bool
+	}{
+		"failed read":            {map[int]int{1: 500}, "abc", true},
+		"lost answer":            {map[int]int{2: 504, 3: 500}, "abc", true},
+		"lost answer and outage": {map[int]int{2: 504, 3: 500, 4: 500, 5: 500, 6: 500}, "", true},
+		"forbidden":              {map[int]int{1: 403}, "", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			secret := &faultySecret{failures: c.failures, contentType: "application/json",
+				body: []byte(`{"apiVersion":"v1","kind":"Secret","data":{"leases":"YWJj","term":"b2xk"}}`)}
+			h, err := NewHandover(&rest.Config{Host: "http://api.invalid", Transport: secret}, "default", "handover")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := h.Take(t.Context()); string(got) != c.want || (err != nil) != (c.want == "") {
+				t.Errorf("%s: Take returns %q and %v, want %q", name, got, err, c.want)
+			}
+			if err := h.Put(t.Context(), []byte("next")); (err == nil) != c.canPut {
+				t.Errorf("%s: Put returns %v", name, err)
+			}
+		})
+	}
 }

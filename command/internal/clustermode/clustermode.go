@@ -95,7 +95,7 @@ type Checks interface {
 	Prune(ctx context.Context) error
 }
 
-// Handover passes one secret message from each leader to the next. A term calls Take until it succeeds, and Put last, never
+// Handover passes one secret message from each leader to the next. A term calls Take once, first, and Put last, never
 // concurrently. No error ends the term.
 type Handover interface {
 	// Take returns the last message and removes it. It returns nil if there is none.
