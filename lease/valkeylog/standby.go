@@ -49,6 +49,9 @@ func (s *Standby) probe(ctx context.Context) {
 // Open is like [Open], but takes an expired log at once if Run has been connected for a term. It may be called repeatedly.
 func (s *Standby) Open(ctx context.Context) (*Log, error) {
 	w := &writer{session: s.takeSession(), logger: s.logger}
+	if w.conn != nil && !s.address.Confirms(w.conn) {
+		w.disconnect()
+	}
 	if err := w.takeOver(ctx); err != nil {
 		w.disconnect()
 		return nil, fmt.Errorf("lease log %v: %w", s.address, err)

@@ -11,8 +11,8 @@ import (
 )
 
 // connectedForATerm runs a standby whose term is longer than any test, and backdates its connection by that term.
-func connectedForATerm(t *testing.T, server *valkeytest.Server) *Standby {
-	s, err := NewStandby(Config{URL: server.URL("term=10m")})
+func connectedForATerm(t *testing.T, server *valkeytest.Server, options ...string) *Standby {
+	s, err := NewStandby(Config{URL: server.URL(append(options, "term=10m")...)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,5 +70,24 @@ func TestStandbyWaitsIfHolderMayLive(t *testing.T) {
 			t.Errorf("%s: Open returned %v, want it to wait", name, err)
 		}
 		cancel()
+	}
+}
+
+func TestStandbyConfirmsPrimary(t *testing.T) {
+	t.Parallel()
+	old, next := valkeytest.Start(t, valkeytest.Valkey), valkeytest.Start(t, valkeytest.Valkey).Released()
+	sentinel := valkeytest.Start(t, valkeytest.Valkey, "sentinel monitor main 127.0.0.1 "+old.Port+" 1")
+	s := connectedForATerm(t, sentinel, "master_set=main")
+	sentinel.Do("SENTINEL", "REMOVE", "main") // unlike a failover, this is not announced
+	sentinel.Do("SENTINEL", "MONITOR", "main", "127.0.0.1", next.Port, "1")
+	l, err := s.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if keys := old.Do("DBSIZE"); keys != "0" {
+		t.Errorf("the standby has written %s keys to the old primary", keys)
+	}
+	if err := l.Close(); err != nil {
+		t.Error(err)
 	}
 }

@@ -45,6 +45,20 @@ func (a *Address) Dial() (*Conn, error) {
 	return c, nil
 }
 
+// Confirms reports whether the sentinels, if there are any, still name the primary of c. It asks them afresh, because c may have
+// missed the announcement of a failover.
+func (a *Address) Confirms(c *Conn) bool {
+	if a.masterSet == "" {
+		return true
+	}
+	fresh, err := a.Dial()
+	if err != nil {
+		return false
+	}
+	defer fresh.Close()
+	return fresh.primary == c.primary
+}
+
 func (c *Conn) electedPrimary() string {
 	if c.client.Mode() == valkey.ClientModeSentinel {
 		for address := range c.client.Nodes() {
