@@ -123,5 +123,5 @@ func (r *Reconciler) logCreated(ctx context.Context, f *facts) {
 // instanceLog returns a logger that names the instance in the status of p.
 func (r *Reconciler) instanceLog(p *proxy.Proxy) *slog.Logger {
 	in := p.Status.Instance
-	return r.Logger.With("proxy", p.Key, "provider", in.Provider, "id", in.ID, "incarnation", in.Incarnation)
+	return r.Logger.With("proxy", p.Key, "provider", in.Provider, "id", InstanceRef(p).ID, "incarnation", in.Incarnation)
 }
