@@ -75,19 +75,14 @@ func TestStandbyWaitsIfHolderMayLive(t *testing.T) {
 
 func TestStandbyConfirmsPrimary(t *testing.T) {
 	t.Parallel()
-	old, next := valkeytest.Start(t, valkeytest.Valkey), valkeytest.Start(t, valkeytest.Valkey).Released()
+	old, next := valkeytest.Start(t, valkeytest.Valkey), valkeytest.Start(t, valkeytest.Valkey)
 	sentinel := valkeytest.Start(t, valkeytest.Valkey, "sentinel monitor main 127.0.0.1 "+old.Port+" 1")
 	s := connectedForATerm(t, sentinel, "master_set=main")
 	sentinel.Do("SENTINEL", "REMOVE", "main") // unlike a failover, this is not announced
 	sentinel.Do("SENTINEL", "MONITOR", "main", "127.0.0.1", next.Port, "1")
-	l, err := s.Open(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if keys := old.Do("DBSIZE"); keys != "0" {
-		t.Errorf("the standby has written %s keys to the old primary", keys)
-	}
-	if err := l.Close(); err != nil {
-		t.Error(err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+	defer cancel()
+	if _, err := s.Open(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Open returned %v, want it to wait for a term on the new primary", err)
 	}
 }
