@@ -53,7 +53,7 @@ type ClusterMode = clustermode.Mode
 type Tracing func(ctx context.Context, version string, log *slog.Logger) (spans trace.TracerProvider, shutdown func(context.Context) error, err error)
 
 // Main runs the program with the arguments of the process, and exits. The first interrupt or SIGTERM begins a clean shutdown;
-// the second ends the process at once. Unless GOGC or GOMEMLIMIT is set, Main lowers GOGC once the heap has 120 MiB of live data.
+// the second ends the process at once. Unless GOGC or GOMEMLIMIT is set, Main lowers GOGC once the heap has 132 MiB of live data.
 func Main(p Program) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // restores the default action for the second signal

@@ -10,8 +10,8 @@ import (
 
 // By default Go lets the heap grow to twice its live data. A large fleet makes little garbage, so collecting earlier is cheap.
 const (
-	largeHeap      = 240 << 20 // bytes beyond which the heap grows only by leastGCPercent
-	leastGCPercent = 20
+	largeHeap      = 264 << 20 // bytes beyond which the heap grows only by leastGCPercent
+	leastGCPercent = 15
 )
 
 // limitHeapGrowth adjusts Go's garbage collector to the live data until ctx ends, unless the environment configures it.

@@ -98,8 +98,11 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 				return err
 			}
 			s.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: s.fleet, Secrets: cfg.Secrets, Journal: s.journal})
-			defer s.journal.resident.Loaded(tx) // reads are answered from memory
-			return readRecords(tx, s.Restore)
+			s.journal.resident = boltfile.NewResident(tx) // reads are answered from Memory
+			return readRecords(tx, func(r *proxy.Record) {
+				s.Restore(r)
+				s.journal.resident.Read(tx)
+			})
 		})
 	})
 	switch {
