@@ -128,6 +128,10 @@ func testDrain(t *testing.T, n *onNode) {
 	f.declare("two")
 	one, two := f.awaitSuccessor("one", ""), f.awaitSuccessor("two", "")
 	eventually(t, func() bool { return n.minAvailable(t, n.namespace) == 1 })
+	// The budget protects only ready pods, and the kubelet reports that up to a second after Squid has started.
+	if _, err := n.Kubectl(t.Context(), "wait", "--for=condition=Ready", "pods", "--all", "--namespace="+n.namespace, "--timeout=2m"); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := n.Kubectl(t.Context(), "label", "pods", "--all", "--namespace="+n.namespace, "test=drain"); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +142,8 @@ func testDrain(t *testing.T, n *onNode) {
 	}()
 	eventually(t, func() bool {
 		if !f.offered("one") && !f.offered("two") || n.minAvailable(t, n.namespace) == 0 {
-			t.Fatal("the budget does not keep one proxy")
+			state, _ := n.Kubectl(t.Context(), "get", "pods,poddisruptionbudgets", "--namespace="+n.namespace)
+			t.Fatalf("the budget does not keep one proxy:\n%s", state)
 		}
 		return len(drained) > 0 || f.says("one", "Unschedulable") || f.says("two", "Unschedulable")
 	})
