@@ -80,6 +80,7 @@ compat: ## Check that programs written for the released Go API still compile.
 .PHONY: test
 test: ## Run every test under the race detector.
 	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...
+	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/walk # the race detector is slow
 	cd examples/colly && go test -race $(TESTFLAGS) ./...
 
 .PHONY: test-slow

@@ -42,12 +42,12 @@ var innocent = map[string]setting{
 	}),
 }
 
-// histories is the number of histories per kind. WALK raises it.
+// histories is the number of histories per kind. WALK raises it: make test repeats the walks with more, without the race detector.
 func histories() int {
 	if n, err := strconv.Atoi(os.Getenv("WALK")); err == nil {
 		return n
 	}
-	return 300
+	return 45
 }
 
 // run walks one history in a bubble of its own.
