@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -119,7 +118,7 @@ func show(p *proxy.Proxy, active map[string]int) wire.Proxy {
 		Conditions:          showEach(status.Conditions, showCondition),
 		Provider:            provider,
 		DeclaredProvider:    declared,
-		InstanceID:          instanceID(p),
+		InstanceID:          status.Instance.ID,
 		Host:                status.Instance.Host,
 		Port:                status.Instance.Port,
 		LatencyMillis:       status.LatencyMillis,
@@ -138,13 +137,4 @@ func showCondition(c proxy.Condition) wire.Condition {
 		Message:            c.Message,
 		LastTransitionTime: c.LastTransitionTime.Std(),
 	}
-}
-
-// instanceID returns the full ID in the annotation if it completes the ID in the status, and otherwise the latter.
-func instanceID(p *proxy.Proxy) string {
-	id, full := p.Status.Instance.ID, p.Annotations[proxy.InstanceIDAnnotation]
-	if id != "" && strings.HasSuffix(full, "/"+id) {
-		return full
-	}
-	return id
 }
