@@ -1,5 +1,5 @@
 # What make lint holds. A linter is here because it finds defects or keeps functions small; what it must not say is
-# excluded below, each with the reason. Import rules, doc comments and global state are Go tests: see internal/house.
+# excluded below, each with the reason. Import rules, doc comments and global state are Go tests: see internal/tests/house.
 version: "2"
 
 linters:
@@ -75,7 +75,7 @@ linters:
       require-explanation: true
       require-specific: true
     revive:
-      # The exported rule is left out: internal/house checks doc comments and knows about groups.
+      # The exported rule is left out: internal/tests/house checks doc comments and knows about groups.
       rules:
         - name: blank-imports
         - name: context-as-argument
@@ -100,7 +100,7 @@ linters:
     staticcheck:
       checks:
         - all
-        # These are the defaults' exceptions: internal/house checks comments, and receivers may have several names.
+        # These are the defaults' exceptions: internal/tests/house checks comments, and receivers may have several names.
         - -ST1000
         - -ST1016
         - -ST1020

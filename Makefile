@@ -80,7 +80,7 @@ compat: ## Check that programs written for the released Go API still compile.
 .PHONY: test
 test: ## Run every test under the race detector.
 	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...
-	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/walk # the race detector is slow
+	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/tests/walk # the race detector is slow
 	cd examples/colly && go test -race $(TESTFLAGS) ./...
 
 .PHONY: test-slow
@@ -93,7 +93,7 @@ test-slow: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 test-slow: WALK ?= 20000
 test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all MUTANTS, all OUTAGES of Valkey, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
 	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...
-	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/walk ./lease ./controller # the race detector needs memory for each history
+	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/tests/walk ./lease ./controller # the race detector needs memory for each history
 	OPERATOR=1 hack/testenv/k8s/newest.sh go test -timeout 2h -count=1 $(TESTFLAGS) ./deploy ./api/... ./controller ./provider/pod
 
 .PHONY: fuzz

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/cluster"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // releasedCommit is the release that the day begins with.

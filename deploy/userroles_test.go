@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/cluster"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // The standard roles of Kubernetes cover proxies, but not their status.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // browser is a headless Chromium, driven by the WebDriver protocol. Any error fails the test.

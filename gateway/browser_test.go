@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestChromium(t *testing.T) {

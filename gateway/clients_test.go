@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // certificate returns a self-signed certificate for shop.test and loopback: to serve, to trust, and as a file.

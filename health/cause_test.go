@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestUnreachableURLIsNamed(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // TestProxyOutOfReach checks that a missing source address, as for an IPv6 proxy on a host without IPv6, counts against the

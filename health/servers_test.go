@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // These tests probe through the proxy servers that Debian packages: squid, tinyproxy and dante-server.

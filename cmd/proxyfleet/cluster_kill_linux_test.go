@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 )
 
 // The leader of two replicas is killed, suspended or disconnected in the middle of an operation, and the other takes over. No

@@ -18,7 +18,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
-	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 )
 
 // sweeps is the interval of garbage collection in these tests.

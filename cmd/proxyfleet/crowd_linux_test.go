@@ -25,7 +25,7 @@ import (
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
 	"github.com/proxyfleet/fleet/controller"
-	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )

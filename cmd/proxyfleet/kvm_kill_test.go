@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
 )
 
 // killPoint is a call at which a fleet is killed, and what becomes of the call.

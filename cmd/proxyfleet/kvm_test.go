@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/internal/hypervisor"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 )

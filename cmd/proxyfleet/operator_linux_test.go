@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
-	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/examples/internal/crawltest"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // TestCrawl fetches a page, and one that every proxy is banned from.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/examples/internal/crawltest"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // python is Debian's, because its package python3-scrapy is for that one.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/internal/valkeytest"
+	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/boltlog"
 	"github.com/proxyfleet/fleet/lease/share"

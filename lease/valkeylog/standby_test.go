@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/valkeytest"
+	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 )
 
 // connectedForATerm runs a standby whose term is longer than any test, and backdates its connection by that term.

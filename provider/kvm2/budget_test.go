@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"

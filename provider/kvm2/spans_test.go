@@ -14,7 +14,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/proxyfleet/fleet/internal/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"
 )

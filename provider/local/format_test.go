@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // fieldsOfVersion are those of the files of instances, by the version that the files name.

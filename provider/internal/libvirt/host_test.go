@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/hypervisor"
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 

@@ -9,7 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/proxyfleet/fleet/internal/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 )
 
 func main() {

@@ -10,7 +10,7 @@ import (
 
 	"libvirt.org/go/libvirtxml"
 
-	"github.com/proxyfleet/fleet/internal/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 	"github.com/proxyfleet/fleet/provider/providertest"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 const (
@@ -92,7 +92,7 @@ func (r release) inspect(t *testing.T, platform string) {
 func (r release) boot(t *testing.T, args ...string) {
 	t.Helper()
 	lines := strings.Split(run(t, module, "hack/testenv/debian.sh"), "\n")
-	sandbox(t, module, append([]string{"internal/guides/testdata/machine.sh", lines[len(lines)-1], r.dir}, args...)...)
+	sandbox(t, module, append([]string{"internal/tests/guides/testdata/machine.sh", lines[len(lines)-1], r.dir}, args...)...)
 }
 
 func (r release) publish(t *testing.T) {

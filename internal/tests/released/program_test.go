@@ -17,7 +17,7 @@ import (
 
 const (
 	// root is the folder of this module, seen from this package.
-	root = "../.."
+	root = "../../.."
 	// patience bounds each wait. It is long enough for a loaded machine.
 	patience = 2 * time.Minute
 )

@@ -80,15 +80,15 @@ func sweeperWalk(kind string) detector {
 	return detector{".", "^TestSwept$/" + subtest(kind), `--- FAIL: .*`}
 }
 
-func gcTest(name string) detector { return detector{"../../gc", "^" + name + "$", `--- FAIL: .*`} }
+func gcTest(name string) detector { return detector{"../../../gc", "^" + name + "$", `--- FAIL: .*`} }
 
 func subtest(name string) string {
 	return "^" + regexp.QuoteMeta(strings.ReplaceAll(name, " ", "_")) + "$"
 }
 
-func TestMutants(t *testing.T) { testMutants(t, "../../reconcile", mutants, enough) }
+func TestMutants(t *testing.T) { testMutants(t, "../../../reconcile", mutants, enough) }
 
-func TestSweepMutants(t *testing.T) { testMutants(t, "../../gc", sweepMutants, 3*enough) }
+func TestSweepMutants(t *testing.T) { testMutants(t, "../../../gc", sweepMutants, 3*enough) }
 
 // testMutants checks that each mutation of a package still applies. With MUTANTS=all it builds each mutant, and expects its
 // detector to fail.

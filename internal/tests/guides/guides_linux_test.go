@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
-const module = "../.."
+const module = "../../.."
 
 func TestMain(m *testing.M) {
 	if certificate := os.Getenv("GUIDES_SITE"); certificate != "" {
@@ -81,7 +81,7 @@ func sandbox(t *testing.T, dir string, command ...string) {
 	}
 	t.Log(run(t, dir, "env", append([]string{
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false -vet=off", "GOPROXY=off", "TMPDIR=" + t.TempDir(),
-		"unshare", "--net", "--pid", "--mount-proc", "--kill-child", "internal/guides/testdata/sandbox.sh", self,
+		"unshare", "--net", "--pid", "--mount-proc", "--kill-child", "internal/tests/guides/testdata/sandbox.sh", self,
 	}, command...)...))
 }
 

@@ -8,8 +8,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/cluster"
-	"github.com/proxyfleet/fleet/internal/programs"
+	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/programs"
 )
 
 // Unavailable skips a test whose prerequisite is missing, with the reason. With CI=true it fails the test.

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/programs"
+	"github.com/proxyfleet/fleet/internal/testbed/programs"
 )
 
 // Config configures a [Cluster].

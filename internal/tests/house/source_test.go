@@ -16,7 +16,7 @@ const (
 	// module is the import path of this module.
 	module = "github.com/proxyfleet/fleet"
 	// root is the folder of this module, seen from this package.
-	root = "../.."
+	root = "../../.."
 )
 
 // source is the Go code of a module.
@@ -157,7 +157,7 @@ func TestLoadSource(t *testing.T) {
 			found[file.path] = true
 		}
 	}
-	for _, path := range []string{"secret/text.go", "secret/text_test.go", "internal/house/doc.go"} {
+	for _, path := range []string{"secret/text.go", "secret/text_test.go", "internal/tests/house/doc.go"} {
 		if !found[path] {
 			t.Errorf("%s was not read", path)
 		}
