@@ -1,0 +1,69 @@
+package dial
+
+import (
+	"bytes"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// connect asks an HTTP proxy for a tunnel, and returns what was read beyond the answer.
+func (h *handshake) connect(d Dialer, hostPort string) ([]byte, error) {
+	h.stage = AskingHTTP
+	if _, err := h.conn.Write(h.connectRequest(hostPort, d.Header)); err != nil {
+		return nil, err
+	}
+	answer, err := readAnswer(h.conn, h.buffer)
+	if err != nil {
+		return nil, err
+	}
+	refusal := h.checkStatus(answer.Status)
+	if d.OnResponse != nil {
+		response := answer.response()
+		response.Request = &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: hostPort}, Host: hostPort, Header: d.Header}
+		if err := d.OnResponse(response); err != nil {
+			return nil, callerError{err}
+		}
+	}
+	return answer.Ahead, refusal
+}
+
+func (h *handshake) connectRequest(hostPort string, header http.Header) []byte {
+	request := appendAll(h.buffer, "CONNECT ", hostPort, " HTTP/1.1\r\nHost: ", hostPort, "\r\n")
+	if !h.proxy.anonymous() {
+		request = appendAll(request, "Proxy-Authorization: ", h.proxy.Authorization(), "\r\n")
+	}
+	if len(header) > 0 {
+		w := bytes.NewBuffer(request)
+		_ = header.WriteSubset(w, map[string]bool{
+			"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Proxy-Authorization": !h.proxy.anonymous(),
+		})
+		request = w.Bytes()
+	}
+	return append(request, "\r\n"...)
+}
+
+func appendAll(b []byte, texts ...string) []byte {
+	for _, text := range texts {
+		b = append(b, text...)
+	}
+	return b
+}
+
+// checkStatus returns the refusal that the status of an answer to CONNECT stands for, if any.
+func (h *handshake) checkStatus(status int) error {
+	if status/100 == 2 {
+		return nil
+	}
+	h.status = status
+	if status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized { // tinyproxy uses 401
+		h.stage = LoggingIn
+		return LoginRefused(h.proxy, status).Err
+	}
+	return refusalError("the proxy answered CONNECT with status " + strconv.Itoa(status))
+}
+
+// LoginRefused returns the error for an HTTP proxy that refused the login with a status.
+func LoginRefused(p Proxy, status int) *Error {
+	return &Error{Stage: LoggingIn, Status: status, Err: p.loginRefused("with " + strconv.Itoa(status))}
+}

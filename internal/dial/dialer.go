@@ -1,0 +1,125 @@
+// Package dial connects to and through HTTP, HTTPS and SOCKS5 proxies. Probes and traffic share it, so they reach the same proxies
+// and classify failures alike.
+//
+// Its errors quote nothing that a proxy sent, because a proxy can echo the password.
+package dial
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Dialer connects to proxies. The zero value is ready for use. The context of a call is its only time limit, and has no effect
+// on the connection that it returns. All errors are of type [*Error].
+type Dialer struct {
+	// DialContext makes the TCP connection to a proxy. Defaults to that of a zero [net.Dialer].
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+	// Header is added to CONNECT requests. The credentials of a proxy replace a Proxy-Authorization in it.
+	Header http.Header
+	// OnResponse, if set, sees the final answer to CONNECT, of any status and without its body. An error fails the tunnel.
+	OnResponse func(*http.Response) error
+}
+
+// Connect returns a connection to the proxy itself, inside TLS for an https proxy. It is for requests in absolute form.
+func (d Dialer) Connect(ctx context.Context, p Proxy) (net.Conn, error) {
+	dial := d.DialContext
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(p.Host, strconv.Itoa(p.Port)))
+	if err != nil {
+		return nil, &Error{Stage: Connecting, Err: err}
+	}
+	if p.Scheme != "https" {
+		return conn, nil
+	}
+	secured := tls.Client(conn, TLSConfig(p.TLS, p.Host, "http/1.1"))
+	if err := secured.HandshakeContext(ctx); err != nil {
+		Abort(conn)
+		return nil, &Error{Stage: Securing, Err: err}
+	}
+	return secured, nil
+}
+
+// Tunnel returns a connection through the proxy to hostPort, and the bytes of the destination that arrived with the proxy's answer.
+// The connection has no deadline. Without TLS it is the one that DialContext returned, so that a relay can splice it.
+func (d Dialer) Tunnel(ctx context.Context, p Proxy, hostPort string) (conn net.Conn, ahead []byte, err error) {
+	host, port, ok := splitDestination(hostPort)
+	if !ok {
+		return nil, nil, &Error{Stage: Connecting, Err: errDestination}
+	}
+	tunnel, err := d.Connect(ctx, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	stop := Interrupt(ctx, tunnel)
+	h := handshake{conn: tunnel, proxy: p, buffer: make([]byte, 0, bufferSize)}
+	if p.SOCKS() {
+		ahead, err = h.socks(host, port)
+	} else {
+		ahead, err = h.connect(d, hostPort)
+	}
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		Abort(tunnel)
+		return nil, nil, h.failure(err)
+	}
+	if len(ahead) == 0 {
+		ahead = nil // frees the buffer
+	}
+	return tunnel, ahead, nil
+}
+
+// splitDestination parses hostPort, and reports whether both protocols can carry it.
+func splitDestination(hostPort string) (host string, port uint16, ok bool) {
+	host, digits, err := net.SplitHostPort(hostPort)
+	if err != nil || host == "" || len(host) > socksMaxText || strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' }) {
+		return "", 0, false
+	}
+	number, err := strconv.ParseUint(digits, 10, 16)
+	return host, uint16(number), err == nil
+}
+
+// bufferSize suffices for every SOCKS5 reply, and for most CONNECT requests and their answers.
+const bufferSize = 512
+
+// handshake is the exchange in which a proxy is asked for a tunnel.
+type handshake struct {
+	conn   net.Conn
+	proxy  Proxy
+	buffer []byte // empty; its capacity holds each message in turn
+	stage  Stage
+	status int  // of an HTTP refusal
+	reply  byte // of a SOCKS5 refusal
+}
+
+func (h *handshake) failure(err error) *Error {
+	if IsAlert(err) { // a server checks the client's certificate after the client has ended its handshake
+		return &Error{Stage: Securing, Err: err}
+	}
+	return &Error{Stage: h.stage, Status: h.status, Reply: h.reply, Err: err}
+}
+
+// Interrupt makes reads and writes of conn time out once ctx ends. The result is that of [context.AfterFunc].
+func Interrupt(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		if conn.SetDeadline(time.Unix(1, 0)) != nil { // such as a channel of SSH
+			Abort(conn)
+		}
+	})
+}
+
+// Abort closes a connection of a [Dialer] at once. Closing its TLS would first send an alert, which can block.
+func Abort(conn net.Conn) {
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	_ = conn.Close()
+}

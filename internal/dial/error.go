@@ -1,0 +1,104 @@
+package dial
+
+import (
+	"errors"
+	"net/http"
+)
+
+// Stage is a step on the way to a tunnel. Its text completes "failed while".
+type Stage string
+
+// The stages. Only in the last two does the proxy's answer depend on the destination.
+const (
+	Connecting  Stage = "connecting to the proxy"
+	Securing    Stage = "in the TLS handshake with the proxy"
+	Greeting    Stage = "waiting for the proxy's answer to the SOCKS5 greeting"
+	LoggingIn   Stage = "waiting for the proxy's answer to user name and password"
+	AskingHTTP  Stage = "waiting for the proxy's answer to CONNECT"
+	AskingSOCKS Stage = "waiting for the proxy's answer to the SOCKS5 request"
+)
+
+// Fault is what a failure shows about a proxy.
+type Fault int
+
+const (
+	// Unusable cannot be the destination's fault: there is no connection or no TLS with the proxy, or it refused the login, or it
+	// does not speak its protocol.
+	Unusable Fault = iota + 1
+	// Refused may be the destination's fault: the proxy refused, hung up or stayed silent after it was told the destination.
+	Refused
+	// Local shows nothing about the proxy: this host is out of files or ports, or the destination is malformed.
+	Local
+)
+
+// Error is a failure of a [Dialer].
+type Error struct {
+	Stage Stage
+	// Status is that of an HTTP proxy's refusal, or 0.
+	Status int
+	// Reply is the code of a SOCKS5 proxy's refusal, or 0.
+	Reply byte
+	// Err is the cause. Unlike the text of the Error, its text may quote the proxy's certificate.
+	Err error
+}
+
+// Error names the stage and the cause.
+func (e *Error) Error() string {
+	if is[refusalError](e.Err) || is[callerError](e.Err) {
+		return e.Err.Error()
+	}
+	return Describe(string(e.Stage), e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.Err }
+
+// Timeout reports whether a deadline passed.
+func (e *Error) Timeout() bool { return IsTimeout(e.Err) }
+
+// Fault classifies the failure. A canceled context counts as the proxy's silence, so callers check their context first.
+func (e *Error) Fault() Fault {
+	switch {
+	case IsLocal(e.Err), errors.Is(e.Err, errDestination):
+		return Local
+	case e.Stage != AskingHTTP && e.Stage != AskingSOCKS, is[protocolError](e.Err):
+		return Unusable
+	default:
+		return Refused
+	}
+}
+
+// Unreachable reports whether the proxy answered that it cannot reach the destination.
+func (e *Error) Unreachable() bool {
+	return IsGatewayStatus(e.Status) || e.Reply >= socksNoNetwork && e.Reply <= socksTTLExpired
+}
+
+// IsGatewayStatus reports whether proxies answer with this status when they cannot reach a server. Tinyproxy uses 500.
+func IsGatewayStatus(status int) bool {
+	return status == http.StatusInternalServerError || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
+}
+
+const (
+	errDestination refusalError  = "the destination is not a host of at most 255 bytes with a port"
+	errProtocol    protocolError = "the peer does not keep to the protocol"
+)
+
+// protocolError says how a peer broke its protocol.
+type protocolError string
+
+func (e protocolError) Error() string { return string(e) }
+
+// refusalError says in a whole sentence why a proxy or the dialer refused.
+type refusalError string
+
+func (e refusalError) Error() string { return string(e) }
+
+// callerError is an error of [Dialer.OnResponse].
+type callerError struct{ error }
+
+func (e callerError) Unwrap() error { return e.error }
+
+func is[E error](err error) bool {
+	var target E
+	return errors.As(err, &target)
+}
