@@ -60,6 +60,17 @@ type Observed struct {
 	Err error
 }
 
+// Pass is one pass of the reconciler over a proxy.
+type Pass struct {
+	// At is when it ended, and Took how long it took.
+	At   time.Time
+	Took time.Duration
+	// Err is why it could not be finished, or nil.
+	Err error
+	// Next is when the next pass is due; an event may cause an earlier one. It is zero if none is scheduled.
+	Next time.Time
+}
+
 // Explain returns why a proxy is in its state. It asks its provider, for at most 5 seconds, and changes nothing. The error is
 // [proxy.ErrNotFound] where there is no such proxy, or that of a store that cannot be read.
 func (f *Fleet) Explain(ctx context.Context, k proxy.Key) (Explanation, error) {
@@ -82,7 +93,7 @@ func (f *Fleet) Explain(ctx context.Context, k proxy.Key) (Explanation, error) {
 	e.Probes = f.engine.Recent(key, incarnation)
 	view := f.leases.View(key)
 	e.Leases, e.Cooldowns, e.SuspendedUntil = view.Leases, view.Cooldowns, view.SuspendedUntil
-	e.Pass = f.lastPass(k)
+	e.Pass = (*Pass)(f.scheduler.LastPass(k))
 	return e, nil
 }
 

@@ -32,7 +32,7 @@ func (s *site) explain() Explanation {
 func TestExplain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil)
-		s.secrets.put("login", map[string]string{"username": "planted-user", "password": "planted-password"})
+		s.secrets.Put("login", map[string]string{"username": "planted-user", "password": "planted-password"})
 		s.declare("one", proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials})
 		if e := s.explain(); e.Pass != nil || e.Observed != nil || e.Probes != nil || e.Verdict != health.Unknown || e.Problem != nil || e.Outdated {
 			t.Errorf("before it runs: %+v", e)
@@ -107,17 +107,17 @@ func TestExplainEndpoint(t *testing.T) {
 func TestExplainProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
-		s.secrets.put("login", oldLogin)
+		s.secrets.Put("login", oldLogin)
 		spec := proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials}
 		s.declare("one", spec)
 		s.untilReady("one", 3128)
 
-		s.secrets.put("login", nil)
+		s.secrets.Put("login", nil)
 		time.Sleep(time.Second)
 		if e := s.explain(); e.Outdated || e.Problem == nil || !strings.Contains(e.Problem.Error(), "login") || e.Pass.Err == nil {
 			t.Errorf("without its Secret: %+v", e)
 		}
-		s.secrets.put("login", oldLogin)
+		s.secrets.Put("login", oldLogin)
 
 		spec.Provider = "nowhere"
 		s.declare("one", spec)
@@ -130,7 +130,10 @@ func TestExplainProblems(t *testing.T) {
 
 // readyRecord returns a Ready record of the provider "cloud", changed by edits.
 func readyRecord(edits ...func(*proxy.Proxy)) *proxy.Proxy {
-	p := &proxy.Proxy{Key: one, UID: "uid-1", Finalizer: true, Spec: proxy.Spec{Provider: "cloud"}.Canonical(), Status: readyStatus()}
+	p := &proxy.Proxy{Key: one, UID: "uid-1", Finalizer: true, Spec: proxy.Spec{Provider: "cloud"}.Canonical()}
+	p.Status = proxy.Status{Phase: proxy.Ready, LatencyMillis: 40,
+		Conditions: []proxy.Condition{{Type: proxy.Healthy, Status: proxy.True}, {Type: proxy.Provisioned, Status: proxy.True}},
+		Instance:   proxy.Instance{Provider: "cloud", ID: "cloud/a", Incarnation: "i-1", Host: "192.0.2.1", Port: 3128}}
 	p.Status.Instance.Hash = instanceFor(p).Marks.Hash
 	for _, edit := range edits {
 		edit(p)

@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/scheduler"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
@@ -22,11 +18,9 @@ import (
 type Fleet struct {
 	cfg          Config
 	reconciler   *reconcile.Reconciler
-	tracker      *tracker
-	readiness    *readiness
+	scheduler    *scheduler.Scheduler
 	engine       *health.Engine
 	leases       *lease.Memory
-	queue        atomic.Pointer[queue]    // nil until Run
 	explainCalls map[string]chan struct{} // a semaphore for each provider
 }
 
@@ -34,7 +28,7 @@ type Fleet struct {
 func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
-	f := &Fleet{cfg: c, readiness: &readiness{store: c.Store}, explainCalls: map[string]chan struct{}{}}
+	f := &Fleet{cfg: c, explainCalls: map[string]chan struct{}{}}
 	for name := range c.Providers {
 		f.explainCalls[name] = make(chan struct{}, maxExplainCalls)
 	}
@@ -45,14 +39,14 @@ func New(c Config) (*Fleet, error) {
 	if err := errors.Join(problems, healthErr, leaseErr); err != nil {
 		return nil, fmt.Errorf("fleet: configuration: %w", err)
 	}
-	hasher := reconcile.NewHasher(c.Fleet)
 	f.reconciler = &reconcile.Reconciler{
-		Fleet: c.Fleet, Store: c.Store, Providers: c.Providers, MaxInstances: c.MaxInstances, Hasher: hasher,
+		Fleet: c.Fleet, Store: c.Store, Providers: c.Providers, MaxInstances: c.MaxInstances, Hasher: reconcile.NewHasher(c.Fleet),
 		Health: f.engine, Leases: f.leases, Started: time.Now(), Intervals: c.Intervals, Logger: c.Logger,
 		Tracer: c.TracerProvider.Tracer("github.com/proxyfleet/fleet"), Recorder: c.Recorder,
 	}
-	f.tracker = newTracker(f.reconciler, &feed{hasher: hasher, engine: f.engine, leases: f.leases, defaults: c.HealthCheck,
-		log: c.Logger, logins: map[proxy.Key]login{}})
+	f.scheduler = scheduler.New(scheduler.Config{
+		Reconciler: f.reconciler, Health: f.engine, Leases: f.leases, HealthCheck: c.HealthCheck, ExternalWorkers: c.ExternalWorkers,
+	})
 	return f, nil
 }
 
@@ -74,7 +68,7 @@ func (f *Fleet) Warnings() []string { return f.engine.Warnings() }
 
 // Ready returns nil once the health engine and the lease store know every record that existed at the start, and from then on.
 // Providers never affect it. It is cheap enough to call for each request.
-func (f *Fleet) Ready(ctx context.Context) error { return f.readiness.check(ctx) }
+func (f *Fleet) Ready(ctx context.Context) error { return f.scheduler.Ready(ctx) }
 
 // Run runs the fleet until ctx ends. It then stops the passes, which cancel their provider calls, stops the providers, and returns
 // nil. It returns an error if the watch of the store is lost or a provider fails for good; a new Fleet can continue from the
@@ -101,14 +95,8 @@ func (f *Fleet) Run(ctx context.Context) error {
 		}
 	}
 	if f.waitUntilListening(ctx) {
-		q := f.startQueue()
 		start(&passing, ctx, "probes", f.engine.Run)
-		start(&passing, ctx, "queue", q.run)
-		start(&passing, ctx, "verdicts", func(ctx context.Context) error { return f.followVerdicts(ctx, q) })
-		start(&passing, ctx, "watch of the store", func(ctx context.Context) error { return f.watch(ctx, q) })
-		for name := range f.cfg.Providers {
-			passing.Go(func() { f.followInstances(ctx, name, q) })
-		}
+		start(&passing, ctx, "watch of the store", f.scheduler.Run)
 	}
 	<-ctx.Done()
 	passing.Wait()
@@ -128,75 +116,6 @@ func (f *Fleet) waitUntilListening(ctx context.Context) bool {
 	return true
 }
 
-// startQueue creates the queue and publishes it to Queued and Explain.
-func (f *Fleet) startQueue() *queue {
-	q := newQueue(f.tracker, slices.Collect(maps.Keys(f.cfg.Providers)), f.cfg.Intervals, f.cfg.Logger)
-	q.workers = map[string]int{"": f.cfg.ExternalWorkers}
-	f.queue.Store(q)
-	return q
-}
-
 // Queued returns how many proxies wait for a pass, by provider; the key "" counts proxies without a provider. It is cheap, and
 // empty until Run starts.
-func (f *Fleet) Queued() map[string]int {
-	q := f.queue.Load()
-	if q == nil {
-		return nil
-	}
-	return q.depths()
-}
-
-// lastPass returns the last pass over a proxy, or nil.
-func (f *Fleet) lastPass(k proxy.Key) *Pass {
-	q := f.queue.Load()
-	if q == nil {
-		return nil
-	}
-	return q.last(k)
-}
-
-// watch follows the changes of the store.
-func (f *Fleet) watch(ctx context.Context, q *queue) error {
-	f.readiness.watching.Store(true)
-	err := f.cfg.Store.Watch(ctx, func(k proxy.Key) {
-		switch changed, first := f.tracker.recordChanged(ctx, k); {
-		case first:
-			q.addNew(k)
-		case changed:
-			q.add(k)
-		}
-		f.readiness.markDelivered(k)
-	})
-	if err == nil && ctx.Err() == nil {
-		return errors.New("it ended")
-	}
-	return err
-}
-
-// followInstances follows a provider, if it is a [provider.Watcher].
-func (f *Fleet) followInstances(ctx context.Context, name string, q *queue) {
-	w, ok := provider.As[provider.Watcher](f.cfg.Providers[name])
-	if !ok {
-		return
-	}
-	w.Watch(ctx, func(in provider.Instance) {
-		if k, ok := f.tracker.instanceChanged(ctx, name, in); ok {
-			q.add(k)
-		}
-	})
-}
-
-// followVerdicts follows the health engine. An unhealthy proxy is closed to leases at once, even if its pass waits for a provider.
-func (f *Fleet) followVerdicts(ctx context.Context, q *queue) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case key := <-f.engine.Events():
-			namespace, name, _ := strings.Cut(key, "/")
-			k := proxy.Key{Namespace: namespace, Name: name}
-			f.tracker.verdictChanged(ctx, k)
-			q.add(k)
-		}
-	}
-}
+func (f *Fleet) Queued() map[string]int { return f.scheduler.Queued() }

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
@@ -71,10 +72,10 @@ func TestNewStartsNothing(t *testing.T) {
 type site struct {
 	*Fleet
 	t       *testing.T
-	secrets *secrets
+	secrets *double.Secrets
 	store   *proxy.Memory
 	backend *providertest.Memory
-	log     *logBuffer
+	log     *double.Log
 	stop    context.CancelFunc
 	done    chan error
 
@@ -84,7 +85,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, change func(*Config)) *site {
-	s := &site{t: t, secrets: &secrets{}, backend: &providertest.Memory{}, log: &logBuffer{}, done: make(chan error, 1), sick: map[string]bool{}}
+	s := &site{t: t, secrets: &double.Secrets{}, backend: &providertest.Memory{}, log: &double.Log{}, done: make(chan error, 1), sick: map[string]bool{}}
 	s.store = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: s.secrets})
 	cfg := Config{
 		Fleet: "test", Store: s.store, Providers: map[string]provider.Provider{"memory": s.backend.Open("test")},
@@ -194,7 +195,7 @@ func TestMemoryIsBelievedAtOnce(t *testing.T) {
 func TestFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
-		s.secrets.put("login", map[string]string{"username": "planted-user", "password": "planted-password"})
+		s.secrets.Put("login", map[string]string{"username": "planted-user", "password": "planted-password"})
 		spec := proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials}
 		s.declare("one", spec)
 		first := s.untilReady("one", 3128)
@@ -261,7 +262,7 @@ func TestFleet(t *testing.T) {
 func TestFleetRotates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, nil).run()
-		s.secrets.put("login", oldLogin)
+		s.secrets.Put("login", oldLogin)
 		for i := range 10 {
 			s.declare(fmt.Sprintf("p%d", i), proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials})
 		}
@@ -283,7 +284,7 @@ func TestFleetRotates(t *testing.T) {
 			return fresh
 		}
 		incarnations()
-		s.secrets.put("login", newLogin)
+		s.secrets.Put("login", newLogin)
 		passwords := map[string]int{}
 		for incarnations() < 10 {
 			if time.Since(t0) > time.Hour {
@@ -693,4 +694,60 @@ func TestNothingIsDeletedWhileItIsOffered(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestQueuePassesForgotten: the queue drops its data about a removed record, whenever a pass notices the removal.
+func TestQueuePassesForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, nil).run()
+		for i := range 20 {
+			s.declare(fmt.Sprintf("p%d", i), proxy.Spec{Provider: "memory"})
+		}
+		time.Sleep(10 * time.Minute)
+		remembered := func() (n int) {
+			for i := range 20 {
+				if s.scheduler.LastPass(proxy.Key{Namespace: "default", Name: fmt.Sprintf("p%d", i)}) != nil {
+					n++
+				}
+			}
+			return n
+		}
+		if n := remembered(); n != 20 {
+			t.Errorf("%d passes are known, want 20", n)
+		}
+		for i := range 19 {
+			if err := s.store.Delete(t.Context(), proxy.Key{Namespace: "default", Name: fmt.Sprintf("p%d", i)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Minute)
+		if n := remembered(); n != 1 {
+			t.Errorf("%d passes are known, want 1", n)
+		}
+	})
+}
+
+// TestFleetQueued: the queue may be inspected at any time.
+func TestFleetQueued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, nil)
+		if got := s.Queued(); len(got) != 0 {
+			t.Errorf("before it runs: %v", got)
+		}
+		s.declare("one", proxy.Spec{Provider: "memory"})
+		looking := make(chan struct{})
+		go func() {
+			defer close(looking)
+			for range 100 {
+				s.Queued()
+				_, _ = s.Explain(t.Context(), one)
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+		s.run()
+		<-looking
+		if diff := cmp.Diff(map[string]int{"": 0, "memory": 0}, s.Queued()); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	})
 }

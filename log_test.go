@@ -1,9 +1,6 @@
 package fleet
 
 import (
-	"regexp"
-	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,38 +11,6 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// logBuffer is a log that can be read while it is written.
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (p *logBuffer) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.Write(b)
-}
-
-func (p *logBuffer) String() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.String()
-}
-
-// said returns level and message of the lines above debug since the last call.
-func (p *logBuffer) said() (lines []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for line := range strings.Lines(p.text.String()) {
-		m := regexp.MustCompile(`level=(\w+) msg=("[^"]*"|\S+)`).FindStringSubmatch(line)
-		if m[1] != "DEBUG" {
-			lines = append(lines, m[1]+" "+strings.Trim(m[2], `"`))
-		}
-	}
-	p.text.Reset()
-	return lines
-}
-
 // TestLog: each event that an operator would act on is one line, and an idle fleet logs nothing.
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -53,11 +18,11 @@ func TestLog(t *testing.T) {
 		then := func(what string, want ...string) {
 			t.Helper()
 			time.Sleep(10 * time.Minute)
-			if diff := cmp.Diff(want, s.log.said(), cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff(want, s.log.Take(), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", what, diff)
 			}
 			time.Sleep(3 * time.Hour)
-			if lines := s.log.said(); lines != nil {
+			if lines := s.log.Take(); lines != nil {
 				t.Errorf("%s: and then, while nothing happens: %q", what, lines)
 			}
 		}
@@ -74,7 +39,7 @@ func TestLog(t *testing.T) {
 		then("an unknown provider", "WARN proxy is not as declared")
 		s.declare("one", proxy.Spec{Provider: "memory", Credentials: withLogin.Credentials})
 		then("a Secret that there is not", "WARN reconcile failed")
-		s.secrets.put("login", oldLogin)
+		s.secrets.Put("login", oldLogin)
 		then("a replacement", "INFO reconcile works again", "INFO instance deleted", "INFO instance created", "INFO health verdict")
 		for _, name := range []string{"one", "two"} {
 			if err := s.store.Delete(t.Context(), proxy.Key{Namespace: "default", Name: name}); err != nil {

@@ -27,7 +27,7 @@ func (passingProber) Probe(context.Context, health.Target) health.Result {
 
 func TestManyProxiesOnSlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		records := make([]proxy.Record, 2*maxQueued)
+		records := make([]proxy.Record, 2048) // more than the scheduler keeps snapshots of
 		for i := range records {
 			records[i].Key = proxy.Key{Namespace: "default", Name: fmt.Sprint("p", i)}
 			records[i].Spec = proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.7", Port: 3128}}.Canonical()

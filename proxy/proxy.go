@@ -68,6 +68,9 @@ type Proxy struct {
 	Status      Status            `json:"status,omitzero"`
 }
 
+// FixedUser reports whether the name of the record depends on the user of its credentials, so that the user never changes.
+func (p *Proxy) FixedUser() bool { return p.Annotations[ListedAnnotation] != "" }
+
 // Clone returns a copy that shares nothing with p.
 func (p *Proxy) Clone() *Proxy {
 	c := *p

@@ -84,10 +84,10 @@ func (h *Hasher) Endpoint(uid string, e proxy.Endpoint, username secret.Text) st
 	}{e.Scheme, e.Host, e.Port, h.stretch(uid, username)})
 }
 
-// Incarnation is [Hasher.Endpoint] for a record with an endpoint. It omits the user of a listed proxy: the name already depends
-// on it, and PBKDF2 would delay each start of a long list by minutes.
+// Incarnation is [Hasher.Endpoint] for a record with an endpoint. It omits a fixed user: the name already depends
+// on it, and PBKDF2 would delay each start of a large fleet by minutes.
 func (h *Hasher) Incarnation(p *proxy.Proxy, in proxy.Inputs) string {
-	if p.Annotations[proxy.ListedAnnotation] != "" {
+	if p.FixedUser() {
 		in.Username = secret.Text{}
 	}
 	return h.Endpoint(p.UID, *p.Spec.Endpoint, in.Username)

@@ -21,8 +21,10 @@ const (
 // for the bans. The table says what the design is. It is not edited to make a build pass.
 var house = rules{
 	rows: []row{
-		{".", leaves + " ./reconcile ./internal/message k8s.io/client-go/util/workqueue" + tracing,
-			"the root joins the leaves by a queue; a program that embeds it links only the implementations that it names"},
+		{".", leaves + " ./reconcile ./internal/message ./internal/scheduler" + tracing,
+			"the root joins the leaves; a program that embeds it links only the implementations that it names"},
+		{"./internal/scheduler", "./proxy ./provider ./health ./lease ./reconcile ./internal/message k8s.io/client-go/util/workqueue" + tracing,
+			"it turns events into passes, probes and candidates for leases"},
 		{"./reconcile", "./secret ./proxy ./provider ./health ./internal/message" + tracing,
 			"the state machine knows contracts only, and works without the queue and the lease store"},
 		{"./internal/message", "",
@@ -116,6 +118,8 @@ var house = rules{
 		{"./metrics", leaves + " github.com/prometheus/...",
 			"it fulfils the recorder interfaces of the leaves; the root's has only plain types"},
 
+		{"./internal/testbed/double", "./secret ./proxy",
+			"a double knows only the contract that it serves"},
 		{"./internal/testbed/hypervisor", "",
 			"it starts a hypervisor for tests"},
 		{"./internal/testbed/programs", "",

@@ -23,7 +23,7 @@ var reveals = []reveal{
 	{"secret/text.go", "Text.IsZero", "tells only whether there is one"},
 	{"secret/text.go", "Text.Equal", "tells only whether two are the same"},
 	{"reconcile/hasher.go", "Hasher.stretch", "digests them by PBKDF2, so that a rotated secret replaces the instance"},
-	{"changefilter.go", "changeFilter.digest", "digests them with a seed of the process, so that a rotated secret wakes its proxies"},
+	{"internal/scheduler/changefilter.go", "changeFilter.digest", "digests them with a seed of the process, so that a rotated secret wakes its proxies"},
 	{"health/http_prober.go", "attempt.login", "shows the proxy that is probed its own credentials"},
 	{"discovery/gate.go", "newGate", "checks that a header can carry the API's token"},
 	{"discovery/gate.go", "gate.authenticated", "digests the API's tokens, so that comparing takes constant time"},

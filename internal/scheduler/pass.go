@@ -1,15 +1,12 @@
-package fleet
+package scheduler
 
 import "time"
 
-// Pass is one pass of the reconciler over a proxy.
+// Pass is one pass of the reconciler over a proxy. It converts to the root package's Pass, which describes the fields.
 type Pass struct {
-	// At is when it ended, and Took how long it took.
 	At   time.Time
 	Took time.Duration
-	// Err is why it could not be finished, or nil.
-	Err error
-	// Next is when the next pass is due; an event may cause an earlier one. It is zero if none is scheduled.
+	Err  error
 	Next time.Time
 }
 

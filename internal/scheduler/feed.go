@@ -1,4 +1,4 @@
-package fleet
+package scheduler
 
 import (
 	"context"
@@ -73,7 +73,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
 	p, instance := s.Record, s.Record.Status.Instance
 	if s.InputsErr == nil && (p.Spec.Mode == proxy.External || f.hasher.Matches(instance.Hash, p.UID, p.Spec, s.Inputs)) {
-		if !listed(p) {
+		if !ownsLogin(p) {
 			f.logins[p.Key] = login{instance.Incarnation, s.Inputs}
 		}
 		return s.Inputs, originalLogin
@@ -87,10 +87,10 @@ func (f *feed) login(s reconcile.Snapshot) (proxy.Inputs, loginSource) {
 	return s.Inputs, declaredLogin
 }
 
-// listed reports whether a proxy is a line of a list. That line also has its credentials, so they need not be remembered.
-func listed(p *proxy.Proxy) bool {
+// ownsLogin reports whether the credentials of a proxy are declared and removed with its record, so that they need not be remembered.
+func ownsLogin(p *proxy.Proxy) bool {
 	c := p.Spec.Credentials
-	return p.Spec.Mode == proxy.External && p.Annotations[proxy.ListedAnnotation] != "" && (c == nil || c.SecretRef.Name == p.Name)
+	return p.Spec.Mode == proxy.External && p.FixedUser() && (c == nil || c.SecretRef.Name == p.Name)
 }
 
 // leasable reports whether the probes of this process allow leases. The status has the verdict too, but only after a pass, which

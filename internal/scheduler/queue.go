@@ -1,4 +1,4 @@
-package fleet
+package scheduler
 
 import (
 	"cmp"
@@ -60,7 +60,7 @@ type passRunner interface {
 }
 
 // newQueue starts a goroutine, which ends with run.
-func newQueue(runner passRunner, providers []string, intervals Intervals, log *slog.Logger) *queue {
+func newQueue(runner passRunner, providers []string, intervals reconcile.Intervals, log *slog.Logger) *queue {
 	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[proxy.Key](intervals.Requeue, intervals.LastRetry)
 	q := &queue{
 		work:    workqueue.NewTypedRateLimitingQueue[proxy.Key](backoff),
@@ -106,7 +106,7 @@ func (q *queue) admit() {
 }
 
 // run makes passes until ctx ends, and returns when the last one has.
-func (q *queue) run(ctx context.Context) error {
+func (q *queue) run(ctx context.Context) {
 	var workers sync.WaitGroup
 	for name, lane := range q.lanes {
 		for range cmp.Or(q.workers[name], laneWorkers) {
@@ -120,7 +120,6 @@ func (q *queue) run(ctx context.Context) error {
 		lane.ShutDown()
 	}
 	workers.Wait()
-	return nil
 }
 
 // dispatch sends each key to its lane.

@@ -1,4 +1,4 @@
-package fleet
+package scheduler
 
 import (
 	"context"
@@ -16,17 +16,28 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
+var (
+	t0  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when a bubble begins
+	one = proxy.Key{Namespace: "default", Name: "one"}
+)
+
+func failure(op string) error {
+	return &provider.Error{Op: op, Class: provider.ErrTransient, Err: errors.New("no luck")}
+}
+
 // testQueue is a queue whose passes a test scripts. The namespace of a key names its provider.
 type testQueue struct {
 	*queue
-	log  *logBuffer
+	log  *double.Log
 	stop context.CancelFunc
-	done chan error
+	done chan struct{}
 }
 
 // scripts are the passes by provider.
@@ -40,11 +51,14 @@ func (s scripts) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
 
 // runQueue runs a queue with the providers "default" and "other" until the end of the test.
 func runQueue(t *testing.T, s scripts) *testQueue {
-	l := &testQueue{log: &logBuffer{}, done: make(chan error, 1)}
-	l.queue = newQueue(s, []string{"default", "other"}, Intervals{}.WithDefaults(), slog.New(slog.NewTextHandler(l.log, nil)))
+	l := &testQueue{log: &double.Log{}, done: make(chan struct{})}
+	l.queue = newQueue(s, []string{"default", "other"}, reconcile.Intervals{}.WithDefaults(), slog.New(slog.NewTextHandler(l.log, nil)))
 	var ctx context.Context
 	ctx, l.stop = context.WithCancel(t.Context())
-	go func() { l.done <- l.run(ctx) }()
+	go func() {
+		defer close(l.done)
+		l.run(ctx)
+	}()
 	t.Cleanup(func() {
 		l.stop()
 		synctest.Wait()
@@ -90,7 +104,7 @@ func (c *traffic) pass(ctx context.Context) reconcile.Outcome {
 	defer c.mu.Unlock()
 	c.now--
 	span := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}})
-	return reconcile.Outcome{Result: Result{After: time.Minute}, Err: c.err, Span: span}
+	return reconcile.Outcome{Result: reconcile.Result{After: time.Minute}, Err: c.err, Span: span}
 }
 
 // take returns when the passes since the last take began, since t0.
@@ -102,12 +116,7 @@ func (c *traffic) take() (times []time.Duration) {
 }
 
 func hang(d time.Duration) func(context.Context) {
-	return func(ctx context.Context) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}
+	return func(ctx context.Context) { pause.For(ctx, d) }
 }
 
 func TestQueueOnePassPerKey(t *testing.T) {
@@ -169,7 +178,7 @@ func TestQueueDelays(t *testing.T) {
 func TestQueueBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &traffic{}
-		l := runQueue(t, scripts{"default": calls.returns(failure("get", provider.ErrTransient))})
+		l := runQueue(t, scripts{"default": calls.returns(failure("get"))})
 		l.add(one)
 		time.Sleep(4*time.Hour + time.Millisecond)
 		var waits []time.Duration
@@ -185,7 +194,7 @@ func TestQueueBackoff(t *testing.T) {
 			t.Errorf("waits between passes that fail (-want +got):\n%s", diff)
 		}
 		// A repeated failure is not logged. A different one is, and so is the recovery.
-		calls.returns(failure("look", provider.ErrTransient))
+		calls.returns(failure("look"))
 		time.Sleep(time.Hour)
 
 		// A pass that succeeds ends the series.
@@ -198,7 +207,7 @@ $`)
 		if log := l.log.String(); !wantLog.MatchString(log) {
 			t.Errorf("the log:\n%s", log)
 		}
-		calls.returns(failure("get", provider.ErrTransient))
+		calls.returns(failure("get"))
 		calls.take()
 		l.add(one)
 		time.Sleep(2 * time.Second)
@@ -251,9 +260,7 @@ func TestQueueEnds(t *testing.T) {
 		l.addTen("default")
 		time.Sleep(time.Minute)
 		l.stop()
-		if err := <-l.done; err != nil {
-			t.Error(err)
-		}
+		<-l.done
 		if begun := calls.take(); calls.now != 0 || len(begun) != 3 {
 			t.Errorf("%d calls under way, %d in all", calls.now, len(begun))
 		}
@@ -296,15 +303,15 @@ func TestQueuePasses(t *testing.T) {
 		synctest.Wait()
 		want("an event does not put off what is due", Pass{At: at(0), Took: 2 * time.Second, Next: at(48)})
 
-		calls.returns(failure("get", provider.ErrTransient))
+		calls.returns(failure("get"))
 		l.add(one)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		want("a failure", Pass{At: at(0), Took: 2 * time.Second, Err: failure("get", provider.ErrTransient), Next: at(1)})
+		want("a failure", Pass{At: at(0), Took: 2 * time.Second, Err: failure("get"), Next: at(1)})
 		next := l.last(one).Next
 		time.Sleep(time.Until(next) + 2*time.Second)
 		synctest.Wait()
-		want("another", Pass{At: at(0), Took: 2 * time.Second, Err: failure("get", provider.ErrTransient), Next: at(2)})
+		want("another", Pass{At: at(0), Took: 2 * time.Second, Err: failure("get"), Next: at(2)})
 	})
 }
 
@@ -322,35 +329,6 @@ func TestQueuePassesConflict(t *testing.T) {
 	})
 }
 
-// TestQueuePassesForgotten: the queue drops its data about a removed record, whenever a pass notices the removal.
-func TestQueuePassesForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, nil).run()
-		for i := range 20 {
-			s.declare(fmt.Sprintf("p%d", i), proxy.Spec{Provider: "memory"})
-		}
-		time.Sleep(10 * time.Minute)
-		remembered := func() int {
-			q := s.queue.Load()
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			return len(q.passes)
-		}
-		if n := remembered(); n != 20 {
-			t.Errorf("%d passes are known, want 20", n)
-		}
-		for i := range 19 {
-			if err := s.store.Delete(t.Context(), proxy.Key{Namespace: "default", Name: fmt.Sprintf("p%d", i)}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(10 * time.Minute)
-		if n := remembered(); n != 1 {
-			t.Errorf("%d passes are known, want 1", n)
-		}
-	})
-}
-
 // TestQueued: keys that wait are counted in the lane of their provider; one that is in a pass does not wait.
 func TestQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -360,31 +338,6 @@ func TestQueued(t *testing.T) {
 		l.addTen("")
 		synctest.Wait()
 		if diff := cmp.Diff(map[string]int{"": 0, "default": 7, "other": 0}, l.depths()); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
-	})
-}
-
-// TestFleetQueued: the queue may be inspected at any time.
-func TestFleetQueued(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, nil)
-		if got := s.Queued(); len(got) != 0 {
-			t.Errorf("before it runs: %v", got)
-		}
-		s.declare("one", proxy.Spec{Provider: "memory"})
-		looking := make(chan struct{})
-		go func() {
-			defer close(looking)
-			for range 100 {
-				s.Queued()
-				_, _ = s.Explain(t.Context(), one)
-				time.Sleep(100 * time.Millisecond)
-			}
-		}()
-		s.run()
-		<-looking
-		if diff := cmp.Diff(map[string]int{"": 0, "memory": 0}, s.Queued()); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
@@ -407,7 +360,7 @@ func (c *correlated) Enabled(context.Context, slog.Level) bool { return true }
 func TestFailuresAreTraced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &correlated{}
-		q := newQueue(scripts{"default": {err: errUnreadable}}, nil, Intervals{}.WithDefaults(), slog.New(log))
+		q := newQueue(scripts{"default": {err: failure("get")}}, nil, reconcile.Intervals{}.WithDefaults(), slog.New(log))
 		q.pass(t.Context(), one)
 		q.work.ShutDown()
 		if diff := cmp.Diff([]string{"reconcile failed 01000000000000000000000000000000"}, log.lines); diff != "" {

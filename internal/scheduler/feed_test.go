@@ -1,4 +1,4 @@
-package fleet
+package scheduler
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
@@ -22,12 +23,12 @@ import (
 // testFeed is a feed with a running health engine and a lease store, in a bubble.
 type testFeed struct {
 	t       *testing.T
-	secrets *secrets
+	secrets *double.Secrets
 	store   *proxy.Memory
 	feed    *feed
 	engine  *health.Engine
 	leases  *lease.Memory
-	log     *logBuffer
+	log     *double.Log
 	stop    context.CancelFunc
 
 	failUntil time.Time // reads of the store fail until then
@@ -37,7 +38,7 @@ type testFeed struct {
 }
 
 func newTestFeed(t *testing.T) *testFeed {
-	f := &testFeed{t: t, secrets: &secrets{}, log: &logBuffer{}}
+	f := &testFeed{t: t, secrets: &double.Secrets{}, log: &double.Log{}}
 	f.store = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: f.secrets})
 	var err error
 	if f.engine, err = health.New(health.Config{Prober: health.ProberFunc(f.probe)}); err != nil {
@@ -91,7 +92,7 @@ func (f *testFeed) status(change func(p *proxy.Proxy), p *proxy.Proxy) *proxy.Pr
 
 // read feeds the proxy as the store has it.
 func (f *testFeed) read() {
-	f.feed.update(f.t.Context(), reconcile.Read(f.t.Context(), unreadable{f.store, f.failUntil}, one))
+	f.feed.update(f.t.Context(), reconcile.Read(f.t.Context(), double.Unreadable{Store: f.store, Until: f.failUntil}, one))
 }
 
 // update feeds the proxy and returns the target that is probed next, if there is one.
@@ -155,6 +156,7 @@ func serves(incarnation string, in proxy.Inputs) func(*proxy.Proxy) {
 }
 
 var (
+	hasher    = reconcile.NewHasher("test")
 	withLogin = proxy.Spec{Provider: "cloud", Credentials: &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: "login"}}}
 	oldLogin  = map[string]string{"username": "user", "password": "old"}
 	newLogin  = map[string]string{"username": "user", "password": "new"}
@@ -170,7 +172,7 @@ func feeds(t *testing.T, name string, test func(t *testing.T, f *testFeed)) {
 
 func TestFeed(t *testing.T) {
 	feeds(t, "a Ready proxy is probed and leased", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", oldLogin)
+		f.secrets.Put("login", oldLogin)
 		spec := withLogin.Clone()
 		spec.Attributes, spec.MaxLeases = map[string]string{"region": "eu"}, 1
 		spec.HealthCheck = proxy.HealthCheck{Interval: proxy.Duration(time.Minute), ExpectedStatus: []int32{200, 204},
@@ -279,10 +281,10 @@ func TestFeed(t *testing.T) {
 	})
 
 	feeds(t, "a rotated password: the instance serves on with the one that it was made with", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", oldLogin)
+		f.secrets.Put("login", oldLogin)
 		p := f.put(withLogin, serves("i-1", madeOld))
 		f.update()
-		f.secrets.put("login", newLogin)
+		f.secrets.Put("login", newLogin)
 		for range 2 {
 			if got := f.update(); got == nil || !got.Password.Equal(madeOld.Password) {
 				t.Errorf("probed: %+v", got)
@@ -301,7 +303,7 @@ func TestFeed(t *testing.T) {
 	})
 
 	feeds(t, "rotated while the fleet was down: what is there is leased when a probe says that the new password fits", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", newLogin)
+		f.secrets.Put("login", newLogin)
 		f.put(withLogin, serves("i-1", madeOld))
 		f.read() // before any probe
 		f.refuses(1)
@@ -315,10 +317,10 @@ func TestFeed(t *testing.T) {
 	})
 
 	feeds(t, "an old password is not the successor's", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", oldLogin)
+		f.secrets.Put("login", oldLogin)
 		p := f.put(withLogin, serves("i-1", madeOld))
 		f.update()
-		f.secrets.put("login", nil)
+		f.secrets.Put("login", nil)
 		f.status(serves("i-2", madeNew), p)
 		if got := f.update(); got != nil {
 			t.Errorf("probed: %+v", got)
@@ -327,10 +329,10 @@ func TestFeed(t *testing.T) {
 	})
 
 	feeds(t, "the Secret is gone: it goes on with what it was made with", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", oldLogin)
+		f.secrets.Put("login", oldLogin)
 		f.put(withLogin, serves("i-1", madeOld))
 		f.update()
-		f.secrets.put("login", nil)
+		f.secrets.Put("login", nil)
 		if got := f.update(); got == nil || !got.Password.Equal(madeOld.Password) {
 			t.Errorf("probed: %+v", got)
 		}
@@ -362,7 +364,7 @@ func TestFeed(t *testing.T) {
 	})
 
 	feeds(t, "External", func(t *testing.T, f *testFeed) {
-		f.secrets.put("login", oldLogin)
+		f.secrets.Put("login", oldLogin)
 		spec := proxy.Spec{Mode: proxy.External, Credentials: withLogin.Credentials,
 			Endpoint: &proxy.Endpoint{Scheme: proxy.HTTPS, Host: "gw.test", Port: 443, TLS: &proxy.TLS{ServerName: "gw", InsecureSkipVerify: true}}}
 		taken := func(p *proxy.Proxy) {
@@ -379,15 +381,15 @@ func TestFeed(t *testing.T) {
 		if l, no := f.acquire(); no != nil || l.Proxy.Scheme != "https" {
 			t.Errorf("leased: %+v, %v", l.Proxy, no)
 		}
-		f.secrets.put("login", newLogin) // an External proxy uses the newest credentials
+		f.secrets.Put("login", newLogin) // an External proxy uses the newest credentials
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) {
 			t.Errorf("probed: %+v", got)
 		}
-		f.secrets.put("login", nil)
+		f.secrets.Put("login", nil)
 		if got := f.update(); got == nil || !got.Password.Equal(madeNew.Password) {
 			t.Errorf("probed without its Secret: %+v", got)
 		}
-		f.secrets.put("login", newLogin)
+		f.secrets.Put("login", newLogin)
 		edited := spec.Clone()
 		edited.Endpoint.Host = "other.test"
 		f.put(edited, func(*proxy.Proxy) {})

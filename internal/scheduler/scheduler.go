@@ -1,0 +1,138 @@
+// Package scheduler decides when the reconciler makes a pass over a proxy.
+//
+// It follows the store, the health engine and the providers. For each event the tracker reads the record once, the feed updates the
+// health engine and the lease store from that snapshot, and the queue schedules a pass with it.
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
+)
+
+// Config names the parts that a [Scheduler] joins.
+type Config struct {
+	// Reconciler makes the passes. The scheduler shares its store, providers, hasher, intervals and logger, which must be set.
+	Reconciler *reconcile.Reconciler
+	// Health probes the instances. The caller runs it.
+	Health *health.Engine
+	// Leases gets the proxies as candidates.
+	Leases *lease.Memory
+	// HealthCheck supplies the fields that a spec omits.
+	HealthCheck proxy.HealthCheck
+	// ExternalWorkers is how many passes over External proxies run at once. Defaults to 3.
+	ExternalWorkers int
+}
+
+// Scheduler turns events into passes. It is safe for concurrent use.
+type Scheduler struct {
+	cfg       Config
+	tracker   *tracker
+	readiness *readiness
+	queue     atomic.Pointer[queue] // nil until Run
+}
+
+// New returns a scheduler. It starts nothing.
+func New(c Config) *Scheduler {
+	r := c.Reconciler
+	f := &feed{hasher: r.Hasher, engine: c.Health, leases: c.Leases, defaults: c.HealthCheck, log: r.Logger, logins: map[proxy.Key]login{}}
+	return &Scheduler{cfg: c, tracker: newTracker(r, f), readiness: &readiness{store: r.Store}}
+}
+
+// Run schedules passes until ctx ends or the watch of the store is lost. It waits for the last pass, and returns the error of the
+// watch. It is called once.
+func (s *Scheduler) Run(ctx context.Context) error {
+	r := s.cfg.Reconciler
+	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), r.Intervals, r.Logger)
+	q.workers = map[string]int{"": s.cfg.ExternalWorkers}
+	s.queue.Store(q)
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	running.Go(func() { q.run(ctx) })
+	running.Go(func() { s.followVerdicts(ctx, q) })
+	for name := range r.Providers {
+		running.Go(func() { s.followInstances(ctx, name, q) })
+	}
+	return s.watch(ctx, q)
+}
+
+// Ready returns nil once the feed has had every record that existed at the start, and otherwise the reason.
+func (s *Scheduler) Ready(ctx context.Context) error { return s.readiness.check(ctx) }
+
+// Queued returns how many proxies wait for a pass, by provider; the key "" counts proxies without a provider. It is cheap, and
+// empty until Run starts.
+func (s *Scheduler) Queued() map[string]int {
+	q := s.queue.Load()
+	if q == nil {
+		return nil
+	}
+	return q.depths()
+}
+
+// LastPass returns the last pass over a proxy, or nil.
+func (s *Scheduler) LastPass(k proxy.Key) *Pass {
+	q := s.queue.Load()
+	if q == nil {
+		return nil
+	}
+	return q.last(k)
+}
+
+// watch follows the changes of the store.
+func (s *Scheduler) watch(ctx context.Context, q *queue) error {
+	s.readiness.watching.Store(true)
+	err := s.cfg.Reconciler.Store.Watch(ctx, func(k proxy.Key) {
+		switch changed, first := s.tracker.recordChanged(ctx, k); {
+		case first:
+			q.addNew(k)
+		case changed:
+			q.add(k)
+		}
+		s.readiness.markDelivered(k)
+	})
+	if err == nil && ctx.Err() == nil {
+		return errors.New("it ended")
+	}
+	return err
+}
+
+// followInstances follows a provider, if it is a [provider.Watcher].
+func (s *Scheduler) followInstances(ctx context.Context, name string, q *queue) {
+	w, ok := provider.As[provider.Watcher](s.cfg.Reconciler.Providers[name])
+	if !ok {
+		return
+	}
+	w.Watch(ctx, func(in provider.Instance) {
+		if k, ok := s.tracker.instanceChanged(ctx, name, in); ok {
+			q.add(k)
+		}
+	})
+}
+
+// followVerdicts follows the health engine. An unhealthy proxy is closed to leases at once, even if its pass waits for a provider.
+func (s *Scheduler) followVerdicts(ctx context.Context, q *queue) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case key := <-s.cfg.Health.Events():
+			namespace, name, _ := strings.Cut(key, "/")
+			k := proxy.Key{Namespace: namespace, Name: name}
+			s.tracker.verdictChanged(ctx, k)
+			q.add(k)
+		}
+	}
+}

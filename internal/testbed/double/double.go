@@ -1,0 +1,125 @@
+// Package double has the test doubles that several packages share.
+package double
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// Secrets is a [proxy.Secrets] in memory, in the namespace default and labelled for both uses.
+type Secrets struct {
+	mu    sync.Mutex
+	data  map[string]map[string]secret.Text
+	wakes []chan struct{}
+}
+
+// Put sets the data of a Secret. Nil removes it.
+func (s *Secrets) Put(name string, data map[string]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.data == nil {
+		s.data = map[string]map[string]secret.Text{}
+	}
+	s.data[name] = nil
+	for k, v := range data {
+		if s.data[name] == nil {
+			s.data[name] = map[string]secret.Text{}
+		}
+		s.data[name][k] = secret.New(v)
+	}
+	for _, wake := range s.wakes {
+		select {
+		case wake <- struct{}{}:
+		default: // it is awake already
+		}
+	}
+}
+
+// Get implements [proxy.Secrets].
+func (s *Secrets) Get(_ context.Context, _, name string) (proxy.Secret, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.data[name] == nil {
+		return proxy.Secret{}, proxy.ErrSecretNotFound
+	}
+	labels := map[string]string{proxy.CloudInitLabel: "true", proxy.CredentialsLabel: "true"}
+	return proxy.Secret{Labels: labels, Data: s.data[name]}, nil
+}
+
+// Watch implements [proxy.Secrets].
+func (s *Secrets) Watch(ctx context.Context, fn func(namespace, name string)) error {
+	wake := make(chan struct{}, 1)
+	s.mu.Lock()
+	s.wakes = append(s.wakes, wake)
+	s.mu.Unlock()
+	for {
+		s.mu.Lock()
+		names := slices.Sorted(maps.Keys(s.data))
+		s.mu.Unlock()
+		for _, name := range names {
+			fn("default", name)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-wake:
+		}
+	}
+}
+
+// Unreadable is a store that fails for a while.
+type Unreadable struct {
+	proxy.Store
+	Until time.Time
+}
+
+// Get fails before s.Until.
+func (s Unreadable) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
+	if time.Now().Before(s.Until) {
+		return nil, errors.New("the disk is on fire")
+	}
+	return s.Store.Get(ctx, k)
+}
+
+// Log is a log that can be read while it is written.
+type Log struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+// Write appends to the log.
+func (l *Log) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+// String returns the log so far.
+func (l *Log) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// Take returns level and message of the lines above debug since the last call.
+func (l *Log) Take() (lines []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for line := range strings.Lines(l.text.String()) {
+		m := regexp.MustCompile(`level=(\w+) msg=("[^"]*"|\S+)`).FindStringSubmatch(line)
+		if m[1] != "DEBUG" {
+			lines = append(lines, m[1]+" "+strings.Trim(m[2], `"`))
+		}
+	}
+	l.text.Reset()
+	return lines
+}
