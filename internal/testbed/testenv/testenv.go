@@ -21,6 +21,14 @@ func Unavailable(t testing.TB, why error) {
 	t.Skip(why)
 }
 
+// Long skips a test under go test -short, because it starts another program or takes seconds. [Cluster], [Program] and [Installed] call it.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: the test starts another program or takes seconds")
+	}
+}
+
 // Check ends a test when err is not nil: as [Unavailable] does if programs are missing or root is needed, and as a failure otherwise.
 func Check(t testing.TB, err error) {
 	t.Helper()
@@ -36,6 +44,7 @@ func Check(t testing.TB, err error) {
 // Cluster starts a Kubernetes cluster that ends with the test.
 func Cluster(t testing.TB, config cluster.Config) *cluster.Cluster {
 	t.Helper()
+	Long(t)
 	c, err := cluster.Start(t.Context(), config)
 	Check(t, err)
 	t.Cleanup(c.Close)
@@ -45,6 +54,7 @@ func Cluster(t testing.TB, config cluster.Config) *cluster.Cluster {
 // Program returns the path of one of the programs that package programs finds.
 func Program(t testing.TB, name string) string {
 	t.Helper()
+	Long(t)
 	found, err := programs.Find(t.Context(), name)
 	Check(t, err)
 	return found[name]
@@ -53,6 +63,7 @@ func Program(t testing.TB, name string) string {
 // Installed returns the path of a program that a Debian package installs: name is looked up on PATH, or is the path itself.
 func Installed(t testing.TB, name, debianPackage string) string {
 	t.Helper()
+	Long(t)
 	path, err := exec.LookPath(name)
 	if err != nil {
 		Unavailable(t, fmt.Errorf("install the package %s to run this test: %w", debianPackage, err))
