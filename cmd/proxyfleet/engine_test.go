@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -76,7 +77,7 @@ func TestEngineOutage(t *testing.T) {
 	engine.Restart()
 	s.awaitSeries("proxyfleet_lease_log_unavailable 0")
 	var err error
-	valkeytest.Eventually(t, "an answer to a renewal", func() bool { // a stall of the machine is another outage
+	poll.Until(t, "an answer to a renewal", func() bool { // a stall of the machine is another outage
 		_, err = s.client.Renew(t.Context(), held.ID, 0)
 		return !errors.Is(err, lease.ErrNotReady)
 	})

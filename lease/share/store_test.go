@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/share"
@@ -52,7 +53,7 @@ func theProxy() lease.Candidate {
 // pair runs a holder and a second store, both with one proxy.
 func pair(t *testing.T, url string) (holder, other *share.Store, stopHolder func()) {
 	holder, stopHolder = run(t, url, theProxy())
-	valkeytest.Eventually(t, "a holder", holder.Holds)
+	poll.Until(t, "a holder", holder.Holds)
 	other, _ = run(t, url, theProxy())
 	return holder, other, stopHolder
 }

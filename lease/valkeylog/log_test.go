@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -53,14 +54,14 @@ func refused(t *testing.T, c valkeylog.Config) {
 func write(t *testing.T, l *valkeylog.Log, records ...lease.Record) {
 	t.Helper()
 	n := l.Append(records...)
-	valkeytest.Eventually(t, "a commit", func() bool { must(t, l.Err()); return l.Sync(t.Context(), n) == nil })
+	poll.Until(t, "a commit", func() bool { must(t, l.Err()); return l.Sync(t.Context(), n) == nil })
 }
 
 // whenReady repeats a call during outages, and fails the test on any other error.
 func whenReady(t *testing.T, call func() error) {
 	t.Helper()
 	var err error
-	valkeytest.Eventually(t, "an answer", func() bool { err = call(); return !errors.Is(err, lease.ErrNotReady) })
+	poll.Until(t, "an answer", func() bool { err = call(); return !errors.Is(err, lease.ErrNotReady) })
 	must(t, err)
 }
 
@@ -89,7 +90,7 @@ func TestOneHolder(t *testing.T) {
 	if _, err := tryOpen(t, valkeylog.Config{URL: engine.URL(shortTerm)}, 3*time.Second); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("Open beside an idle holder: %v", err)
 	}
-	valkeytest.Eventually(t, "a renewal by the idle holder", func() bool { return engine.Do("PTTL", "{test}:holder") != "-1" })
+	poll.Until(t, "a renewal by the idle holder", func() bool { return engine.Do("PTTL", "{test}:holder") != "-1" })
 	first.Append(lease.Record{Lease: "queued"})
 	wantStored(t, first, engine.URL("term=10m"), 1) // a released log needs no wait
 	if first.Sync(t.Context(), first.Append(lease.Record{Lease: "late"})) == nil || first.Err() != nil {
@@ -108,7 +109,7 @@ func TestFence(t *testing.T) {
 		write(t, next, lease.Record{Lease: "a"}, lease.Record{Lease: "b"})
 		n := old.Append(lease.Record{Lease: "outdated"})
 		engine.Restart() // empty, and with the old holder's rights
-		valkeytest.Eventually(t, "the fence", func() bool {
+		poll.Until(t, "the fence", func() bool {
 			err := old.Sync(t.Context(), n)
 			if err == nil {
 				t.Fatal("the old holder has confirmed a record")
@@ -146,7 +147,7 @@ func TestOutage(t *testing.T) {
 				}
 			}
 			outage.end(engine)
-			valkeytest.Eventually(t, "the end of the outage", func() bool { return log.Ready() == nil })
+			poll.Until(t, "the end of the outage", func() bool { return log.Ready() == nil })
 			// Neither refused call has had an effect.
 			whenReady(t, func() error { _, err := store.Renew(ctx, g.Leases[0].ID, 0); return err })
 			whenReady(t, func() error { _, err := store.Acquire(ctx, lease.Request{}); return err })

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 )
 
@@ -19,7 +20,7 @@ func connectedForATerm(t *testing.T, server *valkeytest.Server, options ...strin
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	valkeytest.Eventually(t, "a connection", func() bool {
+	poll.Until(t, "a connection", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.session.connected.IsZero() {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -79,7 +80,7 @@ func (c *crawl) fetch() {
 
 // retry repeats a call until it has a final answer.
 func (c *crawl) retry(call func(context.Context, lease.Store) error) error {
-	for deadline := time.Now().Add(patience); ; <-time.After(4 * pageTime) {
+	for deadline := time.Now().Add(poll.Patience); ; <-time.After(4 * pageTime) {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)
 		err := call(ctx, c.store())
 		cancel()
@@ -132,7 +133,7 @@ func (c *crawl) proceed() {
 	}
 	for range rounds {
 		want := c.seen().grants + 2*Proxies
-		Eventually(c.t, "further grants", func() bool { return c.seen().grants >= want })
+		poll.Until(c.t, "further grants", func() bool { return c.seen().grants >= want })
 	}
 }
 

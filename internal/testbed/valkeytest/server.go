@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/valkey-io/valkey-go"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -24,9 +24,6 @@ const (
 	Valkey = "valkey-server"
 	Redis  = "redis-server"
 )
-
-// patience bounds each wait. It allows for a loaded machine.
-const patience = 2 * time.Minute
 
 // Server is an engine on loopback that ends with its test.
 type Server struct {
@@ -74,7 +71,7 @@ func (s *Server) path() string {
 // A UDP socket with the same number reserves it against other tests, also those of other processes.
 func FreePort(t testing.TB) (port string) {
 	t.Helper()
-	Eventually(t, "a free port", func() bool {
+	poll.Until(t, "a free port", func() bool {
 		port = strconv.Itoa(12000 + rand.IntN(18000))
 		reserved, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:"+port)
 		if err != nil {
@@ -155,7 +152,7 @@ func (s *Server) Do(command ...string) string {
 // Await repeats a command until its answer contains a text.
 func (s *Server) Await(want string, command ...string) {
 	s.t.Helper()
-	Eventually(s.t, fmt.Sprintf("%q in the answer to %v", want, command), func() bool {
+	poll.Until(s.t, fmt.Sprintf("%q in the answer to %v", want, command), func() bool {
 		answer, err := s.do(command)
 		return err == nil && strings.Contains(answer, want)
 	})
@@ -168,7 +165,7 @@ func (s *Server) do(command []string) (string, error) {
 		return "", err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), poll.Patience)
 	defer cancel()
 	answer, err := client.Do(ctx, client.B().Arbitrary(command...).Build()).ToAny()
 	return fmt.Sprint(answer), err
@@ -179,18 +176,6 @@ func (s *Server) check(err error) {
 	if err != nil {
 		log, _ := os.ReadFile(filepath.Join(s.dir, "log"))
 		s.t.Fatalf("%s: %v\n%s", s.program, err, log)
-	}
-}
-
-// Eventually polls until a condition holds, and fails the test if that takes minutes.
-func Eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.After(patience); !holds(); {
-		select {
-		case <-deadline:
-			t.Fatalf("timed out waiting for %s", what)
-		case <-time.After(20 * time.Millisecond):
-		}
 	}
 }
 
