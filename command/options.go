@@ -94,8 +94,8 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
-	o.policy = fewestActive
-	flags.TextVar(&o.policy, "lease-policy", o.policy, "`POLICY` by which proxies are offered: fewest-active, spread, fastest or random")
+	flags.TextVar(&o.policy, "lease-policy", o.policy,
+		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.

@@ -5,9 +5,6 @@ import "github.com/proxyfleet/fleet/lease"
 // policy is the value of the flag that names the order in which proxies are leased.
 type policy string
 
-// fewestActive is the default.
-const fewestActive policy = "fewest-active"
-
 // policyNames returns the names for shell completion.
 func policyNames() []string { return []string{"fastest", "fewest-active", "random", "spread"} }
 
@@ -20,6 +17,7 @@ func (p *policy) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// value returns the policy, or nil if the flag was not given: a request may then ask for spread.
 func (p policy) value() lease.Policy {
 	parsed, _ := lease.ParsePolicy(string(p)) // UnmarshalText has checked it
 	return parsed

@@ -25,6 +25,9 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if err := m.awaitLog(ctx); err != nil {
 		return Grant{}, err
 	}
+	if len(r.Exclude) > 0 {
+		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
+	}
 	a, w := m.answerOrEnqueue(&r)
 	if w != nil {
 		a = m.await(ctx, w)
@@ -32,7 +35,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if a.err != nil {
 		return Grant{}, a.err
 	}
-	return m.confirm(ctx, a)
+	return m.confirm(ctx, a, r.Transient)
 }
 
 // answerOrEnqueue answers a request at once, or puts it into the wait queue.
@@ -89,12 +92,12 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 // choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
 func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 	if delay := m.rates.delay(r.Target, now); delay > 0 {
-		refusal := m.index.laneFor(scope{selector: r.Selector}, now).refusal(now)
+		refusal := m.index.refusal(m.index.laneFor(scope{selector: r.Selector}, now), r, now)
 		refusal.OverRate, refusal.RetryAfter = true, delay
 		return nil, refusal
 	}
 	var preferred *member
-	if p := m.proxyOf(m.sessions.byName[r.Session]); p != nil && p.matches(r.Selector) {
+	if p := m.proxyOf(m.sessions.byName[r.Session]); p != nil && p.matches(r.Selector) && !r.excludes(p) {
 		switch o, free := p.obstacle(r.Target, now); {
 		case o == none:
 			preferred = p
@@ -102,7 +105,16 @@ func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 			return nil, &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: free.Sub(now)}
 		}
 	}
-	return m.index.choose(r, m.rules.of(r.Target).order, preferred, now)
+	return m.index.choose(r, m.orderFor(r), preferred, now)
+}
+
+// orderFor returns the order in which a request is offered proxies, or nil for the store's policy.
+func (m *Memory) orderFor(r *Request) *order {
+	o := m.rules.of(r.Target).order
+	if o == nil && r.Spread {
+		return m.spread
+	}
+	return o
 }
 
 // proxyOf returns the proxy of a session, or nil if the session is nil or its proxy is gone.
@@ -136,8 +148,8 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 }
 
 // confirm waits until a grant is durable. It revokes the grant if the caller has gone in the meantime.
-func (m *Memory) confirm(ctx context.Context, a answer) (Grant, error) {
-	err := m.sync(ctx, 0)
+func (m *Memory) confirm(ctx context.Context, a answer, transient bool) (Grant, error) {
+	err := m.commit(ctx, transient)
 	if err == nil {
 		err = ctx.Err()
 	}

@@ -24,4 +24,6 @@ type Candidate struct {
 	// Probed is when the latest successful probe began. The penalty for reports of [Failed] ends when the proxy is set healthy
 	// with a probe that is newer than the last of them, or after it was set unhealthy. Defaults to never.
 	Probed time.Time
+	// Exit is the address that sites see. Defaults to none.
+	Exit string
 }

@@ -26,7 +26,7 @@ func (x *index) choose(r *Request, o *order, preferred *member, now time.Time) (
 		l = x.build(s, now)
 	}
 	if x.pick(r, l, true, 0, now); len(x.chosen) < r.count() {
-		return nil, l.refusal(now)
+		return nil, x.refusal(l, r, now)
 	}
 	return x.chosen, nil
 }
@@ -39,6 +39,7 @@ func (x *index) pick(r *Request, l *lane, exact bool, maxSkipped int, now time.T
 		switch p := x.cursor.next(); {
 		case p == nil:
 			return skipped
+		case r.excludes(p): // a lane of its own would have it too
 		case !exact && !p.suits(r, now):
 			skipped++
 		case !slices.Contains(x.chosen, p):
@@ -49,4 +50,24 @@ func (x *index) pick(r *Request, l *lane, exact bool, maxSkipped int, now time.T
 		}
 	}
 	return skipped
+}
+
+// refusal returns why a lane has too few ready proxies for a request.
+func (x *index) refusal(l *lane, r *Request, now time.Time) *NoMatch {
+	counts, excluded := l.counts, 0
+	for _, name := range r.Exclude {
+		for p := x.names[name]; p != nil; p = p.namesake.next {
+			if p.matches(r.Selector) {
+				o, _ := p.obstacle(l.target, now)
+				counts[o]--
+				excluded++
+			}
+		}
+	}
+	e := &NoMatch{Considered: len(l.entries) - excluded, Unhealthy: counts[unhealthy], AtCapacity: counts[atCapacity] + counts[paced],
+		InCooldown: counts[inCooldown], Eligible: counts[none], Paced: counts[paced], Excluded: excluded}
+	if free := l.blocked.nextExcept(0, func(e *entry) bool { return r.excludes(e.proxy) }); !free.IsZero() {
+		e.RetryAfter = free.Sub(now)
+	}
+	return e
 }

@@ -20,7 +20,7 @@ type Config struct {
 	CooldownFactor float64
 	// MaxCooldown is the longest window. Defaults to 6 hours, or to CooldownWindow where that is longer.
 	MaxCooldown time.Duration
-	// Policy is the order in which proxies are offered. Defaults to [FewestActive].
+	// Policy is the order in which proxies are offered. Defaults to [FewestActive], and to [Spread] for requests that ask for it.
 	Policy Policy
 	// Targets are the rules for single targets. [Memory.SetTargets] replaces them. Defaults to none.
 	Targets []Rule

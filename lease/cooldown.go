@@ -3,7 +3,16 @@ package lease
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
+)
+
+const (
+	minUnreachable = 30 * time.Second
+	maxUnreachable = 10 * time.Minute
+
+	// unreachableMark follows the ID in cooldown.bans for a report of Unreachable, so that the lease can still report a ban.
+	unreachableMark = "?"
 )
 
 // cooldown is the state of a pair of proxy and target after a ban. The pair is cooling until its window ends, then half open
@@ -60,22 +69,43 @@ func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(max(c.window, c.retr
 // start begins a window for a report of a lease, or extends the running one to the report's RetryAfter. It reports whether
 // anything has changed.
 func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool {
+	if report.Outcome == Unreachable {
+		return c.startUnreachable(by+unreachableMark, r, now)
+	}
 	retryAfter := r.retryAfter(report.RetryAfter)
-	if now.Add(retryAfter).Before(c.until) || slices.Contains(c.bans, by) {
+	banned := now.Before(c.until) && c.outcome != Unreachable
+	if banned && now.Add(retryAfter).Before(c.until) || slices.Contains(c.bans, by) {
 		return false
 	}
 	if retryAfter == 0 {
 		c.window = r.window(c.window)
 	}
-	if !now.Before(c.until) {
+	if !banned {
 		c.steps++
 	}
-	c.since, c.outcome, c.retryAfter = now, report.Outcome, retryAfter
+	c.begin(by, report.Outcome, retryAfter, now)
+	return true
+}
+
+// startUnreachable begins a short window unless one is running. It leaves the series of bans as it is.
+func (c *cooldown) startUnreachable(by string, r *rule, now time.Time) bool {
+	if now.Before(c.until) || slices.Contains(c.bans, by) {
+		return false
+	}
+	length := minUnreachable
+	if c.outcome == Unreachable {
+		length = max(length, 2*c.retryAfter)
+	}
+	c.begin(by, Unreachable, min(length, maxUnreachable, r.MaxCooldown), now)
+	return true
+}
+
+func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, now time.Time) {
+	c.since, c.outcome, c.retryAfter = now, outcome, retryAfter
 	c.until = now.Add(cmp.Or(retryAfter, c.window))
 	c.change = c.until
 	c.trial, c.opened = nil, false
 	c.bans = append(c.bans, by)
-	return true
 }
 
 // cool starts a cooldown for a ban that a lease has reported. On a rotating proxy it ends the vendor session instead.
@@ -90,7 +120,9 @@ func (m *Memory) cool(p *member, by *slot, report Report, r *rule, now time.Time
 	if c == nil {
 		c = m.newCooldown(p, report.Target)
 	}
-	c.bans = slices.DeleteFunc(c.bans, func(id string) bool { return m.leases.find(id) == nil }) // these cannot report again
+	c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
+		return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
+	})
 	wasOpen := c.opened
 	if !c.start(by.id, report, r, now) {
 		return

@@ -29,15 +29,41 @@ type Endpoint struct {
 	Rotating bool
 	// Attributes describe the proxy. All leases of a proxy share this map: do not change it.
 	Attributes map[string]string
+	// TLS says how to verify the certificate of a proxy whose scheme is https.
+	TLS TLS
+}
+
+// TLS says how to verify the certificate of a proxy. The zero value uses the system's roots and the proxy's host.
+type TLS struct {
+	// CA holds PEM certificates that are trusted instead of the system's roots.
+	CA string
+	// ServerName is the name that the certificate must bear. Defaults to Endpoint.Host.
+	ServerName string
+	// InsecureSkipVerify accepts every certificate.
+	InsecureSkipVerify bool
+}
+
+// FullName returns namespace/name, the name alone if there is no namespace, or host:port if there is no name.
+func (e Endpoint) FullName() string {
+	switch {
+	case e.Name == "":
+		return e.address()
+	case e.Namespace == "":
+		return e.Name
+	}
+	return e.Namespace + "/" + e.Name
+}
+
+func (e Endpoint) address() string {
+	if strings.Contains(e.Host, ":") {
+		return "[" + e.Host + "]:" + strconv.Itoa(e.Port)
+	}
+	return e.Host + ":" + strconv.Itoa(e.Port)
 }
 
 // RevealURL returns the URL of the proxy with its credentials, escaped. Use it only to connect; do not log it.
 func (e Endpoint) RevealURL() *url.URL {
-	host := e.Host
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
-	u := &url.URL{Scheme: e.Scheme, Host: host + ":" + strconv.Itoa(e.Port)}
+	u := &url.URL{Scheme: e.Scheme, Host: e.address()}
 	if !e.User.IsZero() || !e.Password.IsZero() {
 		// An empty password keeps its colon: without it Python's requests and Scrapy do not log in.
 		u.User = url.UserPassword(e.User.Reveal(), e.Password.Reveal())

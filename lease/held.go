@@ -31,13 +31,15 @@ func (h *held) lease() Lease {
 	if h.vendor != nil {
 		session = h.vendor.name
 	}
-	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl}
+	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl,
+		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit}
 }
 
 // open opens a lease on a proxy.
 func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h := m.leases.open(p)
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
+	h.transient = r.Transient
 	m.expiry.add(h)
 	m.beginTrial(h)
 	p.open.put(h)
@@ -65,17 +67,23 @@ func (m *Memory) Renew(ctx context.Context, id string, ttl time.Duration) (Lease
 	if err := m.awaitLog(ctx); err != nil {
 		return Lease{}, err
 	}
-	l, err := m.renew(id, ttl)
-	if err := m.sync(ctx, 0); err != nil {
+	var l Lease
+	transient := m.withLease(id, func(now time.Time) { l, err = m.renew(id, ttl, now) })
+	if err := m.commit(ctx, transient); err != nil {
 		return Lease{}, err
 	}
 	return l, err
 }
 
-func (m *Memory) renew(id string, ttl time.Duration) (Lease, error) {
+// withLease runs an operation on a lease under the lock, and reports whether the lease is transient.
+func (m *Memory) withLease(id string, operation func(now time.Time)) (transient bool) {
 	m.mu.Lock()
 	defer m.unlock()
-	now := m.advance()
+	operation(m.advance())
+	return m.config.Log != nil && m.leases.isTransient(id)
+}
+
+func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, error) {
 	h := m.leases.findOpen(id)
 	switch {
 	case m.stopped != nil:
@@ -97,7 +105,7 @@ func (m *Memory) renew(id string, ttl time.Duration) (Lease, error) {
 	}
 	m.log.lease(h)
 	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
-		m.sessions.extend(h.session, now)
+		m.sessions.extend(h.session, h.transient, now)
 	}
 	m.index.update(p, now) // the proxy now comes free at another time
 	m.serve(now)
@@ -109,14 +117,11 @@ func (m *Memory) Release(ctx context.Context, id string) error {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return err
 	}
-	m.release(id)
-	return m.sync(ctx, 0)
+	transient := m.withLease(id, func(now time.Time) { m.release(id, now) })
+	return m.commit(ctx, transient)
 }
 
-func (m *Memory) release(id string) {
-	m.mu.Lock()
-	defer m.unlock()
-	now := m.advance()
+func (m *Memory) release(id string, now time.Time) {
 	if h := m.leases.findOpen(id); h != nil {
 		m.uses++
 		m.countRelease(h, now)

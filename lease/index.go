@@ -21,6 +21,7 @@ type index struct {
 	order      list.List        // of lanes; the last is dropped first
 	entries    int              // in lanes
 	groups     map[attribute]*group
+	names      nameTable
 	restricted map[string]int // by target, the number of cooldowns and usages
 
 	// Buffers that are reused between calls.
@@ -55,6 +56,7 @@ func newIndex() index {
 		all:        &lane{},
 		lanes:      map[string]*lane{},
 		groups:     map[attribute]*group{},
+		names:      nameTable{},
 		restricted: map[string]int{},
 	}
 }

@@ -95,16 +95,6 @@ func (l *lane) update(e *entry, now time.Time) {
 	}
 }
 
-// refusal returns why the lane has too few ready proxies.
-func (l *lane) refusal(now time.Time) *NoMatch {
-	e := &NoMatch{Considered: len(l.entries), Unhealthy: l.counts[unhealthy], AtCapacity: l.counts[atCapacity] + l.counts[paced],
-		InCooldown: l.counts[inCooldown], Eligible: l.counts[none], Paced: l.counts[paced]}
-	if first, ok := l.blocked.first(); ok {
-		e.RetryAfter = first.free.Sub(now)
-	}
-	return e
-}
-
 func (l *lane) proxy(p place) *member { return l.entries[p.index].proxy }
 
 // setReady inserts an entry into the heap, or moves it to its new rank.

@@ -23,15 +23,16 @@ type leaseTable struct {
 // slot holds a lease while it is open, and for one cooldown window more, because a report may come late. Most slots hold ended
 // leases, so the fields of open ones are in held.
 type slot struct {
-	number   int
-	id       string     // empty in a slot without a lease
-	granted  *Candidate // as it was when the lease was granted
-	restored bool       // granted comes from the log, and has only key and incarnation
-	failed   bool       // the lease has reported Failed
-	target   string
-	open     *held     // nil once it has ended
-	forget   time.Time // when to forget it; zero while it is open
-	after    *slot     // the one that ended next
+	number    int
+	id        string     // empty in a slot without a lease
+	granted   *Candidate // as it was when the lease was granted
+	restored  bool       // granted comes from the log, and has only key and incarnation
+	failed    bool       // the lease has reported Failed
+	transient bool       // the log does not have it
+	target    string
+	open      *held     // nil once it has ended
+	forget    time.Time // when to forget it; zero while it is open
+	after     *slot     // the one that ended next
 
 	vendor *vendorSession // or nil; used only if the proxy rotates
 }
@@ -148,16 +149,22 @@ func (s *leaseTable) keep(t *slot, forget time.Time) {
 	s.last = t
 }
 
-// forget frees the slot of the oldest ended lease if its time is over, and returns its ID or "".
-func (s *leaseTable) forget(now time.Time) (id string) {
-	t := s.first
-	if t == nil || t.forget.After(now) {
-		return ""
+// forget frees the slots of the ended leases whose time is over.
+func (s *leaseTable) forget(now time.Time, log *logBuffer) {
+	for t := s.first; t != nil && !t.forget.After(now); t = s.first {
+		if !t.transient {
+			log.add(Record{Lease: t.id, Gone: true})
+		}
+		s.first = t.after
+		*t = slot{number: t.number, after: s.free}
+		s.free = t
 	}
-	id, s.first = t.id, t.after
-	*t = slot{number: t.number, after: s.free}
-	s.free = t
-	return id
+}
+
+// isTransient reports whether an ID is that of a transient lease, open or ended.
+func (s *leaseTable) isTransient(id string) bool {
+	t := s.find(id)
+	return t != nil && t.transient
 }
 
 // claim reserves the slot of a restored lease. It reports false if the ID is malformed or the slot is taken. Call ready after

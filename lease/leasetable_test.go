@@ -36,9 +36,9 @@ func TestLeaseTable(t *testing.T) {
 		switch found := s.find(id); {
 		case found == nil || found.open != nil || found.granted != p.candidate:
 			t.Fatalf("an ended lease is kept as %+v", found)
-		case s.forget(start.Add(time.Duration(i-1))) != "":
+		case forgotten(&s, start.Add(time.Duration(i-1))) != "":
 			t.Fatal("it was forgotten too early")
-		case s.forget(start.Add(time.Duration(i))) != id || s.find(id) != nil:
+		case forgotten(&s, start.Add(time.Duration(i))) != id || s.find(id) != nil:
 			t.Fatal("it was not forgotten")
 		}
 	}
@@ -82,4 +82,14 @@ func TestLeaseTableAfterRestart(t *testing.T) {
 	if after.find(ids[4]) != nil {
 		t.Error("a lease was found that was not restored")
 	}
+}
+
+// forgotten returns the IDs of the leases that the table forgets at a time.
+func forgotten(s *leaseTable, now time.Time) (ids string) {
+	log := logBuffer{log: struct{ Log }{}}
+	s.forget(now, &log)
+	for _, r := range log.records {
+		ids += r.Lease
+	}
+	return ids
 }

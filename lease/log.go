@@ -22,7 +22,7 @@ type Log interface {
 
 	// Sync returns nil once all records up to number n are durable. Concurrent callers share one write. If ctx ends first, Sync
 	// returns its error. Any other error is final, except in an outage of a [RemoteLog]: unconfirmed records may be lost, no later
-	// one is confirmed, and the store stops.
+	// one is confirmed, and the store stops. With n = 0 there is no write to wait for.
 	Sync(ctx context.Context, n uint64) error
 }
 

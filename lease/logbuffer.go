@@ -14,7 +14,7 @@ const maxBacklog = 1 << 16
 // logBuffer collects the records of one operation and appends them to the log together, so that a crash keeps all or none.
 //
 // An operation returns when all records appended so far are durable, including those of others: a repeated release must not be
-// confirmed before the first one is durable. Only a refusal does not wait.
+// confirmed before the first one is durable. Refusals and transient leases do not wait.
 //
 // All methods but sync need the store's lock. Without a log they do nothing.
 type logBuffer struct {
@@ -53,7 +53,7 @@ func (b *logBuffer) sync(ctx context.Context, pending uint64) error {
 
 // lease records an open lease.
 func (b *logBuffer) lease(h *held) {
-	if b.log == nil {
+	if b.log == nil || h.transient {
 		return
 	}
 	r := recordOf(h.slot)
@@ -70,7 +70,7 @@ func (b *logBuffer) lease(h *held) {
 
 // end records the end of a lease. Expiries are recorded too, so that a clock that is set back revives no lease.
 func (b *logBuffer) end(h *held, at time.Time) {
-	if b.log == nil {
+	if b.log == nil || h.transient {
 		return
 	}
 	r := recordOf(h.slot)
@@ -84,7 +84,7 @@ func recordOf(t *slot) Record {
 }
 
 func (b *logBuffer) session(s *session) {
-	b.add(Record{Session: s.name, Key: s.key, Incarnation: s.incarnation, Until: s.forget})
+	b.add(Record{Session: s.name, Key: s.key, Incarnation: s.incarnation, Until: s.logged})
 }
 
 func (b *logBuffer) cooldown(c *cooldown) {

@@ -31,6 +31,8 @@ type member struct {
 	own        entry             // in the lane of all proxies
 	entries    []*entry          // in the other lanes
 	attributes map[string]string // under which the index has it
+	name       string            // under which index.names has it
+	namesake   namesake
 }
 
 // groups yields the attributes whose groups have the proxy.
@@ -144,7 +146,7 @@ func (p *member) isFree(target string, now time.Time) bool {
 
 // suits reports whether the proxy matches a request and is free for it.
 func (p *member) suits(r *Request, now time.Time) bool {
-	return p.matches(r.Selector) && p.isFree(r.Target, now)
+	return p.matches(r.Selector) && !r.excludes(p) && p.isFree(r.Target, now)
 }
 
 // vacancy returns when a proxy at capacity comes free by itself, given until when other obstacles block it.

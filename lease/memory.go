@@ -20,6 +20,7 @@ import (
 // take longer. A proxy that comes free may be offered to one waiting request of each selector and target.
 type Memory struct {
 	config Config
+	spread *order // for Request.Spread; nil if the configuration names a policy
 	jitter func(interval time.Duration) time.Duration
 
 	mu       sync.Mutex
@@ -56,12 +57,17 @@ type timer interface {
 // NewMemory returns a store with the contents of its log and no proxies. The error lists all problems of the configuration,
 // or comes from the log.
 func NewMemory(c Config) (*Memory, error) {
+	var spread *order
+	if c.Policy == nil {
+		spread = &order{Spread{}, -1} // rules number theirs from 0
+	}
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
 	m := &Memory{
 		config:   c,
+		spread:   spread,
 		jitter:   withJitter,
 		rules:    newRuleSet(c.Targets, c),
 		rates:    rateLimiter{byTarget: map[string]*nextGrant{}},
@@ -112,6 +118,7 @@ func (m *Memory) Set(c Candidate) {
 		m.endPenalty(p.failures, now)
 	}
 	p.candidate = &c
+	m.index.names.set(p)
 	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
 	if moves {
 		m.index.add(p, now)
@@ -134,6 +141,7 @@ func (m *Memory) Remove(key string) {
 		return
 	}
 	m.index.remove(p)
+	m.index.names.remove(p)
 	p.known = false
 	m.forgetFailures(p)
 	m.forgetIfUnused(p)
@@ -153,9 +161,7 @@ func (m *Memory) advance() time.Time {
 		}
 		m.end(h, h.expires, "expired")
 	}
-	for id := m.leases.forget(now); id != ""; id = m.leases.forget(now) {
-		m.log.add(Record{Lease: id, Gone: true})
-	}
+	m.leases.forget(now, &m.log)
 	for t, ok := m.timers.first(); ok && !t.due().After(now); t, ok = m.timers.first() {
 		t.fire(m, now)
 	}
@@ -180,10 +186,21 @@ func (m *Memory) awaitLog(ctx context.Context) error {
 	return m.sync(ctx, maxBacklog)
 }
 
-// sync waits, without the lock, until at most pending records are not durable. If the log fails, the store stops, because its
-// state is ahead of what a crash would leave.
+// commit waits until an operation on a lease is durable. For a transient lease it only asks whether the log still confirms.
+func (m *Memory) commit(ctx context.Context, transient bool) error {
+	if transient && m.config.Log != nil {
+		return m.stopIfFinal(ctx, m.config.Log.Sync(ctx, 0))
+	}
+	return m.sync(ctx, 0)
+}
+
+// sync waits, without the lock, until at most pending records are not durable.
 func (m *Memory) sync(ctx context.Context, pending uint64) error {
-	err := m.log.sync(ctx, pending)
+	return m.stopIfFinal(ctx, m.log.sync(ctx, pending))
+}
+
+// stopIfFinal stops the store if its log has failed, because its state is ahead of what a crash would leave.
+func (m *Memory) stopIfFinal(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, ErrNotReady) {
 		return err
 	}

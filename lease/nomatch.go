@@ -8,7 +8,7 @@ import (
 // NoMatch is the error of a request that found no proxy. It counts every proxy that matches the selector once, under the
 // first of its obstacles in the order of the fields, so that Considered is the sum of the four that follow it.
 type NoMatch struct {
-	// Considered is the number of proxies that match the selector.
+	// Considered is the number of proxies that match the selector and are not excluded.
 	Considered int
 	// Unhealthy is the number of those that are unhealthy, or suspended after reports of [Failed].
 	Unhealthy int
@@ -26,10 +26,15 @@ type NoMatch struct {
 	// OverRate reports whether Rule.Rate has refused the request. The counts then disregard the target, and RetryAfter is the
 	// time until the rate allows a grant.
 	OverRate bool
+	// Excluded is the number of proxies that match the selector, but that Request.Exclude names. No other field counts them.
+	Excluded int
 }
 
 // Error says how many proxies were considered and why they were not free.
 func (e *NoMatch) Error() string {
+	if e.Considered == 0 && e.Excluded > 0 {
+		return fmt.Sprintf("lease: the request excludes every proxy that matches the selector (%d)", e.Excluded)
+	}
 	if e.Considered == 0 {
 		return "lease: no proxy matches the selector"
 	}
@@ -40,6 +45,9 @@ func (e *NoMatch) Error() string {
 		e.Considered, e.Unhealthy, e.AtCapacity, e.InCooldown, e.Eligible)
 	if e.Paced > 0 {
 		text += fmt.Sprintf("; the rule of the target holds back %d", e.Paced)
+	}
+	if e.Excluded > 0 {
+		text += fmt.Sprintf("; the request excludes %d more", e.Excluded)
 	}
 	return text
 }

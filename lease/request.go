@@ -18,6 +18,7 @@ type answered struct {
 
 func (t requestTable) add(a *answered) {
 	a.Selector = maps.Clone(a.Selector) // the caller may change its map
+	a.Exclude, a.Spread = nil, false    // they matter only until the grant
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a
@@ -62,10 +63,20 @@ func grantOf(leases []*held, moved bool) Grant {
 	return g
 }
 
-// same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition.
+// same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude and Spread,
+// which the log does not store.
 func (r *Request) same(other *Request) bool {
 	return r.Target == other.Target && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
-		maps.Equal(r.Selector, other.Selector)
+		r.Transient == other.Transient && maps.Equal(r.Selector, other.Selector)
 }
 
 func (r *Request) count() int { return max(r.Count, 1) }
+
+// excludes reports whether the request excludes a proxy. Acquire has sorted the names.
+func (r *Request) excludes(p *member) bool {
+	if len(r.Exclude) == 0 {
+		return false
+	}
+	_, found := slices.BinarySearch(r.Exclude, p.name)
+	return found
+}

@@ -8,6 +8,7 @@ type session struct {
 	key, incarnation string // of its proxy
 	last             string // ID of its latest lease
 	forget           time.Time
+	logged           time.Time // when to forget it according to the log; not before forget
 	position         int
 	vendor           *vendorSession // nil until it uses a rotating proxy
 }
@@ -54,7 +55,10 @@ func (t *sessionTable) join(name string, h *held, now time.Time) *session {
 	if h.granted.Endpoint.Rotating {
 		h.vendor = s.vendorFor(h.id)
 	}
-	t.extend(s, now)
+	if s.key != previous.key || s.incarnation != previous.incarnation {
+		s.logged = time.Time{}
+	}
+	t.extend(s, h.transient, now)
 	return &previous
 }
 
@@ -71,9 +75,18 @@ func (t *sessionTable) undoJoin(previous *session, id string) {
 	}
 }
 
-func (t *sessionTable) extend(s *session, now time.Time) {
+// extend keeps a session for longer. For a transient lease it logs a later time, so that most renewals write nothing.
+func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 	s.forget = now.Add(t.ttl)
 	t.expiry.put(s)
+	switch {
+	case !transient:
+		s.logged = s.forget
+	case s.logged.Before(s.forget):
+		s.logged = s.forget.Add(t.ttl / 4)
+	default:
+		return
+	}
 	t.log.session(s)
 }
 

@@ -44,8 +44,8 @@ import (
 // safe to repeat, and so is Acquire with the same Request.ID.
 type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
-	// Request.Wait has passed or ctx ends. Requests with the same selector, target and count are served in the order of arrival. A
-	// grant to a caller that has gone is revoked.
+	// Request.Wait has passed or ctx ends. Requests with the same selector, target, count and exclusions are served in the order
+	// of arrival. A grant to a caller that has gone is revoked.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
 	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.
@@ -68,7 +68,7 @@ type Store interface {
 	// or else all targets. Each lease starts one window per pair, and only Report.RetryAfter extends a running window. A report of
 	// [OK] on a pair that is not cooling, by the trial if there is one, ends a series of windows.
 	//
-	// The error is [ErrInvalidResult] for an outcome that is none of the four, and [ErrUnknown] for a lease that was
+	// The error is [ErrInvalidResult] for an outcome that the store does not know, and [ErrUnknown] for a lease that was
 	// never granted or ended too long ago. Both are final. A report on a proxy that is gone or was replaced is accepted
 	// and changes nothing.
 	Report(ctx context.Context, id string, r Report) error
@@ -93,6 +93,17 @@ type Request struct {
 	// Count is the number of leases, all of which are granted or none. Defaults to 1. A request that waits for several reserves
 	// none, so requests for one can starve it. A store that grants only single leases answers [ErrNotSupported].
 	Count int
+	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is among them moves. A store
+	// may ignore the list, and so does the repetition of a granted request, so check the grant. Remote stores accept 100 names.
+	// Defaults to none.
+	Exclude []string
+	// Spread asks for the policy [Spread], unless the store's configuration or the rule of the target names a policy. A store may
+	// ignore it. Defaults to false.
+	Spread bool
+	// Transient marks a holder that ends with the store's process. The [Log] does not get the lease, so it is neither restored nor
+	// handed over, and Acquire, Renew, Release and reports of [OK] do not wait for a write. The log still gets cooldowns and the
+	// proxy of the session. Remote stores ignore it. Defaults to false.
+	Transient bool
 }
 
 // Grant is the result of a successful request.
@@ -115,6 +126,10 @@ type Lease struct {
 	Expires time.Time
 	// TTL is the time from the grant, or from the last renewal, to Expires.
 	TTL time.Duration
+	// Incarnation distinguishes successive instances of the proxy. It is empty if the store does not know it.
+	Incarnation string
+	// Exit is the address that sites saw of the proxy at the time of the grant. It is empty if the store does not know it.
+	Exit string
 }
 
 // Outcome is how the use of a lease went.
@@ -130,6 +145,10 @@ const (
 	// Failed means that the proxy itself did not work. It starts no cooldown, but asks for a probe. [Memory] offers the proxy last
 	// for 30 seconds. After three such leases in a row it suspends the proxy for 30 seconds, doubling up to 10 minutes.
 	Failed Outcome = "failed"
+	// Unreachable means that the proxy does not get through to the target, although another one does. [Memory] starts a cooldown
+	// of this proxy for this target of 30 seconds, doubling up to 10 minutes. It counts neither as a ban nor as a failure. Without
+	// a target it means [Failed]. A store that does not know it answers [ErrInvalidResult].
+	Unreachable Outcome = "unreachable"
 )
 
 // Report is the outcome of using a lease.
@@ -150,7 +169,7 @@ var (
 	ErrProxyGone = errors.New("lease: the proxy is gone or was replaced")
 	// ErrTTL means that a TTL is negative or above the maximum. A store never shortens a TTL silently.
 	ErrTTL = errors.New("lease: ttl is negative or above the maximum")
-	// ErrInvalidResult means that an outcome is not one of [OK], [RateLimited], [Banned] and [Failed].
+	// ErrInvalidResult means that an outcome is not one of [OK], [RateLimited], [Banned], [Failed] and [Unreachable].
 	ErrInvalidResult = errors.New("lease: unknown outcome")
 	// ErrRequestMismatch means that the request's ID belongs to another request, whose lease is still open.
 	ErrRequestMismatch = errors.New("lease: request ID is in use for another request")

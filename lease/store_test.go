@@ -204,7 +204,7 @@ func twoProxies() []lease.Candidate {
 
 func aLeaseSaysAll(c crawler) {
 	l := c.gets(forShop, "a")
-	want := lease.Lease{ID: l.ID, Proxy: twoProxies()[0].Endpoint, Target: "shop", Expires: time.Now().Add(ttl), TTL: ttl}
+	want := lease.Lease{ID: l.ID, Proxy: twoProxies()[0].Endpoint, Target: "shop", Expires: time.Now().Add(ttl), TTL: ttl, Incarnation: "first"}
 	want.Proxy.Attributes = twoProxies()[0].Attributes
 	if d := cmp.Diff(want, l); d != "" {
 		c.Errorf("the lease differs (-want +got):\n%s", d)

@@ -28,6 +28,17 @@ func (t *timeline[T]) next() time.Time {
 	return t.items[0].due()
 }
 
+// nextExcept is like next for the subtree at a position, without the items that skip reports. It descends only below those.
+func (t *timeline[T]) nextExcept(at int, skip func(T) bool) time.Time {
+	switch {
+	case at >= len(t.items):
+		return time.Time{}
+	case skip(t.items[at]):
+		return earlier(t.nextExcept(2*at+1, skip), t.nextExcept(2*at+2, skip))
+	}
+	return t.items[at].due()
+}
+
 // Len returns the number of items.
 func (t *timeline[T]) Len() int { return len(t.items) }
 

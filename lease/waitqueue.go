@@ -20,8 +20,8 @@ type waitQueue struct {
 	sessions int       // queues of single sessions
 }
 
-// queue holds the waiting requests with the same selector, target and count, in the order of arrival. It is attached to the
-// lane of its selector, or to the lane of all proxies if the index is full.
+// queue holds the waiting requests with the same selector, target, count and exclusions, in the order of arrival. It is attached
+// to the lane of its selector, or to the lane of all proxies if the index is full.
 type queue struct {
 	key      string
 	selector map[string]string
@@ -49,10 +49,19 @@ func newWaitQueue(x *index) waitQueue {
 	return waitQueue{index: x, byTarget: map[string]map[string]*queue{}, byID: map[string][]*waiter{}}
 }
 
+// queueKey returns a unique encoding of what distinguishes the queues of a target.
+func queueKey(r Request) string {
+	b := appendText(appendText(nil, strconv.Itoa(r.count())), r.Session)
+	for _, name := range r.Exclude {
+		b = appendText(append(b, '-'), name)
+	}
+	return string(scope{selector: r.Selector}.appendKey(b))
+}
+
 // queueFor returns the queue of a request, and creates it if there is none.
 func (wq *waitQueue) queueFor(r Request, now time.Time) *queue {
 	s := scope{selector: r.Selector}
-	key := string(s.appendKey(appendText(appendText(nil, strconv.Itoa(r.count())), r.Session)))
+	key := queueKey(r)
 	if q := wq.byTarget[r.Target][key]; q != nil {
 		return q
 	}

@@ -488,7 +488,7 @@ func (w *walker) acquire() {
 	}
 	want := lease.Grant{Moved: w.model.moved(r, best[0])}
 	for i, p := range best {
-		l := lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL}
+		l := lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL, Incarnation: p.Incarnation, Exit: p.Exit}
 		l.Proxy.Attributes = p.Attributes
 		if i < len(g.Leases) {
 			l.ID = g.Leases[i].ID
