@@ -61,6 +61,11 @@ type Instance struct {
 	Provider string `json:"provider,omitempty"`
 	// ID is the provider's, known before the instance is made.
 	ID string `json:"id,omitempty"`
+	// Account is where ID is valid, such as a project of a cloud. It is empty if the provider has no accounts, or has not named it yet.
+	Account string `json:"account,omitempty"`
+	// AccountPlanned is Planned of the attempt that Account belongs to. Account counts only while both are equal, because in a
+	// cluster an earlier release leaves both fields unchanged when it creates another instance.
+	AccountPlanned Time `json:"accountPlanned,omitzero"`
 	// Incarnation is the backend's own id of this very instance. A successor of the same name has another.
 	Incarnation string `json:"incarnation,omitempty"`
 	// Host and Port are where its proxy listens.
@@ -86,6 +91,14 @@ type Instance struct {
 	Retry Time `json:"retry,omitzero"`
 	// Asked is the value of the retry annotation that the last attempt answered.
 	Asked string `json:"asked,omitempty"`
+}
+
+// FullID returns the account, a slash and the ID, or only the ID if its account is not known.
+func (i Instance) FullID() string {
+	if i.ID == "" || i.Account == "" || i.AccountPlanned != i.Planned {
+		return i.ID
+	}
+	return i.Account + "/" + i.ID
 }
 
 // ConditionType names an aspect of a proxy.

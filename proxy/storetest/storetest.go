@@ -124,7 +124,7 @@ func status() proxy.Status {
 		ObservedGeneration: 1,
 		Instance: proxy.Instance{
 			Provider: "lab", ID: "a/p-1", Incarnation: "i-1", Host: "192.0.2.1", Port: 3128, Retiring: "i-0",
-			Hash: "v1-00", Attempt: 2, Planned: at, Retry: at, Asked: "now",
+			Hash: "v1-00", Attempt: 2, Planned: at, Retry: at, Asked: "now", Account: "projects/p", AccountPlanned: at,
 		},
 	}
 	s.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.True, Reason: "Probed", Message: "204", LastTransitionTime: at})

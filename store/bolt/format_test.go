@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -38,20 +39,42 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-func TestFormat1IsMigrated(t *testing.T) {
-	path, want := filled(t, 3)
-	edit(t, path, func(tx *bbolt.Tx) error {
-		return tx.Bucket([]byte(bucketMeta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet state 1"))
-	})
-	if diff := cmp.Diff(want, closed(t, openTest(t, Config{Path: path}))); diff != "" {
-		t.Errorf("records (-before +after):\n%s", diff)
-	}
-	for file, want := range map[string]string{path: "proxyfleet state 2", path + ".format1": "proxyfleet state 1"} {
-		edit(t, file, func(tx *bbolt.Tx) error {
-			if got := string(tx.Bucket([]byte(bucketMeta)).Get([]byte(boltfile.KeyFormat))); got != want {
-				t.Errorf("%s has the format %q, want %q", file, got, want)
+// A file of an earlier format opens with all its records, and leaves a copy for the release that wrote it.
+func TestEarlierFormatsAreMigrated(t *testing.T) {
+	for earlier := 1; earlier < format; earlier++ {
+		n := strconv.Itoa(earlier)
+		t.Run(n, func(t *testing.T) {
+			path, want := filled(t, 3)
+			edit(t, path, func(tx *bbolt.Tx) error {
+				return tx.Bucket([]byte(bucketMeta)).Put([]byte(boltfile.KeyFormat), []byte("proxyfleet state "+n))
+			})
+			if diff := cmp.Diff(want, closed(t, openTest(t, Config{Path: path}))); diff != "" {
+				t.Errorf("records (-before +after):\n%s", diff)
 			}
-			return readRecords(tx, func(*proxy.Record) {})
+			for file, want := range map[string]string{path: "proxyfleet state 3", path + ".format" + n: "proxyfleet state " + n} {
+				edit(t, file, func(tx *bbolt.Tx) error {
+					if got := string(tx.Bucket([]byte(bucketMeta)).Get([]byte(boltfile.KeyFormat))); got != want {
+						t.Errorf("%s has the format %q, want %q", file, got, want)
+					}
+					return readRecords(tx, func(*proxy.Record) {})
+				})
+			}
 		})
+	}
+}
+
+// The migration changes no record, which is right only while records have every field of the earlier formats.
+func TestFormatsOnlyAddFields(t *testing.T) {
+	fields := testenv.JSONFields(reflect.TypeFor[proxy.Record]())
+	for earlier := 1; earlier < format; earlier++ {
+		list, err := os.ReadFile(filepath.Join("testdata", "format"+strconv.Itoa(earlier)+".txt"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for field := range strings.SplitSeq(strings.TrimSpace(string(list)), "\n") {
+			if !slices.Contains(fields, field) {
+				t.Errorf("records lack %s of format %d", field, earlier)
+			}
+		}
 	}
 }

@@ -17,9 +17,10 @@ import (
 )
 
 // format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls, spec.rotating and the scheme socks5h.
-const format = 2
+// Format 3 adds optional fields, such as status.instance.account; testdata lists the fields of each format.
+const format = 3
 
-// migrate converts a file to the next format. Every record of format 1 is valid in format 2, so no record changes.
+// migrate converts a file to the next format. Every record is valid in all later formats, so no record changes.
 func migrate(*bbolt.Tx, int) error { return nil }
 
 // bucketMeta holds the format and the keys below; bucketProxies each record, by namespace/name. All values but the format are

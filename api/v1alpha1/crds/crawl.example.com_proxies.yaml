@@ -494,6 +494,18 @@ spec:
                   Instance is what the fleet knows of the one instance that a proxy has or is about to have. It is written as an intent
                   before the provider is asked. Without an ID nothing is there and nothing is on its way.
                 properties:
+                  account:
+                    description: Account is where ID is valid, such as a project of
+                      a cloud. It is empty if the provider has no accounts, or has
+                      not named it yet.
+                    type: string
+                  accountPlanned:
+                    description: |-
+                      AccountPlanned is Planned of the attempt that Account belongs to. Account counts only while both are equal, because in a
+                      cluster an earlier release leaves both fields unchanged when it creates another instance.
+                    format: date-time
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
+                    type: string
                   asked:
                     description: Asked is the value of the retry annotation that the
                       last attempt answered.
