@@ -55,7 +55,7 @@ type Held struct {
 	// Deleting reports whether the reconciler is deleting the record and its instances.
 	Deleting bool
 	// Provider, ID and Incarnation come from the status. ID is empty if nothing was created or the last instance is proven gone.
-	// Incarnation is empty until the instance has been seen.
+	// It includes the account if the status has one; otherwise it matches in every account. Incarnation is empty until the instance has been seen.
 	Provider, ID, Incarnation string
 }
 

@@ -39,7 +39,7 @@ const (
 
 // Error describes a failed call of a provider.
 type Error struct {
-	// Op is the method, in lower case: plan, create, get, delete or list.
+	// Op is the method, in lower case: plan, create, get, delete, list or account.
 	Op    string
 	Class Class
 	// Reason is a stable CamelCase word that refines the class. The condition's message begins with it.

@@ -40,8 +40,8 @@ type Provider interface {
 	// waits for a transfer. The incarnation in ref is a hint, the last one that the fleet saw; Get does not compare it. If an accepted
 	// create failed, Get returns that error with its class and CreateFailed, for as long as the backend remembers it.
 	//
-	// The returned ID may be a longer form of ref.ID (see [Completes]), so that a provider can extend the IDs of an earlier release. The
-	// fleet then uses the longer ID until it forgets the instance.
+	// The returned ID may be a longer form of ref.ID (see [Completes]). The fleet records the added part as the account (see
+	// [Accounter]), and uses the longer ID until it forgets the instance.
 	//
 	// Results may be stale or alternate, within the bounds of [Delays]. A location that is no longer configured is an [ErrPermanent] with
 	// reason NotConfigured, never ErrNotFound, because the instance may still run there.
@@ -73,8 +73,29 @@ type Opener interface {
 	Opened(ctx context.Context) error
 }
 
+// Accounter is a [Provider] whose configuration or credentials select an account.
+//
+// An account is the part of a backend in which IDs are unique and that List covers: a project, a customer's region, a cluster. From
+// any other account its instances seem to be gone, so the fleet records the account with the intent to create. A full ID is the
+// account, a slash, and the ID within the account.
+//
+// Every [Instance] has its full ID. Plan may omit the account, which it may not know without a request. Get and Delete act in the
+// account that the ID names. If they cannot, they return an [ErrPermanent], such as NotConfigured, and never [ErrNotFound] or success.
+// They get an ID without an account only for a record from before the provider had accounts.
+type Accounter interface {
+	// Account returns the account of Create and List, such as "projects/p". It is not empty and holds no secret. It identifies the
+	// account itself, so it survives a change of keys or endpoints.
+	//
+	// The fleet calls it concurrently and in most passes. It may ask the backend until it succeeds, and from then on returns that
+	// result without a request. If the credentials later lead to another account, the other methods must fail. After an error, which
+	// is an [Error], the fleet creates and replaces nothing, and retries as its class says.
+	Account(ctx context.Context) (string, error)
+}
+
 // Shortener is a [Provider] whose earlier release accepts only shorter IDs. The fleet stores the short ID in the status, where that
-// release reads it, and the full ID in an annotation. Get and Delete must accept both.
+// release reads it, and the rest as the account. Get and Delete must accept both.
+//
+// Deprecated: Implement [Accounter].
 type Shortener interface {
 	// ShortID returns the short form of an ID from Plan, which that ID [Completes]. It is pure.
 	ShortID(id string) string

@@ -15,7 +15,7 @@ const (
 	SkipCleanupAnnotation = "crawl.example.com/skip-cleanup"
 	// RetryAnnotation requests an immediate attempt, regardless of backoff. Each new value requests another.
 	RetryAnnotation = "crawl.example.com/retry"
-	// InstanceIDAnnotation holds the full ID of the instance, where the status has an older and shorter one. The fleet sets it,
+	// InstanceIDAnnotation is a copy of [Instance.FullID] for release 0.2.0. The fleet reads it only if the status has no account,
 	// and removes it when it gives the instance up.
 	InstanceIDAnnotation = "crawl.example.com/instance-id"
 	// ListedAnnotation marks an External proxy that comes from a list. Its name is derived from its endpoint and its user, so

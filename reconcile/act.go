@@ -65,10 +65,10 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 func (r *Reconciler) planFullID(ctx context.Context, f *facts) error {
 	switch {
 	case f.record.Status.Instance.ID != "": // a repeated attempt keeps both forms
-	case f.desired.shortID == f.desired.id:
+	case f.desired.account == "":
 		f.fullID = ""
 	default:
-		f.fullID = f.desired.id
+		f.fullID = f.desired.fullID()
 	}
 	return r.writeFullID(ctx, f)
 }

@@ -6,6 +6,7 @@ import "github.com/proxyfleet/fleet/proxy"
 // a copy of the status.
 func decide(f *facts) step {
 	s := &status{Status: f.record.Status.Clone(), now: f.now}
+	s.setAccount(knownAccount(f))
 	var st step
 	switch {
 	case f.deleteErr != nil:

@@ -37,6 +37,7 @@ func existed(f *facts) bool {
 // forget gives up the ID and the incarnation, so that the next pass creates an instance. The history of attempts stays.
 func forget(f *facts, s *status) step {
 	s.Instance.Provider, s.Instance.ID = "", ""
+	s.setAccount("")
 	return forgetIncarnation(f, s)
 }
 
@@ -98,9 +99,10 @@ func recordIntent(f *facts, s *status) {
 	}
 	s.clearEndpoint()
 	s.Instance = proxy.Instance{
-		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.shortID), Hash: f.desired.hash, Retiring: last.Retiring,
+		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.id), Hash: f.desired.hash, Retiring: last.Retiring,
 		Attempt: attempt, Planned: proxy.At(f.now), Asked: f.record.Annotations[proxy.RetryAnnotation],
 	}
+	s.setAccount(accountIn(f.desired.fullID(), s.Instance.ID))
 	s.Instance.Retry = nextAttempt(f, s.Instance, nil)
 	if last.ID == "" || provisioned(s.Status).Reason != ReasonProvisioning { // otherwise keep the progress message
 		s.setNotProvisioned(ReasonProvisioning, "")

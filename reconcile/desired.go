@@ -15,8 +15,8 @@ type desired struct {
 	// For a Managed proxy.
 	hash    string           // of the inputs
 	request provider.Request // without a token: each intent has its own
-	id      string           // that the instance will have
-	shortID string           // the form of id for the status
+	id      string           // that the instance will have, within its account
+	account string           // in which it will be created; see observeAccount
 	err     error            // why the spec cannot be fulfilled
 
 	// For an External proxy: the incarnation of its endpoint.
@@ -47,7 +47,6 @@ func (r *Reconciler) desiredState(p *proxy.Proxy, in proxy.Inputs) desired {
 	}
 	if prov := r.Providers[spec.Provider]; prov != nil {
 		d.id, d.err = prov.Plan(d.request)
-		d.shortID = shortID(prov, d.id)
 	} else {
 		d.err = &provider.Error{Op: "plan", Class: provider.ErrPermanent, Reason: ReasonUnknownProvider,
 			Err: fmt.Errorf("no provider %q is configured", spec.Provider)}
@@ -55,15 +54,8 @@ func (r *Reconciler) desiredState(p *proxy.Proxy, in proxy.Inputs) desired {
 	return d
 }
 
-// shortID returns the form of id that earlier releases of the provider accept.
-func shortID(prov provider.Provider, id string) string {
-	if s, ok := provider.As[provider.Shortener](prov); ok && id != "" {
-		if short := s.ShortID(id); provider.Completes(id, short) {
-			return short
-		}
-	}
-	return id
-}
+// fullID returns the ID with its account.
+func (d *desired) fullID() string { return proxy.Instance{Account: d.account, ID: d.id}.FullID() }
 
 // matches reports whether an instance with that hash mark fulfils the spec; see [Hasher.Matches].
 func (d *desired) matches(mark string) bool { return markMatches(mark, d.hash) }

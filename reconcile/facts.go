@@ -61,9 +61,9 @@ func (f *facts) settlesAt() time.Time {
 	return f.record.Status.Instance.Planned.Std().Add(f.delays.Settle)
 }
 
-// sameID reports whether the spec asks for the provider and ID of the last attempt.
+// sameID reports whether the spec asks for the provider, account and ID of the last attempt.
 func (f *facts) sameID() bool {
-	return f.desired.err == nil && f.desired.id == InstanceRef(f.record).ID && f.record.Spec.Provider == f.record.Status.Instance.Provider
+	return f.desired.err == nil && f.desired.fullID() == InstanceRef(f.record).ID && f.record.Spec.Provider == f.record.Status.Instance.Provider
 }
 
 // interrupted reports whether a call failed because it was canceled, which says nothing about the provider.

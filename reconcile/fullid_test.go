@@ -108,8 +108,11 @@ func TestFullIDIsDeleted(t *testing.T) {
 		name:   "noted before",
 		record: made(time.Hour, deleting, onItsWayOut, annotated(proxy.InstanceIDAnnotation, fullID)),
 		given:  answersFullID,
-		calls:  []string{"get " + fullID, "compare", "delete " + fullID + " i-1"},
-		after:  5 * time.Second,
+		calls:  []string{"get " + fullID, "status Deleting Deleting", "delete " + fullID + " i-1"},
+		change: func(s *proxy.Status) {
+			s.Instance.Account, s.Instance.AccountPlanned = "projects/p", s.Instance.Planned
+		},
+		after: 5 * time.Second,
 	}, {
 		name:   "the annotation is about another ID",
 		record: made(time.Hour, deleting, onItsWayOut, annotated(proxy.InstanceIDAnnotation, "projects/p/cloud/b")),

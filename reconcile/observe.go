@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
@@ -18,10 +19,11 @@ func (r *Reconciler) observe(ctx context.Context, s Snapshot) *facts {
 		now: time.Now(), started: r.Started, intervals: r.Intervals,
 		record: p, inputsErr: s.InputsErr, ended: s.Ended,
 		providerKnown: prov != nil, delays: delaysOf(prov),
-		instanceErr: errNotAsked, fullID: p.Annotations[proxy.InstanceIDAnnotation],
+		instanceErr: errNotAsked, fullID: storedFullID(p),
 	}
 	if !p.Deleting && f.inputsErr == nil {
 		f.desired = r.desiredState(p, s.Inputs)
+		r.observeAccount(ctx, f)
 		r.observeRollout(ctx, f)
 	}
 	r.observeLeases(f)
@@ -42,6 +44,16 @@ func needsInstance(f *facts) bool {
 		return !f.skipsCleanup() && !f.offered
 	}
 	return f.inputsErr == nil && !backingOff(f) && f.queued == ""
+}
+
+// observeAccount separates the desired ID from its account. Without the account the spec cannot be fulfilled.
+func (r *Reconciler) observeAccount(ctx context.Context, f *facts) {
+	if d := &f.desired; d.err == nil {
+		d.account, d.err = r.account(ctx, r.Providers[f.record.Spec.Provider], d.id)
+		if d.account != "" {
+			d.id = strings.TrimPrefix(d.id, d.account+"/")
+		}
+	}
 }
 
 func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provider.Provider) {
@@ -98,7 +110,7 @@ func delaysOf(prov provider.Provider) provider.Delays {
 
 // InstanceRef returns the reference by which the provider finds the instance in the status of p.
 func InstanceRef(p *proxy.Proxy) provider.Ref {
-	return instanceRef(p, p.Annotations[proxy.InstanceIDAnnotation])
+	return instanceRef(p, storedFullID(p))
 }
 
 // instanceRef uses fullID if it completes the ID in the status.

@@ -89,6 +89,15 @@ func (s *status) applyHealth(h *health.Snapshot) {
 	}
 }
 
+// setAccount records the account of the last attempt, or that none is known.
+func (s *status) setAccount(account string) {
+	var planned proxy.Time
+	if account != "" {
+		planned = s.Instance.Planned
+	}
+	s.Instance.Account, s.Instance.AccountPlanned = account, planned
+}
+
 // setIncarnation records the current incarnation. A successor inherits neither address nor health.
 func (s *status) setIncarnation(incarnation string) {
 	if s.Instance.Incarnation != incarnation {

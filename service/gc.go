@@ -58,7 +58,7 @@ func live(store proxy.Store) func(context.Context) (map[string]gc.Held, error) {
 		held := make(map[string]gc.Held, len(records))
 		for uid, r := range records {
 			held[uid] = gc.Held{Key: r.Key.String(), External: r.Mode == proxy.External, Deleting: r.Deleting,
-				Provider: r.Instance.Provider, ID: r.Instance.ID, Incarnation: r.Instance.Incarnation}
+				Provider: r.Instance.Provider, ID: r.Instance.FullID(), Incarnation: r.Instance.Incarnation}
 		}
 		return held, nil
 	}

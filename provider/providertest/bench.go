@@ -151,6 +151,9 @@ func (b *bench) planned(r provider.Request) provider.Ref {
 	if err != nil {
 		b.Fatalf("Plan of a valid request: %v", err)
 	}
+	if account := b.account(); account != "" {
+		id = account + "/" + strings.TrimPrefix(id, account+"/")
+	}
 	return provider.Ref{ID: id, UID: r.Marks.UID}
 }
 

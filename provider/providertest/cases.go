@@ -50,6 +50,7 @@ func cases() []testCase {
 		{"lag-unanswered", "when the answer of a create is lost while lists lag, the next Create makes no second instance", lagUnanswered},
 		{"lag-restart", "when the provider is opened again while lists lag, Create makes no second instance", lagRestart},
 		{"restart", "when the provider is opened again, instances that outlive it are the same, and those that do not or were deleted are NotFound", restart},
+		{"account", "Account is stable, and from another account an instance is reached or a permanent error, and never gone", account},
 		{"secrets", "no secret of a request is in an error or in an instance", secrets},
 		{"delays", "Delays are not negative, and a backend with a lag gives a call time to be sent", delays},
 	}

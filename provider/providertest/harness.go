@@ -66,6 +66,8 @@ const (
 	GetRefused Fault = "get refused"
 	// UnknownStatus: from now on the backend reports a status that the provider does not know, for each instance that runs.
 	UnknownStatus Fault = "unknown status"
+	// OtherAccount: from now on Open returns providers of another, empty account. See [provider.Accounter].
+	OtherAccount Fault = "other account"
 )
 
 func (h Harness) withDefaults() Harness {

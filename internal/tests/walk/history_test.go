@@ -28,6 +28,8 @@ type setting struct {
 	quick   bool // many passes to a tick, where the others have few
 	machine machine
 	paced   bool // edits come to all proxies at once, and the judge counts how many are out
+	moves   bool // each process starts in a random account
+	mixed   bool // some of these are of release 0.2.0; otherwise operators drop annotations
 }
 
 // pass is one pass of a state machine. It returns the time until the next, or zero to wait for an event.
@@ -111,17 +113,29 @@ func (h *history) lifetime() int {
 // boot starts a process that reconciles.
 func (h *history) boot(left, stale, skew int) *process {
 	p := &process{left: left}
+	if h.moves {
+		p.account, p.released = accounts[h.rng.IntN(len(accounts))], h.mixed && h.rng.IntN(2) == 0
+	}
 	if skew > 0 {
 		skew = h.rng.IntN(2*skew+1) - skew
 	}
 	p.spawn(h.rng, func(t *thread) func() {
 		c := &cache{records: h.store, t: t, floor: map[proxy.Key]int{}, lag: stale, skew: time.Duration(skew) * tick}
-		do := h.machine(h, c, map[string]provider.Provider{"a": &fake{h.world, t, "a"}, "b": &fake{h.world, t, "b"}})
+		do := h.machine(h, c, map[string]provider.Provider{"a": h.open(t, "a"), "b": h.open(t, "b")})
 		return func() {
 			h.reconcile(do, h.keys[h.rng.IntN(len(h.keys))])
 		}
 	})
 	return p
+}
+
+// open returns a provider for a thread.
+func (h *history) open(t *thread, name string) provider.Provider {
+	f := &fake{h.world, t, name}
+	if h.moves {
+		return accounted{f}
+	}
+	return f
 }
 
 func (h *history) reconcile(do pass, k proxy.Key) {
@@ -149,6 +163,8 @@ func (h *history) step() {
 		h.log("%s: declared no more", k.Name)
 	case x == 2 && h.edits == "all":
 		h.meddle(k)
+	case x == 10 && h.moves && !h.mixed:
+		h.annotate(k, proxy.InstanceIDAnnotation, "") // as after kubectl replace
 	case x == 3, x < 10 && !h.quick:
 		h.world.tick()
 	default:

@@ -154,7 +154,7 @@ func (h *history) verdict() {
 		}
 		in, _ := h.store.Memory.Inputs(context.Background(), p)
 		switch {
-		case p.Spec.Mode == proxy.External || i.prov != p.Spec.Provider || i.ID != p.Spec.Placement.Zone+"/"+provider.Name(fleetID, p.UID):
+		case p.Spec.Mode == proxy.External || i.prov != p.Spec.Provider || !i.has(p.Spec.Placement.Zone+"/"+provider.Name(fleetID, p.UID)):
 			h.once(strayLive)
 		case i.built != asksFor(p.Spec, in) || i.State != provider.Running:
 			h.once(wrongSpec)

@@ -110,7 +110,19 @@ func (c *cache) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
 	if past[at] == nil {
 		return nil, fmt.Errorf("%v: %w", k, proxy.ErrNotFound)
 	}
-	return shift(past[at].Clone(), c.skew), nil
+	return c.read(past[at].Clone()), nil
+}
+
+// read returns a record as the process understands it.
+func (c *cache) read(p *proxy.Proxy) *proxy.Proxy {
+	if c.t.released {
+		copyAccount(p, &proxy.Proxy{})
+	}
+	return shift(p, c.skew)
+}
+
+func copyAccount(to, from *proxy.Proxy) {
+	to.Status.Instance.Account, to.Status.Instance.AccountPlanned = from.Status.Instance.Account, from.Status.Instance.AccountPlanned
 }
 
 func (c *cache) List(ctx context.Context) (list []*proxy.Proxy, _ error) {
@@ -148,13 +160,16 @@ func (c *cache) update(ctx context.Context, p *proxy.Proxy, write func(context.C
 		}
 		p = shift(p.Clone(), -c.skew)
 		p.UID = unlived(p.UID)
+		if c.t.released && now != nil { // a merge patch leaves unknown fields
+			copyAccount(p, now)
+		}
 		if c.force && now != nil {
 			p.Version = now.Version
 		}
 		if q, err = write(ctx, p); err == nil {
 			q = c.named(q)
 			c.t.known.record = q.Clone()
-			q = shift(q, c.skew)
+			q = c.read(q)
 		}
 		c.note(p.Key)
 		return err
@@ -178,6 +193,7 @@ func shift(p *proxy.Proxy, by time.Duration) *proxy.Proxy {
 		}
 	}
 	move(&p.Status.Instance.Planned)
+	move(&p.Status.Instance.AccountPlanned)
 	move(&p.Status.Instance.Retry)
 	for i := range p.Status.Conditions {
 		move(&p.Status.Conditions[i].LastTransitionTime)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,10 +35,13 @@ var swept = map[string]struct {
 	"rough, two leaders, same UIDs": {setting: base(func(s *setting) { s.nature, s.leaders, s.stable = rough, 2, true })},
 	"rough, two leaders, proxies":   {setting: base(func(s *setting) { s.nature, s.leaders, s.proxies, s.steps = rough, 2, 3, 1600 })},
 	"rough, two leaders, full IDs":  {setting: base(func(s *setting) { s.nature, s.leaders = rough, 2; s.full = true })},
+	"changed account, two releases": {setting: innocent["changed account, two releases"]},
 	"permanent Get":                 {setting: base(func(s *setting) { s.nature, s.leaders = denied, 2 })},
 	"in one process, over restarts": {setting: base(func(s *setting) { s.nature, s.stable, s.stale = inProcess, true, 0 })},
 	// The reconciler cannot prevent a create that takes effect after Settle.
 	"delays without a bound": {base(func(s *setting) { s.nature, s.leaders, s.late = rough, 2, 80 }),
+		map[string]bool{doubled: true, orphaned: true}},
+	"delays without a bound, changed account": {base(func(s *setting) { s.nature, s.leaders, s.late, s.moves, s.fault = rough, 2, 80, true, 0.4 }),
 		map[string]bool{doubled: true, orphaned: true}},
 	"delays without a bound, same UIDs": {base(func(s *setting) { s.nature, s.leaders, s.late, s.stable = rough, 2, 80, true }),
 		map[string]bool{doubled: true, orphaned: true}},
@@ -92,8 +96,14 @@ func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(stri
 	}
 	h.calm()
 	h.settle(500)
+	final := []string{""}
+	if s.moves {
+		final = accounts
+	}
 	for range 3 { // lists lag, and what is deleted takes its time
-		b.sweepOnce()
+		for _, account := range final {
+			b.sweepOnce(account)
+		}
 		h.settle(30)
 	}
 	h.verdict()
@@ -120,8 +130,8 @@ func (b *sweepDriver) machine(h *history, c *cache, providers map[string]provide
 }
 
 // sweepOnce sweeps in a process of its own, which does not die. An operator has looked at the plan.
-func (b *sweepDriver) sweepOnce() {
-	p := &process{left: -1}
+func (b *sweepDriver) sweepOnce(account string) {
+	p := &process{left: -1, account: account}
 	p.spawn(b.rng, func(t *thread) func() { return func() { b.sweep(t, 100) } })
 	p.threads[0].pass()
 	p.kill()
@@ -218,7 +228,7 @@ func (d *sweepRelay) live(ctx context.Context) (held map[string]gc.Held, err err
 			for uid, p := range d.records() {
 				h := proxy.HeldBy(p)
 				held[uid] = gc.Held{Key: h.Key.String(), External: h.Mode == proxy.External, Deleting: h.Deleting,
-					Provider: h.Instance.Provider, ID: h.Instance.ID, Incarnation: h.Instance.Incarnation}
+					Provider: h.Instance.Provider, ID: h.Instance.FullID(), Incarnation: h.Instance.Incarnation}
 			}
 			d.t.known = knowledge{record: &proxy.Proxy{}}
 			d.known[d.t.known.record] = d.alive()
@@ -246,7 +256,7 @@ func (b *sweepDriver) alive() map[string]bool {
 	for _, i := range b.world.insts {
 		if p := records[i.Marks.UID]; p != nil {
 			last := p.Status.Instance
-			named := last.Provider == i.prov && last.ID == i.ID
+			named := last.Provider == i.prov && i.has(strings.TrimPrefix(reconcile.InstanceRef(p).ID, project))
 			none := last.ID == "" && p.Spec.Mode != proxy.External
 			alive[i.Incarnation] = p.Deleting || named || none
 		}

@@ -29,6 +29,7 @@ type nature struct {
 	local  bool    // an in-process backend: no delays, and Settle is zero
 	fetch  float64 // a create must wait for the transfer of an image
 	full   bool    // Get and List answer longer IDs than Plan
+	walled bool    // a provider cannot reach other accounts than its own
 }
 
 // project is the prefix of the longer IDs.
@@ -43,7 +44,9 @@ func (n nature) shown(i provider.Instance) provider.Instance {
 }
 
 // keyOf is the key of an instance in the log of the world, by either ID.
-func (f *fake) keyOf(id string) string { return f.name + ":" + strings.TrimPrefix(id, project) }
+func (f *fake) keyOf(id string) string {
+	return f.name + ":" + f.fullID(strings.TrimPrefix(id, project))
+}
 
 // inst is the true state of an instance.
 type inst struct {
@@ -54,6 +57,9 @@ type inst struct {
 	doomed           error  // the error with which the create fails
 	abandoned        bool   // an operator skipped its cleanup
 }
+
+// has reports whether id is that of the instance, with or without its account.
+func (i *inst) has(id string) bool { return i.ID == id || provider.Completes(i.ID, id) }
 
 // seen is the true state of one ID from a time on.
 type seen struct {
@@ -192,6 +198,38 @@ type fake struct {
 	name string
 }
 
+// accounts are those between which the configuration changes.
+var accounts = []string{"accounts/x", "accounts/y"}
+
+// accounted is a provider with accounts. Its Plan omits them.
+type accounted struct{ *fake }
+
+func (a accounted) Account(ctx context.Context) (string, error) {
+	if !a.t.identified {
+		if err := a.call(ctx, "account", func() error { return nil }); err != nil {
+			return "", err
+		}
+		a.t.identified = true
+	}
+	return a.t.account, nil
+}
+
+// fullID puts an ID without an account into that of the process, if it has one.
+func (f *fake) fullID(id string) string {
+	if f.t.account == "" || strings.HasPrefix(id, "accounts/") {
+		return id
+	}
+	return f.t.account + "/" + id
+}
+
+// reach returns an error if the process cannot act in the account of an ID.
+func (f *fake) reach(op, id string) error {
+	if f.walled && !strings.HasPrefix(f.fullID(id), f.t.account) {
+		return &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.NotConfigured}
+	}
+	return nil
+}
+
 func (f *fake) Plan(r provider.Request) (string, error) {
 	if r.Placement.Zone == "" {
 		return "", provider.Missing("plan", "spec.placement.zone")
@@ -236,7 +274,8 @@ func (f *fake) delay(do func()) bool {
 
 func (f *fake) Create(ctx context.Context, r provider.Request) (got provider.Instance, err error) {
 	id, _ := f.Plan(r)
-	key := f.name + ":" + id
+	id = f.fullID(id)
+	key := f.keyOf(id)
 	err = f.call(ctx, "create", func() error {
 		f.asked++
 		if f.refuse != nil {
@@ -267,6 +306,9 @@ func (f *fake) Create(ctx context.Context, r provider.Request) (got provider.Ins
 
 func (f *fake) Get(ctx context.Context, r provider.Ref) (got provider.Instance, err error) {
 	err = f.call(ctx, "get", func() error {
+		if err := f.reach("get", r.ID); err != nil {
+			return err
+		}
 		if f.now < f.denied {
 			return &provider.Error{Op: "get", Class: provider.ErrPermanent, Reason: "Forbidden"}
 		}
@@ -296,6 +338,9 @@ func (f *fake) Delete(ctx context.Context, r provider.Ref) error {
 		f.note(key, nil)
 	}
 	return f.call(ctx, "delete", func() error {
+		if err := f.reach("delete", r.ID); err != nil {
+			return err
+		}
 		if f.delay(do) {
 			return &provider.Error{Op: "delete", Class: provider.ErrTransient, Reason: "AnswerLost"}
 		}
@@ -308,7 +353,7 @@ func (f *fake) List(ctx context.Context) (list []provider.Instance, err error) {
 	err = f.call(ctx, "list", func() error {
 		lag := f.rng.IntN(f.lag + 1)
 		for _, key := range slices.Sorted(maps.Keys(f.log)) {
-			if s := f.see(key, lag); s.inst != nil && strings.HasPrefix(key, f.name+":") {
+			if s := f.see(key, lag); s.inst != nil && strings.HasPrefix(key, f.name+":"+f.t.account) {
 				list = append(list, f.shown(*s.inst))
 			}
 		}
