@@ -2,14 +2,16 @@ package health
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
-	"net"
-	"slices"
 	"strings"
-	"syscall"
+
+	"github.com/proxyfleet/fleet/internal/dial"
 )
+
+// onlyHTTP2 is the message for a server without HTTP/1.1.
+const onlyHTTP2 = "the probe URL speaks only HTTP/2: use one that accepts HTTP/1.1"
 
 // failure is why a probe failed.
 type failure struct {
@@ -17,98 +19,55 @@ type failure struct {
 	message string
 }
 
-// broken classifies an error in one phase of a probe. A timeout or an exhausted local resource overrides party.
+// broken classifies an error in one phase of a probe.
 func broken(party Party, doing string, err error) *failure {
-	if isLocal(err) {
-		return &failure{PartyLocal, "failed while " + doing + ": " + cause(err)}
-	}
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return &failure{PartyTimeout, "timeout while " + doing}
-	}
-	return &failure{party, "failed while " + doing + ": " + cause(err)}
+	return &failure{party.unlessExplained(err), dial.Describe(doing, err)}
 }
 
-// isLocal reports whether this process or its host has run out of file descriptors, memory for sockets, or
-// ports to connect from.
-func isLocal(err error) bool {
-	exhausted := [...]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}
-	dns, resolving := errors.AsType[*net.DNSError](err)
-	return outOfPorts(err) || slices.ContainsFunc(exhausted[:], func(errno syscall.Errno) bool {
-		// Package net keeps only the text of a resolver's socket error.
-		return errors.Is(err, errno) || resolving && strings.HasSuffix(dns.Err, errno.Error())
-	})
+// unlessExplained returns p, unless err is a timeout or an exhausted local resource.
+func (p Party) unlessExplained(err error) Party {
+	switch {
+	case dial.IsLocal(err):
+		return PartyLocal
+	case dial.IsTimeout(err):
+		return PartyTimeout
+	default:
+		return p
+	}
 }
 
-// outOfPorts reports whether err is that of a TCP connection for which no local port is left. EADDRNOTAVAIL alone does not say so:
-// a host without IPv6 has no address to reach an IPv6 one from, which is the same error, and stays. UDP has ports of its own,
-// and connecting it sends nothing: it fails likewise if the address is missing.
-func outOfPorts(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	if !ok || !errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return false
+// dialFailure classifies an error on the way to a destination.
+func dialFailure(e *dial.Error, destination string) *failure {
+	blame := func(p Party) *failure { return &failure{p.unlessExplained(e.Err), e.Error()} }
+	switch {
+	case e.Stage == dial.Connecting:
+		return blame(PartyDial)
+	case e.Stage == dial.Securing:
+		return blame(PartyProxyTLS)
+	case e.Stage == dial.LoggingIn:
+		return blame(PartyProxyAuth)
+	case e.Fault() != dial.Refused:
+		return blame(PartyProxyProtocol)
+	case e.Unreachable():
+		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy cannot reach the probe URL at %s: %v", destination, e)}
+	case e.Status != 0 || e.Reply != 0:
+		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy refuses to connect to the probe URL at %s: %v", destination, e)}
+	default:
+		return blame(PartyProxyProtocol).unanswered(e, destination)
 	}
-	to, ok := op.Addr.(*net.TCPAddr)
-	if !ok {
-		return false
-	}
-	conn, err := net.DialUDP("udp", nil, (*net.UDPAddr)(to))
-	if err == nil {
-		_ = conn.Close()
-	}
-	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// isAlert reports whether the peer ended TLS with an alert, which package tls tells by the operation alone.
-func isAlert(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "remote error"
+// unanswered completes the failure of a request that the proxy answers only after it has connected to the destination.
+func (f *failure) unanswered(err error, destination string) *failure {
+	if f.party == PartyTimeout || errors.Is(err, io.EOF) {
+		f.message += "; the proxy is faulty, or cannot reach the probe URL at " + destination
+	}
+	return f
 }
 
 // isProtocolAlert reports whether the peer supports none of the offered protocols. Package tls does not export the type of a
 // received alert, so the texts are compared.
 func isProtocolAlert(err error) bool {
 	const noApplicationProtocol tls.AlertError = 120
-	return isAlert(err) && strings.HasSuffix(err.Error(), noApplicationProtocol.Error())
-}
-
-// cause describes err in words of this package or the standard library. Errors that may quote what a peer sent, such
-// as the names in its certificate, are put in other words.
-func cause(err error) string {
-	if errno, ok := errors.AsType[syscall.Errno](err); ok {
-		return errno.Error()
-	}
-	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return dns.Err
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return "the connection was closed"
-	}
-	for _, own := range []error{errAnswerTooLong, errTooManyInterim, errNotHTTP, errHTTP2} {
-		if errors.Is(err, own) {
-			return own.Error()
-		}
-	}
-	return tlsCause(err)
-}
-
-func tlsCause(err error) string {
-	if isAlert(err) {
-		return err.Error()
-	}
-	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return header.Msg
-	}
-	if host, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "the certificate is not valid for " + host.Host
-	}
-	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return "the certificate has expired or is not valid yet"
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "the certificate is signed by an unknown authority"
-	}
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "the certificate cannot be verified"
-	}
-	return "the peer does not keep to the protocol"
+	return dial.IsAlert(err) && strings.HasSuffix(err.Error(), noApplicationProtocol.Error())
 }

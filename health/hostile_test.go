@@ -71,7 +71,7 @@ func insideTLS(t *testing.T, m misdeed) misdeed {
 }
 
 // TestHostilePeers checks that a probe of a stalling peer ends by its deadline or its read limit, and names the phase. The test
-// of readAnswer checks the limit itself.
+// of dial.ReadAnswer checks the limit itself.
 func TestHostilePeers(t *testing.T) {
 	const (
 		established = "HTTP/1.1 200 OK\r\n\r\n"

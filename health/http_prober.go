@@ -1,9 +1,10 @@
 package health
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/dial"
 )
 
 // HTTPProber probes a proxy with one GET request for the target's URL. The zero value is ready for use.
@@ -39,11 +42,13 @@ const userAgent = "proxyfleet"
 // Probe implements [Prober]. It honours both the context's deadline and the target's Timeout.
 func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
 	a := &attempt{target: t, protocol: alpnHTTP1}
-	failed := a.run(ctx, start.Add(t.Timeout))
+	failed := a.run(ctx)
 	end := time.Now()
-	if a.http1Declined && speaksHTTP2(ctx, t, start.Add(t.Timeout)) {
-		failed = &failure{PartyTarget, errHTTP2.Error()}
+	if a.http1Declined && speaksHTTP2(ctx, t) {
+		failed = &failure{PartyTarget, onlyHTTP2}
 	}
 	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status}
 	switch {
@@ -64,9 +69,9 @@ const (
 
 // speaksHTTP2 reports whether the URL's server agrees to HTTP/2 on a new connection. Many servers without HTTP/1.1 just close
 // the connection, so only a second handshake shows the cause.
-func speaksHTTP2(ctx context.Context, t Target, deadline time.Time) bool {
+func speaksHTTP2(ctx context.Context, t Target) bool {
 	a := &attempt{target: t, protocol: alpnHTTP2}
-	return a.run(ctx, deadline) == nil && a.negotiated == alpnHTTP2
+	return a.run(ctx) == nil && a.negotiated == alpnHTTP2
 }
 
 // attempt is one connection of a probe.
@@ -83,136 +88,94 @@ type attempt struct {
 	http1Declined bool   // the attempt failed at a TLS server that did not agree to HTTP/1.1
 }
 
-func (a *attempt) run(ctx context.Context, deadline time.Time) *failure {
+func (a *attempt) run(ctx context.Context) *failure {
 	if err := a.target.Validate(); err != nil {
 		return &failure{PartyConfig, strings.ReplaceAll(err.Error(), "\n", "; ")}
 	}
 	a.url, a.port, _ = parseURL(a.target.urls()[0]) // valid, as Validate has just found
-	if f := a.dial(ctx, deadline); f != nil {
+	if f := a.dial(ctx); f != nil {
 		return f
 	}
-	// The connection itself is closed, and not the TLS on it, which would first send close_notify and could block.
-	raw := a.conn
-	defer raw.Close()
-	// The connection's deadline covers everything after dialling. If the context ends first, the deadline is moved into the past.
-	if err := raw.SetDeadline(deadline); err != nil {
-		return broken(PartyDial, "connecting to the proxy", err)
+	defer dial.Abort(a.conn)
+	defer dial.Interrupt(ctx, a.conn)()
+	switch {
+	case !a.tunneled():
+		return a.requestFromProxy()
+	case a.url.Scheme == schemeHTTPS:
+		return a.requestOverTLS(ctx)
+	default:
+		return a.requestFromTarget()
 	}
-	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
-	defer stop()
-	return a.converse(ctx)
 }
 
-// converse does everything after dialling.
-func (a *attempt) converse(ctx context.Context) *failure {
-	if a.target.Scheme == schemeHTTPS {
-		if f := a.handshake(ctx, tlsConfig(a.target.ProxyTLS, a.target.Host, alpnHTTP1), PartyProxyTLS, "in the TLS handshake with the proxy"); f != nil {
-			return f
-		}
+func (a *attempt) proxy() dial.Proxy {
+	t := &a.target
+	return dial.Proxy{Scheme: t.Scheme, Host: t.Host, Port: t.Port, User: t.User, Password: t.Password, TLS: t.ProxyTLS}
+}
+
+// tunneled reports whether the request goes through a tunnel.
+func (a *attempt) tunneled() bool { return a.url.Scheme == schemeHTTPS || a.proxy().SOCKS() }
+
+// dial connects to the proxy, and through it if the request needs a tunnel.
+func (a *attempt) dial(ctx context.Context) *failure {
+	dialer := dial.Dialer{DialContext: (&net.Dialer{KeepAlive: -1}).DialContext, Header: http.Header{"User-Agent": {userAgent}}}
+	var ahead []byte
+	var err error
+	if a.tunneled() {
+		a.conn, ahead, err = dialer.Tunnel(ctx, a.proxy(), a.destination())
+	} else {
+		a.conn, err = dialer.Connect(ctx, a.proxy())
 	}
-	secure := a.url.Scheme == schemeHTTPS
-	switch {
-	case a.target.Scheme == schemeSOCKS5, a.target.Scheme == schemeSOCKS5H:
-		if f := a.connectSOCKS(); f != nil {
-			return f
-		}
-	case secure:
-		if f := a.connectHTTP(); f != nil {
-			return f
-		}
-	default:
-		return a.requestFromProxy()
+	switch failed, ok := errors.AsType[*dial.Error](err); {
+	case ok:
+		a.status = failed.Status
+		return dialFailure(failed, a.destination())
+	case len(ahead) > 0 && !a.proxy().SOCKS():
+		dial.Abort(a.conn)
+		return &failure{PartyProxyProtocol, "the proxy sent more than its answer to CONNECT"}
+	case a.target.Scheme == schemeHTTPS:
+		a.tlsParty = PartyProxyTLS
 	}
-	if secure {
-		return a.requestOverTLS(ctx)
-	}
-	return a.requestFromTarget()
+	a.conn = dial.Unread(a.conn, ahead)
+	return nil
 }
 
 // requestOverTLS requests an https URL through the tunnel.
 func (a *attempt) requestOverTLS(ctx context.Context) *failure {
-	cfg := tlsConfig(a.target.TLS, a.url.Hostname(), a.protocol)
-	if f := a.handshake(ctx, cfg, PartyTLS, "in the TLS handshake with the target"); f != nil || a.protocol == alpnHTTP2 {
-		return f
+	conn := tls.Client(a.conn, dial.TLSConfig(a.target.TLS, a.url.Hostname(), a.protocol))
+	if err := conn.HandshakeContext(ctx); err != nil {
+		a.http1Declined = isProtocolAlert(err)
+		return broken(PartyTLS, "in the TLS handshake with the target", err)
+	}
+	a.conn, a.tlsParty, a.negotiated = conn, PartyTLS, conn.ConnectionState().NegotiatedProtocol
+	if a.protocol == alpnHTTP2 {
+		return nil
 	}
 	f := a.requestFromTarget()
 	a.http1Declined = f != nil && f.party == PartyTarget && a.negotiated == ""
 	return f
 }
 
-func (a *attempt) dial(ctx context.Context, deadline time.Time) *failure {
-	dialer := net.Dialer{Deadline: deadline, KeepAlive: -1}
-	address := net.JoinHostPort(a.target.Host, strconv.Itoa(a.target.Port))
-	conn, err := dialer.DialContext(ctx, "tcp", address)
-	if err != nil {
-		return broken(PartyDial, "connecting to the proxy", err)
-	}
-	a.conn = conn
-	return nil
-}
-
-// handshake puts TLS on the connection.
-func (a *attempt) handshake(ctx context.Context, cfg *tls.Config, party Party, doing string) *failure {
-	conn := tls.Client(a.conn, cfg)
-	if err := conn.HandshakeContext(ctx); err != nil {
-		a.http1Declined = party == PartyTLS && isProtocolAlert(err)
-		return broken(party, doing, err)
-	}
-	a.conn, a.tlsParty, a.negotiated = conn, party, conn.ConnectionState().NegotiatedProtocol
-	return nil
-}
-
-// tlsConfig is cfg for one handshake with host, for one protocol and without resuming sessions: each probe verifies anew.
-func tlsConfig(cfg *tls.Config, host, protocol string) *tls.Config {
-	if cfg = cfg.Clone(); cfg == nil {
-		cfg = &tls.Config{}
-	}
-	if cfg.ServerName == "" {
-		cfg.ServerName = host
-	}
-	cfg.NextProtos = []string{protocol}
-	cfg.ClientSessionCache = nil
-	return cfg
-}
-
-// connectHTTP asks an HTTP proxy for a tunnel.
-func (a *attempt) connectHTTP() *failure {
-	const doing = "waiting for the proxy's answer to CONNECT"
-	got, err := a.exchange(http.MethodConnect, a.destination(), a.destination(), a.authorization())
-	if err != nil {
-		return a.unanswered(doing, err)
-	}
-	switch {
-	case got.status == http.StatusProxyAuthRequired, got.status == http.StatusUnauthorized:
-		a.status = got.status
-		return a.unauthorized(fmt.Sprintf("with %d", got.status))
-	case got.status/100 != 2:
-		a.status = got.status
-		return a.noTunnel(isGatewayError(got.status), fmt.Sprintf("CONNECT with %d", got.status))
-	case got.surplus:
-		return &failure{PartyProxyProtocol, "the proxy sent more than its answer to CONNECT"}
-	}
-	return nil
-}
-
 // requestFromProxy asks an HTTP proxy for an http URL.
 func (a *attempt) requestFromProxy() *failure {
-	const doing = "waiting for the answer through the proxy"
-	absolute := a.url.Scheme + "://" + a.url.Host + a.url.RequestURI()
-	got, err := a.exchange(http.MethodGet, absolute, a.url.Host, a.authorization()+getHeaders)
-	if err != nil {
-		return a.unanswered(doing, err)
+	headers := getHeaders
+	if login := a.proxy().Authorization(); login != "" {
+		headers = "Proxy-Authorization: " + login + "\r\n" + headers
 	}
-	a.status = got.status
-	if got.status == http.StatusProxyAuthRequired || got.status == http.StatusUnauthorized && got.tinyproxy {
-		return a.unauthorized(fmt.Sprintf("with %d", got.status))
+	header, err := a.get(a.url.Scheme+"://"+a.url.Host+a.url.RequestURI(), headers)
+	if err != nil {
+		return a.broken(PartyProxyProtocol, "waiting for the answer through the proxy", err).unanswered(err, a.destination())
+	}
+	tinyproxy := strings.HasPrefix(header.Get("Server"), "tinyproxy/")
+	if a.status == http.StatusProxyAuthRequired || a.status == http.StatusUnauthorized && tinyproxy {
+		return dialFailure(dial.LoginRefused(a.proxy(), a.status), a.destination())
 	}
 	f := a.checkStatus()
 	switch {
 	case f == nil:
-	case isGatewayError(got.status):
+	case dial.IsGatewayStatus(a.status):
 		f.message = fmt.Sprintf("the proxy cannot reach the probe URL at %s, or that server fails: %s", a.destination(), f.message)
-	case got.status == http.StatusForbidden:
+	case a.status == http.StatusForbidden:
 		f.message = fmt.Sprintf("the proxy forbids the probe URL at %s, or that server does: %s", a.destination(), f.message)
 	}
 	return f
@@ -220,25 +183,35 @@ func (a *attempt) requestFromProxy() *failure {
 
 // requestFromTarget asks the target through a tunnel.
 func (a *attempt) requestFromTarget() *failure {
-	const doing = "waiting for the target's answer"
-	got, err := a.exchange(http.MethodGet, a.url.RequestURI(), a.url.Host, getHeaders)
-	if err != nil {
-		return a.broken(PartyTarget, doing, err)
+	switch _, err := a.get(a.url.RequestURI(), getHeaders); {
+	case errors.Is(err, dial.ErrHTTP2):
+		return &failure{PartyTarget, onlyHTTP2}
+	case err != nil:
+		return a.broken(PartyTarget, "waiting for the target's answer", err)
 	}
-	a.status = got.status
 	return a.checkStatus()
 }
 
 // getHeaders ask for a fresh answer: one from a cache would hide that the proxy reaches nothing any more.
 const getHeaders = "Accept: */*\r\nCache-Control: no-cache\r\nConnection: close\r\n"
 
-// exchange sends a request and reads the head of its answer. The headers end in a line break each.
-func (a *attempt) exchange(method, target, host, headers string) (answer, error) {
-	request := method + " " + target + " HTTP/1.1\r\nHost: " + host + "\r\nUser-Agent: " + userAgent + "\r\n" + headers + "\r\n"
+// get sends a request, notes the status of its answer and returns the header. The headers end in a line break each.
+func (a *attempt) get(target, headers string) (http.Header, error) {
+	request := "GET " + target + " HTTP/1.1\r\nHost: " + a.url.Host + "\r\nUser-Agent: " + userAgent + "\r\n" + headers + "\r\n"
 	if _, err := io.WriteString(a.conn, request); err != nil {
-		return answer{}, err
+		return nil, err
 	}
-	return readAnswer(a.conn, method)
+	answer, err := dial.ReadAnswer(a.conn)
+	if err != nil {
+		return nil, err
+	}
+	whole := io.MultiReader(bytes.NewReader(answer.Head), dial.Unread(a.conn, answer.Ahead))
+	response, err := http.ReadResponse(bufio.NewReaderSize(whole, 512), nil) //nolint:bodyclose // closing reads the body to its end
+	if err != nil {
+		return nil, dial.ErrNotHTTP // err quotes the peer
+	}
+	a.status = answer.Status
+	return response.Header, nil
 }
 
 // checkStatus compares the status with what is expected.
@@ -261,33 +234,10 @@ func joinOr(numbers []int) string {
 	return strings.Join(words, " or ")
 }
 
-// login returns the credentials in clear, and whether there are any. Nothing else in the package reveals them.
-func (a *attempt) login() (user, password string, given bool) {
-	user, password = a.target.User.Reveal(), a.target.Password.Reveal()
-	return user, password, user != "" || password != ""
-}
-
-// authorization is the header with the credentials for an HTTP proxy, or empty.
-func (a *attempt) authorization() string {
-	user, password, given := a.login()
-	if !given {
-		return ""
-	}
-	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
-}
-
-// unauthorized is the failure of a proxy that refused the credentials, or requires some.
-func (a *attempt) unauthorized(how string) *failure {
-	if _, _, given := a.login(); given {
-		return &failure{PartyProxyAuth, "the proxy refused the credentials " + how}
-	}
-	return &failure{PartyProxyAuth, "the proxy wants credentials, and there are none: it refused " + how}
-}
-
 // broken is a failure of conn. An alert is blamed on the TLS that carried it, because a peer checks a client's certificate only
 // after the client has ended its handshake.
 func (a *attempt) broken(party Party, doing string, err error) *failure {
-	if a.tlsParty != "" && isAlert(err) {
+	if a.tlsParty != "" && dial.IsAlert(err) {
 		party = a.tlsParty
 	}
 	return broken(party, doing, err)
@@ -296,27 +246,4 @@ func (a *attempt) broken(party Party, doing string, err error) *failure {
 // destination returns the host and port of the URL.
 func (a *attempt) destination() string {
 	return net.JoinHostPort(a.url.Hostname(), strconv.Itoa(a.port))
-}
-
-// noTunnel is the failure of a proxy that answered the request for a tunnel with an error.
-func (a *attempt) noTunnel(unreachable bool, answer string) *failure {
-	verb := "refuses to connect to"
-	if unreachable {
-		verb = "cannot reach"
-	}
-	return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy %s the probe URL at %s: it answered %s", verb, a.destination(), answer)}
-}
-
-// unanswered is the failure of a request that the proxy answers only after it has connected to the URL's server.
-func (a *attempt) unanswered(doing string, err error) *failure {
-	f := a.broken(PartyProxyProtocol, doing, err)
-	if f.party == PartyTimeout || errors.Is(err, io.EOF) {
-		f.message += "; the proxy is faulty, or cannot reach the probe URL at " + a.destination()
-	}
-	return f
-}
-
-// isGatewayError reports whether proxies answer with this status when they cannot reach a server. Tinyproxy uses 500.
-func isGatewayError(status int) bool {
-	return status == http.StatusInternalServerError || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
 }

@@ -213,6 +213,7 @@ func TestRefusals(t *testing.T) {
 		"CONNECT 502":           {"http", speak("HTTP/1.0 502 no\r\n\r\n"), secure.URL, health.PartyProxyRefusal, 502, "502"},
 		"CONNECT 401":           {"http", speak("HTTP/1.1 401 no\r\n\r\n"), secure.URL, health.PartyProxyAuth, 401, "refused with 401"},
 		"plain 401":             {"http", speak("HTTP/1.1 401 no\r\nServer: nginx\r\n\r\n"), plain.URL, health.PartyStatus, 401, "401"},
+		"401 of tinyproxy":      {"http", speak("HTTP/1.0 401 no\r\nServer: tinyproxy/1.11.1\r\n\r\n"), plain.URL, health.PartyProxyAuth, 401, "401"},
 		"CONNECT 101":           {"http", speak("HTTP/1.1 101 no\r\n\r\n"), secure.URL, health.PartyProxyRefusal, 101, "101"},
 		"CONNECT garbage":       {"http", speak("SSH-2.0-OpenSSH_9.2\r\n"), secure.URL, health.PartyProxyProtocol, 0, "not HTTP"},
 		"CONNECT status 099":    {"http", speak("HTTP/1.1 099 x\r\n\r\n"), secure.URL, health.PartyProxyProtocol, 0, "not HTTP"},

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Dialer connects to proxies. The zero value is ready for use. The context of a call is its only time limit, and has no effect
@@ -105,21 +104,4 @@ func (h *handshake) failure(err error) *Error {
 		return &Error{Stage: Securing, Err: err}
 	}
 	return &Error{Stage: h.stage, Status: h.status, Reply: h.reply, Err: err}
-}
-
-// Interrupt makes reads and writes of conn time out once ctx ends. The result is that of [context.AfterFunc].
-func Interrupt(ctx context.Context, conn net.Conn) (stop func() bool) {
-	return context.AfterFunc(ctx, func() {
-		if conn.SetDeadline(time.Unix(1, 0)) != nil { // such as a channel of SSH
-			Abort(conn)
-		}
-	})
-}
-
-// Abort closes a connection of a [Dialer] at once. Closing its TLS would first send an alert, which can block.
-func Abort(conn net.Conn) {
-	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn()
-	}
-	_ = conn.Close()
 }

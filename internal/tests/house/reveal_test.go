@@ -24,7 +24,7 @@ var reveals = []reveal{
 	{"secret/text.go", "Text.Equal", "tells only whether two are the same"},
 	{"reconcile/hasher.go", "Hasher.stretch", "digests them by PBKDF2, so that a rotated secret replaces the instance"},
 	{"internal/scheduler/changefilter.go", "changeFilter.digest", "digests them with a seed of the process, so that a rotated secret wakes its proxies"},
-	{"health/http_prober.go", "attempt.login", "shows the proxy that is probed its own credentials"},
+	{"internal/dial/proxy.go", "Proxy.login", "shows a proxy its own credentials"},
 	{"discovery/gate.go", "newGate", "checks that a header can carry the API's token"},
 	{"discovery/gate.go", "gate.authenticated", "digests the API's tokens, so that comparing takes constant time"},
 	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},

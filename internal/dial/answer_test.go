@@ -1,4 +1,4 @@
-package health
+package dial
 
 import (
 	"bytes"
@@ -45,7 +45,7 @@ func TestReadAnswerIsBounded(t *testing.T) {
 			var before, after runtime.MemStats
 			source := &repeating{beginning: c.beginning, again: c.again}
 			runtime.ReadMemStats(&before)
-			got, err := readAnswer(source, "GET")
+			got, err := ReadAnswer(source)
 			runtime.ReadMemStats(&after)
 			if !errors.Is(err, c.err) {
 				t.Errorf("got %+v, %v, want the error %v", got, err, c.err)
@@ -61,30 +61,33 @@ func TestReadAnswerIsBounded(t *testing.T) {
 }
 
 func TestReadAnswer(t *testing.T) {
+	type answer struct {
+		status  int
+		surplus bool
+	}
 	broken := errors.New("broken")
 	for name, c := range map[string]struct {
-		method string
-		from   io.Reader
-		want   answer
-		err    error
+		from io.Reader
+		want answer
+		err  error
 	}{
-		"plain":                  {"GET", strings.NewReader("HTTP/1.1 204 No Content\r\n\r\n"), answer{status: 204}, nil},
-		"with its end":           {"GET", iotest.DataErrReader(strings.NewReader("HTTP/1.1 204 No Content\r\n\r\n")), answer{status: 204}, nil},
-		"a byte at a time":       {"GET", iotest.OneByteReader(strings.NewReader("HTTP/1.0 200 OK\r\nA: b\r\n\r\n")), answer{status: 200}, nil},
-		"as many 1xx as allowed": {"GET", strings.NewReader(strings.Repeat("HTTP/1.1 100 Go on\r\n\r\n", maxInterim) + "HTTP/1.1 204 x\r\n\r\n"), answer{status: 204}, nil},
-		"one 1xx too many":       {"GET", strings.NewReader(strings.Repeat("HTTP/1.1 100 Go on\r\n\r\n", maxInterim+1) + "HTTP/1.1 204 x\r\n\r\n"), answer{}, errTooManyInterim},
-		"switching protocols":    {"GET", strings.NewReader("HTTP/1.1 101 x\r\n\r\n"), answer{status: 101}, nil},
-		"tinyproxy's own":        {"GET", strings.NewReader("HTTP/1.0 401 x\r\nServer: tinyproxy/1.11.1\r\n\r\n"), answer{status: 401, tinyproxy: true}, nil},
-		"tunnel":                 {"CONNECT", strings.NewReader("HTTP/1.1 200 x\r\n\r\n"), answer{status: 200}, nil},
-		"tunnel with more":       {"CONNECT", strings.NewReader("HTTP/1.1 200 x\r\n\r\nx"), answer{status: 200, surplus: true}, nil},
-		"cut":                    {"GET", strings.NewReader("HTTP/1.1 204 No"), answer{}, io.EOF},
-		"cut in the headers":     {"GET", strings.NewReader("HTTP/1.1 204 No Content\r\nA: b\r\n"), answer{}, io.EOF},
-		"reader's error":         {"GET", io.MultiReader(strings.NewReader("HTTP/1.1 204"), iotest.ErrReader(broken)), answer{}, broken},
-		"not HTTP":               {"GET", strings.NewReader("220 smtp ready\r\n\r\n"), answer{}, errNotHTTP},
-		"low status":             {"GET", strings.NewReader("HTTP/1.1 099 x\r\n\r\n"), answer{}, errNotHTTP},
+		"plain":                  {strings.NewReader("HTTP/1.1 204 No Content\r\n\r\n"), answer{status: 204}, nil},
+		"with its end":           {iotest.DataErrReader(strings.NewReader("HTTP/1.1 204 No Content\r\n\r\n")), answer{status: 204}, nil},
+		"a byte at a time":       {iotest.OneByteReader(strings.NewReader("HTTP/1.0 200 OK\r\nA: b\r\n\r\n")), answer{status: 200}, nil},
+		"as many 1xx as allowed": {strings.NewReader(strings.Repeat("HTTP/1.1 100 Go on\r\n\r\n", maxInterim) + "HTTP/1.1 204 x\r\n\r\n"), answer{status: 204}, nil},
+		"one 1xx too many":       {strings.NewReader(strings.Repeat("HTTP/1.1 100 Go on\r\n\r\n", maxInterim+1) + "HTTP/1.1 204 x\r\n\r\n"), answer{}, errTooManyInterim},
+		"switching protocols":    {strings.NewReader("HTTP/1.1 101 x\r\n\r\n"), answer{status: 101}, nil},
+		"tunnel":                 {strings.NewReader("HTTP/1.1 200 x\r\n\r\n"), answer{status: 200}, nil},
+		"tunnel with more":       {strings.NewReader("HTTP/1.1 200 x\r\n\r\nx"), answer{status: 200, surplus: true}, nil},
+		"cut":                    {strings.NewReader("HTTP/1.1 204 No"), answer{}, io.EOF},
+		"cut in the headers":     {strings.NewReader("HTTP/1.1 204 No Content\r\nA: b\r\n"), answer{}, io.EOF},
+		"reader's error":         {io.MultiReader(strings.NewReader("HTTP/1.1 204"), iotest.ErrReader(broken)), answer{}, broken},
+		"not HTTP":               {strings.NewReader("220 smtp ready\r\n\r\n"), answer{}, ErrNotHTTP},
+		"low status":             {strings.NewReader("HTTP/1.1 099 x\r\n\r\n"), answer{}, ErrNotHTTP},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := readAnswer(c.from, c.method)
+			read, err := ReadAnswer(c.from)
+			got := answer{read.Status, len(read.Ahead) > 0}
 			if got != c.want || !errors.Is(err, c.err) {
 				t.Errorf("got %+v, %v, want %+v, %v", got, err, c.want, c.err)
 			}
@@ -99,16 +102,14 @@ func FuzzReadAnswer(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		for _, method := range []string{"GET", "CONNECT"} {
-			got, err := readAnswer(bytes.NewReader(sent), method)
-			switch {
-			case err == nil && (got.status < 101 || got.status > 999):
-				t.Errorf("status %d without an error", got.status)
-			case err != nil && got != answer{}:
-				t.Errorf("an error and %+v", got)
-			case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, errNotHTTP) && !errors.Is(err, errTooManyInterim) && !errors.Is(err, errAnswerTooLong):
-				t.Errorf("an error that may quote the peer: %v", err)
-			}
+		got, err := ReadAnswer(bytes.NewReader(sent))
+		switch {
+		case err == nil && (got.Status < 101 || got.Status > 999 || !bytes.Contains(sent, append(got.Head, got.Ahead...))):
+			t.Errorf("%+v without an error", got)
+		case err != nil && got.Status != 0:
+			t.Errorf("an error and %+v", got)
+		case err != nil && !errors.Is(err, io.EOF) && !is[protocolError](err):
+			t.Errorf("an error that may quote the peer: %v", err)
 		}
 	})
 }
