@@ -18,6 +18,9 @@ const flushInterval = 10 * time.Millisecond
 
 // Handler returns a handler that sends requests with absolute URLs through a transport. It drops the hop-by-hop headers in both
 // directions and changes nothing else. It calls refuse if there is no response.
+//
+// The server must run by [Serve]. The transport needs an ExpectContinueTimeout, connections from [Upstream], and [OriginForm]
+// unless it talks to an HTTP proxy.
 func Handler(transport http.RoundTripper, refuse func(http.ResponseWriter, *http.Request, error), log *slog.Logger) http.Handler {
 	proxy := &httputil.ReverseProxy{
 		Transport:      transport,
@@ -28,7 +31,10 @@ func Handler(transport http.RoundTripper, refuse func(http.ResponseWriter, *http
 		ErrorHandler:   refuse,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { proxy.ServeHTTP(unchanged{w}, r) })
+	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
+		w := newResponseWriter(to, r)
+		proxy.ServeHTTP(w, w.request)
+	})
 }
 
 // bufferPool reuses the buffers with which bodies are copied.
@@ -86,9 +92,15 @@ func rewriteRequest(r *httputil.ProxyRequest) {
 		}
 	}
 	maps.Copy(r.Out.Header, kept)
-	r.Out.URL.RawQuery = r.In.URL.RawQuery
+	keepTarget(r.Out.URL, r.In)
+	if expects(r.In) {
+		r.Out.Close = true // to keep the connection, the transport would ask for the body even after a refusal
+	} else {
+		r.Out.Header.Del("Expect")
+	}
 	r.Out.Header.Del("Te")
-	if strings.EqualFold(r.Out.Header.Get("Upgrade"), "h2c") { // it needs headers that are for the next peer alone
+	// HTTP/1.0 has no status 101, and h2c needs headers that are for the next peer alone.
+	if !r.In.ProtoAtLeast(1, 1) || strings.EqualFold(r.Out.Header.Get("Upgrade"), "h2c") {
 		r.Out.Header.Del("Upgrade")
 		r.Out.Header.Del("Connection")
 	}
@@ -98,20 +110,6 @@ func rewriteRequest(r *httputil.ProxyRequest) {
 func rewriteResponse(r *http.Response) error {
 	r.Header.Del("Proxy-Authentication-Info")
 	return nil
-}
-
-// unchanged writes the header of a response as it is. The server would add a Content-Type that it guesses, and the time of this host.
-type unchanged struct{ http.ResponseWriter }
-
-func (w unchanged) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-func (w unchanged) WriteHeader(status int) {
-	for _, name := range []string{"Content-Type", "Date"} {
-		if _, ok := w.Header()[name]; !ok && status >= http.StatusOK {
-			w.Header()[name] = nil
-		}
-	}
-	w.ResponseWriter.WriteHeader(status)
 }
 
 // ParseBasic returns user and password of a header of the Basic scheme, with the colon between them.

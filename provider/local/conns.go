@@ -142,6 +142,9 @@ func (c *conn) CloseWrite() error {
 
 // unwrapped returns the underlying connection, so that the kernel can copy. The caller must enforce the idle limit.
 func unwrapped(c net.Conn) net.Conn {
+	if hijacked, ok := c.(interface{ NetConn() net.Conn }); ok {
+		c = hijacked.NetConn()
+	}
 	if guarded, ok := c.(*conn); ok {
 		return guarded.Conn
 	}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
 )
 
 // pipe returns a connection of a set and its peer.
@@ -82,7 +84,7 @@ func TestHalfClosedTunnel(t *testing.T) {
 		near, destination := net.Pipe()
 		f := newForwarder(newGate(nil), func(context.Context, string, string) (net.Conn, error) { return s.add(near, false), nil }, log)
 		server, accepted := newServer(t.Context(), f, log), make(pipes)
-		go func() { _ = server.Serve(guardedListener{accepted, s}) }()
+		go func() { _ = forward.Serve(server, guardedListener{accepted, s}) }()
 		accept, client := net.Pipe()
 		accepted <- accept
 		defer func() {

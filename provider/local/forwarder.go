@@ -26,7 +26,13 @@ type forwarder struct {
 // URLs.
 func newForwarder(g *gate, dial func(ctx context.Context, network, address string) (net.Conn, error), log *slog.Logger) *forwarder {
 	transport := &http.Transport{
-		DialContext:            dial,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return forward.Upstream(conn), nil
+		},
 		DisableCompression:     true,
 		MaxIdleConnsPerHost:    2,
 		MaxIdleConns:           64,
@@ -36,8 +42,15 @@ func newForwarder(g *gate, dial func(ctx context.Context, network, address strin
 		ExpectContinueTimeout:  time.Second,
 		MaxResponseHeaderBytes: 1 << 20,
 	}
-	relay := forward.Handler(transport, func(w http.ResponseWriter, _ *http.Request, err error) { refuse(w, err) }, log)
+	relay := forward.Handler(direct{transport}, func(w http.ResponseWriter, _ *http.Request, err error) { refuse(w, err) }, log)
 	return &forwarder{gate: g, dial: dial, transport: transport, relay: relay}
+}
+
+// direct sends requests to the sites themselves.
+type direct struct{ transport *http.Transport }
+
+func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
+	return d.transport.RoundTrip(forward.OriginForm(r))
 }
 
 func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -34,7 +34,7 @@ func serveOne(t *testing.T, h http.Handler) net.Conn {
 	socket := pipeListener{make(chan net.Conn, 1)}
 	socket.accepted <- near
 	server := newServer(t.Context(), h, slog.New(slog.DiscardHandler))
-	go func() { _ = server.Serve(socket) }()
+	go func() { _ = forward.Serve(server, socket) }()
 	t.Cleanup(func() { close(socket.accepted); _ = far.Close() })
 	return far
 }
@@ -107,6 +107,40 @@ func TestSlowAnswerToABody(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, far) }()
 		if err := <-ended; err != nil {
 			t.Errorf("while it waited for an answer the request ended: %v", err)
+		}
+	})
+}
+
+func TestClientThatGivesUpEndsItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan struct{})
+		far := serveOne(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			<-r.Context().Done()
+			close(ended)
+		}))
+		_, _ = io.WriteString(far, "GET http://x/ HTTP/1.1\r\nHost: x\r\n\r\n")
+		time.Sleep(2 * time.Second)
+		_ = far.Close()
+		select {
+		case <-ended:
+		case <-time.After(time.Second):
+			t.Error("the request goes on")
+		}
+	})
+}
+
+func TestClientThatStallsAfterAnEarlyAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		far := serveOne(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			forward.LimitBody(w, r)
+			go func() { _, _ = io.Copy(io.Discard, r.Body) }() // as a transport does
+			synctest.Wait()
+			w.Header().Set("Connection", "close")
+		}))
+		_, _ = io.WriteString(far, "POST http://x/ HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n")
+		_ = far.SetDeadline(time.Now().Add(2 * tunnelIdle))
+		if _, err := io.Copy(io.Discard, far); err != nil {
+			t.Errorf("the connection stays open: %v", err)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func newServer(ctx context.Context, h http.Handler, log *slog.Logger) *http.Serv
 
 func (l *listener) serve(socket net.Listener, log *slog.Logger) {
 	defer close(l.ended)
-	if err := l.server.Serve(socket); !errors.Is(err, http.ErrServerClosed) {
+	if err := forward.Serve(l.server, socket); !errors.Is(err, http.ErrServerClosed) {
 		l.failed.Store(true)
 		log.Error("A proxy stopped accepting connections", "address", socket.Addr().String(), "error", err)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
 )
 
 // receiver is a TCP connection that notes how it is written to.
@@ -43,7 +45,7 @@ func TestKernelCopiesTunnels(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := newServer(t.Context(), f, slog.New(slog.DiscardHandler))
-	go func() { _ = server.Serve(guardedListener{socket, s}) }()
+	go func() { _ = forward.Serve(server, guardedListener{socket, s}) }()
 	defer func() {
 		_ = server.Close()
 		s.close()

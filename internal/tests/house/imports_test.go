@@ -126,6 +126,8 @@ var house = rules{
 			"it starts a hypervisor for tests"},
 		{"./internal/testbed/poll", "",
 			"the tests of any package may wait with it"},
+		{"./internal/testbed/rfc9110", "",
+			"the gateway and the provider local pass the same cases, on sockets alone"},
 		{"./internal/testbed/programs", "",
 			"it finds the programs of other projects that tests run"},
 		{"./internal/testbed/cluster", "./internal/testbed/programs",
@@ -196,7 +198,7 @@ var house = rules{
 				"gcp wraps its HTTP transport"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
-		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/testenv ./internal/testbed/valkeytest ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
+		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},
 	},
 
