@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,6 +25,8 @@ type documents struct {
 	lists       []string
 	listScheme  string
 	probeURL    string
+	maxLeases   int32
+	rotating    bool
 	state       string
 	allowDelete int
 }
@@ -34,8 +37,19 @@ func (d *documents) addFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV with a header; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
+	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", d.setMaxLeases)
+	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
 	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
+}
+
+func (d *documents) setMaxLeases(text string) error {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || n < 1 {
+		return errors.New("must be a number from 1 to 2147483647")
+	}
+	d.maxLeases = int32(n)
+	return nil
 }
 
 // filesNeedFlags refuses arguments, and names the flag that a file needs.
@@ -58,6 +72,8 @@ func (d *documents) validate() error {
 		return cli.Usagef("--allow-delete must not be negative")
 	case len(d.lists) == 0 && d.listScheme+d.probeURL != "":
 		return cli.Usagef("--proxies-scheme and --proxies-probe-url need --proxies FILE")
+	case len(d.lists) == 0 && (d.maxLeases != 0 || d.rotating):
+		return cli.Usagef("--proxies-max-leases and --proxies-rotating need --proxies FILE; a document has spec.maxLeases and spec.rotating")
 	case !slices.Contains([]proxy.Scheme{"", proxy.HTTP, proxy.HTTPS, proxy.SOCKS5, proxy.SOCKS5H}, proxy.Scheme(d.listScheme)):
 		return cli.Usagef("--proxies-scheme must be http, https or socks5h, not %q", d.listScheme)
 	}
@@ -68,7 +84,7 @@ func (d *documents) validate() error {
 }
 
 func (d *documents) sources() manifest.Sources {
-	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme)}
+	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating}
 	if d.probeURL != "" {
 		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}
 	}

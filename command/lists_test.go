@@ -76,7 +76,7 @@ func startWithFlags(t *testing.T, args ...string) *standalone {
 }
 
 // startList runs a server from a list with the users a and b of a proxy that accepts passwords which begin with "pass:".
-func startList(t *testing.T) (s *standalone, path, address string) {
+func startList(t *testing.T, flags ...string) (s *standalone, path, address string) {
 	t.Helper()
 	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
@@ -87,7 +87,7 @@ func startList(t *testing.T) (s *standalone, path, address string) {
 	t.Cleanup(vendor.Close)
 	path, address = filepath.Join(t.TempDir(), "proxies.txt"), vendor.Listener.Addr().String()
 	replaceFile(t, path, fmt.Sprintf("%s:a:pass:old\nunreadable\nb:pass:old@%[1]s\n", address))
-	return startWithFlags(t, "--proxies", path, "--proxies-probe-url", vendor.URL, "--documents-poll", "10ms"), path, address
+	return startWithFlags(t, append(flags, "--proxies", path, "--proxies-probe-url", vendor.URL, "--documents-poll", "10ms")...), path, address
 }
 
 func TestListKeepsLeasesAndCooldowns(t *testing.T) {
@@ -118,6 +118,17 @@ func TestListKeepsLeasesAndCooldowns(t *testing.T) {
 	}
 	if n := leases.Cooldowns(); n != 1 {
 		t.Errorf("%d cooldowns, want 1", n)
+	}
+}
+
+func TestListFlagsReachLeases(t *testing.T) {
+	s, _, _ := startList(t, "--proxies-max-leases", "1", "--proxies-rotating")
+	code, out := invoke(t, "lease", "acquire", "--count", "2", "--wait", "1m", "-o", "json", "--server", s.apiServer.URL())
+	if code != 0 || !strings.Contains(out, `"rotating": true`) {
+		t.Fatalf("want leases of rotating proxies, got exit code %d: %s", code, out)
+	}
+	if _, err := s.service.Fleet().Leases().Acquire(t.Context(), lease.Request{}); err == nil {
+		t.Error("a proxy has a second lease")
 	}
 }
 
@@ -158,6 +169,8 @@ func TestMisusedFileFlags(t *testing.T) {
 		"run proxies.txt":                              "run --proxies proxies.txt",
 		"validate --proxies a --proxies-scheme socks4": "--proxies-scheme",
 		"validate --proxies a --proxies-probe-url x":   "--proxies-probe-url",
+		"validate --proxies a --proxies-max-leases 0":  "--proxies-max-leases",
+		"validate -f a --proxies-rotating":             "--proxies FILE",
 		"validate -f a --proxies-scheme http":          "--proxies FILE",
 	} {
 		if code, out := invoke(t, strings.Fields(args)...); code != cli.ExitUsage || !strings.Contains(out, want) {

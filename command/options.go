@@ -129,7 +129,8 @@ const minCheckInterval = 10 * time.Second
 func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	names, why := o.clusterFlags, "only with --kubernetes"
 	if o.kubernetes {
-		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url"}
+		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url",
+			"proxies-max-leases", "proxies-rotating"}
 		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster"
 	}
 	var given []string

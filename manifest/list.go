@@ -23,7 +23,14 @@ type Lists struct {
 	Scheme proxy.Scheme
 	// HealthCheck is that of each entry. Its fields default to the fleet's.
 	HealthCheck proxy.HealthCheck
+	// MaxLeases is how many leases of an entry may be open at once, unless its column "max leases" has a value. Defaults to 100.
+	MaxLeases int32
+	// Rotating marks each entry as a rotating proxy, unless its column "rotating" says otherwise.
+	Rotating bool
 }
+
+// listedMaxLeases is higher than the default of a document, because each connection to the gateway takes a lease.
+const listedMaxLeases = 100
 
 // listEntry is a line with a valid entry.
 type listEntry struct {
@@ -37,8 +44,11 @@ func (e *listEntry) place() place { return place{file: e.list.path, line: e.line
 
 func (e *listEntry) key() proxy.Key { return proxy.Key{Namespace: "default", Name: e.name} }
 
-func (l *Lists) spec(endpoint *proxy.Endpoint, attributes map[string]string) proxy.Spec {
-	return proxy.Spec{Mode: proxy.External, Endpoint: endpoint, Attributes: attributes, HealthCheck: l.HealthCheck}
+func (l *Lists) spec(e *proxylist.Entry) proxy.Spec {
+	return proxy.Spec{
+		Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: l.HealthCheck,
+		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listedMaxLeases), Rotating: *cmp.Or(e.Rotating, &l.Rotating),
+	}
 }
 
 // parse parses and validates the line of e, and names it regardless of its password.
@@ -49,7 +59,7 @@ func (l *Lists) parse(e *listEntry) error {
 	}
 	e.Entry = &entry
 	e.knownEntry = knownEntry{name: e.deriveName(false), hasCredentials: e.Username != "" || e.Password != ""}
-	return proxy.Validate(l.spec(&e.Endpoint, e.Attributes))
+	return proxy.Validate(l.spec(e.Entry))
 }
 
 // addLists adds the entries of all lists.
@@ -156,7 +166,7 @@ func (b *builder) addEntry(e *listEntry, settings *Lists) {
 	if b.skipEntry(e) || !b.ensureParsed(e, settings) {
 		return
 	}
-	spec := settings.spec(new(e.Endpoint), e.Attributes)
+	spec := settings.spec(e.Entry)
 	spec.Endpoint.Host = strings.Clone(e.Endpoint.Host)
 	if e.hasCredentials {
 		spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}

@@ -37,6 +37,39 @@ func TestListedProxiesKeepTheirNames(t *testing.T) {
 	})
 }
 
+func TestCapacityAndRotationOfEntries(t *testing.T) {
+	other := manifest.Lists{MaxLeases: 7, Rotating: true}
+	for _, c := range []struct {
+		cells     string
+		lists     manifest.Lists
+		maxLeases int32 // 0 if the line is refused
+		rotating  bool
+	}{
+		{",", manifest.Lists{}, 100, false},
+		{",", other, 7, true},
+		{"500.0,Yes", manifest.Lists{}, 500, true},
+		{"1,false", other, 1, false},
+		{",10 min", manifest.Lists{}, 100, false},
+		{"0,", other, 0, false},
+		{"sesame,", other, 0, false},
+		{"4294967297,", other, 0, false},
+	} {
+		c.lists.Files = []string{filepath.Join(t.TempDir(), "proxies.csv")}
+		writeFile(t, c.lists.Files[0], "host,port,user,pass,Max_Leases,rotating\n192.0.2.1,80,u,p,"+c.cells+"\n")
+		set, err := manifest.Load(manifest.Sources{Lists: c.lists})
+		if err != nil {
+			if c.maxLeases != 0 || !strings.Contains(err.Error(), "max leases") || strings.Contains(err.Error(), "sesame") {
+				t.Errorf("%q: %v", c.cells, err)
+			}
+			continue
+		}
+		d, named := set.Proxies[proxy.Key{Namespace: "default", Name: "192-0-2-1-80-kse75l2gcg"}]
+		if !named || d.Spec.MaxLeases != c.maxLeases || d.Spec.Rotating != c.rotating {
+			t.Errorf("%q: got %+v, want the usual name, %d leases, and rotating %v", c.cells, set.Proxies, c.maxLeases, c.rotating)
+		}
+	}
+}
+
 func TestSkippedLinesAreNamed(t *testing.T) {
 	text := "h:1:u:sesame-1\nh:1:u:sesame-2\nu:sesame-1@H:1\nh:sesame\n-h:1\n" + strings.Repeat("long_", 40) + ":65535\n"
 	bubble(t, text, func(t *testing.T, f *fixture) {

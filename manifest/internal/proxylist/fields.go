@@ -14,6 +14,7 @@ import (
 // fields are the parts of a line before validation.
 type fields struct {
 	scheme, host, port, username, password string
+	maxLeases, rotating                    string
 	attributes                             map[string]string
 }
 
@@ -33,10 +34,38 @@ func (f fields) entry(defaultScheme proxy.Scheme) (Entry, error) {
 	if strings.ContainsFunc(f.username+f.password, unicode.IsControl) {
 		return Entry{}, errors.New("the user or password has a tab or another control character")
 	}
+	maxLeases, err := parseMaxLeases(f.maxLeases)
+	if err != nil {
+		return Entry{}, err
+	}
 	return Entry{
 		Endpoint: proxy.Endpoint{Scheme: scheme, Host: host, Port: int32(port)},
 		Username: f.username, Password: f.password, Attributes: f.attributes,
+		MaxLeases: maxLeases, Rotating: parseYesOrNo(f.rotating),
 	}, nil
+}
+
+// parseMaxLeases returns 0 for an empty cell.
+func parseMaxLeases(cell string) (int32, error) {
+	if cell == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseInt(cell, 10, 32)
+	if err != nil || n < 1 {
+		return 0, errors.New("the column max leases must be empty, or a number from 1 to 2147483647")
+	}
+	return int32(n), nil
+}
+
+// parseYesOrNo returns nil for other words: vendors have columns of the same title with values such as "10 min".
+func parseYesOrNo(cell string) *bool {
+	switch strings.ToLower(cell) {
+	case "true", "yes", "1":
+		return new(true)
+	case "false", "no", "0":
+		return new(false)
+	}
+	return nil
 }
 
 // parseScheme returns the scheme of a name, and http for "". SOCKS5 becomes socks5h, so that clients leave the resolution of

@@ -23,6 +23,9 @@ type Entry struct {
 	Username, Password string
 	// Attributes may be shared with other entries.
 	Attributes map[string]string
+	// MaxLeases is 0, and Rotating is nil, unless the line has a value.
+	MaxLeases int32
+	Rotating  *bool
 }
 
 // Line is a line that should hold an entry. It must not be printed.

@@ -19,13 +19,15 @@ const usualWidth = 16
 type column string
 
 const (
-	hostColumn     column = "host"
-	ipColumn       column = "ip" // beside a host column, it is the exit address
-	portColumn     column = "port"
-	schemeColumn   column = "scheme"
-	typeColumn     column = "type" // a scheme, or a word such as "residential"
-	usernameColumn column = "username"
-	passwordColumn column = "password"
+	hostColumn      column = "host"
+	ipColumn        column = "ip" // beside a host column, it is the exit address
+	portColumn      column = "port"
+	schemeColumn    column = "scheme"
+	typeColumn      column = "type" // a scheme, or a word such as "residential"
+	usernameColumn  column = "username"
+	passwordColumn  column = "password"
+	maxLeasesColumn column = "maxleases"
+	rotatingColumn  column = "rotating"
 )
 
 // attributeColumns become attributes. Unknown columns do not: attributes are public, and a column may hold a secret.
@@ -153,7 +155,7 @@ func (t *table) parseRow(line string) (fields, error) {
 		return fields{}, err
 	}
 	host := cmp.Or(row[hostColumn], row[ipColumn])
-	f := fields{host: host, port: strings.TrimSuffix(row[portColumn], ".0")} // pandas writes 8080.0
+	f := fields{host: host, port: whole(row[portColumn])}
 	if f.port == "" || strings.Contains(host, ":") && hostRank(host) != ipAddress {
 		if f, err = parseAddress(host); err != nil {
 			return fields{}, err
@@ -164,9 +166,13 @@ func (t *table) parseRow(line string) (fields, error) {
 		f.scheme = cmp.Or(f.scheme, kind)
 	}
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
+	f.maxLeases, f.rotating = whole(row[maxLeasesColumn]), whole(row[rotatingColumn])
 	f.attributes = t.attributesOf(row)
 	return f, nil
 }
+
+// whole removes the fraction with which pandas writes whole numbers, as in 8080.0.
+func whole(cell string) string { return strings.TrimSuffix(cell, ".0") }
 
 func (t *table) attributesOf(row map[column]string) map[string]string {
 	var values attributeValues
