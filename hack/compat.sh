@@ -1,52 +1,75 @@
 #!/bin/bash
-# compat.sh: checks that programs written for the released Go API still compile with this tree.
+# compat.sh: checks that programs written for a released Go API still compile with this tree.
 #
-# It compares the exported API with that of the release, and fails on each incompatible change that hack/compat.txt does not list. It then compiles
-# the examples and tests of the release with the library of today. The history of the repository must hold the release.
+# For each release in docs/releases.md it compares the exported API, and fails on each incompatible change that hack/compat.txt does not list. It then
+# compiles the examples and tests of the release with the library of today. The history of the repository must hold the releases.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
-release=e0f43a5
 module=github.com/proxyfleet/fleet
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
-if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
-	echo "This clone does not hold the released commit $release: fetch the whole history (git fetch --unshallow)." >&2
+fail() {
+	echo "$1" >&2
 	exit 1
-fi
-old=$(mktemp -d)
-trap 'rm -rf "$old"' EXIT
-git archive "$release" | tar -x -C "$old"
+}
 
-echo "Comparing the exported API with $release."
-go build -modfile=tools/api/go.mod -o "$old/apidiff" golang.org/x/exp/cmd/apidiff
-(cd "$old" && ./apidiff -m -w "$old/released" "$module" 2>"$old/log") || { cat "$old/log" >&2; exit 1; }
-"$old/apidiff" -m -incompatible "$old/released" "$module" 2>"$old/log" | sed -n 's/^- //p' | sort >"$old/changes"
-sed '/^#/d; /^$/d; s/  *# .*//' hack/compat.txt | sort >"$old/accepted"
-if ! diff "$old/accepted" "$old/changes" >"$old/diff"; then
-	sed -n 's/^> /breaks programs: /p; s/^< /hack\/compat.txt lists what is no change any more: /p' "$old/diff" >&2
-	echo "Keep the released name, as an alias if need be. A change that breaks no program gets a line with its reason in hack/compat.txt." >&2
-	exit 1
-fi
+# apidiff shows its many remarks only if it fails.
+apidiff() {
+	"$work/apidiff" -m "$@" 2>"$work/log" || fail "$(cat "$work/log")"
+}
+
+# compare VERSION
+compare() {
+	echo "Comparing the exported API with $1."
+	(cd "$work/$1" && apidiff -w "$work/released" "$module")
+	apidiff -incompatible "$work/released" "$work/current" | sed -n "s/^- /$1 /p" | sort >"$work/changes"
+	sed -n "s/  *# .*//; /^$1 /p" hack/compat.txt | sort >"$work/accepted"
+	if ! diff "$work/accepted" "$work/changes" >"$work/diff"; then
+		sed -n 's/^> /breaks programs: /p; s/^< /hack\/compat.txt lists what is no change any more: /p' "$work/diff" >&2
+		fail "Keep the released name, as an alias if need be. A change that breaks no program gets a line with its reason in hack/compat.txt."
+	fi
+}
 
 # Tests that use only the exported API count as programs. Those beside an export_test.go see more than that API.
 programs() {
 	local file
 	find examples -name '*.go' -not -path 'examples/colly/*'
 	for file in $(grep -rlE '^package [a-z0-9]+_test$' --include='*_test.go' . | sed 's|^\./||' | grep -vE '^examples/|(^|/)internal/'); do
-		[[ $file == */example_test.go || ! -e $(dirname "$file")/export_test.go ]] && echo "$file"
+		if [[ $file == */example_test.go || ! -e $(dirname "$file")/export_test.go ]]; then
+			echo "$file"
+		fi
 	done
 }
 
-# The overlay replaces the current tests and examples with those of the release.
-echo "Compiling the programs of $release: its examples, and the tests that use the exported API alone."
-declare -A overlay
-for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go'); do
-	overlay[$file]=
+# compile VERSION replaces the current tests and examples with those of the release, by an overlay.
+compile() {
+	echo "Compiling the programs of $1: its examples, and the tests that use the exported API alone."
+	local file programs
+	local -A overlay
+	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go'); do
+		overlay[$file]=
+	done
+	programs=$(cd "$work/$1" && programs)
+	for file in $programs; do
+		overlay[$file]=$work/$1/$file # the releases import the servers for tests by other paths
+		sed -i.orig -E "s,$module/internal/(testenv|programs|cluster|hypervisor|valkeytest),$module/internal/testbed/\1," "$work/$1/$file"
+	done
+	for file in "${!overlay[@]}"; do
+		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
+	done | paste -sd, | sed 's/^/{"Replace": {/; s/$/}}/' >"$work/overlay.json"
+	go vet -overlay "$work/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|')
+}
+
+releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' docs/releases.md)
+[[ $releases ]] || fail "docs/releases.md has no table of versions and commits."
+go build -modfile=tools/api/go.mod -o "$work/apidiff" golang.org/x/exp/cmd/apidiff
+apidiff -w "$work/current" "$module"
+for release in $releases; do
+	version=${release%:*} commit=${release#*:}
+	git cat-file -e "$commit^{commit}" 2>/dev/null ||
+		fail "This clone does not hold the released commit $commit: fetch the whole history (git fetch --unshallow)."
+	git archive --prefix "$version/" "$commit" | tar -x -C "$work"
+	compare "$version"
+	compile "$version"
 done
-programs=$(cd "$old" && programs)
-for file in $programs; do
-	overlay[$file]=$old/$file
-done
-for file in "${!overlay[@]}"; do
-	printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
-done | paste -sd, | sed 's/^/{"Replace": {/; s/$/}}/' >"$old/overlay.json"
-go vet -overlay "$old/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|')

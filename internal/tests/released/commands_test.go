@@ -19,10 +19,10 @@ func (f *fleet) tryCommands(t *testing.T) {
 		}
 		got := f.call(t, env, args)
 		if strconv.Itoa(got.code) != code {
-			t.Errorf("proxyfleet %s: the exit code is %d, and was %s in release e0f43a5: accept the old command line, "+
+			t.Errorf("proxyfleet %s: the exit code is %d, and was %s in a release: accept the old command line, "+
 				"as an alias where there is a better one. It says: %s", line, got.code, code, got.stderr)
 		} else if err := f.checkAnswer(answer, []byte(got.stdout)); err != nil {
-			t.Errorf("proxyfleet %s: release e0f43a5 printed %s: keep that as it was: %v", line, answer, err)
+			t.Errorf("proxyfleet %s: a release printed %s: keep that as it was: %v", line, answer, err)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func (f *fleet) tryDocuments(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := f.call(t, nil, []string{"validate", "-f", f.copy(t, name)}); got.code != 0 {
-			t.Errorf("%s was right for release e0f43a5, and is refused: accept its fields, as aliases where there are better ones. "+
+			t.Errorf("%s was right for a release, and is refused: accept its fields, as aliases where there are better ones. "+
 				"The program says: %s", path, got.stderr)
 		}
 	}

@@ -21,7 +21,7 @@ func TestReasons(t *testing.T) {
 			known[folder] = constantsBelow(t, folder)
 		}
 		if !known[folder][reason] {
-			t.Errorf("%s: no constant is %q: users of release e0f43a5 look for this reason of a provider. Keep the word", folder, reason)
+			t.Errorf("%s: no constant is %q: users of a release look for this reason of a provider. Keep the word", folder, reason)
 		}
 	}
 }

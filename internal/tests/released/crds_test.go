@@ -22,7 +22,7 @@ func (f *fleet) tryCRDs(t *testing.T) {
 	}
 	for _, row := range rows(t, "crds.txt") {
 		if row = strings.Join(strings.Fields(row), " "); !slices.Contains(now, row) {
-			t.Errorf("proxyfleet crds does not have %q, as in release e0f43a5: keep it, and add a field where another is better", row)
+			t.Errorf("proxyfleet crds does not have %q, as in a release: keep it, and add a field where another is better", row)
 		}
 	}
 }
@@ -33,11 +33,12 @@ type definition struct {
 		Group, Scope string
 		Names        struct {
 			Kind, Plural, Singular string
-			ShortNames             []string
+			ShortNames, Categories []string
 		}
 		Versions []struct {
 			Name                     string
 			AdditionalPrinterColumns []struct{ Name string }
+			SelectableFields         []struct{ JSONPath string }
 			Schema                   struct{ OpenAPIV3Schema schema }
 		}
 	}
@@ -58,10 +59,16 @@ func (d definition) rows() []string {
 	for _, name := range names.ShortNames {
 		all = append(all, "shortName "+name)
 	}
+	for _, name := range names.Categories {
+		all = append(all, "category "+name)
+	}
 	for _, version := range d.Spec.Versions {
 		all = append(all, "version "+version.Name)
 		for _, column := range version.AdditionalPrinterColumns {
 			all = append(all, "column "+strings.ReplaceAll(column.Name, " ", ""))
+		}
+		for _, field := range version.SelectableFields {
+			all = append(all, "selectable "+field.JSONPath)
 		}
 		all = append(all, version.Schema.OpenAPIV3Schema.rows("")...)
 	}

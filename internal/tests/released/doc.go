@@ -1,5 +1,5 @@
-// Package released holds no code. Its tests use the program as the users of release e0f43a5 do: with the commands, flags,
-// requests and documents of that release, which are the tables in testdata. What worked then must work now.
+// Package released holds no code. Its tests use the program as the users of 0.1.0 and 0.2.0 do: with the commands, flags,
+// requests and documents of those releases, which are the tables in testdata. What worked then must work now.
 //
 // When a test here fails, change the code: keep the old name, as an alias where there is a better one. A row of a table is not
 // edited to make a build pass. It goes only when what it names cannot happen any more, and a comment in its place says why. New

@@ -13,18 +13,18 @@ import (
 func (f *fleet) tryFlags(t *testing.T) {
 	for flag, file := range map[string]string{"--state": "state.db", "--leases": "leases.db"} {
 		if _, err := os.Stat(filepath.Join(f.dir, file)); err != nil {
-			t.Errorf("%s of release e0f43a5 names a file, which is not there: %v", flag, err)
+			t.Errorf("%s of a release names a file, which is not there: %v", flag, err)
 		}
 	}
 	var lease struct{ TTLSeconds int }
 	if _, body := f.ask(t, "POST", "/v1/leases", `{"selector": {"region": "eu"}}`); json.Unmarshal(body, &lease) != nil || lease.TTLSeconds != 120 {
-		t.Errorf("--lease-ttl 2m has no effect, as it had in release e0f43a5: %s", body)
+		t.Errorf("--lease-ttl 2m has no effect, as it had in a release: %s", body)
 	}
 	if status, body := f.ask(t, "POST", "/v1/leases", `{"ttlSeconds": 601}`); status != 400 {
-		t.Errorf("--max-lease-ttl 10m has no effect, as it had in release e0f43a5: %d %s", status, body)
+		t.Errorf("--max-lease-ttl 10m has no effect, as it had in a release: %d %s", status, body)
 	}
 	if rest := f.cooldown(t); rest <= time.Minute || rest > 3*time.Minute {
-		t.Errorf("--cooldown-window 3m has no effect, as it had in release e0f43a5: a proxy that is banned rests for %v", rest)
+		t.Errorf("--cooldown-window 3m has no effect, as it had in a release: a proxy that is banned rests for %v", rest)
 	}
 }
 
@@ -54,7 +54,7 @@ func (f *fleet) tryEnvironment(t *testing.T) {
 			"--trace-health-probes":      "health.probe",
 		} {
 			if !f.spans.contains(text) {
-				missing += "\n" + what + " has no effect on the spans that a collector gets, as it had in release e0f43a5"
+				missing += "\n" + what + " has no effect on the spans that a collector gets, as it had in a release"
 			}
 		}
 		return missing

@@ -53,7 +53,7 @@ func startFleet(t *testing.T) *fleet {
 	eventually(t, func() string {
 		want := map[string]string{"one": "Ready", "office": "Ready", "single": "Ready", "sick": "Unhealthy", "lost": "Failed", "keyless": "Pending"}
 		if diff := cmp.Diff(want, f.phases(t)); diff != "" {
-			return "the proxies are not in the phases that they had in release e0f43a5 (-want +got):\n" + diff
+			return "the proxies are not in the phases that they had in a release (-want +got):\n" + diff
 		}
 		return ""
 	})
@@ -96,10 +96,10 @@ func (f *fleet) tryEnd(t *testing.T) {
 	select {
 	case <-f.ended:
 		if code := f.process.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("after SIGTERM the exit code is %d, and was 0 in release e0f43a5: supervisors take another one for a failure", code)
+			t.Errorf("after SIGTERM the exit code is %d, and was 0 in a release: supervisors take another one for a failure", code)
 		}
 	case <-time.After(patience):
-		t.Errorf("SIGTERM does not end the process within %v, as it did in release e0f43a5", patience)
+		t.Errorf("SIGTERM does not end the process within %v, as it did in a release", patience)
 	}
 }
 

@@ -29,7 +29,7 @@ func (f failing) Renew(context.Context, string, time.Duration) (lease.Lease, err
 	return lease.Lease{}, f.err
 }
 
-// TestOtherErrors provokes the errors of release e0f43a5 that a healthy fleet does not show.
+// TestOtherErrors provokes the errors of a release that a healthy fleet does not show.
 func TestOtherErrors(t *testing.T) {
 	const renew = "POST http://localhost/v1/leases/a/renew"
 	fails := func(err error) discovery.Config { return discovery.Config{Leases: failing{err: err}} }
@@ -57,7 +57,7 @@ func TestOtherErrors(t *testing.T) {
 			r.Header.Set("Sec-Fetch-Site", test.headers)
 			status, body := answer(t, handler(t, test.config), r)
 			if err := readObjects(t).checkError(test.word, body); err != nil || status != test.status {
-				t.Errorf("release e0f43a5 answered with %d %s, which programs compare with: keep both. Now it is %d: %v", test.status, test.word, status, err)
+				t.Errorf("a release answered with %d %s, which programs compare with: keep both. Now it is %d: %v", test.status, test.word, status, err)
 			}
 		})
 	}
@@ -112,14 +112,14 @@ func TestBusy(t *testing.T) {
 		synctest.Wait()
 		status, body := list()
 		if err := readObjects(t).checkError("busy", body); err != nil || status != 503 {
-			t.Errorf("release e0f43a5 answered with 503 busy, which programs compare with: keep both. Now it is %d: %v", status, err)
+			t.Errorf("a release answered with 503 busy, which programs compare with: keep both. Now it is %d: %v", status, err)
 		}
 		close(store.release)
 		others.Wait()
 	})
 }
 
-// TestOtherWords provokes the status words of release e0f43a5 that are neither constants nor shown by a healthy fleet.
+// TestOtherWords provokes the status words of a release that are neither constants nor shown by a healthy fleet.
 func TestOtherWords(t *testing.T) {
 	notReady := monitor.Target{TargetStatus: provider.TargetStatus{Target: "host"}}
 	h := handler(t, discovery.Config{
@@ -135,7 +135,7 @@ func TestOtherWords(t *testing.T) {
 		_, body := answer(t, h, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost"+path, http.NoBody))
 		for _, word := range words {
 			if !strings.Contains(string(body), word) {
-				t.Errorf("GET %s does not answer with the word %s, as release e0f43a5 did: keep it. The answer: %s", path, word, body)
+				t.Errorf("GET %s does not answer with the word %s, as a release did: keep it. The answer: %s", path, word, body)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ func (f *fleet) tryLog(t *testing.T) {
 		message, fields := column(row)
 		for field := range strings.FieldsSeq(fields) {
 			if f.log.find(message, field) == "" {
-				t.Errorf("no line %q of the log has the field %s, as in release e0f43a5: keep it, and add a field where another name is better", message, field)
+				t.Errorf("no line %q of the log has the field %s, as in a release: keep it, and add a field where another name is better", message, field)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func (f *fleet) tryMetrics(t *testing.T) {
 		scrape, missing := f.scrape(t), ""
 		for _, row := range rows(t, "metrics.txt") {
 			if lacking := missingIn(scrape, row); lacking != "" {
-				missing += "\n" + lacking + ": dashboards and alerts for release e0f43a5 ask for it. Keep it, and add a series where another is better"
+				missing += "\n" + lacking + ": dashboards and alerts for a release ask for it. Keep it, and add a series where another is better"
 			}
 		}
 		return missing

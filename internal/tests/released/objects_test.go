@@ -133,6 +133,8 @@ func (f *fleet) tryObjects(t *testing.T) {
 		"Proxy":        new(client.Proxy),
 		"Explanation":  new(client.Explanation),
 		"ProviderList": new(client.ProviderList),
+		"CooldownList": new(client.CooldownList),
+		"ListedLease":  new(client.ListedLease),
 		"SweepPlan":    new(client.SweepPlan),
 	} {
 		fill(reflect.ValueOf(value).Elem())
@@ -145,7 +147,7 @@ func (f *fleet) tryObjects(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, problem := range f.objects.compare(kind, object, true) {
-			t.Errorf("%s%v: release e0f43a5 had this field: keep it as it was, beside a new one", kind, problem)
+			t.Errorf("%s%v: a release had this field: keep it as it was, beside a new one", kind, problem)
 		}
 	}
 }

@@ -2,12 +2,13 @@ package released
 
 import "testing"
 
-// TestRelease runs one fleet with every setting of release e0f43a5, and tries each row of the tables once.
+// TestRelease runs one fleet with every setting of the releases, and tries each row of the tables once.
 func TestRelease(t *testing.T) {
 	f := startFleet(t)
 	t.Run("flags", f.tryFlags)
 	t.Run("environment", f.tryEnvironment)
 	t.Run("routes", f.tryRoutes)
+	t.Run("gateway", f.tryGateway)
 	t.Run("words", f.tryWords)
 	t.Run("commands", f.tryCommands)
 	t.Run("documents", f.tryDocuments)

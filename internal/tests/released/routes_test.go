@@ -14,9 +14,9 @@ func (f *fleet) tryRoutes(t *testing.T) {
 		path, body := column(rest)
 		got, text := f.ask(t, method, path, body)
 		if strconv.Itoa(got) != status {
-			t.Errorf("%s: the status is %d, and was %s in release e0f43a5: answer as that did. The answer: %s", request, got, status, text)
+			t.Errorf("%s: the status is %d, and was %s in a release: answer as that did. The answer: %s", request, got, status, text)
 		} else if err := f.checkAnswer(answer, text); err != nil {
-			t.Errorf("%s: release e0f43a5 answered with %s: keep its fields as they were, beside new ones: %v", request, answer, err)
+			t.Errorf("%s: a release answered with %s: keep its fields as they were, beside new ones: %v", request, answer, err)
 		}
 	}
 }

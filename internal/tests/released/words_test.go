@@ -24,7 +24,7 @@ func (f *fleet) tryWords(t *testing.T) {
 			place, rest := column(row)
 			word, source := column(rest)
 			if found := sources[source][place]; !slices.Contains(found, word) {
-				missing += fmt.Sprintf("\n%s was %s in release e0f43a5, and no %s is: programs compare with this word, so keep it. There is %q",
+				missing += fmt.Sprintf("\n%s was %s in a release, and no %s is: programs compare with this word, so keep it. There is %q",
 					place, word, source, slices.Compact(slices.Sorted(slices.Values(found))))
 			}
 		}

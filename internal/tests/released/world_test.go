@@ -51,7 +51,7 @@ func newWorld(t *testing.T) *world {
 	w.write(t, "token", apiToken)
 	w.write(t, "secrets/default/login/username", "crawler")
 	w.write(t, "secrets/default/login/password", "open sesame")
-	for _, name := range []string{"fleet.yaml", "proxies.yaml"} {
+	for _, name := range []string{"fleet.yaml", "proxies.yaml", "list.txt", "list.csv"} {
 		w.copy(t, name)
 	}
 	return w

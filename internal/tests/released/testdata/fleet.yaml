@@ -7,3 +7,6 @@ providers:
 - name: here
   type: local
   config: {addresses: [$NETWORK], allowedDestinations: [127.0.0.1]}
+targets:
+- {name: paced.example, interval: 10m}
+- {name: rare.example, rate: 0.002}

@@ -1,4 +1,4 @@
-# Every field of a FleetConfiguration that release e0f43a5 reads, but for the configurations of the provider types: each type has
+# Every field of a FleetConfiguration that release 0.1.0 reads, but for the configurations of the provider types: each type has
 # a file.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
@@ -18,3 +18,8 @@ providers:
   type: local
   maxInstances: 2
   config: {addresses: [127.0.0.10]}
+# Added in 0.2.0.
+targets:
+- {name: example.com, maxPerProxy: 2, interval: 100ms, rate: 0.5, retryAfter: honour, policy: spread}
+- {name: "*.example.org", cooldown: 1m, cooldownFactor: 1.5, maxCooldown: 1h, retryAfter: ignore}
+- {name: "*", policy: fewest-active}

@@ -1,4 +1,4 @@
-# Proxies that exist already, with every field of an endpoint that release e0f43a5 reads.
+# Proxies that exist already, with every field of an endpoint that release 0.1.0 reads.
 apiVersion: crawl.example.com/v1alpha1
 kind: Proxy
 metadata: {name: plain}
@@ -32,3 +32,13 @@ metadata: {name: socks}
 spec:
   mode: External
   endpoint: {scheme: socks5, host: "2001:db8::7", port: 1080}
+---
+# Added in 0.2.0.
+apiVersion: crawl.example.com/v1alpha1
+kind: Proxy
+metadata: {name: rotating}
+spec:
+  mode: External
+  endpoint: {scheme: socks5h, host: gate.example.com, port: 1080}
+  rotating: true
+  healthCheck: {urls: [https://a.example.com/, https://b.example.com/]}

@@ -1,4 +1,4 @@
-# Every field of a provider of type gcp that release e0f43a5 reads: those of a real cloud, and those of a test server.
+# Every field of a provider of type gcp that release 0.1.0 reads: those of a real cloud, and those of a test server.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 fleetID: home
@@ -27,3 +27,5 @@ providers:
     endpoint: http://127.0.0.1:1
     withoutAuthentication: true
     settle: 2s
+    # Added in 0.2.0.
+    allowMailPorts: true

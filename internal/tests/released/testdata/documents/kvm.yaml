@@ -1,4 +1,4 @@
-# Every field of a provider of type kvm that release e0f43a5 reads.
+# Every field of a provider of type kvm that release 0.1.0 reads.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 fleetID: home
@@ -28,3 +28,5 @@ providers:
     proxy: squid
     allowedClients: [192.0.2.0/24]
     allowedDestinations: [10.1.0.0/16]
+    # Added in 0.2.0.
+    allowMailPorts: true

@@ -1,4 +1,4 @@
-# What kubectl get -o yaml prints for several objects is read by release e0f43a5 too.
+# What kubectl get -o yaml prints for several objects is read by release 0.1.0 too.
 apiVersion: v1
 kind: List
 metadata: {resourceVersion: ""}

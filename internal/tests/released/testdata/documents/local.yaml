@@ -1,4 +1,4 @@
-# Every field of a provider of type local that release e0f43a5 reads.
+# Every field of a provider of type local that release 0.1.0 reads.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 healthCheck: {tls: {insecureSkipVerify: true}}
@@ -10,3 +10,5 @@ providers:
     sourceAddresses: [127.0.0.12/31]
     allowNonLoopback: true
     allowedDestinations: ["127.0.0.1:8080", 10.1.0.0/16]
+    # Added in 0.2.0.
+    allowMailPorts: true

@@ -1,4 +1,4 @@
-# Every field of a provider of type pod that release e0f43a5 reads.
+# Every field of a provider of type pod that release 0.1.0 reads.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 fleetID: home
@@ -20,3 +20,8 @@ providers:
     allowedClients: [192.0.2.0/24]
     allowedDestinations: [10.1.0.0/16]
     settle: 90s
+    # Added in 0.2.0.
+    allowMailPorts: true
+    priorityClassName: proxies
+    topologySpreadConstraints:
+    - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}

@@ -1,4 +1,4 @@
-# Every field of a Proxy that release e0f43a5 reads, but for its endpoint: external.yaml has that.
+# Every field of a Proxy that release 0.1.0 reads, but for its endpoint: external.yaml has that.
 apiVersion: crawl.example.com/v1alpha1
 kind: Proxy
 metadata:

@@ -1,4 +1,4 @@
-# Every field of a Secret that release e0f43a5 reads, and both labels that say what a Secret is for.
+# Every field of a Secret that release 0.1.0 reads, and both labels that say what a Secret is for.
 apiVersion: v1
 kind: Secret
 metadata:
