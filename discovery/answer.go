@@ -86,6 +86,7 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 		Eligible:   e.Eligible,
 		Paced:      e.Paced,
 		OverRate:   e.OverRate,
+		Excluded:   e.Excluded,
 
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),
 	}

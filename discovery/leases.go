@@ -31,6 +31,8 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Wait:     wire.Duration(body.WaitSeconds),
 		Session:  body.Session,
 		Count:    body.Count,
+		Exclude:  body.Exclude,
+		Spread:   body.Spread,
 	}
 	grant, err := a.grant(w, r, request)
 	if errors.Is(err, lease.ErrNotSupported) {
@@ -81,6 +83,7 @@ const (
 	maxSelector      = 64
 	maxSelectorKey   = 63  // characters
 	maxSelectorValue = 256 // characters
+	maxExcluded      = 100
 
 	// maxWait is the longest wait in seconds. Many gateways cut connections that are silent for longer.
 	maxWait = 60
@@ -98,6 +101,9 @@ func checkLeaseRequest(r wire.LeaseRequest) error {
 	}
 	if r.WaitSeconds < 0 || r.WaitSeconds > maxWait {
 		return invalid("waitSeconds must be 0 to %d, not %d", maxWait, r.WaitSeconds)
+	}
+	if len(r.Exclude) > maxExcluded {
+		return invalid("exclude must have at most %d names, not %d", maxExcluded, len(r.Exclude))
 	}
 	return checkSelector(r.Selector)
 }
@@ -172,7 +178,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	report := lease.Report{Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds)}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)
 	if errors.Is(err, lease.ErrInvalidResult) {
-		return &problem{http.StatusBadRequest, wire.InvalidResult, "result must be ok, rate_limited, banned or failed"}
+		return &problem{http.StatusBadRequest, wire.InvalidResult, "result must be ok, rate_limited, banned, failed or unreachable"}
 	}
 	if err != nil {
 		return err
@@ -220,9 +226,12 @@ func showLease(l lease.Lease) wire.Lease {
 			Namespace:  p.Namespace,
 			Attributes: p.Attributes,
 			Rotating:   p.Rotating,
+			TLS:        wire.TLS(p.TLS),
 		},
-		Target:     l.Target,
-		ExpiresAt:  l.Expires.UTC().Truncate(time.Millisecond),
-		TTLSeconds: int64(l.TTL / time.Second),
+		Target:      l.Target,
+		ExpiresAt:   l.Expires.UTC().Truncate(time.Millisecond),
+		TTLSeconds:  int64(l.TTL / time.Second),
+		Incarnation: l.Incarnation,
+		Exit:        l.Exit,
 	}
 }

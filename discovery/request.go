@@ -120,10 +120,16 @@ func unreadable(err error) error {
 
 // kind names a type in JSON terms.
 func kind(t reflect.Type) string {
-	if t.Kind() == reflect.String {
+	switch t.Kind() {
+	case reflect.String:
 		return "a string"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Slice:
+		return "a list"
+	default:
+		return "a whole number"
 	}
-	return "a whole number"
 }
 
 // readQuery returns the query parameters, and refuses unknown and repeated ones.

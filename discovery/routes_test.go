@@ -179,7 +179,7 @@ func TestRoutes(t *testing.T) {
 		{name: "renew fails", target: "POST /v1/leases/x/renew", body: `{}`, refuse: lost, status: 500, want: internal},
 
 		{name: "report", target: "POST /v1/leases/lease-1/report", body: `{"result":"banned","target":"example.com"}`, status: 204},
-		{name: "report nonsense", target: "POST /v1/leases/x/report", body: `{"result":"meh"}`, refuse: lease.ErrInvalidResult, status: 400, want: failure("invalid_result", "result must be ok, rate_limited, banned or failed")},
+		{name: "report nonsense", target: "POST /v1/leases/x/report", body: `{"result":"meh"}`, refuse: lease.ErrInvalidResult, status: 400, want: failure("invalid_result", "result must be ok, rate_limited, banned, failed or unreachable")},
 		{name: "report on the unknown", target: "POST /v1/leases/x/report", body: `{"result":"ok"}`, refuse: lease.ErrUnknown, status: 404, want: failure("unknown_lease", said(lease.ErrUnknown))},
 		{name: "report elsewhere", target: "POST /v1/leases/x/report", body: `{"result":"ok"}`, refuse: lease.ErrNotReady, status: 503, want: failure("not_ready", said(lease.ErrNotReady))},
 		{

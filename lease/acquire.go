@@ -128,14 +128,18 @@ func (m *Memory) proxyOf(s *session) *member {
 // grant opens a lease on each proxy, and records the session and the ID of the request.
 func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	s := m.sessions.byName[r.Session]
-	moved := s != nil && m.proxyOf(s) != proxies[0]
+	detour := r.detours(m.proxyOf(s), now)
+	moved := s != nil && !detour && m.proxyOf(s) != proxies[0]
 	leases := m.scratch[:0]
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
 	}
 	m.scratch = leases
 	var previous *session
-	if r.Session != "" {
+	if detour {
+		leases[0].detour = true
+		m.sessions.attach(s, leases[0], now)
+	} else if r.Session != "" {
 		previous = m.sessions.join(r.Session, leases[0], now)
 	}
 	if r.ID != "" {

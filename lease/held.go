@@ -16,6 +16,7 @@ type held struct {
 	request *answered // nil if the request has no ID
 	session *session  // nil if the request has none
 	usage   *usage    // nil if the rule of the target needs none
+	detour  bool      // the session has another proxy until this lease reports OK
 
 	position      int      // in proxy.open
 	usagePosition int      // in usage.open

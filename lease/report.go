@@ -50,6 +50,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	switch rule := m.rules.of(r.Target); r.Outcome {
 	case OK:
 		m.succeed(p, t, r.Target, now)
+		m.follow(t.open, now)
 	case RateLimited:
 		rule.stats.RateLimits++
 		m.cool(p, t, r, rule, now)

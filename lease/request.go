@@ -3,6 +3,7 @@ package lease
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // requestTable makes requests idempotent. It holds the answer to each request with an ID while all its leases are open.
@@ -79,4 +80,13 @@ func (r *Request) excludes(p *member) bool {
 	}
 	_, found := slices.BinarySearch(r.Exclude, p.name)
 	return found
+}
+
+// detours reports whether only an exclusion takes the request from the proxy of its session, which may be nil.
+func (r *Request) detours(p *member, now time.Time) bool {
+	if p == nil || !r.excludes(p) || !p.matches(r.Selector) {
+		return false
+	}
+	o, _ := p.obstacle(r.Target, now)
+	return o == none || o == paced
 }

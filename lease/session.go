@@ -50,16 +50,38 @@ func (t *sessionTable) join(name string, h *held, now time.Time) *session {
 		t.byName[name] = s
 	}
 	previous := *s
+	s.moveTo(h)
+	t.attach(s, h, now)
+	return &previous
+}
+
+func (s *session) moveTo(h *held) {
+	if s.key != h.granted.Key || s.incarnation != h.granted.Incarnation {
+		s.logged = time.Time{}
+	}
 	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
+}
+
+// attach makes a lease one of a session, without moving the session.
+func (t *sessionTable) attach(s *session, h *held, now time.Time) {
 	h.session = s
 	if h.granted.Endpoint.Rotating {
 		h.vendor = s.vendorFor(h.id)
 	}
-	if s.key != previous.key || s.incarnation != previous.incarnation {
-		s.logged = time.Time{}
-	}
 	t.extend(s, h.transient, now)
-	return &previous
+}
+
+// follow moves a session to the proxy of a lease that has succeeded, if that is an open detour. h may be nil.
+func (m *Memory) follow(h *held, now time.Time) {
+	if h == nil || !h.detour || m.sessions.byName[h.session.name] != h.session {
+		return
+	}
+	if left := m.proxyOf(h.session); left != nil {
+		m.waiting.mayMove(left)
+	}
+	h.detour = false
+	h.session.moveTo(h)
+	m.sessions.extend(h.session, h.transient, now)
 }
 
 // undoJoin restores the state of a session before a lease, unless a later lease has joined it.

@@ -93,9 +93,9 @@ type Request struct {
 	// Count is the number of leases, all of which are granted or none. Defaults to 1. A request that waits for several reserves
 	// none, so requests for one can starve it. A store that grants only single leases answers [ErrNotSupported].
 	Count int
-	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is among them moves. A store
-	// may ignore the list, and so does the repetition of a granted request, so check the grant. Remote stores accept 100 names.
-	// Defaults to none.
+	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is free but excluded gets
+	// another one for this lease, and moves there only if the lease reports [OK] while it is open. A store may ignore the list,
+	// and so does the repetition of a granted request, so check the grant. Remote stores accept 100 names. Defaults to none.
 	Exclude []string
 	// Spread asks for the policy [Spread], unless the store's configuration or the rule of the target names a policy. A store may
 	// ignore it. Defaults to false.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
@@ -83,6 +84,7 @@ func (c Config) validate() error {
 type Client struct {
 	cfg     Config
 	backlog *backlog
+	refused atomic.Pointer[time.Time] // when the server last refused Exclude or Spread
 }
 
 var _ lease.Store = (*Client)(nil)

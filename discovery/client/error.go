@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -39,6 +40,11 @@ func (e *APIError) notReady() bool {
 	return e.Status == http.StatusServiceUnavailable && e.RetryAfter > 0
 }
 
+// refusesField reports whether the server does not know a field of the request. Released servers say so only in the message.
+func (e *APIError) refusesField() bool {
+	return e.Code == wire.InvalidRequest && strings.HasPrefix(e.Message, "unknown field")
+}
+
 // apiError makes an error of an answer.
 func apiError(resp *http.Response, body []byte) *APIError {
 	e := &APIError{Status: resp.StatusCode}
@@ -67,6 +73,7 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			Eligible:   said.Eligible,
 			Paced:      said.Paced,
 			OverRate:   said.OverRate,
+			Excluded:   said.Excluded,
 			RetryAfter: e.RetryAfter,
 		}
 	case wire.UnknownLease:

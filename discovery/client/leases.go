@@ -19,16 +19,20 @@ const (
 	longestWait = time.Minute
 	// shortestPause is the minimum time between two attempts if the server does not wait.
 	shortestPause = time.Second
+	// recheckFields is how long the client omits fields that the server has refused. The server may be upgraded meanwhile.
+	recheckFields = time.Minute
 )
 
 // Acquire asks for leases. A request without an ID gets a random one, so that it can be repeated when its answer is lost. TTL and
 // Wait are rounded up to whole seconds. A request that waits for longer than a minute is sent again each minute, and loses its
 // place in the queue. It also waits for a server that is not ready, but no longer than Wait in all.
+//
+// With a server up to 0.2.0, Acquire ignores Exclude and Spread.
 func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	r.ID = cmp.Or(r.ID, rand.Text())
 	for end := time.Now().Add(max(r.Wait, 0)); ; {
 		begun := time.Now()
-		grant, err := c.acquire(ctx, r)
+		grant, err := c.acquireCompatibly(ctx, r)
 		if err == nil {
 			return grant, nil
 		}
@@ -52,6 +56,19 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	}
 }
 
+// acquireCompatibly asks without Exclude and Spread if the server does not know them.
+func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	if at := c.refused.Load(); (len(r.Exclude) > 0 || r.Spread) && (at == nil || time.Since(*at) >= recheckFields) {
+		grant, err := c.acquire(ctx, r)
+		if answered, ok := errors.AsType[*APIError](err); !ok || !answered.refusesField() {
+			return grant, err
+		}
+		c.refused.Store(new(time.Now()))
+	}
+	r.Exclude, r.Spread = nil, false
+	return c.acquire(ctx, r)
+}
+
 // acquire asks once, and waits as long as a server allows.
 func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	wait := min(r.Wait, longestWait)
@@ -67,6 +84,8 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			Session:     r.Session,
 			Count:       r.Count,
 			WaitSeconds: wire.Seconds(wait),
+			Exclude:     r.Exclude,
+			Spread:      r.Spread,
 		},
 		into:     &granted,
 		wait:     max(wait, 0),
@@ -144,10 +163,13 @@ func read(w wire.Lease) (lease.Lease, error) {
 			Port:       w.Proxy.Port,
 			Attributes: w.Proxy.Attributes,
 			Rotating:   w.Proxy.Rotating,
+			TLS:        lease.TLS(w.Proxy.TLS),
 		},
-		Target:  w.Target,
-		Expires: w.ExpiresAt,
-		TTL:     wire.Duration(w.TTLSeconds),
+		Target:      w.Target,
+		Expires:     w.ExpiresAt,
+		TTL:         wire.Duration(w.TTLSeconds),
+		Incarnation: w.Incarnation,
+		Exit:        w.Exit,
 	}
 	if u.User != nil {
 		password, _ := u.User.Password()

@@ -126,12 +126,15 @@ func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, sourc
 
 // endpoint returns the address, scheme and credentials of a proxy.
 func endpoint(p *proxy.Proxy, in proxy.Inputs) lease.Endpoint {
-	scheme := proxy.HTTP
+	scheme, verify := proxy.HTTP, lease.TLS{}
 	if p.Spec.Mode == proxy.External {
 		scheme = p.Spec.Endpoint.Scheme
+		if t := p.Spec.Endpoint.TLS; t != nil {
+			verify = lease.TLS(*t)
+		}
 	}
 	return lease.Endpoint{Namespace: p.Namespace, Name: p.Name, Scheme: string(scheme), Host: p.Status.Instance.Host,
-		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password, Rotating: p.Spec.Rotating}
+		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password, Rotating: p.Spec.Rotating, TLS: verify}
 }
 
 // candidate returns the entry of a proxy in the lease store. Only a Ready proxy is offered.

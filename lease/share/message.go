@@ -51,6 +51,8 @@ type sentLease struct {
 	// never outlasts the holder's, whatever their clocks show.
 	Remaining time.Duration
 	Proxy     sentEndpoint
+
+	Incarnation, Exit string `json:",omitzero"`
 }
 
 func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []byte) reply {
@@ -60,7 +62,8 @@ func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []by
 		if err != nil {
 			return errorReply(err)
 		}
-		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy})
+		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy,
+			Incarnation: l.Incarnation, Exit: l.Exit})
 	}
 	return r
 }
@@ -92,7 +95,8 @@ func (r reply) result(sent time.Time, keys *keyring) (lease.Grant, error) {
 		if err != nil {
 			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}
-		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy})
+		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
+			Incarnation: l.Incarnation, Exit: l.Exit})
 	}
 	return g, nil
 }

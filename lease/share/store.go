@@ -97,6 +97,7 @@ func (s *Store) Run(ctx context.Context) error {
 
 // Acquire implements [lease.Store]. It gives a request without an ID one, so that a repetition gets the same leases.
 func (s *Store) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	r.Transient = false // the store may move to another process while this one lives
 	c := call{Method: acquire, Request: r, soleReceiver: r.ID == ""}
 	if c.soleReceiver {
 		c.Request.ID = rand.Text()

@@ -191,12 +191,13 @@ func isUnknown(ctx context.Context, store lease.Store, id string) bool {
 func newLeaseReport(c *connection) *cobra.Command {
 	var target string
 	var retryAfter time.Duration
-	outcomes := []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed)}
+	outcomes := []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed), string(lease.Unreachable)}
 	cmd := &cobra.Command{
 		Use:   "report ID RESULT",
-		Short: "Tell what came back: ok, rate_limited, banned or failed",
+		Short: "Tell what came back: ok, rate_limited, banned, failed or unreachable",
 		Long: `report tells what came back from a target. rate_limited and banned keep the proxy from that target for a while;
-failed has the proxy probed at once and offered last; three in a row suspend it.`,
+failed has the proxy probed at once and offered last; three in a row suspend it. unreachable means that this
+proxy does not get through to the target although another does, and keeps it from that target for a short time.`,
 		Example: `  proxyfleet lease report ID banned --target example.com`,
 		Args:    cli.Args,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {

@@ -22,6 +22,8 @@ type NoMatch struct {
 	Paced int `json:"paced,omitempty"`
 	// OverRate reports whether the rate of the target has refused the request.
 	OverRate bool `json:"overRate,omitempty"`
+	// Excluded is the number of matching proxies that the request excludes. No other field counts them.
+	Excluded int `json:"excluded,omitempty"`
 }
 
 // The codes of errors.

@@ -74,6 +74,9 @@ type LeaseRequest struct {
 	Session     string   `json:"session,omitempty"`
 	Count       int      `json:"count,omitempty"`
 	WaitSeconds int64    `json:"waitSeconds,omitempty"`
+	// Exclude and Spread are unknown to servers up to 0.2.0.
+	Exclude []string `json:"exclude,omitempty"`
+	Spread  bool     `json:"spread,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)
@@ -110,6 +113,10 @@ type Lease struct {
 	// ExpiresAt is in UTC and exact to the millisecond.
 	ExpiresAt  time.Time `json:"expiresAt"`
 	TTLSeconds int64     `json:"ttlSeconds"`
+	// Incarnation distinguishes successive instances of the proxy.
+	Incarnation string `json:"incarnation,omitempty"`
+	// Exit is the address that sites see, if it is known.
+	Exit string `json:"exit,omitempty"`
 }
 
 // Endpoint is the proxy of a lease.
@@ -126,6 +133,14 @@ type Endpoint struct {
 	Attributes map[string]string `json:"attributes"`
 	// Rotating marks a gateway that sends each request from another address, so that a retry may use it again.
 	Rotating bool `json:"rotating,omitempty"`
+	TLS      TLS  `json:"tls,omitzero"`
+}
+
+// TLS says how to verify the certificate of an https proxy.
+type TLS struct {
+	CA                 string `json:"ca,omitempty"`
+	ServerName         string `json:"serverName,omitempty"`
+	InsecureSkipVerify bool   `json:"insecureSkipVerify,omitempty"`
 }
 
 // Grant is the first of the leases that a request got, and all of them where it asked for several.
