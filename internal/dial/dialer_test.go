@@ -85,12 +85,12 @@ func TestTunnelLosesNoByteAndOutlivesItsContext(t *testing.T) {
 func TestFaults(t *testing.T) {
 	for fault, cases := range map[dial.Fault][][]string{
 		dial.Unusable: {
-			{"http", "HTTP/1.1 407 " + password + "\r\n\r\n"}, {"http", "HTTP/1.1 401 No\r\n\r\n"}, {"http", password + "\r\n"},
 			{"https", password}, {"https", silence},
 			{"socks5"}, {"socks5", silence}, {"socks5", "\x05\xff"}, {"socks5", "\x05\x02"}, {"socks5", "\x05\x02", "\x01\x01"},
-			{"socks5", greeted, password},
 		},
 		dial.Refused: {
+			{"http", "HTTP/1.1 407 " + password + "\r\n\r\n"}, {"http", "HTTP/1.1 401 No\r\n\r\n"}, {"http", password + "\r\n"},
+			{"socks5", greeted, password},
 			{"http", "HTTP/1.1 403 " + password + "\r\n\r\n"}, {"http", "HTTP/1.1 502 No\r\nContent-Length: x\r\n\r\n"},
 			{"http", "HTTP/1.1 200"}, {"http", silence},
 			{"socks5", greeted}, {"socks5", greeted, silence}, {"socks5", greeted, "\x05\x04"},

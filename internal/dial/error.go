@@ -8,7 +8,7 @@ import (
 // Stage is a step on the way to a tunnel. Its text completes "failed while".
 type Stage string
 
-// The stages. Only in the last two does the proxy's answer depend on the destination.
+// The stages. An HTTP proxy's refusal of the credentials belongs to LoggingIn.
 const (
 	Connecting  Stage = "connecting to the proxy"
 	Securing    Stage = "in the TLS handshake with the proxy"
@@ -22,10 +22,11 @@ const (
 type Fault int
 
 const (
-	// Unusable cannot be the destination's fault: there is no connection or no TLS with the proxy, or it refused the login, or it
-	// does not speak its protocol.
+	// Unusable cannot be the destination's fault: there is no connection or no TLS with the proxy, or its SOCKS5 greeting
+	// or login failed.
 	Unusable Fault = iota + 1
-	// Refused may be the destination's fault: the proxy refused, hung up or stayed silent after it was told the destination.
+	// Refused may be the destination's fault: the proxy failed in any way after it was told the destination. That includes status
+	// 407, with which some proxies refuse single destinations.
 	Refused
 	// Local shows nothing about the proxy: this host is out of files or ports, or the destination is malformed.
 	Local
@@ -61,10 +62,10 @@ func (e *Error) Fault() Fault {
 	switch {
 	case IsLocal(e.Err), errors.Is(e.Err, errDestination):
 		return Local
-	case e.Stage != AskingHTTP && e.Stage != AskingSOCKS, is[protocolError](e.Err):
-		return Unusable
-	default:
+	case e.Stage == AskingHTTP, e.Stage == AskingSOCKS, e.Status != 0:
 		return Refused
+	default:
+		return Unusable
 	}
 }
 
