@@ -28,6 +28,9 @@ type Log interface {
 
 // RemoteLog is a [Log] whose storage can have an outage. During one, Sync returns an error that wraps [ErrNotReady], and the
 // log keeps the queued records to write them later. The store goes on afterwards.
+//
+// A log whose storage can fill up may have the method OnFull(expire func()), which NewMemory calls once. While it is full, the
+// log calls expire from time to time, with no lock held, and the store appends the deletions that are due.
 type RemoteLog interface {
 	Log
 

@@ -35,7 +35,17 @@ func (m *Memory) restore() error {
 	for _, r := range cooldowns {
 		m.restoreCooldown(r, now)
 	}
+	if log, ok := m.config.Log.(interface{ OnFull(expire func()) }); ok {
+		log.OnFull(m.expireRecords)
+	}
 	return nil
+}
+
+// expireRecords deletes the expired records from the log. Every operation does that, but a full log refuses operations.
+func (m *Memory) expireRecords() {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
 }
 
 // restoreLeases loads leases in the order in which they expire or have ended.

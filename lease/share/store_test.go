@@ -167,3 +167,16 @@ func TestCluster(t *testing.T) {
 	primary.Await("role:slave", "INFO", "replication")
 	want(t, nil, errorOf(other.Renew(t.Context(), held.ID, 0)))
 }
+
+func TestCallsDoNotKeepEngineFull(t *testing.T) {
+	t.Parallel()
+	valkeytest.Each(t, func(t *testing.T, program string) {
+		engine := valkeytest.Start(t, program).Released()
+		_, other, _ := pair(t, engine.URL(valkeytest.LongTerm))
+		for range 200 {
+			want(t, nil, other.Release(t.Context(), strings.Repeat("x", 15_000)))
+		}
+		engine.Limit(-1 << 20)
+		acquire(t, other, lease.Request{})
+	})
+}

@@ -18,10 +18,14 @@ const (
 	takeoverChannel = "takeovers"
 )
 
-// addCall appends a message to the stream and returns its position.
+// addCall appends a message to the stream and returns its position. On a full engine it empties the stream instead, whose
+// answered calls would otherwise keep the engine full.
 func addCall(ctx context.Context, conn *engine.Conn, a *engine.Address, message []byte) (string, error) {
 	answer, err := conn.Do(ctx, conn.B().Xadd().Key(a.Key(callStream)).Maxlen().Almost().Threshold(streamLength).Id("*").
 		FieldValue().FieldValue(callField, string(message)).Build())
+	if engine.Full(err) {
+		_, _ = conn.Do(ctx, conn.B().Xtrim().Key(a.Key(callStream)).Maxlen().Threshold("0").Build()) // the next call tries again
+	}
 	if err != nil {
 		return "", err
 	}

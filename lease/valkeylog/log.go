@@ -30,6 +30,7 @@ var ErrFenced = errors.New("valkeylog: another process has taken the log over")
 
 var (
 	errClosed  = errors.New("valkeylog: the log is closed")
+	errFull    = errors.New("it is full; raise its maxmemory, or wait until leases and cooldowns have expired")
 	errExpired = fmt.Errorf("%w: the engine has confirmed no write for a term", lease.ErrNotReady)
 )
 
@@ -39,19 +40,22 @@ const renewalsPerTerm = 6
 // Log is a [lease.RemoteLog] in Valkey or Redis.
 type Log struct {
 	writer   *writer
+	written  uint64        // the number of records that it has written
 	wake     chan struct{} // signals queued records
 	stop     context.CancelFunc
 	failed   chan struct{} // closed when the log is fenced
 	ended    chan struct{} // closed when closeErr is set
 	closeErr error
 
-	mu                sync.Mutex
-	queue             [][]lease.Record // batches
-	appended, durable uint64
-	heldUntil         time.Time     // no other process can hold the log before
-	outage            error         // why the last write failed
-	over              error         // why the log accepts no more records
-	changed           chan struct{} // closed and replaced by update
+	mu        sync.Mutex
+	queue     [][]lease.Record // batches
+	appended  uint64
+	durable   uint64        // what Sync confirms: it stays behind written while the engine is full
+	expire    func()        // see OnFull
+	heldUntil time.Time     // no other process can hold the log before
+	outage    error         // why the last write failed
+	over      error         // why the log accepts no more records
+	changed   chan struct{} // closed and replaced by update
 }
 
 var _ lease.RemoteLog = (*Log)(nil)
@@ -144,6 +148,14 @@ func (l *Log) Ready() error {
 	return l.outage
 }
 
+// OnFull sets the function that appends the deletions of expired records. The log calls it repeatedly while the engine is full.
+// [lease.NewMemory] sets it.
+func (l *Log) OnFull(expire func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expire = expire
+}
+
 // Failed is closed when another process has taken the log over. The owner then closes the log and discards its store.
 func (l *Log) Failed() <-chan struct{} { return l.failed }
 
@@ -193,6 +205,7 @@ func (l *Log) commitAll(ctx context.Context) error {
 		select {
 		case <-l.wake:
 		case <-renewal.C:
+			l.makeRoom()
 		case <-ctx.Done():
 			closing = true
 		}
@@ -205,6 +218,16 @@ func (l *Log) commitAll(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// makeRoom asks the store for deletions if the engine is full.
+func (l *Log) makeRoom() {
+	l.mu.Lock()
+	expire := l.expire
+	l.mu.Unlock()
+	if l.writer.full && expire != nil {
+		expire()
+	}
 }
 
 // dequeue returns the first batch, if any, and reports whether others follow.
@@ -256,15 +279,19 @@ func (l *Log) flush(ctx context.Context) error {
 	return w.flush(ctx)
 }
 
-// confirm records that n further records are durable.
+// confirm records that n further records are written. A full engine counts as an outage, so that the store adds no leases.
 func (l *Log) confirm(n int) {
+	l.written += uint64(n)
+	heldUntil := l.writer.called.Add(l.writer.address.Term)
+	if l.writer.full {
+		l.reportOutage(errFull)
+		l.update(func() { l.heldUntil = heldUntil })
+		return
+	}
 	if l.outage != nil {
 		l.writer.logger.Info("the engine confirms writes again")
 	}
-	l.update(func() {
-		l.durable += uint64(n)
-		l.outage, l.heldUntil = nil, l.writer.called.Add(l.writer.address.Term)
-	})
+	l.update(func() { l.durable, l.outage, l.heldUntil = l.written, nil, heldUntil })
 }
 
 func (l *Log) reportOutage(err error) {

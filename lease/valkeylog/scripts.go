@@ -9,7 +9,9 @@ const (
 
 // prelude begins every script. The arguments are the caller's fence and its term in milliseconds, followed by the script's own.
 // Each script returns a status and the engine's time, followed by its own results.
-const prelude = `
+//
+// Scripts run on a full engine too, because only a holder's deletions make room there. [Log] stops the growth instead.
+const prelude = `#!lua flags=allow-oom
 local fenceKey, holderKey, logKey, draftKey = unpack(KEYS)
 local fence, term = ARGV[1], ARGV[2]
 local now = redis.call('TIME')

@@ -27,6 +27,7 @@ type session struct {
 	conn      *engine.Conn // nil after a failure
 	connected time.Time    // when conn first ran a script
 	failed    bool         // whether any connection has failed
+	full      bool         // whether the engine was full after the last script
 
 	called time.Time // when the last successful script was sent
 	// That script showed that this clock is ahead of the engine's by minOffset to maxOffset.
@@ -64,11 +65,12 @@ func (s *session) eval(ctx context.Context, script string, args []string) (_ []v
 			return nil, err
 		}
 	}
-	answer, err := s.conn.Do(ctx, s.conn.B().Eval().Script(script).Numkeys(4).Key(a.Key("fence"), a.Key("holder"), a.Key("log"), a.Key("draft")).
+	answer, full, err := s.conn.Write(ctx, s.conn.B().Eval().Script(script).Numkeys(4).Key(a.Key("fence"), a.Key("holder"), a.Key("log"), a.Key("draft")).
 		Arg(s.fence, strconv.FormatInt(a.Term.Milliseconds(), 10)).Arg(args...).Build())
 	if err != nil {
 		return nil, err
 	}
+	s.full = full
 	return answer.ToArray()
 }
 

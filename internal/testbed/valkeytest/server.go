@@ -99,6 +99,16 @@ func (s *Server) Released() *Server {
 	return s
 }
 
+// Limit sets maxmemory to the memory in use plus room, which may be negative.
+func (s *Server) Limit(room int) {
+	s.t.Helper()
+	_, info, _ := strings.Cut(s.Do("INFO", "memory"), "used_memory:")
+	var used int
+	_, err := fmt.Sscan(info, &used)
+	s.check(err)
+	s.Do("CONFIG", "SET", "maxmemory", strconv.Itoa(used+room))
+}
+
 // Kill ends the server as kill -9 does.
 func (s *Server) Kill() {
 	if s.cmd.Process != nil {

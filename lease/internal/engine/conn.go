@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -17,10 +18,11 @@ const bufferSize = 64 << 10
 // Conn is one connection to the primary that has the keys of an address. It never reconnects, so its user notices each restart
 // and failover, and WAIT covers its writes. After an error the user closes it and dials again. It is safe for concurrent use.
 type Conn struct {
-	client  valkey.Client
-	wire    valkey.DedicatedClient
-	timeout time.Duration
-	primary string // as the sentinels named it, if there are any
+	client    valkey.Client
+	wire      valkey.DedicatedClient
+	timeout   time.Duration
+	primary   string // as the sentinels named it, if there are any
+	unusedKey string
 }
 
 // Dial finds the primary and connects to it. It asks the sentinels if the address has a master set, and detects a cluster.
@@ -39,7 +41,7 @@ func (a *Address) Dial() (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{client: client, timeout: a.Timeout()}
+	c := &Conn{client: client, timeout: a.Timeout(), unusedKey: a.Key("unused")}
 	c.primary = c.electedPrimary()
 	c.wire, _ = client.Dedicate() // released by Close
 	return c, nil
@@ -72,17 +74,37 @@ func (c *Conn) electedPrimary() string {
 func (c *Conn) B() valkey.Builder { return c.wire.B() }
 
 // Do sends a command and returns its answer, within the timeout of the address.
-func (c *Conn) Do(ctx context.Context, command valkey.Completed) (valkey.ValkeyMessage, error) {
+func (c *Conn) Do(ctx context.Context, command valkey.Completed) (answer valkey.ValkeyMessage, err error) {
+	err = c.call(ctx, func(ctx context.Context) error {
+		answer, err = c.wire.Do(ctx, command).ToMessage()
+		return err
+	})
+	return answer, err
+}
+
+// Write is like Do, and reports in the same round trip whether the engine is full afterwards.
+func (c *Conn) Write(ctx context.Context, command valkey.Completed) (answer valkey.ValkeyMessage, full bool, err error) {
+	err = c.call(ctx, func(ctx context.Context) error {
+		// The second command has no effect, but a full engine refuses it.
+		results := c.wire.DoMulti(ctx, command, c.B().Set().Key(c.unusedKey).Value("").Xx().Build())
+		answer, err = results[0].ToMessage()
+		full = Full(results[1].Error())
+		return cmp.Or(err, results[1].NonValkeyError())
+	})
+	return answer, full, err
+}
+
+func (c *Conn) call(ctx context.Context, send func(context.Context) error) error {
 	if c.electedPrimary() != c.primary { // the old primary accepts writes until the sentinels reconfigure it
-		return valkey.ValkeyMessage{}, errors.New("the sentinels have elected another primary")
+		return errors.New("the sentinels have elected another primary")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	answer, err := c.wire.Do(ctx, command).ToMessage()
+	err := send(ctx)
 	if errors.Is(err, context.DeadlineExceeded) { // callers must not take it for their own deadline
 		err = errors.New("no answer within " + c.timeout.String())
 	}
-	return answer, err
+	return err
 }
 
 // Subscribe calls receive with each message of the channels. receive must not block. The result reports the connection's end.
@@ -96,6 +118,12 @@ func (c *Conn) Subscribe(ctx context.Context, receive func(valkey.PubSubMessage)
 func (c *Conn) Close() {
 	c.wire.Close()
 	c.client.Close()
+}
+
+// Full reports whether an error means that the engine has reached its maxmemory.
+func Full(err error) bool {
+	refusal, ok := errors.AsType[*valkey.ValkeyError](err)
+	return ok && strings.HasPrefix(refusal.Error(), "OOM ")
 }
 
 // Misconfigured reports whether an error needs a change of the configuration, so that a retry would not help.
