@@ -54,6 +54,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 		rule.stats.Waits++
 		w := m.waiting.add(*r, rule.limitsProxies(), now)
 		m.setAlarm(now)
+		m.watchOutage(refusal, now)
 		return answer{}, w
 	}
 	m.config.Recorder.LeaseRefused(refusal.reason())

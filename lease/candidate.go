@@ -1,14 +1,17 @@
 package lease
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Candidate is a proxy as the owner of a [Memory] describes it.
 type Candidate struct {
-	// Key names the proxy within the store; the fleet uses namespace/name.
+	// Key names the proxy within the store; the fleet uses namespace/name. It must not begin with "@exit/".
 	Key string
-	// Incarnation distinguishes successive instances with the same key. A new one deletes the cooldowns of the proxy, and leases
-	// on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the same
-	// address.
+	// Incarnation distinguishes successive instances with the same key. A new one deletes the cooldowns that belong to no exit, and
+	// leases on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the
+	// same address.
 	Incarnation string
 	// Endpoint is copied into each lease, with its Attributes replaced by those below.
 	Endpoint Endpoint
@@ -24,6 +27,14 @@ type Candidate struct {
 	// Probed is when the latest successful probe began. The penalty for reports of [Failed] ends when the proxy is set healthy
 	// with a probe that is newer than the last of them, or after it was set unhealthy. Defaults to never.
 	Probed time.Time
-	// Exit is the address that sites see. Defaults to none.
+	// Exit is the address that sites see. Bans belong to it: they hold for all proxies with that exit, and outlast them. A rotating
+	// proxy has none. Defaults to unknown.
 	Exit string
+	// PresumedExit takes the place of an unknown Exit. It may be any text that stays the same while the exit does, and leases do
+	// not show it. Its cooldowns still hold once Exit is known. Without either, bans belong to Key and Incarnation, and pass to the
+	// first exit of that incarnation. Defaults to none.
+	PresumedExit string
 }
+
+// exitName returns the name of the exit that new bans belong to, or "".
+func (c *Candidate) exitName() string { return cmp.Or(c.Exit, c.PresumedExit) }

@@ -42,7 +42,7 @@ func (x *index) pick(r *Request, l *lane, exact bool, maxSkipped int, now time.T
 		case r.excludes(p): // a lane of its own would have it too
 		case !exact && !p.suits(r, now):
 			skipped++
-		case !slices.Contains(x.chosen, p):
+		case len(x.chosen) == 0, !slices.Contains(x.chosen, p) && !p.sharesTrial(x.chosen, r.Target):
 			x.chosen = append(x.chosen, p)
 			if !p.demoted() {
 				l.front = l.ready[x.cursor.last].rank

@@ -27,6 +27,10 @@ type Config struct {
 	// Failed is called with the key of a proxy that is reported as [Failed], at most once per 5 seconds and proxy. It runs on the
 	// reporting goroutine, without any lock. Defaults to none.
 	Failed func(key string)
+	// Probe is called with the key of a proxy that is unhealthy or suspended, while a request waits and all its proxies are in that
+	// state or in cooldown. The owner should probe it, and call [Memory.Set] if it works. The store asks at once, and then for up to
+	// 4 proxies a second, each at most every 2 seconds. Probe runs on another goroutine, without any lock. Defaults to none.
+	Probe func(key string)
 	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder
 	// Log stores leases, sessions and cooldowns across restarts. The caller closes it after the last use of the store. It does not

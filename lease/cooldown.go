@@ -15,11 +15,11 @@ const (
 	unreachableMark = "?"
 )
 
-// cooldown is the state of a pair of proxy and target after a ban. The pair is cooling until its window ends, then half open
+// cooldown is the state of a pair of exit and target after a ban. The pair is cooling until its window ends, then half open
 // for one trial lease, and open once the trial has ended without a report. A success deletes the cooldown, and so does a
 // further window without a ban.
 type cooldown struct {
-	proxy  *member
+	exit   *exit
 	target string        // empty for all targets
 	window time.Duration // length of the last window that the rule has set
 	steps  int           // windows in a row, including this one
@@ -29,6 +29,7 @@ type cooldown struct {
 	bans   []string      // IDs of the leases that have started a window: each may do so once
 
 	// The report that has started the window.
+	key        string // of its proxy
 	since      time.Time
 	outcome    Outcome
 	retryAfter time.Duration // length of the window, if the report has set it
@@ -48,8 +49,7 @@ func (c *cooldown) fire(m *Memory, now time.Time) {
 	} else {
 		m.dropCooldown(c)
 	}
-	m.index.update(c.proxy, now)
-	m.waiting.freed(c.proxy)
+	m.exitChanged(c.exit, now)
 }
 
 // blockedUntil returns until when the pair cannot be leased, or the zero time if it can.
@@ -104,83 +104,71 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 	c.since, c.outcome, c.retryAfter = now, outcome, retryAfter
 	c.until = now.Add(cmp.Or(retryAfter, c.window))
 	c.change = c.until
-	c.trial, c.opened = nil, false
+	c.setTrial(nil)
+	c.opened = false
 	c.bans = append(c.bans, by)
 }
 
-// cool starts a cooldown for a ban that a lease has reported. On a rotating proxy it ends the vendor session instead.
-func (m *Memory) cool(p *member, by *slot, report Report, r *rule, now time.Time) {
-	if p.candidate.Endpoint.Rotating {
-		if by.vendor != nil {
-			by.vendor.refused = true
-		}
-		return
+// cool starts a cooldown for the report of a lease. On a rotating proxy it ends the vendor session instead. p is nil if the proxy
+// is gone.
+func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
+	switch name := by.exitName(p); {
+	case name != "" && report.Outcome != Unreachable:
+		m.coolExit(m.namedExit(name), by, report, now)
+	case p == nil:
+	case !p.candidate.Endpoint.Rotating:
+		m.coolExit(p.private(), by, report, now)
+	case by.vendor != nil:
+		by.vendor.refused = true
 	}
-	c := p.cooldowns[report.Target]
+}
+
+func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
+	c := e.cooldowns[report.Target]
 	if c == nil {
-		c = m.newCooldown(p, report.Target)
+		c = m.newCooldown(e, report.Target)
 	}
 	c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
 		return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
 	})
 	wasOpen := c.opened
-	if !c.start(by.id, report, r, now) {
+	if !c.start(by.id, report, m.rules.of(report.Target), now) {
 		return
 	}
 	if wasOpen {
 		m.activeCooldowns++
 	}
+	c.key = by.granted.Key
 	m.timers.put(c)
-	m.index.update(p, now)
+	m.exitBlocked(e, now)
 	m.log.cooldown(c)
 }
 
-// succeed deletes the cooldowns that a success refutes: that of the target and that for all targets. A success counts only
-// from the trial or on an open pair, because any other may be older than the ban.
+// succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
+// from the trial or on an open pair, because any other may be older than the ban. p is nil if the proxy is gone.
 func (m *Memory) succeed(p *member, by *slot, target string, now time.Time) {
-	for _, c := range p.cooldownsFor(target) {
-		if c != nil && (c.opened || c.trial != nil && c.trial.slot == by) {
-			m.dropCooldown(c)
-			m.index.update(p, now)
-			m.waiting.freed(p)
+	exits := []*exit{m.exits[by.exitName(p)], nil}
+	if p != nil {
+		exits[1] = p.exits[privateExit].exit
+	}
+	if by.open != nil {
+		for _, c := range by.open.trials {
+			exits = append(exits, c.exit)
+		}
+	}
+	for _, e := range exits {
+		for _, c := range e.cooldownsFor(target) {
+			if c != nil && (c.opened || c.trial != nil && c.trial.slot == by) {
+				m.dropCooldown(c)
+				m.exitChanged(e, now)
+			}
 		}
 	}
 }
 
-// beginTrial makes a new lease the trial of the half-open pairs that it uses.
-func (m *Memory) beginTrial(h *held) {
-	for _, c := range h.proxy.cooldownsFor(h.target) {
-		if c != nil && !c.opened && c.trial == nil {
-			c.trial = h
-			m.timers.drop(c)
-			m.log.cooldown(c)
-		}
-	}
-}
-
-// endTrial ends the trials of a lease. Their pairs open if the lease was used, and stay half open otherwise.
-func (m *Memory) endTrial(h *held, at time.Time, used bool) {
-	for _, c := range h.proxy.cooldownsFor(h.target) {
-		if c == nil || c.trial != h {
-			continue
-		}
-		if used {
-			m.activeCooldowns--
-		}
-		c.trial, c.opened = nil, used
-		c.idleFrom(at)
-		m.timers.put(c)
-		m.log.cooldown(c)
-		m.waiting.freed(h.proxy)
-	}
-}
-
-func (m *Memory) newCooldown(p *member, target string) *cooldown {
-	c := &cooldown{proxy: p, target: target}
-	if p.cooldowns == nil {
-		p.cooldowns = map[string]*cooldown{}
-	}
-	p.cooldowns[target] = c
+func (m *Memory) newCooldown(e *exit, target string) *cooldown {
+	c := &cooldown{target: target}
+	c.attach(e)
 	m.activeCooldowns++
 	m.index.restrict(target, 1)
 	return c
@@ -192,14 +180,45 @@ func (m *Memory) dropCooldown(c *cooldown) {
 	if !c.opened {
 		m.activeCooldowns--
 	}
-	delete(c.proxy.cooldowns, c.target)
+	c.setTrial(nil)
 	m.index.restrict(c.target, -1)
-	m.forgetIfUnused(c.proxy)
-	m.log.add(Record{Key: c.proxy.candidate.Key, Target: c.target, Gone: true})
+	m.detach(c)
 }
 
-func (m *Memory) forgetCooldowns(p *member) {
-	for _, c := range p.cooldowns {
-		m.dropCooldown(c)
+// moveCooldown passes a cooldown to an exit that has proxies. Of two for one target, the one that ends later stays. The caller
+// updates the index.
+func (m *Memory) moveCooldown(c *cooldown, to *exit) {
+	if other := to.cooldowns[c.target]; other != nil {
+		if !c.until.After(other.until) {
+			m.dropCooldown(c)
+			return
+		}
+		m.dropCooldown(other)
 	}
+	m.detach(c)
+	c.attach(to)
+	m.log.cooldown(c)
+}
+
+func (c *cooldown) attach(e *exit) {
+	if e.cooldowns == nil {
+		e.cooldowns = map[string]*cooldown{}
+	}
+	c.exit, e.cooldowns[c.target] = e, c
+}
+
+// detach takes a cooldown out of its exit and out of the log.
+func (m *Memory) detach(c *cooldown) {
+	key, _ := c.owner()
+	m.log.add(Record{Key: key, Target: c.target, Gone: true})
+	delete(c.exit.cooldowns, c.target)
+	m.forgetExitIfUnused(c.exit)
+}
+
+// owner returns Record.Key and Record.Incarnation.
+func (c *cooldown) owner() (key, incarnation string) {
+	if c.exit.name != "" {
+		return exitPrefix + c.exit.name, c.key
+	}
+	return c.key, c.exit.proxies[0].candidate.Incarnation
 }

@@ -14,7 +14,15 @@ func (m *Memory) Remembered() int {
 	n := len(m.members) + len(m.index.all.entries) + m.index.entries - len(m.index.lanes)*emptyLane + len(m.index.restricted) + len(m.expiry.lists) + m.leases.kept() + len(m.requests) +
 		m.timers.Len() + len(m.sessions.byName) + m.waiting.count + len(m.waiting.byTarget) + len(m.rates.byTarget) + len(m.waiting.byID)
 	for _, p := range m.members {
-		n += p.open.Len() + len(p.cooldowns)
+		n += p.open.Len()
+	}
+	for e := range m.allExits {
+		n += max(1, len(e.cooldowns))
+	}
+	for _, p := range m.index.names {
+		if !p.known {
+			n++
+		}
 	}
 	for _, s := range m.index.groups {
 		n += len(s.members)

@@ -13,10 +13,11 @@ type held struct {
 	ttl     time.Duration
 	since   time.Time // of the grant; zero for a restored lease
 	expires time.Time
-	request *answered // nil if the request has no ID
-	session *session  // nil if the request has none
-	usage   *usage    // nil if the rule of the target needs none
-	detour  bool      // the session has another proxy until this lease reports OK
+	request *answered   // nil if the request has no ID
+	session *session    // nil if the request has none
+	usage   *usage      // nil if the rule of the target needs none
+	trials  []*cooldown // the half-open pairs that it tries
+	detour  bool        // the session has another proxy until this lease reports OK
 
 	position      int      // in proxy.open
 	usagePosition int      // in usage.open
@@ -42,7 +43,7 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
 	h.transient = r.Transient
 	m.expiry.add(h)
-	m.beginTrial(h)
+	m.beginTrial(h, now)
 	p.open.put(h)
 	rule := m.rules.of(r.Target)
 	m.beginUsage(h, rule, now)
@@ -109,6 +110,9 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 		m.sessions.extend(h.session, h.transient, now)
 	}
 	m.index.update(p, now) // the proxy now comes free at another time
+	for _, c := range h.trials {
+		m.exitBlocked(c.exit, now)
+	}
 	m.serve(now)
 	return h.lease(), nil
 }

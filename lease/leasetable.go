@@ -26,7 +26,7 @@ type slot struct {
 	number    int
 	id        string     // empty in a slot without a lease
 	granted   *Candidate // as it was when the lease was granted
-	restored  bool       // granted comes from the log, and has only key and incarnation
+	restored  bool       // granted comes from the log, and has only key, incarnation and exit
 	failed    bool       // the lease has reported Failed
 	transient bool       // the log does not have it
 	target    string

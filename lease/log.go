@@ -47,7 +47,8 @@ type Record struct {
 	// Gone deletes the record. Only the fields that name it are set.
 	Gone bool
 
-	// Key and Incarnation identify the proxy.
+	// Key and Incarnation identify the proxy. In the cooldown of an exit, Key is "@exit/" followed by the exit, and Incarnation is
+	// the key of the proxy that was reported.
 	Key, Incarnation string
 	// Target is that of a lease or of a cooldown.
 	Target string
@@ -80,4 +81,7 @@ type Record struct {
 	Change time.Time
 	// Bans are the IDs of the leases that have started a window.
 	Bans []string
+
+	// Exit is the exit that the bans of a lease belong to. If a log drops it, they belong to the current exit of the proxy.
+	Exit string
 }

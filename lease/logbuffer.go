@@ -80,7 +80,7 @@ func (b *logBuffer) end(h *held, at time.Time) {
 
 // recordOf returns the fields that open and ended leases have in common.
 func recordOf(t *slot) Record {
-	return Record{Lease: t.id, Key: t.granted.Key, Incarnation: t.granted.Incarnation, Target: t.target}
+	return Record{Lease: t.id, Key: t.granted.Key, Incarnation: t.granted.Incarnation, Exit: t.granted.exitName(), Target: t.target}
 }
 
 func (b *logBuffer) session(s *session) {
@@ -91,7 +91,8 @@ func (b *logBuffer) cooldown(c *cooldown) {
 	if b.log == nil {
 		return
 	}
-	r := Record{Key: c.proxy.candidate.Key, Incarnation: c.proxy.candidate.Incarnation, Target: c.target,
+	key, incarnation := c.owner()
+	r := Record{Key: key, Incarnation: incarnation, Target: c.target,
 		Since: c.since, Outcome: c.outcome, RetryAfter: c.retryAfter,
 		Until: c.until, Window: c.window, Steps: c.steps, Opened: c.opened, Change: c.change, Bans: slices.Clone(c.bans)}
 	if c.trial != nil {

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"iter"
 	"math"
 	"math/rand/v2"
 	"time"
@@ -9,17 +10,18 @@ import (
 // notifyInterval is the minimum time between two calls of Config.Failed for one proxy.
 const notifyInterval = 5 * time.Second
 
-// member is a proxy within the store. A removed one stays while it has open leases or cooldowns, in case it is set again.
+// member is a proxy within the store. A removed one stays while it has open leases or private cooldowns, in case it is set again.
 type member struct {
 	candidate *Candidate // never changed, only replaced
 	known     bool       // false once it was removed
 	freed     bool       // it is in waitQueue.proxies
 	open      timeline[*held]
-	inline    [2]*held             // initial storage of open
-	cooldowns map[string]*cooldown // by target
-	usage     map[string]*usage    // by target
-	failures  *failures            // nil if there are none
-	notified  time.Time            // when Config.Failed was last called
+	inline    [2]*held // initial storage of open
+	exits     [exitKinds]exitLink
+	usage     map[string]*usage // by target
+	failures  *failures         // nil if there are none
+	notified  time.Time         // when Config.Failed was last called
+	asked     time.Time         // when Config.Probe was last called
 
 	rank    Rank
 	granted uint64
@@ -78,15 +80,17 @@ func (p *member) matches(selector map[string]string) bool {
 	return true
 }
 
-// cooldownsFor returns the cooldowns that apply to a target: its own and that for all targets. Either may be nil.
-func (p *member) cooldownsFor(target string) [2]*cooldown {
-	if len(p.cooldowns) == 0 {
-		return [2]*cooldown{}
+// cooldownsFor yields the cooldowns of the proxy's exits that apply to a target.
+func (p *member) cooldownsFor(target string) iter.Seq[*cooldown] {
+	return func(yield func(*cooldown) bool) {
+		for i := range p.exits {
+			for _, c := range p.exits[i].cooldownsFor(target) {
+				if c != nil && !yield(c) {
+					return
+				}
+			}
+		}
 	}
-	if target == "" {
-		return [2]*cooldown{p.cooldowns[""]}
-	}
-	return [2]*cooldown{p.cooldowns[target], p.cooldowns[""]}
 }
 
 // shouldNotify reports whether Config.Failed is due for the proxy, and records the call if so.
@@ -117,10 +121,8 @@ func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 		return unhealthy, time.Time{}
 	}
 	var cooling, pacing time.Time
-	for _, c := range p.cooldownsFor(target) {
-		if c != nil {
-			cooling = later(cooling, c.blockedUntil(now))
-		}
+	for c := range p.cooldownsFor(target) {
+		cooling = later(cooling, c.blockedUntil(now))
 	}
 	if u := p.usage[target]; u != nil {
 		pacing = u.blockedUntil()

@@ -11,13 +11,14 @@ import (
 
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
 //
-// It has no goroutines, and a timer only while a request waits. Each method first ends what has expired, so its result depends
+// It has no goroutines, and timers only while a request waits. Each method first ends what has expired, so its result depends
 // on the monotonic clock and not on a cleanup. Only Acquire waits for anything other than the log.
 //
 // A grant, a refusal, a release and a change of health cost O(log n) for n proxies, however many of them are unavailable. The
 // first request with a selector or target may visit every proxy that has the rarest attribute of the selector. Frequent ones get
 // an index, which each change of a proxy in it must update. The memory for these indexes is bounded; beyond the bound, requests
-// take longer. A proxy that comes free may be offered to one waiting request of each selector and target.
+// take longer. A proxy that comes free may be offered to one waiting request of each selector and target. A change of a
+// cooldown updates each proxy with that exit.
 type Memory struct {
 	config Config
 	spread *order // for Request.Spread; nil if the configuration names a policy
@@ -26,6 +27,7 @@ type Memory struct {
 	mu       sync.Mutex
 	stopped  error              // set when the log has failed
 	members  map[string]*member // the proxies, by key
+	exits    map[string]*exit   // the named ones
 	index    index              // finds free proxies in the order of the policy
 	leases   leaseTable         // open and recently ended leases, by ID
 	expiry   expiry             // open leases, by expiry time
@@ -36,6 +38,7 @@ type Memory struct {
 	timers   timeline[timer]
 	waiting  waitQueue
 	alarm    alarm // calls advance while requests wait
+	outage   outageWatch
 	log      logBuffer
 
 	activeCooldowns int // cooling or half open
@@ -72,6 +75,7 @@ func NewMemory(c Config) (*Memory, error) {
 		rules:    newRuleSet(c.Targets, c),
 		rates:    rateLimiter{byTarget: map[string]*nextGrant{}},
 		members:  map[string]*member{},
+		exits:    map[string]*exit{},
 		index:    newIndex(),
 		leases:   newLeaseTable(),
 		expiry:   expiry{lists: map[time.Duration]*ttlList{}},
@@ -81,6 +85,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, log: &m.log}
 	m.waiting = newWaitQueue(&m.index)
 	m.alarm.ring = m.onAlarm
+	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {
 		return nil, err
 	}
@@ -108,16 +113,7 @@ func (m *Memory) Set(c Candidate) {
 		p.draw(m.lastGrantedRank)
 	}
 	p.known = true
-	replaced := p.candidate.Incarnation != c.Incarnation
-	if replaced || c.Endpoint.Rotating {
-		m.forgetCooldowns(p)
-	}
-	if replaced {
-		m.forgetFailures(p)
-	} else if p.recovered(&c) {
-		m.endPenalty(p.failures, now)
-	}
-	p.candidate = &c
+	m.replaceCandidate(p, &c, now)
 	m.index.names.set(p)
 	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
 	if moves {
@@ -130,8 +126,28 @@ func (m *Memory) Set(c Candidate) {
 	m.serve(now)
 }
 
+// replaceCandidate gives a proxy a new description, and updates its cooldowns and failures. The caller updates the index.
+func (m *Memory) replaceCandidate(p *member, c *Candidate, now time.Time) {
+	if c.Endpoint.Rotating {
+		c.Exit, c.PresumedExit = "", ""
+	}
+	replaced := p.candidate.Incarnation != c.Incarnation
+	if replaced || c.Endpoint.Rotating {
+		for cooldown := range p.exits[privateExit].all {
+			m.dropCooldown(cooldown)
+		}
+	}
+	if replaced {
+		m.forgetFailures(p)
+	} else if p.recovered(c) {
+		m.endPenalty(p.failures, now)
+	}
+	p.candidate = c
+	m.setExits(p, now)
+}
+
 // Remove removes a proxy. Its open leases cannot be renewed, but count towards MaxLeases if the key is set again before they
-// end. A proxy that is set again with the same incarnation keeps its leases and cooldowns.
+// end. A proxy that is set again with the same incarnation keeps its leases and cooldowns. Those of its exit stay in any case.
 func (m *Memory) Remove(key string) {
 	m.mu.Lock()
 	defer m.unlock()
@@ -142,6 +158,7 @@ func (m *Memory) Remove(key string) {
 	}
 	m.index.remove(p)
 	m.index.names.remove(p)
+	m.leaveExits(p)
 	p.known = false
 	m.forgetFailures(p)
 	m.forgetIfUnused(p)
@@ -224,7 +241,12 @@ func (m *Memory) instance(key, incarnation string) *member {
 func (m *Memory) leased(t *slot) *member {
 	p := m.instance(t.granted.Key, t.granted.Incarnation)
 	if p != nil && t.restored {
+		name := t.granted.exitName()
 		t.granted, t.restored = p.candidate, false
+		if name != "" && name != p.candidate.exitName() {
+			t.granted = new(*p.candidate)
+			t.granted.Exit, t.granted.PresumedExit = "", name
+		}
 	}
 	return p
 }
@@ -248,7 +270,7 @@ func (m *Memory) newMember(key string) *member {
 
 // forgetIfUnused deletes a removed proxy once nothing refers to it.
 func (m *Memory) forgetIfUnused(p *member) {
-	if !p.known && p.open.Len() == 0 && len(p.cooldowns) == 0 && len(p.usage) == 0 {
+	if !p.known && p.open.Len() == 0 && p.exits[privateExit].exit == nil && len(p.usage) == 0 {
 		delete(m.members, p.candidate.Key)
 	}
 }

@@ -10,7 +10,8 @@ import (
 
 // CooldownFilter selects cooldowns. The zero value selects all.
 type CooldownFilter struct {
-	// Key is the key of a proxy. Defaults to all proxies.
+	// Key is the key of a proxy. It selects the cooldowns that hold for it, and those that its leases have started.
+	// Defaults to all proxies.
 	Key string
 	// Target is the exact name of a target. Defaults to all targets.
 	Target string
@@ -19,13 +20,15 @@ type CooldownFilter struct {
 // CooldownInfo is a cooldown with its proxy and its cause.
 type CooldownInfo struct {
 	Cooldown
-	// Key is the key of the proxy.
+	// Key is the key of the proxy that was reported. It may be gone, or have another exit now.
 	Key string
 	// Since and Outcome describe the report that started the window. They are zero if an earlier release has stored it.
 	Since   time.Time
 	Outcome Outcome
 	// InARow is the number of windows without a success in between, including this one.
 	InARow int
+	// Exit is the Candidate.Exit or PresumedExit that the cooldown belongs to. It is empty if it holds only for this proxy.
+	Exit string
 }
 
 // ListCooldowns returns the selected cooldowns that are cooling or half open, sorted by key and target.
@@ -35,11 +38,13 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 	now := m.advance()
 	for c := range m.selectCooldowns(f) {
 		if !c.opened {
-			list = append(list, CooldownInfo{c.view(now), c.proxy.candidate.Key, c.since, c.outcome, c.steps})
+			list = append(list, CooldownInfo{c.view(now), c.key, c.since, c.outcome, c.steps, c.exit.name})
 		}
 	}
 	m.unlock()
-	slices.SortFunc(list, func(a, b CooldownInfo) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Target, b.Target)) })
+	slices.SortFunc(list, func(a, b CooldownInfo) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Exit, b.Exit))
+	})
 	return list
 }
 
@@ -58,27 +63,42 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 	defer m.unlock()
 	now := m.advance()
 	before := m.activeCooldowns
+	changed := map[*exit]bool{}
 	for c := range m.selectCooldowns(f) {
 		m.dropCooldown(c)
-		m.index.update(c.proxy, now)
-		m.waiting.freed(c.proxy)
+		changed[c.exit] = true
+	}
+	for e := range changed {
+		m.exitChanged(e, now)
 	}
 	m.serve(now)
 	return before - m.activeCooldowns
 }
 
 func (m *Memory) selectCooldowns(f CooldownFilter) iter.Seq[*cooldown] {
-	members := m.members
-	if p := members[f.Key]; f.Key != "" {
-		members = map[string]*member{f.Key: cmp.Or(p, &member{})}
-	}
+	p := cmp.Or(m.members[f.Key], &member{})
 	return func(yield func(*cooldown) bool) {
-		for _, p := range members {
-			for _, c := range p.cooldowns {
-				if (f.Target == "" || f.Target == c.target) && !yield(c) {
+		for e := range m.allExits {
+			for c := range e.all {
+				ofProxy := f.Key == "" || f.Key == c.key || p.linkTo(e) != nil
+				if ofProxy && (f.Target == "" || f.Target == c.target) && !yield(c) {
 					return
 				}
 			}
+		}
+	}
+}
+
+// allExits yields the named exits and the private ones.
+func (m *Memory) allExits(yield func(*exit) bool) {
+	for _, e := range m.exits {
+		if !yield(e) {
+			return
+		}
+	}
+	for _, p := range m.members {
+		if e := p.exits[privateExit].exit; e != nil && !yield(e) {
+			return
 		}
 	}
 }
@@ -117,9 +137,13 @@ func (m *Memory) targetStats() (all []TargetStats) {
 		return nil
 	}
 	cooling := map[*rule][]string{}
+	counted := map[*rule]*exit{} // the last one; the cooldowns of an exit come in a row
 	for c := range m.selectCooldowns(CooldownFilter{}) {
-		if r := m.rules.of(c.target); !c.opened && r != m.rules.fallback {
-			cooling[r] = append(cooling[r], c.proxy.candidate.Key)
+		if r := m.rules.of(c.target); !c.opened && r != m.rules.fallback && counted[r] != c.exit {
+			counted[r] = c.exit
+			for _, p := range c.exit.proxies {
+				cooling[r] = append(cooling[r], p.candidate.Key)
+			}
 		}
 	}
 	for _, r := range m.rules.byName {

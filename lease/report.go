@@ -37,37 +37,41 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	case t == nil:
 		return "", ErrUnknown
 	}
-	p := m.leased(t)
-	if p == nil {
-		return "", nil
-	}
 	if r.Target = cmp.Or(r.Target, t.target); r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
-	if r.Outcome != Failed && r.Outcome != Unreachable {
-		m.worked(p, now)
-	}
-	switch rule := m.rules.of(r.Target); r.Outcome {
-	case OK:
-		m.succeed(p, t, r.Target, now)
-		m.follow(t.open, now)
-	case RateLimited:
-		rule.stats.RateLimits++
-		m.cool(p, t, r, rule, now)
-	case Banned:
-		rule.stats.Bans++
-		m.cool(p, t, r, rule, now)
-	case Unreachable:
-		m.cool(p, t, r, rule, now)
-	case Failed:
+	switch p := m.leased(t); {
+	case p == nil && t.exitName(p) == "":
+	case r.Outcome != Failed:
+		m.reportOnTarget(p, t, r, now)
+	case p != nil:
 		m.fail(p, t, now)
+		m.waiting.mayMove(p)
 		if p.shouldNotify(now) {
 			failed = p.candidate.Key
 		}
 	}
-	if r.Outcome != OK {
-		m.waiting.mayMove(p)
-	}
 	m.serve(now)
 	return failed, nil
+}
+
+// reportOnTarget applies any outcome but Failed. p is nil if the proxy is gone.
+func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
+	if p != nil && r.Outcome != Unreachable {
+		m.worked(p, now)
+	}
+	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
+	case OK:
+		m.succeed(p, t, r.Target, now)
+		if p != nil {
+			m.follow(t.open, now)
+		}
+		return
+	case RateLimited:
+		stats.RateLimits++
+	case Banned:
+		stats.Bans++
+	case Failed, Unreachable:
+	}
+	m.cool(p, t, r, now)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -64,7 +65,7 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 		if !ok {
 			return errors.New("lease: the log has a malformed lease ID, or two leases for one slot")
 		}
-		t.granted, t.restored, t.target = &Candidate{Key: r.Key, Incarnation: r.Incarnation}, true, r.Target
+		t.granted, t.restored, t.target = &Candidate{Key: r.Key, Incarnation: r.Incarnation, PresumedExit: r.Exit}, true, r.Target
 		if !r.Ended.IsZero() {
 			m.leases.keep(t, r.Ended.Add(m.config.CooldownWindow))
 			continue
@@ -106,11 +107,10 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 }
 
 func (m *Memory) restoreCooldown(r Record, now time.Time) {
-	p := m.restored(r)
-	p.candidate.Incarnation = r.Incarnation // cooldowns belong to the newest incarnation; leases may be older
-	c := m.newCooldown(p, r.Target)
+	e, key := m.restoredExit(r)
+	c := m.newCooldown(e, r.Target)
 	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
-	c.since, c.outcome, c.retryAfter = r.Since, r.Outcome, r.RetryAfter
+	c.key, c.since, c.outcome, c.retryAfter = key, r.Since, r.Outcome, r.RetryAfter
 	if r.Change.Equal(r.Until) {
 		c.until = onThisClock(r.Until, now, cmp.Or(r.RetryAfter, r.Window))
 		c.change = c.until
@@ -121,9 +121,19 @@ func (m *Memory) restoreCooldown(r Record, now time.Time) {
 	if c.opened {
 		m.activeCooldowns--
 	}
-	if c.trial = m.leases.findOpen(r.Trial); c.trial == nil {
+	if c.setTrial(m.leases.findOpen(r.Trial)); c.trial == nil {
 		m.timers.put(c)
 	}
+}
+
+// restoredExit returns the exit of a cooldown's record, and the key of the proxy that was reported.
+func (m *Memory) restoredExit(r Record) (e *exit, key string) {
+	if name, ok := strings.CutPrefix(r.Key, exitPrefix); ok && name != "" {
+		return m.namedExit(name), r.Incarnation
+	}
+	p := m.restored(r)
+	p.candidate.Incarnation = r.Incarnation // cooldowns belong to the newest incarnation; leases may be older
+	return p.private(), r.Key
 }
 
 // restored returns the proxy of a record. It is not offered until Set is called.

@@ -34,7 +34,8 @@ import (
 // A cooldown keeps a proxy from one target for a window of time after a ban. After the window the pair of proxy and target is
 // half open: one lease, the trial, may use it. The pair opens when the trial reports [OK] or ends without a report, or after a
 // further window without a trial. Another ban starts a longer window. The length is reset by a success, or by a whole window
-// without a ban. A cooldown for the empty target keeps the proxy from all leases.
+// without a ban. A cooldown for the empty target keeps the proxy from all leases. If the store knows the exit of a proxy, the
+// address that sites see, bans belong to the exit: its proxies share each window and its one trial.
 //
 // A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
 // If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving.
@@ -69,8 +70,8 @@ type Store interface {
 	// [OK] on a pair that is not cooling, by the trial if there is one, ends a series of windows.
 	//
 	// The error is [ErrInvalidResult] for an outcome that the store does not know, and [ErrUnknown] for a lease that was
-	// never granted or ended too long ago. Both are final. A report on a proxy that is gone or was replaced is accepted
-	// and changes nothing.
+	// never granted or ended too long ago. Both are final. A report on a proxy that is gone or was replaced is accepted,
+	// and affects only the exit that the proxy had at the grant.
 	Report(ctx context.Context, id string, r Report) error
 }
 

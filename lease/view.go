@@ -54,15 +54,17 @@ func (m *Memory) View(key string) View {
 	for _, h := range p.open.items {
 		v.Leases = append(v.Leases, Open{h.target, h.since, h.expires})
 	}
-	for _, c := range p.cooldowns {
-		if !c.opened {
-			v.Cooldowns = append(v.Cooldowns, c.view(now))
+	for _, e := range p.exits {
+		for c := range e.all {
+			if !c.opened {
+				v.Cooldowns = append(v.Cooldowns, c.view(now))
+			}
 		}
 	}
 	slices.SortFunc(v.Leases, func(a, b Open) int {
 		return cmp.Or(a.Expires.Compare(b.Expires), a.Granted.Compare(b.Granted), cmp.Compare(a.Target, b.Target))
 	})
-	slices.SortFunc(v.Cooldowns, func(a, b Cooldown) int { return cmp.Compare(a.Target, b.Target) })
+	slices.SortFunc(v.Cooldowns, func(a, b Cooldown) int { return cmp.Or(cmp.Compare(a.Target, b.Target), a.Until.Compare(b.Until)) })
 	return v
 }
 
@@ -82,7 +84,7 @@ func (m *Memory) OpenLeases(key string) map[string]Open {
 	return open
 }
 
-// Cooldowns returns how many pairs of proxy and target are cooling or half open.
+// Cooldowns returns how many pairs of exit and target are cooling or half open.
 func (m *Memory) Cooldowns() int {
 	m.mu.Lock()
 	defer m.unlock()

@@ -80,6 +80,16 @@ func (l *Log) Append(records ...lease.Record) uint64 {
 	return l.appended
 }
 
+// AddCooldowns adds the cooldowns of another log. Of two with the same name, the one that ends later stays. Call it before a store
+// uses either log.
+func (l *Log) AddCooldowns(from *Log) {
+	for key, r := range from.records {
+		if r.Lease == "" && r.Session == "" && r.Until.After(l.records[key].Until) {
+			l.Append(r)
+		}
+	}
+}
+
 // Sync returns at once. It fails after Seal, so that the store confirms nothing that the successor does not get.
 func (l *Log) Sync(context.Context, uint64) error {
 	if l.sealed.Load() {

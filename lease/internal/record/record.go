@@ -47,7 +47,7 @@ func Key(r lease.Record) []byte {
 }
 
 // A record is encoded as its non-zero fields, each a tag and a value: a string with its length, a number, a time as seconds
-// and nanoseconds since 1970, or nothing for a flag. Tags are never reused.
+// and nanoseconds since 1970, or nothing for a flag. A tag never changes its meaning within a kind of record.
 const (
 	tagLease = 1 + iota
 	tagSession
@@ -89,6 +89,10 @@ func fields(r *lease.Record) []any {
 		tagUntil: &r.Until, tagWindow: &r.Window, tagSteps: &r.Steps, tagTrial: &r.Trial, tagOpened: &r.Opened,
 		tagChange: &r.Change, tagBan: &r.Bans, tagRequest: &r.Request,
 		tagSince: &r.Since, tagOutcome: (*string)(&r.Outcome), tagRetryAfter: &r.RetryAfter,
+	}
+	if r.Lease != "" {
+		// Earlier releases ignore this tag in a lease. A new tag would keep their replicas from taking over a log.
+		all[tagTrial] = &r.Exit
 	}
 	if q := r.Request; q != nil {
 		all[tagRequestID], all[tagRequestSelector], all[tagRequestTarget] = &q.ID, &q.Selector, &q.Target
@@ -183,8 +187,11 @@ func Decode(b []byte) (r lease.Record, err error) {
 		if int(tag) >= len(all) || all[tag] == nil {
 			return r, fmt.Errorf("it has a field %d", tag)
 		}
+		if tag == tagLease && len(d.rest) < len(b)-1 {
+			return r, errors.New("its lease is not its first field")
+		}
 		d.field(all[tag])
-		if tag == tagRequest {
+		if tag == tagLease || tag == tagRequest {
 			all = fields(&r)
 		}
 	}

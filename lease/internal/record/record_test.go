@@ -32,7 +32,7 @@ func examples() []lease.Record {
 func TestRecords(t *testing.T) {
 	set := map[string]bool{}
 	format2 := lease.Record{Key: "default/a", Since: at(1e9, 5), Outcome: lease.RateLimited, RetryAfter: time.Second}
-	for _, want := range append(examples(), format2) {
+	for _, want := range append(examples(), format2, lease.Record{Lease: "L4", Exit: "192.0.2.1"}) {
 		got, err := Decode(Append(nil, want))
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,90 @@
+package lease
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+const (
+	probeRound     = time.Second
+	probePause     = 2 * time.Second // for one proxy
+	probesPerRound = 4
+	probeSample    = 1024 // proxies that a round considers for one selector
+)
+
+// outageWatch asks for probes while requests wait for proxies that are all out of order, as after an outage of the network.
+// Regular probes would find them working again only after their interval.
+type outageWatch struct {
+	alarm alarm
+	asked time.Time // when a round last asked for a probe
+}
+
+// isOutage reports whether a request needs a proxy to recover, or else a cooldown to end.
+func (e *NoMatch) isOutage() bool { return e.Unhealthy > 0 && e.Unhealthy+e.InCooldown == e.Considered }
+
+// watchOutage schedules a round for a request that begins to wait.
+func (m *Memory) watchOutage(refusal *NoMatch, now time.Time) {
+	if m.config.Probe == nil {
+		return
+	}
+	at := now.Add(probeRound) // its proxies may fail while it waits
+	if refusal.isOutage() {
+		at = later(now.Add(time.Millisecond), m.outage.asked.Add(probeRound)) // one round serves a burst of requests
+	}
+	m.outage.alarm.set(earlier(m.outage.alarm.at, at), now)
+}
+
+// probeForWaiters runs one round.
+func (m *Memory) probeForWaiters() {
+	for _, key := range m.nextProbes() {
+		m.config.Probe(key)
+	}
+}
+
+// nextProbes returns the keys of the proxies to probe now, and schedules the next round.
+func (m *Memory) nextProbes() (keys []string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	if m.outage.alarm.at = (time.Time{}); m.waiting.count == 0 {
+		return nil
+	}
+	m.outage.alarm.set(now.Add(probeRound), now)
+	sampled := map[*lane]bool{}
+	for _, queues := range m.waiting.byTarget { // in random order, so that each gets its turn
+		for _, q := range queues {
+			if len(keys) == probesPerRound || sampled[q.lane] {
+				continue
+			}
+			r := &q.head().request
+			if _, refusal := m.choose(r, now); refusal != nil && refusal.isOutage() {
+				sampled[q.lane], m.outage.asked = true, now
+				keys = pickProbes(keys, q.lane, r, now)
+			}
+		}
+	}
+	return keys
+}
+
+// pickProbes fills the keys of a round with proxies that a request waits for, in turn. Those that have had a lease come first, because
+// most of a list may never have worked.
+func pickProbes(keys []string, l *lane, r *Request, now time.Time) []string {
+	var sample []*member
+	first := rand.IntN(len(l.entries))
+	for i := range min(len(l.entries), probeSample) {
+		e := l.entries[(first+i)%len(l.entries)]
+		if p := e.proxy; e.obstacle == unhealthy && now.Sub(p.asked) >= probePause && p.matches(r.Selector) && !r.excludes(p) {
+			sample = append(sample, p)
+		}
+	}
+	slices.SortStableFunc(sample, func(a, b *member) int {
+		return cmp.Or(cmp.Compare(min(b.granted, 1), min(a.granted, 1)), a.asked.Compare(b.asked))
+	})
+	for _, p := range sample[:min(len(sample), probesPerRound-len(keys))] {
+		p.asked = now
+		keys = append(keys, p.candidate.Key)
+	}
+	return keys
+}
