@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
-	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -23,16 +23,19 @@ type Config struct {
 	// the same for as long as there are any, and no other installation may have it. Required.
 	Fleet string
 	// Store holds the records. Required.
-	Store proxy.Store
-	// Providers make the instances of Managed proxies, by the names that specs use. Those that are a [provider.Runner] are
-	// run with the fleet. Defaults to none.
-	Providers map[string]provider.Provider
+	Store Store
+	// Providers make the instances of Managed proxies, by the names that specs use. Those that are a
+	// [github.com/proxyfleet/fleet/provider.Runner] run with the fleet. Defaults to none.
+	Providers map[string]Provider
+	// Prober probes the proxies, instead of Health.Prober. Defaults to [health.HTTPProber].
+	Prober Prober
+	// LeasePolicy orders the free proxies, instead of Lease.Policy. Defaults to [lease.FewestActive].
+	LeasePolicy LeasePolicy
 	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
 	MaxInstances map[string]int
 	// HealthCheck supplies the fields that a spec omits. Its fields default to those that [proxy.HealthCheck] names.
 	HealthCheck proxy.HealthCheck
-	// Health configures the probing engine. Its Prober defaults to [health.HTTPProber], its Logger and TracerProvider to
-	// those of the fleet.
+	// Health configures the probing engine. Its Logger and TracerProvider default to those of the fleet.
 	Health health.Config
 	// Lease configures the lease store. Its Failed is called in addition to the fleet's own.
 	Lease lease.Config
@@ -63,6 +66,18 @@ func (c Config) validate() error {
 	if c.ExternalWorkers < 0 {
 		problems = append(problems, problem("ExternalWorkers", "must not be negative, but is %d", c.ExternalWorkers))
 	}
+	if c.Prober != nil && c.Health.Prober != nil {
+		problems = append(problems, problem("Prober", "must not be set with Health.Prober"))
+	}
+	if c.LeasePolicy != nil && c.Lease.Policy != nil {
+		problems = append(problems, problem("LeasePolicy", "must not be set with Lease.Policy"))
+	}
+	problems = append(problems, c.providerProblems()...)
+	problems = append(problems, proxy.ValidateHealthCheck("HealthCheck", c.HealthCheck), c.Intervals.Validate())
+	return errors.Join(problems...)
+}
+
+func (c Config) providerProblems() (problems []error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Providers)) {
 		if c.Providers[name] == nil {
 			problems = append(problems, problem(fmt.Sprintf("Providers[%q]", name), "is nil"))
@@ -73,8 +88,7 @@ func (c Config) validate() error {
 			problems = append(problems, problem(fmt.Sprintf("MaxInstances[%q]", name), "must be a positive number for a configured provider"))
 		}
 	}
-	problems = append(problems, proxy.ValidateHealthCheck("HealthCheck", c.HealthCheck), c.Intervals.Validate())
-	return errors.Join(problems...)
+	return problems
 }
 
 // problem returns the error for one field.
@@ -90,9 +104,8 @@ func (c Config) withDefaults() Config {
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()
 	}
-	if c.Health.Prober == nil {
-		c.Health.Prober = health.HTTPProber{}
-	}
+	c.Health.Prober = cmp.Or[Prober](c.Prober, c.Health.Prober, health.HTTPProber{})
+	c.Lease.Policy = cmp.Or(c.LeasePolicy, c.Lease.Policy)
 	if c.Health.Logger == nil {
 		c.Health.Logger = c.Logger
 	}

@@ -1,20 +1,17 @@
-// Package fleet keeps a fleet of forward proxies for web crawlers.
+// Package fleet keeps a fleet of forward proxies for web crawlers. [New] makes one, and [Fleet.Run] runs it:
 //
-// A program declares proxies in a [proxy.Store]; the [Fleet] creates their instances through providers, probes each through
-// itself, and hands the healthy ones to crawlers as leases. The state machine is package reconcile. This package schedules its
-// passes (queue.go) and passes each change of a record (tracker.go) to the health engine and the lease store (feed.go).
-//
-// [New] takes one [Config], and [Fleet.Run] runs everything until its context ends:
-//
-//	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
 //	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: providers})
 //	...
 //	go f.Run(ctx)
-//	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com"})
+//	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com", Wait: time.Minute})
 //
-// Package discovery serves the leases over HTTP. Package service assembles a Fleet with that API, files, garbage collection and
-// metrics, and package command is the command line over it.
+// A fleet has four parts that a program can replace, each with an example:
 //
-// Every contract has a package of its own and accepts other implementations: stores in package proxy, providers in
-// package provider, probers in package health, policies in package lease.
+//   - The [Store] holds the proxies that the program declares: in memory, in a file or in Kubernetes.
+//   - A [Provider] creates their instances. Proxies that exist already need none.
+//   - The [Prober] tries each proxy. Only healthy ones are leased.
+//   - The [LeasePolicy] chooses among the free ones.
+//
+// Package [github.com/proxyfleet/fleet/service] adds lists and YAML documents, files, garbage collection, metrics and the HTTP API.
+// Its examples turn a list of proxies into an HTTP client and into a gateway.
 package fleet

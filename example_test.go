@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,10 +32,7 @@ func Example() {
 		Store:       store,
 		HealthCheck: proxy.HealthCheck{URL: "http://target.test/"}, // is requested through each proxy
 	})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- f.Run(ctx) }()
@@ -44,88 +42,106 @@ func Example() {
 		Endpoint:   &proxy.Endpoint{Scheme: proxy.HTTP, Host: address.Addr().String(), Port: int32(address.Port())},
 		Attributes: map[string]string{"region": "eu"},
 	}
-	if _, err := store.Put(ctx, fleet.Key{Namespace: "default", Name: "berlin"}, proxy.Declaration{Spec: spec}, "example"); err != nil {
-		fmt.Println(err)
-	}
+	_, err = store.Put(ctx, fleet.Key{Namespace: "default", Name: "berlin"}, proxy.Declaration{Spec: spec}, "example")
+	must(err)
 
-	l, err := acquire(ctx, f.Leases(), lease.Request{Selector: map[string]string{"region": "eu"}, Target: "shop.test"})
-	fmt.Println(l.Proxy.Name, l.Proxy.Scheme, l.Target, err)
-	fmt.Println(f.Leases().Report(ctx, l.ID, lease.Report{Outcome: lease.Banned}))
+	grant, err := f.Leases().Acquire(ctx, lease.Request{Selector: map[string]string{"region": "eu"}, Target: "shop.test", Wait: time.Minute})
+	must(err)
+	l := grant.Leases[0]
+	fmt.Println(l.Proxy.Name, l.Proxy.Scheme, l.Target)
+	must(f.Leases().Report(ctx, l.ID, lease.Report{Outcome: lease.Banned}))
 
 	cancel()
-	fmt.Println(<-ended)
-	// Output:
-	// berlin http shop.test <nil>
-	// <nil>
-	// <nil>
+	must(<-ended)
+	// Output: berlin http shop.test
 }
 
-// acquire asks until there is a proxy that is known to be healthy.
-func acquire(ctx context.Context, leases lease.Store, r lease.Request) (lease.Lease, error) {
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
-	for {
-		g, err := leases.Acquire(ctx, r)
-		if err == nil {
-			return g.Leases[0], nil
-		}
-		select {
-		case <-ctx.Done():
-			return lease.Lease{}, err
-		case <-again.C:
-		}
+// This store wraps another, and passes on each status that the fleet writes.
+func ExampleStore() {
+	store := audited{storeOf(fleet.Spec{Provider: "rack"}), make(chan fleet.Status, 100)}
+	_, stop := run(fleet.Config{Fleet: "crawl", Store: store, Prober: health.ProberFunc(pass),
+		Providers: map[string]fleet.Provider{"rack": &rack{hosts: []string{"10.0.0.1"}}}})
+	defer stop()
+	for range 3 {
+		fmt.Println((<-store.written).Phase)
 	}
+	// Output:
+	// Provisioning
+	// Probing
+	// Ready
 }
 
-// A fleet accepts any implementation of store, provider, prober and policy.
-func Example_contracts() {
-	store := audited{proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), make(chan fleet.Status, 100)}
-	f, err := fleet.New(fleet.Config{
-		Fleet:     "crawl",
-		Store:     store,
-		Providers: map[string]provider.Provider{"rack": &rack{hosts: []string{"10.0.0.1", "10.0.0.2"}}},
-		Health:    health.Config{Prober: health.ProberFunc(ping), Tick: 10 * time.Millisecond},
-		Lease:     lease.Config{Policy: fullestFirst{}},
+// This provider has a fixed set of machines. The folder examples/provider has a tutorial.
+func ExampleProvider() {
+	f, stop := run(fleet.Config{Fleet: "crawl", Store: storeOf(fleet.Spec{Provider: "rack"}), Prober: health.ProberFunc(pass),
+		Providers: map[string]fleet.Provider{"rack": &rack{hosts: []string{"10.0.0.1"}}}})
+	defer stop()
+	fmt.Println(acquire(f, 1)[0].Proxy.Host)
+	// Output: 10.0.0.1
+}
+
+// This prober fails one of two proxies, so the other is leased.
+func ExampleProber() {
+	prober := health.ProberFunc(func(_ context.Context, t health.Target) health.Result {
+		if t.Host == "192.0.2.1" {
+			return health.Result{Party: health.PartyDial, Message: "in maintenance"}
+		}
+		return health.Result{OK: true}
 	})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error)
-	go func() { ended <- f.Run(ctx) }()
-
-	for _, name := range []string{"first", "second"} {
-		spec := fleet.Spec{Provider: "rack", Placement: proxy.Placement{Zone: "basement"}, MaxLeases: 2}
-		if _, err := store.Put(ctx, fleet.Key{Namespace: "default", Name: name}, proxy.Declaration{Spec: spec}, "example"); err != nil {
-			fmt.Println(err)
-		}
-		for s := range store.written {
-			fmt.Println(name, "is", s.Phase, "at", cmp.Or(s.Instance.Host, "no address yet"))
-			if s.Phase == proxy.Ready {
-				break
-			}
-		}
-		if _, err := acquire(ctx, f.Leases(), lease.Request{}); err != nil {
-			fmt.Println(err)
-		}
-	}
-	fmt.Println("leases:", f.Leases().Active("default/first"), f.Leases().Active("default/second"))
-
-	cancel()
-	fmt.Println(<-ended)
-	// Output:
-	// first is Provisioning at no address yet
-	// first is Probing at 10.0.0.1
-	// first is Ready at 10.0.0.1
-	// second is Provisioning at no address yet
-	// second is Probing at 10.0.0.2
-	// second is Ready at 10.0.0.2
-	// leases: 2 0
-	// <nil>
+	f, stop := run(fleet.Config{Fleet: "crawl", Store: storeOf(external("192.0.2.1"), external("192.0.2.2")), Prober: prober})
+	defer stop()
+	fmt.Println(acquire(f, 1)[0].Proxy.Host)
+	// Output: 192.0.2.2
 }
 
-// audited wraps a store and prints each status that is written.
+// This policy fills one proxy before it uses the next.
+func ExampleLeasePolicy() {
+	f, stop := run(fleet.Config{Fleet: "crawl", Store: storeOf(external("192.0.2.1"), external("192.0.2.2")),
+		Prober: health.ProberFunc(pass), LeasePolicy: fullestFirst{}})
+	defer stop()
+	acquire(f, 2) // one on each proxy
+	acquire(f, 1)
+	acquire(f, 1)
+	fmt.Println("leases on each proxy:", slices.Sorted(maps.Values(f.Leases().Counts())))
+	// Output: leases on each proxy: [1 3]
+}
+
+// run makes a fleet, and runs it until stop is called.
+func run(c fleet.Config) (f *fleet.Fleet, stop func()) {
+	f, err := fleet.New(c)
+	must(err)
+	ctx, stop := context.WithCancel(context.Background())
+	go func() { must(f.Run(ctx)) }()
+	return f, stop
+}
+
+// storeOf returns a store with the proxies default/p0, default/p1 and so on.
+func storeOf(specs ...fleet.Spec) *proxy.Memory {
+	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
+	for i, spec := range specs {
+		_, err := store.Put(context.Background(), fleet.Key{Namespace: "default", Name: fmt.Sprint("p", i)}, proxy.Declaration{Spec: spec}, "example")
+		must(err)
+	}
+	return store
+}
+
+func external(host string) fleet.Spec {
+	return fleet.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: host, Port: 3128}, MaxLeases: 5}
+}
+
+func acquire(f *fleet.Fleet, count int) []lease.Lease {
+	grant, err := f.Leases().Acquire(context.Background(), lease.Request{Count: count, Wait: time.Minute})
+	must(err)
+	return grant.Leases
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// audited wraps a store and passes on each status that is written.
 type audited struct {
 	*proxy.Memory
 	written chan fleet.Status
@@ -146,13 +162,8 @@ func (fullestFirst) Rank(s lease.Standing) lease.Rank {
 	return lease.Rank{A: uint64(s.MaxLeases - s.Active)}
 }
 
-// ping is a prober for which every proxy with an address is healthy.
-func ping(_ context.Context, t health.Target) health.Result {
-	if t.Host == "" {
-		return health.Result{Party: health.PartyConfig, Message: "there is no address"}
-	}
-	return health.Result{OK: true, Latency: 5 * time.Millisecond}
-}
+// pass is a prober for which every proxy is healthy.
+func pass(context.Context, health.Target) health.Result { return health.Result{OK: true} }
 
 // rack is a provider with a fixed set of machines. Create takes the next free one.
 type rack struct {
@@ -234,9 +245,7 @@ func (r *rack) List(ctx context.Context) (all []provider.Instance, err error) {
 // The error of a configuration lists all its problems.
 func ExampleNew() {
 	_, err := fleet.New(fleet.Config{Fleet: "Crawl", MaxInstances: map[string]int{"rack": 10}})
-	for line := range strings.Lines(err.Error()) {
-		fmt.Print(line)
-	}
+	fmt.Println(err)
 	// Output:
 	// fleet: configuration: Fleet: must be 1 to 63 characters of [a-z0-9-], not "Crawl"
 	// Store: is required
@@ -245,17 +254,9 @@ func ExampleNew() {
 
 // An explanation shows why a proxy is in its phase. Here the name of its provider is misspelled.
 func ExampleFleet_Explain() {
-	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
-	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: map[string]provider.Provider{"rack": &rack{}}})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	key := fleet.Key{Namespace: "default", Name: "berlin"}
-	if _, err := store.Put(context.Background(), key, proxy.Declaration{Spec: fleet.Spec{Provider: "rakc"}}, "example"); err != nil {
-		fmt.Println(err)
-	}
-	e, err := f.Explain(context.Background(), key)
+	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: storeOf(fleet.Spec{Provider: "rakc"}), Providers: map[string]fleet.Provider{"rack": &rack{}}})
+	must(err)
+	e, err := f.Explain(context.Background(), fleet.Key{Namespace: "default", Name: "p0"})
 	fmt.Println(e.Problem, err)
 	// Output: plan: UnknownProvider: no provider "rakc" is configured <nil>
 }

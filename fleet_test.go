@@ -43,6 +43,19 @@ func TestNewTellsAllProblems(t *testing.T) {
 	}
 }
 
+func TestNewRefusesAPartThatIsSetTwice(t *testing.T) {
+	for field, c := range map[string]Config{
+		"Prober":      {Prober: health.HTTPProber{}, Health: health.Config{Prober: health.HTTPProber{}}},
+		"LeasePolicy": {LeasePolicy: lease.Spread{}, Lease: lease.Config{Policy: lease.Spread{}}},
+	} {
+		c.Fleet, c.Store = "test", proxy.NewMemory(proxy.MemoryConfig{})
+		_, err := New(c)
+		if e, ok := errors.AsType[*proxy.FieldError](err); !ok || e.Field != field {
+			t.Errorf("got %v, want an error about %s", err, field)
+		}
+	}
+}
+
 func TestNewValidatesIdentity(t *testing.T) {
 	for identity, want := range map[string]bool{
 		"a": true, "crawl-1": true, strings.Repeat("x", 63): true,
