@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/follow"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -55,7 +56,7 @@ type ApplierConfig struct {
 // as there were, and may always delete three of each. [Lists] must keep half their length, and must not be cut off.
 type Applier struct {
 	cfg      ApplierConfig
-	poller   poller
+	files    *follow.Value[contents]
 	reload   chan struct{}
 	problems atomic.Pointer[[]string]
 
@@ -84,7 +85,7 @@ func NewApplier(cfg ApplierConfig) (*Applier, error) {
 	}
 	cfg.Poll = cmp.Or(cfg.Poll, time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Applier{cfg: cfg, poller: poller{sources: cfg.Sources}, reload: make(chan struct{}, 1)}, errors.Join(problems...)
+	return &Applier{cfg: cfg, files: cfg.Sources.followFrom(version{}), reload: make(chan struct{}, 1)}, errors.Join(problems...)
 }
 
 // Check returns the reason why Apply would refuse a set, or nil. It changes nothing.
@@ -124,7 +125,7 @@ func (a *Applier) Apply(ctx context.Context, set *Set) error {
 	}
 	a.applied = &Set{Configuration: set.Configuration, lists: set.lists, fingerprints: set.fingerprints}
 	a.pending, a.decided, a.refusal = p, set.version, nil
-	a.poller.reset(set.version)
+	a.files = a.cfg.Sources.followFrom(set.version)
 	return a.writePending(ctx)
 }
 
@@ -168,7 +169,7 @@ func (a *Applier) Run(ctx context.Context) {
 		case <-a.reload:
 			a.cfg.Logger.Info("reading the documents again")
 			c := a.cfg.Sources.read()
-			a.poller.reset(c.version)
+			a.files = a.cfg.Sources.followFrom(c.version)
 			a.logged = ""
 			a.report(ctx, a.applyContents(ctx, c))
 		}
@@ -192,7 +193,7 @@ func (a *Applier) Problems() []string {
 }
 
 func (a *Applier) poll(ctx context.Context) {
-	c, stable := a.poller.poll()
+	c, stable := a.files.Poll()
 	switch {
 	case !stable:
 		a.logged = ""
