@@ -143,5 +143,9 @@ func checkIdentity(c *manifest.Configuration, types map[string]ProviderType) err
 
 // openProviders opens the configured providers for a fleet.
 func openProviders(c *manifest.Configuration, types map[string]ProviderType, env provider.Environment) (map[string]provider.Provider, error) {
-	return provider.Open(providerConfigs(c), constructors(types), env)
+	configs := make([]provider.Config, len(c.Providers))
+	for i, p := range c.Providers {
+		configs[i] = provider.Config(p)
+	}
+	return provider.Open(configs, constructors(types), env)
 }

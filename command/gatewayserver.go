@@ -11,7 +11,6 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -98,18 +97,4 @@ func (s *gatewayServer) close() (err error) {
 		err = errors.Join(err, p.Listener.Close())
 	}
 	return err
-}
-
-// serviceLeases is the lease store of a service in this process.
-type serviceLeases struct {
-	lease.Store
-	ready func(context.Context) error
-}
-
-// Acquire distinguishes a selector that matches no proxy from a service that has not read its records yet.
-func (s serviceLeases) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	if err := s.ready(ctx); err != nil {
-		return lease.Grant{}, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
-	}
-	return s.Store.Acquire(ctx, r)
 }

@@ -142,16 +142,13 @@ func TestRefusedEditIsVisible(t *testing.T) {
 		}
 		return w.Body.String()
 	}
-	var warning string
+	const warning = "is not applied"
 	for _, step := range []struct{ list, metric string }{{"", "1"}, {address + "\n", "0"}} {
 		replaceFile(t, path, step.list)
 		pollUntil(t, "the metric "+step.metric, func() bool {
 			return strings.Contains(get(s.service.MetricsHandler(), "/metrics"), "\nproxyfleet_documents_unapplied "+step.metric)
 		})
 		refused := step.list == ""
-		if refused {
-			warning = s.warnings()[0]
-		}
 		_, table := invoke(t, "get", "proxies", "--server", s.apiServer.URL())
 		for _, text := range []string{table, get(s.service.Handler(), "/"), get(s.service.Handler(), "/readyz")} {
 			if strings.Contains(text, warning) != refused {

@@ -27,7 +27,6 @@ const maxScrapers = 64
 // process has what a standalone server and a replica both keep from start to end: settings, listeners, log, metrics and spans.
 type process struct {
 	options       runOptions
-	targets       targetRules
 	configuration *manifest.Configuration
 	access        access
 	engine        *engine // nil unless --leases is a URL
@@ -45,7 +44,7 @@ type process struct {
 
 // openProcess sets up spans and metrics, and binds the addresses.
 func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Configuration, log *slog.Logger) (_ *process, err error) {
-	p := &process{targets: targetRules{c, log}, options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}
+	p := &process{options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}
 	names := make([]string, len(c.Providers))
 	for i, configured := range c.Providers {
 		names[i] = configured.Name
@@ -102,22 +101,14 @@ func (p *process) listenGateway() (err error) {
 }
 
 // serviceConfig returns the configuration of a service as flags and documents give it. The caller adds the storage.
-func (p *process) serviceConfig() service.Config {
-	c := p.options.service
-	c.Lease.Policy, c.Lease.Targets = p.options.policy.value(), p.targets.current.Rules()
+func (p *process) serviceConfig(set *manifest.Set) service.Config {
+	o, c := p.options, p.options.service
+	c.Lease.Policy = o.policy.value()
 	c.Checks.Off = c.Checks.Interval == 0
-	c.Fleet, c.HealthCheck = p.configuration.FleetID, p.configuration.HealthCheck
-	c.Providers, c.ProviderTypes = providerConfigs(p.configuration), constructors(p.options.program.Providers)
+	c.Documents = service.Documents{Sources: o.sources(), Loaded: set, AllowDelete: o.allowDelete, Poll: o.documentsPoll}
+	c.ProviderTypes = constructors(o.program.Providers)
 	c.API, c.Metrics, c.Logger, c.TracerProvider = p.apiConfig(), p.metrics, p.log, p.spans
 	return c
-}
-
-func providerConfigs(c *manifest.Configuration) []provider.Config {
-	configs := make([]provider.Config, len(c.Providers))
-	for i, p := range c.Providers {
-		configs[i] = provider.Config(p)
-	}
-	return configs
 }
 
 func constructors(types map[string]ProviderType) map[string]provider.Constructor {

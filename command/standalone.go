@@ -9,13 +9,11 @@ import (
 	"github.com/proxyfleet/fleet/service"
 )
 
-// standalone is the server of a fleet on one machine: a service over a state file and a lease file, and an applier that declares
-// the proxies of the documents in it.
+// standalone is the server of a fleet on one machine: a service over documents, a state file and a lease file.
 type standalone struct {
 	*process
 	leaseLog LeaseLog // replaces the lease file unless it is nil
 	service  *service.Service
-	applier  *manifest.Applier
 }
 
 // openStandalone makes the parts and applies the documents. The steps that only read come first, so that a refused start has
@@ -30,7 +28,7 @@ func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*stand
 		return nil, errors.Join(err, s.discard())
 	}
 	if s.gateway != nil { // this service lasts as long as the process, so the gateway can bypass the API
-		s.gateway.config.Store = serviceLeases{s.service.Fleet().Leases(), s.service.Ready}
+		s.gateway.config.Store = s.service.Leases()
 	}
 	fleet := s.service.State().Fleet()
 	if s.configuration.FleetID == "" && len(o.files) > 0 {
@@ -58,54 +56,28 @@ func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*pr
 
 // open makes the service and declares the proxies of set in it.
 func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
-	o, secrets := s.options, manifest.NewSecrets()
-	c := s.serviceConfig()
-	c.StateFile, c.LeaseFile, c.ProviderDir, c.Secrets = o.statePath(), o.leasesPath(), o.providerDir(), secrets
+	o, c := s.options, s.serviceConfig(set)
+	c.StateFile, c.LeaseFile, c.ProviderDir = o.statePath(), o.leasesPath(), o.providerDir()
 	if s.leaseLog != nil {
 		c.LeaseFile, c.Lease.Log = "", s.leaseLog
 	}
-	c.API.Warnings = s.warnings
 	done := logIfSlow(s.log, "opening the state and the leases", "state", c.StateFile)
 	s.service, err = service.New(c)
 	done()
 	if err != nil {
 		return err
 	}
-	s.applier, err = manifest.NewApplier(manifest.ApplierConfig{Sources: o.sources(), Store: s.service.State(), Secrets: secrets,
-		Logger: s.log, AllowDelete: o.allowDelete, Poll: o.documentsPoll, SkipUnchanged: true,
-		Accepted: func(c *manifest.Configuration) { s.targets.apply(c, s.service.Fleet().Leases()) }})
-	if err != nil {
-		return err
-	}
-	if err := s.metrics.ReadDocuments(s.hasUnappliedEdit); err != nil {
-		return err
-	}
 	defer logIfSlow(s.log, "writing the proxies to the state file", "proxies", len(set.Proxies))()
-	return s.applier.Apply(ctx, set)
+	return s.service.Apply(ctx)
 }
 
-func (s *standalone) reload() { s.applier.Reload() }
-
-func (s *standalone) hasUnappliedEdit() bool { return len(s.applier.Problems()) > 0 }
-
-// warnings omits the problems themselves: they quote the files, and /readyz needs no token.
-func (s *standalone) warnings() []string {
-	if !s.hasUnappliedEdit() {
-		return nil
-	}
-	return []string{"The latest edit of the documents or lists is not applied; the log of the server has the reason."}
-}
+func (s *standalone) reload() { s.service.Reload() }
 
 // run keeps the fleet and serves it until ctx ends or a part fails.
 func (s *standalone) run(ctx context.Context) error {
 	defer s.flushSpans()
-	err := s.serve(ctx, s.service.Handler(), s.service.Run, s.followDocuments)
+	err := s.serve(ctx, s.service.Handler(), s.service.Run)
 	return errors.Join(err, s.service.Close())
-}
-
-func (s *standalone) followDocuments(ctx context.Context) error {
-	s.applier.Run(ctx)
-	return nil
 }
 
 // discard closes a server that will not run.

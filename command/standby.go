@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"sync"
 	"sync/atomic"
 )
 
@@ -40,11 +39,6 @@ func (s *standby) runFleet(ctx context.Context, log LeaseLog) (err error) {
 		return err
 	}
 	s.active.Store(active)
-	ctx, stop := context.WithCancel(ctx)
-	var applying sync.WaitGroup
-	applying.Go(func() { active.applier.Run(ctx) })
-	defer applying.Wait()
-	defer stop()
 	return active.service.Run(ctx)
 }
 

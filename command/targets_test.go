@@ -1,7 +1,6 @@
 package command
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +19,6 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/lease"
-	"github.com/proxyfleet/fleet/manifest"
 )
 
 const configurationHeader = "apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\n"
@@ -187,27 +184,4 @@ func TestProbeEndsSuspension(t *testing.T) {
 	}
 	f.broken.Store(false)
 	f.lease()
-}
-
-func TestReplicaFollowsTargets(t *testing.T) {
-	o := newOptions(t)
-	synctest.Test(t, func(t *testing.T) {
-		store, _ := lease.NewMemory(lease.Config{})
-		rules := targetRules{&manifest.Configuration{}, slog.New(slog.DiscardHandler)}
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		go rules.follow(ctx, o.sources(), time.Second, store)
-		for _, step := range []struct {
-			targets string
-			want    int
-		}{{"[{name: a}, {name: b}]", 2}, {"[{name: a, rate: -1}]", 2}, {"[]", 0}} {
-			if err := os.WriteFile(o.files[0], []byte(configurationHeader+"targets: "+step.targets+"\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(3 * time.Second)
-			if got := store.Targets(); len(got) != step.want {
-				t.Errorf("after %s the rules are %v", step.targets, got)
-			}
-		}
-	})
 }

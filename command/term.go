@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
 )
 
@@ -62,11 +64,12 @@ func (t *term) runOver(ctx context.Context, log lease.Log) (err error) {
 	if t.service, err = service.New(c); err != nil {
 		return err
 	}
+	defer func() { t.replica.configuration = t.service.Configuration() }() // the next term begins with the latest targets
 	return runWithShutdownTimeout(ctx, t.replica.options.shutdownTimeout, t.run)
 }
 
 func (t *term) serviceConfig() service.Config {
-	c, cluster := t.replica.serviceConfig(), t.replica.cluster
+	c, cluster := t.replica.serviceConfig(&manifest.Set{Configuration: t.replica.configuration}), t.replica.cluster
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
 	c.Kubeconfig = cluster.Kubeconfig
 	c.Health.RefreshInterval = healthRefresh
@@ -85,7 +88,6 @@ func (t *term) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() { t.publish(ctx) })
-	parts.Go(func() { t.followTargets(ctx) })
 	parts.Go(func() { t.pruneChecks(ctx) })
 	parts.Go(func() { t.replica.cluster.Store.Repair(ctx) })
 	err := t.service.Run(ctx)
@@ -98,13 +100,9 @@ func (t *term) run(ctx context.Context) error {
 // waiting requests at once, and the service answers the others until they have drained.
 func (t *term) publish(ctx context.Context) {
 	defer close(t.ending)
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
 	for t.service.Fleet().Ready(ctx) != nil {
-		select {
-		case <-ctx.Done():
+		if !pause.For(ctx, readyPoll) {
 			return
-		case <-tick.C:
 		}
 	}
 	r := t.replica
@@ -115,11 +113,6 @@ func (t *term) publish(ctx context.Context) {
 	case <-ctx.Done():
 		r.setHandler(r.follower)
 	}
-}
-
-func (t *term) followTargets(ctx context.Context) {
-	r := t.replica
-	r.targets.follow(ctx, r.options.sources(), r.options.documentsPoll, t.service.Fleet().Leases())
 }
 
 // pruneChecks removes the results of providers that are no longer checked.

@@ -31,6 +31,8 @@ type Sources struct {
 	Queued func() map[string]int
 	// Checks returns the last check of each provider.
 	Checks func() []monitor.Result
+	// Unapplied reports whether the latest edit of the documents was refused or could not be stored.
+	Unapplied func() bool
 }
 
 func (s Sources) records(ctx context.Context) (proxy.Listing, error) {
@@ -64,6 +66,9 @@ func (m *Metrics) Read(s Sources) error {
 			Namespace: namespace, Name: "cooldowns_active",
 			Help: "Pairs of proxy and target that are kept apart after a ban, or tried again after one.",
 		}, func() float64 { return float64(s.Cooldowns()) }))
+	}
+	if s.Unapplied != nil {
+		all = append(all, newDocuments(s.Unapplied))
 	}
 	if s.Targets != nil {
 		all = append(all, newTargets(s.Targets))

@@ -33,6 +33,9 @@ func (s *Service) assemble() (err error) {
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
 	}
+	if err := s.documents.connect(s.cfg, s.fleet.Leases()); err != nil {
+		return err
+	}
 	if s.handler, err = s.newHandler(); err != nil {
 		return err
 	}
@@ -130,6 +133,9 @@ func (s *Service) newHandler() (http.Handler, error) {
 // warnings returns the fleet's warnings, followed by the program's own.
 func (s *Service) warnings() []string {
 	warnings := s.fleet.Warnings()
+	if s.documents.unapplied() { // without the problems: they quote the files, and /readyz needs no token
+		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")
+	}
 	if own := s.cfg.API.Warnings; own != nil {
 		warnings = append(warnings, own()...)
 	}
@@ -139,7 +145,7 @@ func (s *Service) warnings() []string {
 // metricSources returns what the metrics read at each scrape.
 func (s *Service) metricSources() metrics.Sources {
 	leases := s.fleet.Leases()
-	return metrics.Sources{
+	sources := metrics.Sources{
 		Listing:   func(ctx context.Context) (proxy.Listing, error) { return proxy.View(ctx, s.cfg.Store) },
 		Leases:    leases.Counts,
 		Cooldowns: leases.Cooldowns,
@@ -147,4 +153,8 @@ func (s *Service) metricSources() metrics.Sources {
 		Queued:    s.fleet.Queued,
 		Checks:    s.monitor.Results,
 	}
+	if s.documents.applier != nil {
+		sources.Unapplied = s.documents.unapplied
+	}
+	return sources
 }

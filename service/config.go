@@ -1,9 +1,11 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"reflect"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -13,18 +15,22 @@ import (
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Config configures a [Service]. It needs either StateFile, or Store and Fleet.
+// Config configures a [Service]. It needs Documents, StateFile, both, or Store and Fleet.
 type Config struct {
 	// Fleet is the identity that marks every instance: 1 to 63 characters of [a-z0-9-]. It must not change, and no other
 	// installation may use it. Set it if instances outlive the process, so that they are found even if the state file is lost.
 	// Defaults to the identity in StateFile, which is random in a new file.
 	Fleet string
+	// Documents declare proxies, Secrets and settings. Without StateFile and Store the records are in memory, and there can be no
+	// providers. Defaults to none.
+	Documents Documents
 	// StateFile is the path of the file that holds the records. The service creates it if needed; its directory must exist.
 	StateFile string
 	// Secrets resolves the references of the records in StateFile. Defaults to none.
@@ -102,19 +108,39 @@ type GC struct {
 
 // validate returns all conflicts between the fields that name the storage. The parts validate the other fields.
 func (c Config) validate() error {
-	var problems []error
-	refuse := func(wrong bool, field, problem string) {
-		if wrong {
-			problems = append(problems, &proxy.FieldError{Field: field, Problem: problem})
-		}
-	}
-	refuse((c.StateFile == "") == (c.Store == nil), "StateFile", "exactly one of StateFile and Store must be set")
-	refuse(c.Store != nil && c.Fleet == "", "Fleet", "is required with Store")
-	refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself")
-	refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log")
-	refuse(c.LeaseFile != "" && filepath.Clean(c.LeaseFile) == filepath.Clean(c.StateFile), "LeaseFile", "must differ from StateFile")
-	return errors.Join(problems...)
+	return errors.Join(
+		refuse(c.StateFile != "" && c.Store != nil, "StateFile", "must not be set with Store"),
+		refuse(c.inMemory() && !c.declares(), "StateFile", "one of StateFile, Store and Documents must be set"),
+		refuse(c.Store != nil && c.Fleet == "", "Fleet", "is required with Store"),
+		refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself"),
+		refuse(c.declares() && c.Secrets != nil, "Secrets", "must not be set with Documents, which hold the Secrets"),
+		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
+		refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log"),
+		refuse(c.LeaseFile != "" && filepath.Clean(c.LeaseFile) == filepath.Clean(c.StateFile), "LeaseFile", "must differ from StateFile"),
+	)
 }
+
+// validateWith returns all conflicts between the fields and what the documents declare.
+func (c Config) validateWith(set *manifest.Set) error {
+	d := configuration(set)
+	return errors.Join(
+		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
+		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
+		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
+		refuse(!c.declares() && len(set.Proxies)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
+	)
+}
+
+func refuse(wrong bool, field, problem string) error {
+	if !wrong {
+		return nil
+	}
+	return &proxy.FieldError{Field: field, Problem: problem}
+}
+
+func isSet(h proxy.HealthCheck) bool { return !reflect.ValueOf(h).IsZero() }
+
+func (c Config) inMemory() bool { return c.StateFile == "" && c.Store == nil }
 
 // withDefaults fills in the defaults, and what the open files provide.
 func (c Config) withDefaults(f files) Config {
@@ -123,6 +149,10 @@ func (c Config) withDefaults(f files) Config {
 	}
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()
+	}
+	if c.inMemory() {
+		c.Fleet = cmp.Or(c.Fleet, "memory")
+		c.Store = proxy.NewMemory(proxy.MemoryConfig{Fleet: c.Fleet, Secrets: c.Secrets})
 	}
 	if f.state != nil {
 		c.Store, c.Fleet = f.state.Memory, f.state.Fleet() // proxy.View copies no record of a Memory

@@ -3,20 +3,112 @@ package service_test
 import (
 	"context"
 	"fmt"
+	"log"
+	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 	"github.com/proxyfleet/fleet/service"
 )
+
+// A list of proxies becomes an HTTP client that takes the healthy ones in turn.
+func Example_client() {
+	ctx := context.Background()
+	list, remove := proxyList() // such as service.Lists("proxies.txt")
+	defer remove()
+
+	s, err := service.Start(ctx, service.Config{Documents: list, Lease: lease.Config{Policy: lease.Spread{}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer s.Close()
+	transport, err := leasehttp.New(leasehttp.Config{Store: s.Leases()})
+	if err != nil {
+		log.Fatal(err)
+	}
+	crawler := &http.Client{Transport: transport}
+
+	crawl(crawler)
+	// Output: pages came through [berlin paris]
+}
+
+// A list of proxies becomes one proxy address, for clients in any language.
+func Example_gateway() {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	list, remove := proxyList() // such as service.Lists("proxies.txt")
+	defer remove()
+
+	s, err := service.Start(ctx, service.Config{Documents: list, Lease: lease.Config{Policy: lease.Spread{}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer s.Close()
+	listener, err := net.Listen("tcp", "localhost:0")
+	if err != nil {
+		log.Fatal(err)
+	}
+	g, err := gateway.New(gateway.Config{Store: s.Leases(), Ports: []gateway.Port{{Listener: listener}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go g.Run(ctx)
+
+	crawl(&http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: listener.Addr().String()})}})
+	// Output: pages came through [berlin paris]
+}
+
+// proxyList writes a list of three stand-in proxies, which answer every request themselves. The one in Rome fails its probes.
+func proxyList() (list service.Documents, remove func()) {
+	file, err := os.CreateTemp("", "proxies")
+	must(err)
+	defer file.Close()
+	var servers []*httptest.Server
+	for _, city := range []string{"rome", "berlin", "paris"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("City", city)
+			if city == "rome" && r.Host == "probe.test" {
+				w.WriteHeader(http.StatusBadGateway)
+			}
+		}))
+		servers = append(servers, server)
+		fmt.Fprintln(file, server.URL)
+	}
+	list = service.Lists(file.Name())
+	list.Sources.Lists.HealthCheck = proxy.HealthCheck{URL: "http://probe.test/", ExpectedStatus: []int32{200}}
+	return list, func() {
+		for _, server := range servers {
+			server.Close()
+		}
+		must(os.Remove(file.Name()))
+	}
+}
+
+// crawl fetches pages until two proxies have served one.
+func crawl(c *http.Client) {
+	cities := map[string]bool{}
+	for began := time.Now(); len(cities) < 2 && time.Since(began) < time.Minute; {
+		resp, err := c.Get("http://shop.test/")
+		must(err)
+		must(resp.Body.Close())
+		cities[resp.Header.Get("City")] = true
+	}
+	fmt.Println("pages came through", slices.Sorted(maps.Keys(cities)))
+}
 
 // A program embeds a fleet, declares a proxy, and serves the API to crawlers.
 func ExampleNew() {

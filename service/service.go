@@ -1,8 +1,9 @@
 // Package service assembles one complete fleet: store, reconciler, probes, checks of providers, garbage collection, leases,
 // metrics and HTTP API.
 //
-// A program calls [New], declares proxies in the store, calls [Service.Run], and serves [Service.Handler] with an HTTP server of
-// its own. Package [github.com/proxyfleet/fleet/command] adds a command line, YAML documents and the server.
+// [Start] runs a fleet from lists or YAML documents, and [Service.Leases] connects it to an HTTP client or a gateway. A server calls
+// [New] and [Service.Run] instead, and serves [Service.Handler]. Package [github.com/proxyfleet/fleet/command] adds flags, listeners
+// and signals.
 package service
 
 import (
@@ -19,10 +20,11 @@ import (
 	"github.com/proxyfleet/fleet/store/bolt"
 )
 
-// Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Close.
+// Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Apply and Close.
 type Service struct {
 	cfg       Config
 	files     files
+	documents *documents
 	metrics   *metrics.Metrics
 	fleet     *fleet.Fleet
 	monitor   *monitor.Monitor
@@ -30,6 +32,7 @@ type Service struct {
 	handler   http.Handler
 	ending    chan struct{} // closed when Run begins to stop
 	fileErr   error         // the failure of a file that Run returned
+	stop      func() error  // ends the Run that Start began, or is nil
 	closeOnce sync.Once
 }
 
@@ -39,20 +42,48 @@ func New(c Config) (*Service, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("service: configuration: %w", err)
 	}
+	c, documents, err := c.withDocuments()
+	if err != nil {
+		return nil, err
+	}
 	files, err := openFiles(c)
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: c.withDefaults(files), files: files, ending: make(chan struct{})}
+	s := &Service{cfg: c.withDefaults(files), files: files, documents: documents, ending: make(chan struct{})}
 	if err := s.assemble(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
+// Start calls [New] and [Service.Apply], and runs the service in the background until [Service.Close], which returns the error of
+// [Service.Run]. The context bounds only the start, so that clients can drain after it has ended.
+func Start(ctx context.Context, c Config) (*Service, error) {
+	s, err := New(c)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Apply(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	s.stop = func() error {
+		cancel()
+		return <-ended
+	}
+	go func() { ended <- s.Run(ctx) }()
+	return s, nil
+}
+
 // Run keeps the fleet until ctx ends, and returns nil when all parts have stopped. It stops with an error when the fleet fails
 // (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
 func (s *Service) Run(ctx context.Context) error {
+	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
+		close(s.ending)
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() {
@@ -60,6 +91,7 @@ func (s *Service) Run(ctx context.Context) error {
 		close(s.ending)
 		stop()
 	})
+	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
 	parts.Go(func() { s.collector.run(ctx) })
 	if !s.cfg.Checks.Off {
 		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
@@ -71,14 +103,17 @@ func (s *Service) Run(ctx context.Context) error {
 	return errors.Join(err, s.fileErr)
 }
 
-// Close closes the files and removes the fleet's series from the metrics. Call it after Run has returned, or instead of Run.
-// Further calls do nothing.
+// Close closes the files and removes the fleet's series from the metrics. Call it after Start, after Run has returned, or
+// instead of Run. Further calls do nothing.
 func (s *Service) Close() (err error) {
 	s.closeOnce.Do(func() {
+		if s.stop != nil {
+			err = s.stop()
+		}
 		if s.metrics != nil {
 			s.metrics.Forget()
 		}
-		err = s.files.close(s.fileErr)
+		err = errors.Join(err, s.files.close(s.fileErr))
 	})
 	return err
 }
@@ -88,10 +123,8 @@ func (s *Service) Ready(ctx context.Context) error {
 	if err := s.files.err(); err != nil {
 		return err
 	}
-	select {
-	case <-s.ending:
+	if s.stopping() {
 		return errors.New("service: it has stopped, and its proxies are no longer probed")
-	default:
 	}
 	if remote, ok := s.cfg.Lease.Log.(lease.RemoteLog); ok {
 		if err := remote.Ready(); err != nil {
@@ -106,14 +139,23 @@ func (s *Service) Ready(ctx context.Context) error {
 	return s.fleet.Ready(ctx)
 }
 
+func (s *Service) stopping() bool {
+	select {
+	case <-s.ending:
+		return true
+	default:
+		return false
+	}
+}
+
 // Handler returns the HTTP API and the status page. Without a token in [Config.API], serve it on loopback only.
 func (s *Service) Handler() http.Handler { return s.handler }
 
 // MetricsHandler returns a handler for the scrapes of Prometheus. It asks for no token.
 func (s *Service) MetricsHandler() http.Handler { return s.metrics.Handler() }
 
-// Fleet returns the fleet, for leases and explanations within the process. The service runs it; the caller must not.
+// Fleet returns the fleet, for explanations within the process. The service runs it; the caller must not.
 func (s *Service) Fleet() *fleet.Fleet { return s.fleet }
 
-// State returns the store in [Config.StateFile], where the caller declares proxies. It is nil if [Config.Store] is set.
+// State returns the store in [Config.StateFile], where the caller declares proxies. It is nil without that file.
 func (s *Service) State() *bolt.Store { return s.files.state }

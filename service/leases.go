@@ -1,0 +1,38 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// startPoll is how often a waiting request asks whether the fleet has read its records.
+const startPoll = 50 * time.Millisecond
+
+// Leases returns the lease store for crawlers and gateways in this process. It has all methods of [lease.Memory].
+//
+// Its Acquire returns [lease.ErrNotReady] while [Service.Ready] fails, so a refusal never comes from records that are not read
+// yet. It waits for the start of the service as part of [lease.Request.Wait].
+func (s *Service) Leases() lease.Store { return readyLeases{s.fleet.Leases(), s} }
+
+type readyLeases struct {
+	*lease.Memory
+	service *Service
+}
+
+func (l readyLeases) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	for r.Wait > 0 && l.service.fleet.Ready(ctx) != nil && !l.service.stopping() {
+		began := time.Now()
+		if !pause.For(ctx, min(startPoll, r.Wait)) {
+			return lease.Grant{}, ctx.Err()
+		}
+		r.Wait = max(0, r.Wait-time.Since(began))
+	}
+	if err := l.service.Ready(ctx); err != nil {
+		return lease.Grant{}, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	}
+	return l.Memory.Acquire(ctx, r)
+}
