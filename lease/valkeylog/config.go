@@ -24,7 +24,8 @@ type Config struct {
 	URL string
 	// Password is the password of the engine. Defaults to none.
 	Password secret.Text
-	// Logger gets a line when Open has to wait, when an outage begins or ends, and when the log is written again. Defaults to none.
+	// Logger gets a line when Open has to wait, when an outage begins or ends, when the log is written again, and when the engine
+	// may evict it. Defaults to none.
 	Logger *slog.Logger
 }
 

@@ -7,10 +7,11 @@
 // copy, and writes it again when the engine returns empty or behind. Confirmed records are therefore lost only if the engine
 // loses them while the holder dies. The keys are:
 //
-//	{NAME}:fence   epoch and token of the holder; each script checks it, so no clock decides which process may write
-//	{NAME}:holder  the same, but it expires a term after the last write; another process may then take over
-//	{NAME}:log     a hash of the records, with their format, the last batch and the offset of the holder's clock
-//	{NAME}:draft   the next log, while it is written again
+//	{NAME}:fence     epoch and token of the holder; each script checks it, so no clock decides which process may write
+//	{NAME}:deadline  a term after the last write; another process may then take over. A TTL would let the engine evict it
+//	{NAME}:holder    the fence until that deadline, for release 0.2.0; or a mark that the log is released
+//	{NAME}:log       a hash of the records, with their format, the last batch and the offset of the holder's clock
+//	{NAME}:draft     the next log, while it is written again
 package valkeylog
 
 import (

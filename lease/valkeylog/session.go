@@ -21,8 +21,9 @@ var (
 
 // session runs scripts under one fence, and reconnects after a failure. It is not safe for concurrent use.
 type session struct {
-	address *engine.Address
-	fence   string
+	address  *engine.Address
+	fence    string
+	eviction eviction
 
 	conn      *engine.Conn // nil after a failure
 	connected time.Time    // when conn first ran a script
@@ -65,8 +66,9 @@ func (s *session) eval(ctx context.Context, script string, args []string) (_ []v
 			return nil, err
 		}
 	}
-	answer, full, err := s.conn.Write(ctx, s.conn.B().Eval().Script(script).Numkeys(4).Key(a.Key("fence"), a.Key("holder"), a.Key("log"), a.Key("draft")).
-		Arg(s.fence, strconv.FormatInt(a.Term.Milliseconds(), 10)).Arg(args...).Build())
+	answer, full, err := s.conn.Write(ctx, s.conn.B().Eval().Script(script).Numkeys(5).
+		Key(a.Key("fence"), a.Key("holder"), a.Key("log"), a.Key("draft"), a.Key("deadline")).
+		Arg(s.fence, strconv.FormatInt(a.Term.Milliseconds(), 10), strconv.FormatBool(s.eviction.enabled())).Arg(args...).Build())
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func NewStandby(c Config) (*Standby, error) {
 	return &Standby{address: address, logger: logger, session: session{address: address}}, nil
 }
 
-// Run keeps a connection to the primary until ctx ends. It changes nothing there, and its end does not affect an open log.
+// Run keeps a connection to the primary until ctx ends. It does not change the log, and its end does not affect an open log.
 func (s *Standby) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.probe(ctx)

@@ -63,6 +63,9 @@ func (w *writer) tryTakeOver(ctx context.Context) error {
 	if w.fence, err = results[0].ToString(); err != nil {
 		return err
 	}
+	if err := w.readEviction(ctx); err != nil {
+		return err
+	}
 	fields, err := w.read(ctx)
 	if err != nil {
 		return err

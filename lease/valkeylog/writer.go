@@ -74,6 +74,9 @@ func (w *writer) flush(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := w.readEviction(ctx); err != nil {
+		return err
+	}
 	return w.awaitReplicas(ctx)
 }
 
