@@ -18,6 +18,7 @@ type Config struct {
 	//	replicas                how many replicas must confirm each write (WAIT); defaults to 0
 	//	term                    how long a silent holder keeps the log; defaults to 3s
 	//	password_file           a file with the password; defaults to Password
+	//	sentinel_user           the user at the sentinels; defaults to their default user
 	//	sentinel_password_file  a file with the password of the sentinels; defaults to that of the engine
 	//	ca_file                 the certificates to trust; defaults to the system's
 	//	cert_file, key_file     a client certificate; defaults to none

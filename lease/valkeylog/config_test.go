@@ -33,6 +33,7 @@ func TestValidate(t *testing.T) {
 		"valkey://h": "NAME", "redis://h/0": "db", "valkey://h/a}b": "NAME", "valkey:///n": "HOST", "valkey://h:99999/n": "PORT",
 		"valkey://a,b/n": "addr", "valkey://h/n?password=hunter2": "password_file", "valkey://h/n?term=3": "term",
 		"valkey://h/n?replicas=-1": "replicas", "valkey://h/n?ca_file=x": "valkeys", "valkeys://h/n?cert_file=x": "key_file",
+		"valkey://h/n?sentinel_user=u":              "master_set",
 		"valkey://h/n?password_file=" + file(t, ""): "password_file", "valkeys://h/n?ca_file=" + file(t, "hunter2"): "ca_file",
 	} {
 		if err := (valkeylog.Config{URL: url}).Validate(); err == nil || !strings.Contains(err.Error(), named) || strings.Contains(err.Error(), "hunter2") {

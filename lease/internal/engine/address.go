@@ -36,7 +36,7 @@ type Address struct {
 	masterSet    string
 	db           int
 
-	user                               string
+	user, sentinelUser                 string
 	password                           secret.Text
 	passwordFile, sentinelPasswordFile string
 	caFile, certFile, keyFile          string
@@ -59,6 +59,7 @@ func Parse(rawURL string, password secret.Text) (*Address, error) {
 	refuse(hasPassword, "the URL must not hold a password: put it into a file, and name that by the option password_file")
 	refuse(!validName(a.name), "the URL must end with /NAME: 1 to 128 letters, digits, '-', '_' or '.', and not a number; the option db selects a database")
 	refuse((a.certFile == "") != (a.keyFile == ""), "the options cert_file and key_file go together")
+	refuse(a.sentinelUser != "" && a.masterSet == "", "the option sentinel_user needs the option master_set")
 	refuse(!a.usesTLS() && a.caFile+a.certFile != "", "the options ca_file and cert_file need the scheme valkeys or rediss")
 	return a, errors.Join(problems...)
 }
@@ -85,7 +86,7 @@ func (a *Address) setOptions(rawQuery string) error {
 	}
 	setters := map[string]func(string) error{
 		"addr": a.addHost, "master_set": text(&a.masterSet), "db": count(&a.db), "replicas": count(&a.Replicas), "term": a.setTerm,
-		"password_file": text(&a.passwordFile), "sentinel_password_file": text(&a.sentinelPasswordFile),
+		"password_file": text(&a.passwordFile), "sentinel_user": text(&a.sentinelUser), "sentinel_password_file": text(&a.sentinelPasswordFile),
 		"ca_file": text(&a.caFile), "cert_file": text(&a.certFile), "key_file": text(&a.keyFile),
 	}
 	var problems []error

@@ -21,7 +21,7 @@ func (a *Address) CheckFiles() error { return a.setCredentials(&valkey.ClientOpt
 // setCredentials reads the files for each connection, so that rotated ones need no restart.
 func (a *Address) setCredentials(o *valkey.ClientOption) error {
 	var passwordErr, sentinelErr, tlsErr error
-	o.Username = a.user
+	o.Username, o.Sentinel.Username = a.user, a.sentinelUser
 	o.Password, passwordErr = readPassword("password_file", a.passwordFile, a.password.Reveal())
 	o.Sentinel.Password, sentinelErr = readPassword("sentinel_password_file", a.sentinelPasswordFile, o.Password)
 	if a.usesTLS() {
