@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -15,7 +16,7 @@ const repairInterval = time.Minute
 // attributes and the conditions Ready, Reconciling and Stalled. UpdateStatus keeps them current; Repair is for objects whose
 // status does not change, after an earlier release wrote them or a label was removed. Only the leader calls it.
 func (s *Store) Repair(ctx context.Context) {
-	for wait := time.Duration(0); sleep(ctx, wait); wait = repairInterval {
+	for wait := time.Duration(0); pause.For(ctx, wait); wait = repairInterval {
 		for _, listed := range s.recent.list() {
 			if o := s.recent.get(listed.key()); o != nil && ctx.Err() == nil {
 				s.repair(ctx, o)

@@ -15,6 +15,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 // ElectorConfig configures an [Elector].
@@ -101,7 +103,7 @@ func NewElector(cfg ElectorConfig) (*Elector, error) {
 // the term. It waits for lead before it releases the Lease or takes part again. An error of lead ends it.
 func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) error {
 	ctx = klog.NewContext(ctx, klog.New(nil)) // silence client-go: claim logs what matters
-	for wait := time.Duration(0); sleep(ctx, wait); {
+	for wait := time.Duration(0); pause.For(ctx, wait); {
 		wait = e.cfg.RetryPeriod // after a term, this lets the others come first
 		switch deadline, err := e.claim(ctx); {
 		case lostRace(err):
@@ -163,7 +165,7 @@ func (e *Elector) renew(ctx context.Context, deadline time.Time, lose func()) {
 	expiry := time.AfterFunc(time.Until(deadline), lose)
 	defer expiry.Stop()
 	e.setOwner(ctx)
-	for sleep(ctx, e.cfg.RetryPeriod) {
+	for pause.For(ctx, e.cfg.RetryPeriod) {
 		switch next, err := e.claim(ctx); {
 		case errors.Is(err, errHeld):
 			lose()
@@ -218,13 +220,4 @@ func (e *Elector) Succeeds() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return ptr.Deref(e.lock.last().Spec.LeaseTransitions, 0) > 0 || e.terms > 1
-}
-
-// sleep waits for d or the end of ctx, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

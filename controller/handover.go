@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 const (
@@ -86,10 +88,7 @@ func (h *Handover) edit(ctx context.Context, change func(data map[string][]byte)
 		if retries == handoverRetries || handoverRefused(err) {
 			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(handoverDelay << retries):
-		}
+		pause.For(ctx, handoverDelay<<retries)
 		retries++
 	}
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 const (
@@ -44,13 +46,13 @@ func (c *Client) do(ctx context.Context, k call) error {
 		if err == nil {
 			return k.read(answer)
 		}
-		pause, again := wait, !k.once
+		delay, again := wait, !k.once
 		if answered, ok := errors.AsType[*APIError](err); ok {
-			pause, again = answered.RetryAfter, again && !k.failFast && answered.notReady()
+			delay, again = answered.RetryAfter, again && !k.failFast && answered.notReady()
 		} else {
 			lost, wait = lost+1, 3*wait
 		}
-		if !again || lost == attempts || !sleep(ctx, pause) {
+		if !again || lost == attempts || !sleep(ctx, delay) {
 			return err
 		}
 	}
@@ -61,12 +63,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
 		return false
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
+	return pause.For(ctx, d)
 }
 
 // read decodes an answer.

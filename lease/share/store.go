@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -139,7 +140,7 @@ func (s *Store) do(ctx context.Context, c call) (g lease.Grant, err error) {
 		if !errors.Is(err, lease.ErrNotReady) || time.Since(waitEnd) > takeoverTerms*s.address.Term {
 			return g, err
 		}
-		_ = engine.Pause(ctx, s.address.Retry()) // the loop checks ctx
+		pause.For(ctx, s.address.Retry()) // the loop checks ctx
 	}
 	return lease.Grant{}, ctx.Err()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 )
 
@@ -40,7 +41,7 @@ func checkPrimary(ctx context.Context, conn *engine.Conn, a *engine.Address) err
 
 // reconnect calls connect again whenever it returns, until ctx ends or the engine refuses the configuration.
 func reconnect(ctx context.Context, a *engine.Address, connect func() error) error {
-	for again := true; again; again = engine.Pause(ctx, a.Retry()) == nil {
+	for again := true; again; again = pause.For(ctx, a.Retry()) {
 		if err := connect(); engine.Misconfigured(err) {
 			return fmt.Errorf("share: %v: %w", a, err)
 		}

@@ -22,8 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
-	"github.com/proxyfleet/fleet/lease/internal/engine"
 )
 
 // ErrFenced means that another process has taken the log over, because this one had not written for a term.
@@ -261,7 +261,7 @@ func (l *Log) commit(ctx context.Context, batch []lease.Record) error {
 			continue // one lost connection is no outage
 		}
 		l.reportOutage(err)
-		if engine.Pause(ctx, l.writer.address.Retry()) != nil {
+		if !pause.For(ctx, l.writer.address.Retry()) {
 			return err
 		}
 	}
@@ -274,8 +274,8 @@ func (l *Log) flush(ctx context.Context) error {
 	if err := w.flush(ctx); err != nil || w.connected.Before(l.heldUntil) {
 		return err
 	}
-	if err := engine.Pause(ctx, time.Until(w.connected.Add(w.address.Term/2))); err != nil {
-		return err
+	if !pause.For(ctx, time.Until(w.connected.Add(w.address.Term/2))) {
+		return ctx.Err()
 	}
 	return w.flush(ctx)
 }

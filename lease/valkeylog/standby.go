@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 )
 
@@ -34,7 +35,7 @@ func NewStandby(c Config) (*Standby, error) {
 func (s *Standby) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.probe(ctx)
-		_ = engine.Pause(ctx, s.address.Term/renewalsPerTerm) // the loop checks ctx
+		pause.For(ctx, s.address.Term/renewalsPerTerm) // the loop checks ctx
 	}
 	unused := s.takeSession()
 	unused.disconnect()

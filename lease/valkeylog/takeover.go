@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/internal/record"
@@ -26,8 +27,8 @@ func (w *writer) takeOver(ctx context.Context) error {
 		if err == nil || engine.Misconfigured(err) || errors.Is(err, errUnreadable) {
 			return err
 		}
-		if ended := engine.Pause(ctx, w.address.Retry()); ended != nil {
-			return fmt.Errorf("%w: %w", ended, err)
+		if !pause.For(ctx, w.address.Retry()) {
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 		if reason := rootCause(err); reason != logged {
 			logged = reason

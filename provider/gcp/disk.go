@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/api/googleapi"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
@@ -75,10 +76,8 @@ const (
 func (p *machines) Run(ctx context.Context) error {
 	reported := ""
 	for wait := p.settings.delays.Settle; ; wait = diskInterval {
-		select {
-		case <-ctx.Done():
+		if !pause.For(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 		reason := ""
 		err := p.collectDisks(ctx)

@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 // safeToEvict lets the cluster autoscaler remove the node of a pod whose kind of controller it does not know.
@@ -36,7 +38,7 @@ func (p *pods) Run(ctx context.Context) error {
 			delay = p.settings.period()
 		}
 		warning.update(ctx, "prepare drains", err)
-		if !pause(ctx, delay) {
+		if !pause.For(ctx, delay) {
 			return nil
 		}
 	}

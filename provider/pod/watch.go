@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -20,7 +21,7 @@ func (p *pods) Watch(ctx context.Context, changed func(provider.Instance)) {
 		if err == nil {
 			delay = time.Second
 		}
-		if !pause(ctx, delay) {
+		if !pause.For(ctx, delay) {
 			return
 		}
 	}
@@ -42,13 +43,4 @@ func (p *pods) listAndWatch(ctx context.Context, changed func(provider.Instance)
 			changed(e.instance)
 		}
 	})
-}
-
-// pause waits for d, and reports whether ctx is still active.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

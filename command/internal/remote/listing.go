@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 // listing is a result of get, in the forms that the output formats need.
@@ -37,7 +38,7 @@ type item struct {
 const (
 	// longList is the number of items above which a terminal shows a summary.
 	longList = 20
-	// watchInterval is the shortest pause between two requests of a watch.
+	// watchInterval is the shortest wait between two requests of a watch.
 	watchInterval = 2 * time.Second
 )
 
@@ -81,17 +82,15 @@ type listPrinter struct {
 
 // watch prints changes until ctx ends. It outlasts a restart of the server.
 func (p *listPrinter) watch(ctx context.Context, read func() (listing, error)) error {
-	for pause, failing := watchInterval, false; ; {
-		select {
-		case <-ctx.Done():
+	for wait, failing := watchInterval, false; ; {
+		if !pause.For(ctx, wait) {
 			return nil
-		case <-time.After(pause):
 		}
 		start := time.Now()
 		l, err := read()
 		switch {
 		case err == nil:
-			pause = min(max(watchInterval, 4*time.Since(start)), time.Minute) // spares the server of a large fleet
+			wait = min(max(watchInterval, 4*time.Since(start)), time.Minute) // spares the server of a large fleet
 			if err := p.print(l); err != nil {
 				return err
 			}

@@ -23,9 +23,6 @@ type graph map[string][]string
 type rules struct {
 	rows []row
 	bans []ban
-	// later names packages of this module that are not built yet. A rule that names any other package that does not exist is a
-	// mistake in the rule.
-	later []string
 }
 
 // row says what a package may import directly beyond the standard library.
@@ -95,16 +92,11 @@ func (r rules) nameProblems(g graph) []string {
 	for _, ban := range r.bans {
 		names = append(names, ban.who+" "+ban.except+" "+ban.never)
 	}
-	known := slices.Concat(slices.Collect(maps.Keys(g)), r.later)
+	known := sortedKeys(g)
 	var problems []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(strings.Fields(strings.Join(names, " "))))) {
 		if isOwn(name) && !slices.ContainsFunc(known, func(pkg string) bool { return matches(name, pkg) }) {
 			problems = append(problems, "a rule names "+name+", which does not exist")
-		}
-	}
-	for _, name := range r.later {
-		if _, built := g[name]; built {
-			problems = append(problems, name+" is built: it is not for later any more")
 		}
 	}
 	return problems
@@ -198,7 +190,6 @@ func TestRules(t *testing.T) {
 			{who: "./base", never: "...", why: "it imports nothing"},
 			{who: "./...", except: "./cmd/...", never: "example.com/heavy/... testing", why: "it is heavy"},
 		},
-		later: []string{"./later"},
 	}
 	tests := []struct {
 		name  string
@@ -264,7 +255,7 @@ func TestRules(t *testing.T) {
 			name:  "rules about packages that do not exist",
 			graph: graph{"./leaf": nil, "./cmd/tool": nil},
 			edit: func(r *rules) {
-				r.rows = append(r.rows, row{"./laef", "./bsae", ""}, row{"./later", "", ""})
+				r.rows = append(r.rows, row{"./laef", "./bsae", ""})
 				r.bans = append(r.bans, ban{who: "./tpyo", except: "./cdm/...", never: "./lief"})
 			},
 			want: []string{
@@ -274,12 +265,6 @@ func TestRules(t *testing.T) {
 				"a rule names ./lief, which does not exist",
 				"a rule names ./tpyo, which does not exist",
 			},
-		},
-		{
-			name:  "a package that was for later and is built",
-			graph: graph{"./leaf": nil, "./cmd/tool": nil, "./later": nil},
-			edit:  func(r *rules) { r.rows = append(r.rows, row{"./later", "", ""}) },
-			want:  []string{"./later is built: it is not for later any more"},
 		},
 	}
 	for _, test := range tests {

@@ -62,7 +62,7 @@ var house = rules{
 			"the API, the command line and the log escape their JSON alike"},
 		{"./discovery/internal/wire", "./secret",
 			"server and client share the JSON of the API, and neither shall bring the other's imports along"},
-		{"./discovery/client", "./secret ./lease ./discovery/internal/wire",
+		{"./discovery/client", "./secret ./internal/pause ./lease ./discovery/internal/wire",
 			"the client fulfils the lease contract over HTTP; a crawler that leases from a server needs no model and no server"},
 		{"./lease/leasehttp", "./secret ./lease golang.org/x/net/publicsuffix golang.org/x/net/idna github.com/andybalholm/brotli github.com/klauspost/compress/zstd",
 			"it serves the lease contract and works over any store of it; it decompresses pages to recognise bans"},
@@ -78,9 +78,9 @@ var house = rules{
 			"it serves the log contract of lease in memory, and leaves the transport to its caller"},
 		{"./lease/internal/engine", "./secret github.com/valkey-io/valkey-go",
 			"it connects to Valkey or Redis, and knows nothing of leases"},
-		{"./lease/valkeylog", "./secret ./lease ./lease/internal/... github.com/valkey-io/valkey-go",
+		{"./lease/valkeylog", "./secret ./internal/pause ./lease ./lease/internal/... github.com/valkey-io/valkey-go",
 			"it serves the log contract of lease in an engine"},
-		{"./lease/share", "./secret ./lease ./lease/valkeylog ./lease/internal/engine github.com/valkey-io/valkey-go",
+		{"./lease/share", "./secret ./internal/pause ./lease ./lease/valkeylog ./lease/internal/engine github.com/valkey-io/valkey-go",
 			"it serves the lease contract through an engine, without the HTTP API"},
 		{"./store/bolt", "./secret ./proxy ./internal/boltfile go.etcd.io/bbolt/...",
 			"a store serves the contract of proxy, and turns the reasons of the reconciler into Events"},
@@ -97,9 +97,9 @@ var house = rules{
 			"the provider local and the gateway relay and refuse by the same rules"},
 		{"./provider/local", "./secret ./provider ./internal/forward ./internal/destination",
 			"a provider knows its contract and its backend"},
-		{"./provider/pod", "./secret ./provider ./nocloud k8s.io/...",
+		{"./provider/pod", "./secret ./internal/pause ./provider ./nocloud k8s.io/...",
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},
-		{"./provider/gcp", "./secret ./provider ./nocloud ./provider/gcp/internal/compute cloud.google.com/go/auth/... google.golang.org/api/googleapi " +
+		{"./provider/gcp", "./secret ./internal/pause ./provider ./nocloud ./provider/gcp/internal/compute cloud.google.com/go/auth/... google.golang.org/api/googleapi " +
 			"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp go.opentelemetry.io/otel/metric/noop go.opentelemetry.io/otel/propagation" + tracing,
 			"a provider knows its contract and its backend; what otelhttp would take from global state it is given"},
 		{"./provider/gcp/internal/compute", "",
@@ -110,14 +110,14 @@ var house = rules{
 			"a provider knows its contract and its backend; what both libvirt providers need alike is shared, neither knows the other"},
 		{"./provider/kvm2", "./secret ./provider ./nocloud ./provider/internal/libvirt golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/..." + tracing,
 			"a provider knows its contract and its backend; what both libvirt providers need alike is shared, neither knows the other"},
-		{"./provider/internal/libvirt", "./secret ./provider ./nocloud golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/... libvirt.org/go/libvirtxml",
+		{"./provider/internal/libvirt", "./secret ./internal/pause ./provider ./nocloud golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/... libvirt.org/go/libvirtxml",
 			"a provider knows its contract and its backend; libvirt's own types of its XML spare us ours"},
 		{"./provider/internal/libvirt/libvirttest", "./secret ./provider ./provider/providertest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
 			"both libvirt providers pass the same tests, over the same hypervisor; it knows neither"},
 
 		{"./api/v1alpha1", "./secret ./proxy ./provider/monitor k8s.io/apimachinery/...",
 			"the Kubernetes objects are thin wrappers round the model and the check result"},
-		{"./controller", "./secret ./proxy ./reconcile ./provider/monitor ./api/v1alpha1 k8s.io/...",
+		{"./controller", "./secret ./internal/pause ./proxy ./reconcile ./provider/monitor ./api/v1alpha1 k8s.io/...",
 			"it serves the store contract over the API server, and turns the reasons of the reconciler into Events"},
 		{"./metrics", leaves + " github.com/prometheus/...",
 			"it fulfils the recorder interfaces of the leaves; the root's has only plain types"},
@@ -148,7 +148,7 @@ var house = rules{
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
 		{"./command", ". " + leaves + " ./service ./gateway ./internal/destination ./internal/follow ./internal/pause ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
-		{"./command/internal/remote", "./secret ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
+		{"./command/internal/remote", "./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
 			"./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
@@ -203,8 +203,6 @@ var house = rules{
 		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},
 	},
-
-	later: []string{},
 }
 
 func TestImports(t *testing.T) {

@@ -135,12 +135,3 @@ func Misconfigured(err error) bool {
 	signs := []string{"NOAUTH", "WRONGPASS", "NOPERM", "WRONGTYPE", "DB index", "unknown command", "cluster support disabled"}
 	return ok && slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(refusal.Error(), sign) })
 }
-
-// Pause waits for d, or returns the error of ctx if that ends first.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
-}

@@ -6,6 +6,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -99,9 +100,7 @@ func (c *Conn) refreshIdle(ctx context.Context, pool Pool) error {
 		case i == attempts:
 			return errorf(provider.ErrTransient, PoolBusy, "another job is using pool %s", pool.handle.Name)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !pause.For(ctx, time.Second) {
 			return ctx.Err()
 		}
 	}
