@@ -17,6 +17,9 @@ import (
 
 // packagesOf returns the packages of conda-forge that have some programs. The parts of Kubernetes have one version.
 func packagesOf(names []string) []string {
+	if slices.Contains(names, "actionlint") {
+		return []string{"actionlint=1.7.12"}
+	}
 	if slices.Contains(names, "valkey-server") {
 		return []string{"valkey-server=9.1.0"}
 	}

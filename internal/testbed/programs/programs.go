@@ -1,4 +1,5 @@
-// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm, kustomize and Valkey. It compiles none of them.
+// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm, kustomize, Valkey and actionlint.
+// It compiles none of them.
 package programs
 
 import (

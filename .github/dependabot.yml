@@ -1,0 +1,13 @@
+version: 2
+updates:
+  - package-ecosystem: gomod
+    directories: [/, /examples/colly, /tools, /tools/*]
+    schedule:
+      interval: monthly
+    groups:
+      modules:
+        patterns: ["*"]
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: monthly
