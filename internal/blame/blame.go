@@ -1,0 +1,111 @@
+// Package blame decides which proxies are at fault for the failed attempts of a request.
+//
+// One failure rarely shows its cause: a 403 may be a ban or a private page, and a refused tunnel a bad proxy or a dead host.
+// [Judge] therefore compares the attempts with each other, and with what a [History] recalls of earlier requests.
+// docs/crawling.md has the rules as a table, and testdata/cases.json has the cases that every implementation must pass.
+package blame
+
+import (
+	"slices"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// Evidence is what one attempt has shown.
+type Evidence string
+
+const (
+	// None means that the attempt shows nothing, as when the client has left.
+	None Evidence = ""
+	// Served means that the site has answered as it should.
+	Served Evidence = "served"
+	// Redirected means that the site has answered with a redirect, which may still lead to a block page.
+	Redirected Evidence = "redirected"
+	// SiteError means that the site was reached and has failed.
+	SiteError Evidence = "site_error"
+	// Forbidden means that the site has refused the request, because of the proxy or of the URL.
+	Forbidden Evidence = "forbidden"
+	// Refused means that the proxy was told the destination, and did not get through to it.
+	Refused Evidence = "refused"
+	// Unusable means that the proxy has failed, whatever the destination.
+	Unusable Evidence = "unusable"
+	// Limited means that the site has asked for fewer requests.
+	Limited Evidence = "limited"
+	// Banned means that the caller has recognised a ban.
+	Banned Evidence = "banned"
+)
+
+// Succeeded reports whether the site has accepted the request.
+func (e Evidence) Succeeded() bool { return e == Served || e == Redirected }
+
+// Ambiguous reports whether the attempt has failed in a way that the URL may have caused.
+func (e Evidence) Ambiguous() bool { return e == Forbidden || e == Refused || e == SiteError }
+
+// The lengths of the series that are evidence by themselves.
+const (
+	bannedAfter      = 5 // forbidden URLs of one target
+	unreachableAfter = 3 // refusals for a target that the proxy has served, so that an unsteady site keeps its proxies
+	failedAfter      = 3 // refused targets that other proxies reach
+)
+
+// Attempt is one try of a request through one proxy.
+type Attempt struct {
+	Proxy    string
+	Rotating bool
+	Evidence Evidence
+	Past     Past
+}
+
+// Past is what earlier requests have shown about the proxy of an attempt. Its counts exclude the attempt.
+type Past struct {
+	// Fetched reports whether the proxy has fetched this URL a moment ago.
+	Fetched bool
+	// Outdone reports whether the last attempt of the proxy at the target failed on this URL, which another one has fetched since.
+	Outdone bool
+	// ServedTarget reports whether the proxy has served the target lately.
+	ServedTarget bool
+	// Refusals counts its refusals for the target in a row.
+	Refusals int
+	// ForbiddenURLs counts the other URLs of the target that it was forbidden in a row.
+	ForbiddenURLs int
+	// RefusedTargets counts the other targets for which it was at fault since it last served any.
+	RefusedTargets int
+}
+
+// Judge returns the fault to report for each attempt of one request, or "" where there is none. A caller may judge after every
+// attempt, and report each fault when it first appears.
+func Judge(attempts []Attempt) []lease.Outcome {
+	faults := make([]lease.Outcome, len(attempts))
+	for i, a := range attempts {
+		outdone := a.Past.Outdone || slices.ContainsFunc(attempts, func(other Attempt) bool {
+			return other.Evidence.Succeeded() && other.Proxy != a.Proxy
+		})
+		faults[i] = a.fault(outdone)
+	}
+	return faults
+}
+
+// fault judges one attempt, given whether another proxy has succeeded with the same URL.
+func (a Attempt) fault(outdone bool) lease.Outcome {
+	switch e := a.Evidence; {
+	case e == Unusable:
+		return lease.Failed
+	case e == Limited:
+		return lease.RateLimited
+	case e == Banned, e == Forbidden && (outdone || a.showsBan()):
+		return lease.Banned
+	case e != Refused, !outdone:
+		return ""
+	case a.Past.RefusedTargets+1 >= failedAfter:
+		return lease.Failed
+	case a.Past.ServedTarget && a.Past.Refusals+1 < unreachableAfter:
+		return ""
+	}
+	return lease.Unreachable
+}
+
+// showsBan reports whether a forbidden request is a ban without any comparison. On a rotating proxy a ban only changes the exit,
+// which the next attempt needs.
+func (a Attempt) showsBan() bool {
+	return a.Rotating || a.Past.Fetched || a.Past.ForbiddenURLs+1 >= bannedAfter
+}

@@ -1,0 +1,85 @@
+package blame
+
+import (
+	"encoding/json"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// request is one step of a case in testdata/cases.json.
+type request struct {
+	After    int    // seconds since the previous request
+	URL      string // TARGET/PATH
+	Attempts string // "PROXY EVIDENCE, …"; the proxy named rotating rotates
+	Reports  string // "PROXY OUTCOME, …"
+
+	// The advice before the request, where the case checks it.
+	Once                   *bool
+	AvoidFirst, AvoidLater *string
+}
+
+func TestCases(t *testing.T) {
+	var cases map[string][]request
+	data, err := os.ReadFile("testdata/cases.json")
+	if err == nil {
+		err = json.Unmarshal(data, &cases)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, requests := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := NewHistory()
+				for i, r := range requests {
+					time.Sleep(time.Duration(r.After) * time.Second)
+					advice, reports := r.run(h)
+					check(t, i, "reports", reports, &r.Reports)
+					check(t, i, "once", advice.Once, r.Once)
+					check(t, i, "avoidFirst", strings.Join(advice.AvoidFirst, " "), r.AvoidFirst)
+					check(t, i, "avoidLater", strings.Join(advice.AvoidLater, " "), r.AvoidLater)
+				}
+			})
+		})
+	}
+}
+
+func (r request) run(h *History) (Advice, string) {
+	target, _, _ := strings.Cut(r.URL, "/")
+	page := h.Page(target, r.URL)
+	advice := page.Advise()
+	var attempts []Attempt
+	for text := range strings.SplitSeq(r.Attempts, ", ") {
+		proxy, evidence, _ := strings.Cut(text, " ")
+		attempts = append(attempts, Attempt{proxy, proxy == "rotating", Evidence(evidence), page.Recall(proxy)})
+	}
+	var reports []string
+	for i, fault := range Judge(attempts) {
+		if fault != "" {
+			reports = append(reports, attempts[i].Proxy+" "+string(fault))
+		}
+	}
+	page.Record(attempts)
+	return advice, strings.Join(reports, ", ")
+}
+
+func check[T comparable](t *testing.T, request int, what string, got T, want *T) {
+	t.Helper()
+	if want != nil && got != *want {
+		t.Errorf("request %d: %s is %v, want %v", request, what, got, *want)
+	}
+}
+
+func TestHistoryIsBounded(t *testing.T) {
+	h := NewHistory()
+	for i := range 3 * generationSize {
+		h.Page("shop", strconv.Itoa(i)).Record([]Attempt{{Proxy: strconv.Itoa(i), Evidence: Forbidden}})
+	}
+	if urls, suspects := len(h.urls.newer)+len(h.urls.older), len(h.Page("shop", "").Advise().AvoidLater); urls > 2*generationSize || suspects > maxSuspects {
+		t.Errorf("it holds %d URLs and %d suspects", urls, suspects)
+	}
+}

@@ -1,0 +1,197 @@
+package blame
+
+import (
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	urlMemory    = time.Minute      // how long the result of a URL counts
+	seriesMemory = 10 * time.Minute // the longest pause within a series
+	maxSuspects  = 32               // for each target
+)
+
+// History remembers the evidence of recent requests, in bounded memory. It is safe for concurrent use.
+type History struct {
+	seed maphash.Seed
+
+	mu       sync.Mutex
+	requests uint64 // numbers the recorded requests, which the clock cannot order
+	urls     recent[digest, urlState]
+	targets  recent[digest, targetState]
+	pairs    recent[through, pairState] // by target
+	fetched  recent[through, bool]      // by URL
+	refusing recent[string, []digest]   // targets by proxy
+}
+
+// digest stands for a target or a URL, which may be long or hold secrets.
+type digest uint64
+
+type through struct {
+	proxy string
+	to    digest
+}
+
+type urlState struct {
+	served uint64 // the last request that succeeded
+	broken bool   // it has failed through several proxies since
+}
+
+type targetState struct {
+	served   uint64   // the last request that succeeded
+	failing  bool     // a request has failed since
+	suspects []string // proxies whose last attempt failed without proof of their fault
+}
+
+type pairState struct {
+	served    bool
+	refusals  int
+	last      failure // zero after a success
+	forbidden []failure
+}
+
+type failure struct {
+	url     digest
+	request uint64
+	shared  bool // other proxies have failed on the URL too
+}
+
+// NewHistory returns an empty history.
+func NewHistory() *History {
+	h := &History{seed: maphash.MakeSeed()}
+	h.urls.ttl, h.fetched.ttl = urlMemory, urlMemory
+	h.targets.ttl, h.pairs.ttl, h.refusing.ttl = seriesMemory, seriesMemory, seriesMemory
+	return h
+}
+
+// Page is the part of a history that concerns one URL, or one destination of tunnels.
+type Page struct {
+	h           *History
+	target, url digest
+}
+
+// Page returns the history of a URL of a target.
+func (h *History) Page(target, url string) Page {
+	return Page{h, digest(maphash.String(h.seed, target)), digest(maphash.String(h.seed, url))}
+}
+
+// Advice is how to spend the attempts of a request.
+type Advice struct {
+	// Once means that the URL has just failed everywhere, so that the first ambiguous failure is final.
+	Once bool
+	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if no other is free. They must
+	// not be changed.
+	AvoidFirst, AvoidLater []string
+}
+
+// Advise returns the advice for a new request. A suspect gets first attempts again once the target answers, and the retry then
+// compares it with a proxy that works.
+func (p Page) Advise() Advice {
+	h, now := p.h, time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	t := h.targets.get(p.target, now)
+	a := Advice{Once: h.urls.get(p.url, now).broken, AvoidLater: t.suspects}
+	if t.failing || a.Once {
+		a.AvoidFirst = t.suspects
+	}
+	return a
+}
+
+// Recall returns the past of a proxy.
+func (p Page) Recall(proxy string) Past {
+	h, now := p.h, time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	pair := h.pairs.get(through{proxy, p.target}, now)
+	url := h.urls.get(p.url, now)
+	return Past{
+		Fetched:        h.fetched.get(through{proxy, p.url}, now),
+		Outdone:        pair.last.url == p.url && url.served > pair.last.request && !url.broken,
+		ServedTarget:   pair.served,
+		Refusals:       pair.refusals,
+		ForbiddenURLs:  len(p.otherForbidden(pair, h.targets.get(p.target, now))),
+		RefusedTargets: len(without(h.refusing.get(proxy, now), p.target)),
+	}
+}
+
+// otherForbidden returns the series of forbidden URLs without the page. A URL that several proxies were forbidden leaves the
+// series when the target serves any proxy, or else a site with many private pages would ban proxies by chance.
+func (p Page) otherForbidden(pair pairState, t targetState) []failure {
+	return slices.DeleteFunc(slices.Clone(pair.forbidden), func(f failure) bool {
+		return f.url == p.url || f.shared && t.served > f.request
+	})
+}
+
+// Record adds the attempts of a finished request.
+func (p Page) Record(attempts []Attempt) {
+	h, now := p.h, time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.requests++
+	url, t := h.urls.get(p.url, now), h.targets.get(p.target, now)
+	failures := 0
+	for _, a := range attempts {
+		switch e := a.Evidence; {
+		case e == Served:
+			url, t.served, t.failing = urlState{served: h.requests}, h.requests, false
+		case e == Redirected:
+			url.broken, t.failing = false, false
+		case e.Ambiguous():
+			failures++
+			url.broken, t.failing = url.broken || failures > 1, true
+		}
+	}
+	for i, fault := range Judge(attempts) {
+		switch a := attempts[i]; a.Evidence {
+		case Served:
+			p.recordSuccess(a.Proxy, &t, now)
+		case Forbidden, Refused:
+			p.recordFailure(a, fault, failure{p.url, h.requests, url.broken}, &t, now)
+		}
+	}
+	h.urls.put(p.url, url, now)
+	h.targets.put(p.target, t, now)
+}
+
+func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
+	p.h.pairs.put(through{proxy, p.target}, pairState{served: true}, now)
+	p.h.fetched.put(through{proxy, p.url}, true, now)
+	p.h.refusing.delete(proxy)
+	t.suspects = without(t.suspects, proxy)
+}
+
+func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *targetState, now time.Time) {
+	h, key := p.h, through{a.Proxy, p.target}
+	pair := h.pairs.get(key, now)
+	if pair.last = f; a.Evidence == Refused {
+		pair.refusals++
+	} else {
+		pair.forbidden = withLast(p.otherForbidden(pair, *t), f, bannedAfter)
+	}
+	h.pairs.put(key, pair, now)
+	switch fault {
+	case "":
+		t.suspects = withLast(t.suspects, a.Proxy, maxSuspects)
+	case lease.Unreachable, lease.Failed:
+		h.refusing.put(a.Proxy, withLast(h.refusing.get(a.Proxy, now), p.target, failedAfter), now)
+	}
+}
+
+// without returns a set without an element. It does not change the set.
+func without[E comparable](set []E, e E) []E {
+	if i := slices.Index(set, e); i >= 0 {
+		return slices.Concat(set[:i], set[i+1:])
+	}
+	return set
+}
+
+// withLast returns the newest elements of a set, at most limit and with e as the last. It does not change the set.
+func withLast[E comparable](set []E, e E, limit int) []E {
+	set = append(slices.Clip(without(set, e)), e)
+	return set[max(0, len(set)-limit):]
+}
