@@ -14,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/route"
 )
 
 const (
@@ -29,6 +30,7 @@ type gatewayFlags struct {
 	allowed        []string
 	maxConnections int
 	timeout        time.Duration
+	reuse          string
 }
 
 func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault string) {
@@ -40,6 +42,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 		"internal `NETWORK` that clients of the gateway may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
 	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
 		"`N` clients may be connected to the gateway (default: 16384, or a sixteenth of the open-file limit if that is less)")
+	flags.StringVar(&f.reuse, prefix+"reuse", "",
+		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
 }
 
@@ -56,12 +60,15 @@ func (f *gatewayFlags) validate() error {
 			err = errors.Join(err, fmt.Errorf("%s %s: %w", f.name("port"), text, problem))
 		}
 	}
+	if problem := route.Reuse(f.reuse).Validate(); problem != nil {
+		err = errors.Join(err, fmt.Errorf("%s %w", f.name("reuse"), problem))
+	}
 	switch {
 	case err != nil:
 		return cli.Usagef("%v", err)
 	case f.maxConnections < 0:
 		return cli.Usagef("%s must not be negative", f.name("max-connections"))
-	case !f.enabled() && (len(f.allowed) > 0 || f.maxConnections > 0 || f.timeout != gateway.DefaultTimeout):
+	case !f.enabled() && (len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout):
 		return cli.Usagef("the flags of the gateway need %s ADDRESS or %s", f.name("listen"), f.name("port"))
 	}
 	return nil

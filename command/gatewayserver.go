@@ -11,6 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -32,6 +33,7 @@ func listenGateway(o runOptions, tokens func() []secret.Text, log *slog.Logger) 
 	}
 	s := &gatewayServer{tls: o.certFile != "", config: gateway.Config{
 		Tokens: tokens, AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
+		Reuse:          leasehttp.Reuse(f.reuse),
 		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
 	}}
 	if f.listens() {

@@ -19,7 +19,7 @@ func makeRepeatable(r *http.Request) (err error) {
 	switch body := r.Body; {
 	case body == nil:
 		return nil
-	case r.ContentLength > 0 && r.ContentLength <= maxKeptBody:
+	case r.ContentLength > 0 && r.ContentLength <= maxKeptBody && r.Header["Expect"] == nil: // reading would answer for the site
 		kept, err := io.ReadAll(body)
 		if err != nil {
 			return fmt.Errorf("reading the body of the request: %w", err)

@@ -3,14 +3,19 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -18,6 +23,12 @@ import (
 const (
 	DefaultMaxConnections = 16384
 	DefaultTimeout        = 30 * time.Second
+)
+
+const (
+	retries        = 3                // of a tunnel or request, each through another proxy
+	connectTimeout = 10 * time.Second // for the TCP connection to a proxy
+	expectTimeout  = time.Second      // for the site's answer to Expect, after which the body is sent
 )
 
 // Config configures a [Gateway].
@@ -39,8 +50,10 @@ type Config struct {
 	Drain time.Duration
 	// DialContext connects to proxies. Defaults to that of a [net.Dialer].
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
-	// ProxyRoots verify proxies with the scheme https. Defaults to the roots of the system.
+	// ProxyRoots verify proxies with the scheme https. An endpoint's own CA replaces them. Defaults to the roots of the system.
 	ProxyRoots *x509.CertPool
+	// Reuse says which connections to proxies serve several plain requests. Defaults to [leasehttp.ReuseAddresses].
+	Reuse leasehttp.Reuse
 	// Logger receives refused requests at level debug, and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger
 }
@@ -79,6 +92,9 @@ func (c Config) validate() error {
 	check(c.MaxConnections >= 0, "MaxConnections must not be negative")
 	check(c.Timeout >= 0, "Timeout must not be negative")
 	check(c.Drain >= 0, "Drain must not be negative")
+	if err := route.Reuse(c.Reuse).Validate(); err != nil {
+		problems = append(problems, fmt.Errorf("gateway: Reuse %w", err))
+	}
 	for i, p := range c.Ports {
 		if err := p.validate(c.Tokens != nil); err != nil {
 			problems = append(problems, fmt.Errorf("gateway: Ports[%d]: %w", i, err))
@@ -96,4 +112,23 @@ func (p Port) validate(hasTokens bool) error {
 		return fmt.Errorf("%v lets other machines in without a token: listen on loopback, or set AnyHost", a)
 	}
 	return ValidateUser(p.User)
+}
+
+// routing returns the configuration of the request path. It buffers no response, which may be an endless stream.
+func (c Config) routing() route.Config {
+	return route.Config{
+		Store: c.Store, Gateway: true, Retries: retries, DialTimeout: c.Timeout, Timeout: forward.IdleTimeout,
+		ProxyTLS: &tls.Config{RootCAs: c.ProxyRoots}, Reuse: route.Reuse(c.Reuse), Logger: c.Logger,
+		Base: &http.Transport{
+			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+				defer cancel()
+				return c.DialContext(ctx, network, address)
+			},
+			DisableCompression:     true,
+			ExpectContinueTimeout:  expectTimeout,
+			ResponseHeaderTimeout:  c.Timeout,
+			MaxResponseHeaderBytes: 1 << 20,
+		},
+	}
 }

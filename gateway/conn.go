@@ -56,16 +56,6 @@ func (p *peer) unread(r *bufio.Reader) {
 	p.ahead = slices.Concat(buffered, p.ahead)
 }
 
-// flushTo sends the bytes that were read ahead to the other side of a tunnel.
-func (p *peer) flushTo(other net.Conn) (err error) {
-	if len(p.ahead) > 0 {
-		_ = other.SetWriteDeadline(time.Now().Add(headTimeout))
-		_, err = other.Write(p.ahead)
-	}
-	p.ahead = nil
-	return err
-}
-
 // readHead parses the head of an HTTP message, and leaves what follows it unconsumed.
 func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
 	limited := &io.LimitedReader{R: p, N: maxHead}

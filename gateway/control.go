@@ -3,11 +3,13 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -31,16 +33,16 @@ func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) e
 	case u.session == "":
 		return badRequest("%s answers about a session: log in with the user name session=NAME", controlHost)
 	}
-	s := cmp.Or(g.sessions.find(u), new(session))
-	h, failure := s.state()
+	s := g.router.Session(route.Request{Selector: u.selector, Session: u.session})
+	l, failure := s.State()
 	if r.Method != http.MethodGet || r.URL.Path != "/" {
-		if err := takeReport(r, u, s, h); err != nil {
+		if err := takeReport(r, u, s); err != nil {
 			return err
 		}
 	}
 	state := sessionState{Session: u.session, LastFailure: failure}
-	if h != nil {
-		state.Proxy, state.LeaseID, state.Target = h.proxy, h.lease.ID, h.lease.Target
+	if l.ID != "" {
+		state.Proxy, state.LeaseID, state.Target = l.Proxy.FullName(), l.ID, l.Target
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -54,7 +56,7 @@ func fromPage(h http.Header) bool {
 	return h["Origin"] != nil || !slices.Contains([]string{"", "none", "same-origin"}, h.Get("Sec-Fetch-Site"))
 }
 
-func takeReport(r *http.Request, u user, s *session, h *hold) error {
+func takeReport(r *http.Request, u user, s *route.Session) error {
 	outcome := lease.Outcome(strings.TrimPrefix(r.URL.Path, "/"))
 	target := strings.ToLower(r.URL.Query().Get("target"))
 	switch {
@@ -62,13 +64,11 @@ func takeReport(r *http.Request, u user, s *session, h *hold) error {
 		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /banned, /rate_limited, /failed or /ok"}
 	case len(target) > maxValue:
 		return badRequest("target must have at most %d bytes", maxValue)
-	case h == nil:
-		return &refusal{status: http.StatusConflict, kind: "http_request_error", text: "the session has no proxy to report on"}
 	}
-	report := lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target, h.lease.Target)}
-	err := h.report(report)
-	s.apply(h, report)
-	if err != nil {
+	switch err := s.Report(lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target)}); {
+	case errors.Is(err, route.ErrNoLease):
+		return &refusal{status: http.StatusConflict, kind: "http_request_error", text: err.Error()}
+	case err != nil:
 		return fmt.Errorf("the fleet has not recorded the report: %w", err)
 	}
 	return nil

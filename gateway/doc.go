@@ -13,7 +13,6 @@
 //
 //  1. gateway.go accepts the connection and recognises its protocol.
 //  2. login.go checks the token and reads the user name; address.go checks the destination.
-//  3. route.go leases one proxy after another for the request, or shares the lease of a session (session.go).
-//  4. tunnel.go relays a tunnel that dial.go has opened; plain.go sends other requests through package leasehttp.
-//  5. refusal.go turns any error into an answer.
+//  3. tunnel.go and plain.go pass it to internal/route, which leases, dials, retries and reports, as it does for package leasehttp.
+//  4. refusal.go turns any error into an answer.
 package gateway

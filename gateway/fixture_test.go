@@ -311,6 +311,23 @@ func (f *fixture) ask(user, request string, headers ...string) *conn {
 	return f.open().send(head(user, request, headers...))
 }
 
+// fetch gets a page on a new connection, which it closes. The status is 0 if the tunnel ends without an answer.
+func (f *fixture) fetch(user, request string) (body string, status int) {
+	c := f.ask(user, request)
+	defer synctest.Wait()
+	defer c.Close()
+	if !strings.HasPrefix(request, "CONNECT") || c.resp.StatusCode != http.StatusOK {
+		return c.body, c.resp.StatusCode
+	}
+	go io.WriteString(c, head("", "GET /", "Connection: close"))
+	c.SetDeadline(time.Now().Add(time.Second)) // a pipe has no half-close
+	resp, err := http.ReadResponse(c.in, nil)
+	if err != nil {
+		return "", 0
+	}
+	return string(must(io.ReadAll(resp.Body))), resp.StatusCode
+}
+
 func (c *conn) send(request string) *conn {
 	go io.WriteString(c, request)
 	c.resp = must(http.ReadResponse(c.in, nil))
@@ -322,7 +339,8 @@ func (c *conn) send(request string) *conn {
 
 // String returns the status and the proxy that the answer names, such as "200 a".
 func (c *conn) String() string {
-	_, hop, _ := strings.Cut(c.resp.Header.Get("Proxy-Status"), `; next-hop="default/`)
+	members := strings.Split(c.resp.Header.Get("Proxy-Status"), ", proxyfleet")
+	_, hop, _ := strings.Cut(members[len(members)-1], `; next-hop="default/`)
 	name, _, _ := strings.Cut(hop, `"`)
 	return strings.TrimSpace(fmt.Sprint(c.resp.StatusCode, " ", name))
 }

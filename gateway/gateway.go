@@ -14,6 +14,8 @@ import (
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
 	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/route"
 )
 
 // The limits for clients.
@@ -25,10 +27,9 @@ const (
 
 // Gateway is a forward proxy that sends all traffic through leased proxies.
 type Gateway struct {
-	cfg      Config
-	allowed  destination.List
-	sessions sessionTable
-	tunnels  forward.Tunnels
+	cfg     Config
+	allowed destination.List
+	router  *route.Router
 
 	slots       chan struct{}  // has an element for each client
 	clients     sync.WaitGroup // counts the same
@@ -37,7 +38,6 @@ type Gateway struct {
 	server  *http.Server // serves the clients that send plain requests
 	handoff *handoff
 	plain   http.Handler
-	base    *http.Transport
 
 	ctx   context.Context // ends after the drain
 	abort context.CancelFunc
@@ -51,9 +51,9 @@ func New(c Config) (*Gateway, error) {
 	}
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), handoff: newHandoff()}
-	g.sessions.byKey = map[string]*session{}
+	g.router = route.New(c.routing())
 	g.ctx, g.abort = context.WithCancel(context.Background())
-	g.server, g.base = g.newServer(), g.newBaseTransport()
+	g.server = g.newServer()
 	g.plain = forward.Handler(routeTransport{}, g.refusePlain, c.Logger)
 	return g, nil
 }
@@ -64,7 +64,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var running, accepting sync.WaitGroup
-	running.Go(func() { _ = g.server.Serve(g.handoff) })
+	running.Go(func() { _ = forward.Serve(g.server, g.handoff) })
+	routing, stopRouting := context.WithCancel(context.WithoutCancel(ctx))
+	running.Go(func() { g.router.Run(routing) })
 	failures := make([]error, len(g.cfg.Ports))
 	for i, p := range g.cfg.Ports {
 		accepting.Go(func() {
@@ -78,6 +80,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	}
 	accepting.Wait()
 	g.drain()
+	stopRouting()
 	running.Wait()
 	return errors.Join(failures...)
 }
@@ -89,7 +92,6 @@ func (g *Gateway) drain() {
 	defer limit.Stop()
 	g.clients.Wait()
 	_ = g.handoff.Close()
-	g.sessions.close()
 }
 
 // accept serves the clients of a port until ctx ends.
@@ -107,7 +109,7 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 			return fmt.Errorf("gateway: %w", err)
 		default: // such as too many open files
 			g.cfg.Logger.Warn("the gateway cannot accept a connection", "err", err)
-			pause(ctx, time.Second)
+			pause.For(ctx, time.Second)
 		}
 	}
 }
@@ -148,15 +150,5 @@ func (g *Gateway) serve(c *client) {
 		g.readConnect(c)
 	default:
 		g.handoff.pass(c)
-	}
-}
-
-// pause waits for d, and reports whether ctx is still running.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -32,6 +33,15 @@ type user struct {
 	session  string
 	target   string
 	wait     time.Duration
+}
+
+// request returns what the user asks of the request path for a destination.
+func (u user) request(to address) route.Request {
+	r := route.Request{Selector: u.selector, Target: u.target, Session: u.session, Wait: u.wait}
+	if r.Target == "" {
+		r.Target = to.domain()
+	}
+	return r
 }
 
 // login checks the credentials of a client and reads its user name.

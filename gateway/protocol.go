@@ -8,12 +8,13 @@ import (
 	"net/http"
 
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // protocol encodes the answers to a client.
 type protocol interface {
-	// opened announces a tunnel through the proxy of a lease, or to the gateway itself if h is nil.
-	opened(h *hold) []byte
+	// opened announces a tunnel through the proxy of a lease, or to the gateway itself if the lease is zero.
+	opened(l lease.Lease) []byte
 	// refused is the last message on a connection.
 	refused(r *refusal) []byte
 }
@@ -41,19 +42,19 @@ func (g *Gateway) serveConnect(c *client, r *http.Request) {
 
 type httpProtocol struct{}
 
-func (httpProtocol) opened(h *hold) []byte {
+func (httpProtocol) opened(l lease.Lease) []byte {
 	const head = "HTTP/1.1 200 Connection established\r\nProxy-Status: proxyfleet"
-	if h == nil {
+	if l.ID == "" {
 		return []byte(head + "\r\n\r\n")
 	}
-	return []byte(head + nextHop(h.proxy) + "\r\nProxyfleet-Lease: " + printable(h.lease.ID) + "\r\n\r\n")
+	return []byte(head + nextHop(l.Proxy.FullName()) + "\r\nProxyfleet-Lease: " + printable(l.ID) + "\r\n\r\n")
 }
 
 // refused repeats the reason in the status line, which is all that Python and Java show of a refused CONNECT.
 func (httpProtocol) refused(r *refusal) []byte {
 	reason := r.Error()
-	b := fmt.Appendf(nil, "HTTP/1.1 %d %s: %s\r\nProxy-Status: proxyfleet; error=%s%s; details=%[3]q\r\n",
-		r.status, http.StatusText(r.status), reason, r.kind, r.parameters)
+	b := fmt.Appendf(nil, "HTTP/1.1 %d %s: %s\r\nProxy-Status: %sproxyfleet; error=%s%s; details=%[3]q\r\n",
+		r.status, http.StatusText(r.status), reason, r.upstream, r.kind, r.parameters)
 	switch r.status {
 	case http.StatusProxyAuthRequired:
 		b = append(b, "Proxy-Authenticate: Basic realm=\"proxyfleet\"\r\n"...)
@@ -81,7 +82,7 @@ func (g *Gateway) serveSOCKS(c *client) {
 
 type socksProtocol struct{}
 
-func (socksProtocol) opened(*hold) []byte { return socks5.Succeeded.Message() }
+func (socksProtocol) opened(lease.Lease) []byte { return socks5.Succeeded.Message() }
 
 func (socksProtocol) refused(r *refusal) []byte {
 	switch r.status {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -20,6 +22,7 @@ type refusal struct {
 	kind       string // the error type of RFC 9209
 	text       string
 	parameters string // further ones for Proxy-Status, each after "; "
+	upstream   string // the members of Proxy-Status before the gateway's, each before ", "
 	retryAfter time.Duration
 }
 
@@ -33,12 +36,28 @@ func prohibited(format string, args ...any) *refusal {
 	return &refusal{status: http.StatusForbidden, kind: "destination_ip_prohibited", text: fmt.Sprintf(format, args...)}
 }
 
+// routeRefusal is the refusal of a route that has failed. It is noted in the session.
+func routeRefusal(way *route.Route, err error) (r *refusal) {
+	switch failure, ok := errors.AsType[*route.Error](err); {
+	case ok && (failure.By == route.Fleet || dial.IsLocal(err)):
+		r = refusalOf(failure.Err)
+	case !ok, failure.By == route.Client:
+		r = badRequest("%v", err)
+	default:
+		r = proxyFailure(failure)
+	}
+	way.NoteFailure(r.Error())
+	return r
+}
+
 // proxyFailure is the refusal after the last attempt has failed.
-func proxyFailure(proxy string, attempts int, err error) *refusal {
-	r := &refusal{status: http.StatusBadGateway, kind: "destination_unavailable", parameters: nextHop(proxy),
-		text: fmt.Sprintf("attempt %d, through %s, was the last and failed: %v", attempts, proxy, err)}
-	var timeout interface{ Timeout() bool }
-	if errors.As(err, &timeout) && timeout.Timeout() {
+func proxyFailure(e *route.Error) *refusal {
+	r := &refusal{status: http.StatusBadGateway, kind: "destination_unavailable", parameters: nextHop(e.Proxy),
+		text: fmt.Sprintf("attempt %d, through %s, was the last and failed: %v", e.Attempts, e.Proxy, e)}
+	if members := strings.Join(e.ProxyStatus, ", "); members != "" && len(members) <= maxHead/16 {
+		r.upstream = printable(members) + ", "
+	}
+	if route.TimedOut(e) {
 		r.status, r.kind = http.StatusGatewayTimeout, "connection_timeout"
 	}
 	return r

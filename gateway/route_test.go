@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -57,6 +58,7 @@ func TestClientLeavesWhileWaiting(t *testing.T) {
 		must(f.store.Memory.Acquire(f.Context(), lease.Request{TTL: 10 * time.Second}))
 		c := f.open()
 		io.WriteString(c, head("", request))
+		advance(2 * time.Second) // an earlier end is a half-close
 		c.Close()
 		advance(time.Minute)
 		f.equal("grants", &f.store.grants, "")
@@ -77,7 +79,7 @@ func TestUnusableProxiesAreReported(t *testing.T) {
 	for _, user := range []string{"", "session=s"} {
 		eachKind(t, func(f *fixture, request string) {
 			f.proxy("a", nil).Close()
-			f.proxy("b", status(407))
+			f.proxy("b", nil).Close()
 			f.equal("answer", f.ask(user, request), "502 b")
 			f.equal("reports", &f.store.reports, "a failed shop.test, b failed shop.test")
 		})
@@ -139,7 +141,6 @@ func TestRotatingProxyIsTriedAgain(t *testing.T) {
 	})
 }
 
-// The store offers the tried proxy again, and that grant uses up the rate.
 func TestRetryUnderRate(t *testing.T) {
 	eachKind(t, func(f *fixture, request string) {
 		f.proxy("a", status(502))
@@ -147,5 +148,45 @@ func TestRetryUnderRate(t *testing.T) {
 		f.working("c")
 		f.equal("error", f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}}), nil)
 		f.equal("answer", f.ask("", request), "200 c")
+		f.equal("grants", &f.store.grants, "a shop.test, b shop.test, c shop.test")
 	})
+}
+
+func TestRotation(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.working("a", "b", "c")
+		for _, want := range "abcabc" {
+			got, _ := f.fetch("", request)
+			f.equal("page", got, string(want))
+		}
+	})
+}
+
+// olderStore knows neither Request.Exclude nor the outcome Unreachable, and allows only short leases.
+type olderStore struct{ lease.Store }
+
+func (s olderStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	if r.Exclude, r.Spread = nil, false; r.TTL > 10*time.Second {
+		return lease.Grant{}, lease.ErrTTL
+	}
+	return s.Store.Acquire(ctx, r)
+}
+
+func (s olderStore) Report(ctx context.Context, id string, r lease.Report) error {
+	if r.Outcome == lease.Unreachable {
+		return lease.ErrInvalidResult
+	}
+	return s.Store.Report(ctx, id, r)
+}
+
+func TestOlderStore(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.proxy("a", status(502))
+		f.proxy("b", status(502))
+		f.working("c")
+		got, _ := f.fetch("", request)
+		f.equal("page", got, "c")
+		f.equal("attempts", strings.Count(f.seen.String(), "shop"), 3)
+		f.equal("cooldown", time.Until(f.store.View("default/a").Cooldowns[0].Until), "30s")
+	}, func(c *gateway.Config) { c.Store = olderStore{c.Store} })
 }

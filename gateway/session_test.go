@@ -87,7 +87,8 @@ func TestSessionLeavesBrokenProxy(t *testing.T) {
 			c := f.ask("session=s", connect)
 			f.equal("answer", c, "200 b")
 			f.equal("lease", f.ask("session=s", get).leaseID(), c.leaseID())
-			f.equal("reports", &f.store.reports, "a failed shop.test")
+			f.equal("page", c.send(head("", "GET /")).body, "b")
+			f.equal("reports", &f.store.reports, "a unreachable shop.test")
 		})
 	}
 }
@@ -172,7 +173,7 @@ func TestPlainSessionLeavesBrokenProxy(t *testing.T) {
 			third := f.ask("session=s", get)
 			f.equal("status", third.resp.StatusCode, 200)
 			f.equal("lease", f.ask("session=s", get).leaseID(), third.leaseID())
-			f.equal("reports", &f.store.reports, "a failed shop.test")
+			f.equal("reports", &f.store.reports, "a unreachable shop.test")
 			f.equal("open leases", f.openLeases(), 1)
 		})
 	}
@@ -186,5 +187,34 @@ func TestPlainSessionOutlastsDeadDestination(t *testing.T) {
 		}
 		f.equal("answer", f.ask("session=s", get), "200 a")
 		f.equal("reports", &f.store.reports, "")
+	})
+}
+
+func TestForbiddenPageMovesNoSession(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.behind(private, "a", "b", "c")
+		f.equal("private page", f.ask("session=s", get+"private").resp.StatusCode, 403)
+		f.equal("next page", f.ask("session=s", get), "200 a")
+		f.ask("session=s", get+"private/2")
+		advance(2 * time.Minute)
+		f.equal("after a pause", f.ask("session=s", get), "200 a")
+	})
+}
+
+func TestConnectionsOfASessionMoveTogether(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", silent)
+		f.working("b", "c", "d")
+		var all sync.WaitGroup
+		for range 6 {
+			all.Go(func() {
+				c := f.ask("session=s", connect)
+				defer c.Close()
+				f.equal("page", c.send(head("", "GET /", "Connection: close")).body, "b")
+			})
+		}
+		all.Wait()
+		advance(20 * time.Minute)
+		f.equal("after a pause", f.ask("session=s", get), "200 b")
 	})
 }

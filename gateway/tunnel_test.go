@@ -58,6 +58,9 @@ type spliced struct {
 }
 
 func (s spliced) ReadFrom(r io.Reader) (int64, error) {
+	if limited, ok := r.(*io.LimitedReader); ok {
+		r = limited.R
+	}
 	_, ok := r.(syscall.Conn)
 	s.fromSocket.Store(ok)
 	return s.TCPConn.ReadFrom(r)
@@ -123,7 +126,8 @@ func TestSchemesOfProxies(t *testing.T) {
 			f.equal("dead destination", f.ask("name=a", "CONNECT dead.test:80"), "502 a")
 			f.equal("dead destination, plain", f.ask("name=a", "GET http://dead.test/"), "502 a")
 			f.equal("wrong password", f.ask("name=b", connect), "502 b")
-			f.equal("reports", &f.store.reports, "b failed shop.test")
+			// Only SOCKS5 refuses a login before it knows the destination.
+			f.equal("reports", &f.store.reports, map[bool]string{true: "b failed shop.test"}[scheme[0] == 's'])
 		})
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,93 +12,156 @@ import (
 // IdleTimeout ends a tunnel or a body in which no byte has moved.
 const IdleTimeout = 5 * time.Minute
 
-// shortMessage is the size below which a message is copied without the help of the kernel. A TLS ClientHello fits.
-const shortMessage = 4096
+const (
+	// shortMessage is the size below which a message is copied without the help of the kernel. A TLS ClientHello fits.
+	shortMessage = 4096
+	// maxChunk bounds one copy in the kernel, which shows its progress only when it returns.
+	maxChunk = 512 << 10
+)
 
-// countInterval is how often a tunnel interrupts its copy to count traffic. A copy in the kernel reports its bytes only when it
-// returns.
-const countInterval = 10 * time.Second
-
-// Tunnels relays tunnels and reuses their buffers. The zero value is ready, and safe for concurrent use.
+// Tunnels makes tunnels and reuses their buffers. The zero value is ready, and safe for concurrent use.
 type Tunnels struct{ buffers sync.Pool }
 
-// Relay copies between two connections, both ways, until both directions have ended or nothing has moved for IdleTimeout. One direction may
-// end long before the other. The caller closes the connections.
-func (ts *Tunnels) Relay(client, destination net.Conn) {
-	t := tunnel{since: time.Now(), buffers: &ts.buffers}
+// End is one end of a tunnel.
+type End struct {
+	Conn net.Conn
+	// Ahead was read from Conn already.
+	Ahead []byte
+}
+
+// Tunnel copies between a client and a destination. Its methods are safe for concurrent use.
+type Tunnel struct {
+	// Answered, if set before Relay, is called before the first byte of the destination is passed on.
+	Answered func()
+
+	client, destination side
+	buffers             *sync.Pool
+	since               time.Time
+	moved               atomic.Int64 // time of the last traffic, relative to since
+	asked               atomic.Bool  // the last bytes came from the client
+	endedBy             atomic.Pointer[side]
+}
+
+// side is an end of a tunnel with what has come from it.
+type side struct {
+	End
+	bytes   atomic.Int64
+	passing atomic.Bool // bytes are on their way to the other end
+}
+
+// New returns a tunnel between two connections, and removes their deadlines.
+func (ts *Tunnels) New(client, destination End) *Tunnel {
+	t := &Tunnel{client: side{End: client}, destination: side{End: destination}, buffers: &ts.buffers, since: time.Now()}
+	_, _ = client.Conn.SetDeadline(time.Time{}), destination.Conn.SetDeadline(time.Time{})
+	return t
+}
+
+// Relay copies both ways, until both directions have ended or nothing has moved for IdleTimeout. One direction may end long before
+// the other. The caller closes the connections.
+func (t *Tunnel) Relay() {
 	var back sync.WaitGroup
-	back.Go(func() { t.copy(client, destination) })
-	t.copy(destination, client)
+	back.Go(func() { t.copy(&t.client, &t.destination) })
+	defer t.watch()()
+	t.copy(&t.destination, &t.client)
 	back.Wait()
 }
 
-// tunnel is what the two directions of a relay share.
-type tunnel struct {
-	since time.Time
-	moved atomic.Int64 // time of the last traffic, relative to since
-	ended atomic.Bool  // one direction has reached its end
-
-	buffers *sync.Pool
+// Stop makes Relay return. It does not block, as closing a TLS connection may.
+func (t *Tunnel) Stop() {
+	for _, conn := range []net.Conn{t.client.Conn, t.destination.Conn} {
+		if conn.SetDeadline(time.Unix(1, 0)) != nil {
+			_ = conn.Close()
+		}
+	}
 }
 
-func (t *tunnel) touch() { t.moved.Store(int64(time.Since(t.since))) }
+// Bytes returns how many bytes the client has sent and received so far.
+func (t *Tunnel) Bytes() (sent, received int64) {
+	return t.client.bytes.Load(), t.destination.bytes.Load()
+}
 
-// idle reports whether nothing has moved for IdleTimeout. It allows one more interval, because the other direction may have copied
-// bytes that it has not counted yet.
-func (t *tunnel) idle() bool {
-	return time.Since(t.since)-time.Duration(t.moved.Load()) >= IdleTimeout+countInterval
+// Idle returns for how long nothing has moved. It is 0 while the client waits for an answer or is receiving one.
+func (t *Tunnel) Idle() time.Duration {
+	if t.asked.Load() || t.client.passing.Load() || t.destination.passing.Load() {
+		return 0
+	}
+	return t.silence()
+}
+
+// HungUp reports whether the destination was the first to end its direction.
+func (t *Tunnel) HungUp() bool { return t.endedBy.Load() == &t.destination }
+
+func (t *Tunnel) touch()                 { t.moved.Store(int64(time.Since(t.since))) }
+func (t *Tunnel) silence() time.Duration { return time.Since(t.since) - time.Duration(t.moved.Load()) }
+
+// watch stops the tunnel after IdleTimeout of silence, unless the result is called first.
+func (t *Tunnel) watch() (cancel func()) {
+	var mu sync.Mutex
+	var timer *time.Timer // nil when cancelled
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(IdleTimeout, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if left := IdleTimeout - t.silence(); left <= 0 {
+			t.Stop()
+		} else if timer != nil {
+			timer.Reset(left)
+		}
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		timer = nil
+	}
 }
 
 // copy copies in one direction. An error ends the other direction too.
-func (t *tunnel) copy(to, from net.Conn) {
-	first, ok := t.buffers.Get().(*[shortMessage]byte)
+func (t *Tunnel) copy(to, from *side) {
+	buffer, ok := t.buffers.Get().(*[shortMessage]byte)
 	if !ok {
-		first = new([shortMessage]byte)
+		buffer = new([shortMessage]byte)
 	}
-	defer t.buffers.Put(first)
-	for {
-		next := time.Now().Add(countInterval)
-		// A write timeout loses the bytes already read, so it must end the tunnel.
-		stuck := next.Add(IdleTimeout)
-		_ = from.SetReadDeadline(next) // fails only on a closed connection, which the copy reports
-		_ = to.SetWriteDeadline(stuck)
-		n, err := move(to, from, first[:])
-		if n > 0 || err == nil {
-			t.touch()
+	defer t.buffers.Put(buffer)
+	err := t.pass(to, from, from.Ahead)
+	from.Ahead = nil
+	for err == nil {
+		n, readErr := from.Conn.Read(buffer[:])
+		if err = t.pass(to, from, buffer[:n]); err == nil {
+			err = readErr
 		}
-		switch {
-		case err == nil:
-			if t.ended.Swap(true) {
-				_ = to.Close() // saves the system call of a half-close
-			} else if half, ok := to.(interface{ CloseWrite() error }); ok {
-				_ = half.CloseWrite()
-			}
-			return
-		case !errors.Is(err, os.ErrDeadlineExceeded), !time.Now().Before(stuck), t.idle():
-			_ = to.Close()
-			_ = from.Close()
-			return
-		}
+	}
+	t.touch()
+	first := t.endedBy.CompareAndSwap(nil, from)
+	if !errors.Is(err, io.EOF) {
+		t.Stop()
+	} else if half, ok := to.Conn.(interface{ CloseWrite() error }); ok && first {
+		_ = half.CloseWrite()
 	}
 }
 
-// move is io.Copy, with which the kernel copies between TCP connections. That takes a pipe, even while it waits, so move begins it
-// only when a read has filled the buffer. An idle tunnel thus holds two file descriptors instead of six.
-func move(to, from net.Conn, first []byte) (moved int64, err error) {
-	for n := 0; n < len(first); {
-		if n, err = from.Read(first); n > 0 {
-			moved += int64(n)
-			if _, err := to.Write(first[:n]); err != nil {
-				return moved, err
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			return moved, nil
-		}
-		if err != nil {
-			return moved, err
-		}
+// pass sends a message on. After a long one, the kernel copies what has arrived behind it. A copy in the kernel that waited for
+// more would hold a pipe, and hide when the bytes have moved.
+func (t *Tunnel) pass(to, from *side, message []byte) error {
+	if len(message) == 0 {
+		return nil
 	}
-	rest, err := io.Copy(to, from)
-	return moved + rest, err
+	from.passing.Store(true)
+	defer from.passing.Store(false)
+	t.touch()
+	t.asked.Store(from == &t.client)
+	if n := int64(len(message)); from.bytes.Add(n) == n && from == &t.destination && t.Answered != nil {
+		t.Answered()
+	}
+	_, err := to.Conn.Write(message)
+	for t.touch(); err == nil && len(message) >= shortMessage; t.touch() {
+		n := int64(min(pending(from.Conn), maxChunk))
+		if n == 0 {
+			break
+		}
+		n, err = io.CopyN(to.Conn, from.Conn, n)
+		from.bytes.Add(n)
+	}
+	return err
 }

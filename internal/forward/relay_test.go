@@ -17,7 +17,7 @@ func tunnelled(t *testing.T) (client, destination net.Conn, ended <-chan struct{
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		new(Tunnels).Relay(a, b)
+		new(Tunnels).New(End{Conn: a}, End{Conn: b}).Relay()
 		_, _ = a.Close(), b.Close()
 	}()
 	t.Cleanup(func() { _, _ = client.Close(), destination.Close() })
@@ -29,8 +29,8 @@ func TestIdleTunnelEnds(t *testing.T) {
 		start := time.Now()
 		_, _, ended := tunnelled(t)
 		<-ended
-		if took := time.Since(start); took < IdleTimeout || took > IdleTimeout+countInterval {
-			t.Errorf("it ended after %v, want about %v", took, IdleTimeout)
+		if took := time.Since(start); took != IdleTimeout {
+			t.Errorf("it ended after %v, want %v", took, IdleTimeout)
 		}
 	})
 }
@@ -94,8 +94,8 @@ func TestStuckTunnelEnds(t *testing.T) {
 			}
 		}()
 		<-ended
-		if took := time.Since(start); took < IdleTimeout || took > IdleTimeout+countInterval {
-			t.Errorf("it ended after %v, want about %v", took, IdleTimeout)
+		if took := time.Since(start); took != IdleTimeout {
+			t.Errorf("it ended after %v, want %v", took, IdleTimeout)
 		}
 	})
 }

@@ -6,11 +6,15 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // Classifier judges an attempt. It gets either a response with up to [Config.Buffer] bytes of its body, as the target sent
 // them, or an [*Error]. It must not use the response's Body, and must be safe for concurrent use.
+//
+// Its outcome is reported as it is, with two exceptions. A ban after a redirect is filed under the site that has caused it. A proxy
+// that refuses the destination is compared with other proxies first, unless the classifier calls that a ban or a rate limit.
 type Classifier func(resp *http.Response, body []byte, err error) Verdict
 
 // Verdict is the result of a [Classifier].
@@ -38,27 +42,17 @@ type Signs struct {
 //     500 on, which are not;
 //   - everything else is [lease.OK].
 func (s Signs) Classify(resp *http.Response, body []byte, err error) Verdict {
-	if err != nil {
-		failure, _ := errors.AsType[*Error](err)
-		switch {
-		case failure == nil || failure.By == Client:
-			return Verdict{}
-		case failure.By == Proxy:
-			return Verdict{lease.Failed, true}
-		}
-		return Verdict{Retry: true}
+	if failure, ok := errors.AsType[*Error](err); ok {
+		return Verdict(route.VerdictOnFailure(string(failure.By)))
 	}
-	switch code := resp.StatusCode; {
-	case code == http.StatusTooManyRequests:
-		return Verdict{lease.RateLimited, true}
-	case code == http.StatusForbidden, slices.Contains(s.Statuses, code), s.in(resp, body):
-		return Verdict{lease.Banned, true}
-	case code == http.StatusBadGateway, code == http.StatusServiceUnavailable, code == http.StatusGatewayTimeout:
-		return Verdict{Retry: true}
-	case code >= 500:
+	if err != nil {
 		return Verdict{}
 	}
-	return Verdict{Outcome: lease.OK}
+	v := route.VerdictOnStatus(resp.StatusCode)
+	if v.Outcome != lease.RateLimited && (slices.Contains(s.Statuses, resp.StatusCode) || s.in(resp, body)) {
+		return Verdict{lease.Banned, true}
+	}
+	return Verdict(v)
 }
 
 // in reports whether the decompressed body contains one of the texts.

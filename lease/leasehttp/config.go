@@ -3,11 +3,13 @@ package leasehttp
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -35,9 +37,12 @@ type Config struct {
 	// that breaks off within them is retried. The lease of a shorter body ends before the caller reads it. Defaults to 1 MiB; a
 	// negative value buffers nothing, for endless streams.
 	Buffer int
-	// Classify judges each attempt. Defaults to that of empty [Signs].
+	// Classify judges each attempt. Defaults to the verdicts of empty [Signs], except that a 403 is reported only with evidence of
+	// a ban: see [Transport].
 	Classify Classifier
-	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each attempt uses
+	// Reuse says which connections serve further requests. Defaults to [ReuseAddresses].
+	Reuse Reuse
+	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each connection uses
 	// a clone, which shares no TLS sessions; Base itself is not used, nor is its Proxy. Defaults to 10 seconds for dialling and
 	// for each TLS handshake, and HTTP/2 where the target speaks it.
 	Base *http.Transport
@@ -45,12 +50,22 @@ type Config struct {
 	Logger *slog.Logger
 }
 
+// Reuse says through which proxies a connection may serve several requests. Vendors choose an exit for each connection, so a
+// rotating proxy never reuses one.
+type Reuse string
+
+const (
+	// ReuseAddresses reuses connections to proxies whose host is an IP address. A host name often stands for many exits.
+	ReuseAddresses Reuse = "addresses"
+	// ReuseAll also reuses connections to proxies with a host name.
+	ReuseAll Reuse = "all"
+	// ReuseOff gives each request a connection of its own.
+	ReuseOff Reuse = "off"
+)
+
 func (c Config) withDefaults() Config {
 	if c.Target == nil {
 		c.Target = Domain
-	}
-	if c.Classify == nil {
-		c.Classify = Signs{}.Classify
 	}
 	if c.Base == nil {
 		c.Base = &http.Transport{TLSHandshakeTimeout: 10 * time.Second, ForceAttemptHTTP2: true}
@@ -81,8 +96,25 @@ func (c Config) validate() error {
 	if c.Timeout < 0 {
 		problems = append(problems, errors.New("leasehttp: Timeout must not be negative"))
 	}
+	if err := route.Reuse(c.Reuse).Validate(); err != nil {
+		problems = append(problems, fmt.Errorf("leasehttp: Reuse %w", err))
+	}
 	if b := c.Base; b != nil && (b.DialTLSContext != nil || b.DialTLS != nil || b.Dial != nil) { //nolint:staticcheck // deprecated, and here refused
 		problems = append(problems, errors.New("leasehttp: Base must dial by DialContext, and leave TLS to net/http"))
 	}
 	return errors.Join(problems...)
+}
+
+// routing returns the configuration of the request path.
+func (c Config) routing() route.Config {
+	r := route.Config{
+		Store: c.Store, TTL: c.TTL, Retries: c.Retries, DialTimeout: c.Timeout, Timeout: c.Timeout, Buffer: c.Buffer,
+		Base: c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
+	}
+	if c.Classify != nil {
+		r.Classify = func(resp *http.Response, body []byte, err error) route.Verdict {
+			return route.Verdict(c.Classify(resp, body, err))
+		}
+	}
+	return r
 }

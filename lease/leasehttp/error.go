@@ -1,11 +1,10 @@
 package leasehttp
 
 import (
-	"errors"
 	"fmt"
-	"net/http"
 	"strings"
-	"time"
+
+	"github.com/proxyfleet/fleet/internal/route"
 )
 
 // Party is who failed.
@@ -58,38 +57,8 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Timeout reports whether the error is a timeout, as in [net.Error].
-func (e *Error) Timeout() bool { return timedOut(e.Err) }
+func (e *Error) Timeout() bool { return route.TimedOut(e.Err) }
 
-// refusal is a proxy's answer that is not the target's.
-type refusal struct {
-	status int
-	reason string
-}
-
-func (e *refusal) Error() string { return "the proxy answered " + e.reason }
-
-// by returns who failed. With a status from 500 on, a proxy says that it could not reach the target.
-func (e *refusal) by() Party {
-	if e.status >= http.StatusInternalServerError {
-		return Target
-	}
-	return Proxy
-}
-
-// isProxyError reports whether a response is marked as a proxy's error page: by RFC 9209, or as Squid and tinyproxy do.
-func isProxyError(resp *http.Response) bool {
-	h := resp.Header
-	return h.Get("X-Squid-Error") != "" || strings.Contains(h.Get("Proxy-Status"), "error=") ||
-		resp.StatusCode >= http.StatusBadRequest && strings.HasPrefix(h.Get("Server"), "tinyproxy/")
-}
-
-// silence is the cause of an attempt that timed out without data.
-type silence struct{ time.Duration }
-
-func (s silence) Error() string { return fmt.Sprintf("nothing came for %v", s.Duration) }
-func (s silence) Timeout() bool { return true }
-
-func timedOut(err error) bool {
-	var t interface{ Timeout() bool }
-	return errors.As(err, &t) && t.Timeout()
+func exportError(e *route.Error) error {
+	return &Error{By: Party(e.By), Doing: e.Doing, Proxy: e.Proxy, Target: e.Target, Attempts: e.Attempts, Status: e.Status, Err: e.Err}
 }

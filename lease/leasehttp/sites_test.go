@@ -165,8 +165,6 @@ func TestSimulatedSites(t *testing.T) {
 			if t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused); site.header && site.offences == 0 && reached < 25 {
 				t.Error("Retry-After does not keep the crawl going")
 			}
-			reached, refused = simulate(t, site.limits, lease.Rule{IgnoreRetryAfter: true})
-			t.Logf("with the settings of the first release: %.0f%%, %.1f%% refused", reached, refused)
 		})
 	}
 }
@@ -249,7 +247,7 @@ func TestFlakyGateway(t *testing.T) {
 	})
 }
 
-// TestRetryWhilePaced checks that a retry does not wait for two free proxies, which a busy target with a rule never has.
+// TestRetryWhilePaced checks that a retry waits for a proxy that a rule holds back.
 func TestRetryWhilePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore(t, nil)
@@ -257,7 +255,7 @@ func TestRetryWhilePaced(t *testing.T) {
 			store.set(name, lease.Endpoint{Name: name, Scheme: "http", Host: "proxy.test", Port: 3128})
 		}
 		_ = store.SetTargets([]lease.Rule{{Name: "*", MaxPerProxy: 1}})
-		_, _ = store.Acquire(t.Context(), lease.Request{Target: "shop.test"})
+		_, _ = store.Acquire(t.Context(), lease.Request{Target: "shop.test", TTL: time.Second})
 		var requests atomic.Int32
 		base := newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
 			if requests.Add(1) == 1 {

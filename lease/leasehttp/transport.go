@@ -1,56 +1,65 @@
 // Package leasehttp lets an HTTP client send each request through a proxy that is leased for it.
 //
 // A [Transport] is an [http.RoundTripper] over any [lease.Store]. It leases a proxy for the target of a request, sends the
-// request over a new connection, reports the outcome, and retries through another proxy if that may help. The lease ends with the
+// request, reports the outcome, and retries through another proxy if that may help. The lease ends with the
 // response body.
 package leasehttp
 
 import (
 	"errors"
 	"net/http"
+
+	"github.com/proxyfleet/fleet/internal/route"
 )
 
-// Transport is an [http.RoundTripper] that leases a proxy for each request. It is safe for concurrent use. It holds connections
-// and goroutines only for open response bodies, so read each body to its end or close it.
+// Transport is an [http.RoundTripper] that leases a proxy for each request. It is safe for concurrent use. Read each body
+// to its end or close it.
 //
-// Each request has its own connection to the proxy, so a target cannot link two leases. The lease lasts until the whole
+// Requests for one host, through one proxy and in one session may [Reuse] a connection, for 30 seconds.
+// The lease lasts until the whole
 // response has arrived or the body is closed, and is renewed while the body is read. Each redirect is a request of its own.
 //
-// [Config.Classify] decides the reported outcome. The transport retries through another proxy, at most [Config.Retries] times, if
+// The transport retries through another proxy, at most [Config.Retries] times, if
 // the request was never sent or is idempotent (GET, HEAD, OPTIONS, TRACE, PUT, DELETE, or any method with the header
 // Idempotency-Key). Resending a body requires GetBody, which [http.NewRequest] sets for bodies in memory. If the attempts are
 // used up or no other proxy comes free, the caller gets the last result.
 //
-// A rotating proxy may be tried again, and so may one whose Retry-After has passed. If a proxy answers that it cannot reach the
-// target, it is reported as failed only when another proxy gets the page.
+// A rotating proxy may be tried again, and so may one whose Retry-After has passed.
+//
+// A 429, and a proxy that cannot be reached, are always reported. A 403 or a refusal of the proxy may be the fault of the URL, so it
+// is reported only with evidence: another proxy gets the page, or the proxy is forbidden five URLs in a row or one that it has just
+// fetched. Each transport gathers its own evidence. [Config.Classify] can decide instead.
 //
 // The errors are of type [*Error] and say who failed.
-type Transport struct{ cfg Config }
+type Transport struct {
+	cfg    Config
+	router *route.Router
+}
 
 // New returns a transport. The error lists all problems of the configuration.
 func New(c Config) (*Transport, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	return &Transport{c.withDefaults()}, nil
+	c = c.withDefaults()
+	return &Transport{c, route.New(c.routing())}, nil
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL == nil || r.URL.Host == "" || r.URL.Scheme != "http" && r.URL.Scheme != "https" {
-		closeBody(r)
+		if r.Body != nil {
+			_ = r.Body.Close()
+		}
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
-	n := &round{t: t, request: r, target: t.cfg.Target(r), waitLeft: t.cfg.Wait}
-	n.redirector = redirector(r, n.target)
+	request := route.Request{Selector: t.cfg.Selector, Target: t.cfg.Target(r), Wait: t.cfg.Wait}
 	if t.cfg.Session != nil {
-		n.session = t.cfg.Session(r)
+		request.Session = t.cfg.Session(r)
 	}
-	return n.run()
+	way, _ := t.router.Begin(request) // fails only for a gateway
+	return way.RoundTrip(r)
 }
 
-func closeBody(r *http.Request) {
-	if r.Body != nil {
-		_ = r.Body.Close()
-	}
-}
+// CloseIdleConnections closes the connections that are kept for reuse.
+func (t *Transport) CloseIdleConnections() { t.router.CloseIdleConnections() }

@@ -43,6 +43,7 @@ func newTransport(t *testing.T, c leasehttp.Config) *leasehttp.Transport {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(tr.CloseIdleConnections)
 	return tr
 }
 
@@ -79,11 +80,7 @@ func TestEveryKindOfProxy(t *testing.T) {
 		for _, login := range []bool{false, true} {
 			for _, secure := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s, login %v, TLS %v", scheme, login, secure), func(t *testing.T) {
-					var from sync.Map
-					target := newTarget(t, secure, func(w http.ResponseWriter, r *http.Request) {
-						from.Store(r.RemoteAddr, true)
-						site(w, r)
-					})
+					target := newTarget(t, secure, site)
 					f := newForward(t, scheme, "127.0.61.7")
 					f.ask = login
 					store := newStore(t, map[string]lease.Endpoint{"berlin": f.endpoint("berlin")})
@@ -102,10 +99,8 @@ func TestEveryKindOfProxy(t *testing.T) {
 						}
 						store.empty(t)
 					}
-					conns := 0
-					from.Range(func(any, any) bool { conns++; return true })
-					if got := int(f.conns.Load()); got != requests || conns != requests {
-						t.Errorf("%d connections to the proxy and %d to the target for %d requests", got, conns, requests)
+					if got := int(f.conns.Load()); got != 1 {
+						t.Errorf("%d connections to the proxy for %d requests", got, requests)
 					}
 					if diff := cmp.Diff(slices.Repeat([]string{"berlin ok"}, requests), store.said()); diff != "" {
 						t.Errorf("reports (-want +got):\n%s", diff)
@@ -152,9 +147,10 @@ func TestVerdicts(t *testing.T) {
 		{"moved", 302, "x", false, nil, []string{"a ok"}, false},
 		{"rate limited", 429, "", false, nil, []string{"a rate_limited", "b ok"}, true},
 		{"forbidden", 403, "go away", false, nil, []string{"a banned", "b ok"}, true},
-		{"bad gateway", 502, "", false, nil, []string{"b ok", "a failed"}, true},
-		{"unavailable", 503, "", false, nil, []string{"b ok"}, true},
-		{"no answer behind a gateway", 504, "", false, nil, []string{"b ok"}, true},
+		{"bad gateway", 502, "", false, nil, []string{"a unreachable", "b ok"}, true},
+		{"unavailable", 503, "", false, nil, []string{"a unreachable", "b ok"}, true},
+		{"no answer behind a gateway", 504, "", false, nil, []string{"a unreachable", "b ok"}, true},
+		{"traffic used up", 402, "", false, nil, []string{"a unreachable", "b ok"}, true},
 		{"broken", 500, "", false, nil, nil, false},
 		{"a status that is a sign", 418, "", false, signs, []string{"a banned", "b ok"}, true},
 		{"the same where it is none", 418, "", false, nil, []string{"a ok"}, false},
@@ -232,8 +228,8 @@ func TestLastAnswer(t *testing.T) {
 			if got := leasehttp.Served(resp); resp.StatusCode != http.StatusForbidden || body != "go away" || got != test.want || asked != test.served {
 				t.Errorf("%d %q by %s after %d requests, want 403 %q by %s after %d", resp.StatusCode, body, got, asked, "go away", test.want, test.served)
 			}
-			if got := len(store.said()); got != test.served {
-				t.Errorf("%d reports", got)
+			if got := store.said(); len(got) > 0 {
+				t.Errorf("reports %v for a page that all proxies are forbidden", got)
 			}
 			store.empty(t)
 		})
@@ -260,7 +256,7 @@ func TestAnotherProxy(t *testing.T) {
 	if got := leasehttp.Served(resp); got != "default/d" {
 		t.Errorf("served by %s", got)
 	}
-	if diff := cmp.Diff([]string{"a failed", "b banned", "c failed", "d ok"}, store.said()); diff != "" {
+	if diff := cmp.Diff([]string{"a failed", "c failed", "b banned", "d ok"}, store.said()); diff != "" {
 		t.Errorf("reports (-want +got):\n%s", diff)
 	}
 	store.empty(t)
@@ -404,7 +400,7 @@ func TestTunnelledAnswers(t *testing.T) {
 		}
 		return nil
 	}
-	rt := newTransport(t, leasehttp.Config{Store: store, Base: base})
+	rt := newTransport(t, leasehttp.Config{Store: store, Base: base, Reuse: leasehttp.ReuseOff})
 	if resp, _, err := get(t, rt, target.URL); err != nil || resp.StatusCode != http.StatusProxyAuthRequired {
 		t.Errorf("%v: %v", resp, err)
 	}
@@ -524,7 +520,7 @@ func TestWhoFailed(t *testing.T) {
 					failure, failure.By, failure.Status, failure.Timeout(), test.by, test.status, test.timeout)
 			}
 			var want []string
-			if test.by == leasehttp.Proxy && test.status != http.StatusForbidden && !test.timeout { // a forbidden or silent URL must not suspend every proxy
+			if test.by == leasehttp.Proxy && test.status == 0 && f.answer == nil { // any answer to the request may be the fault of its URL
 				want = []string{"berlin failed"}
 			}
 			if diff := cmp.Diff(want, store.said()); diff != "" {
@@ -740,10 +736,10 @@ func TestDomain(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
-	_, err := leasehttp.New(leasehttp.Config{TTL: -1, Timeout: -1, Base: &http.Transport{
+	_, err := leasehttp.New(leasehttp.Config{TTL: -1, Timeout: -1, Reuse: "x", Base: &http.Transport{
 		DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return nil, nil },
 	}})
-	for _, name := range []string{"Store", "TTL", "Timeout", "Base"} {
+	for _, name := range []string{"Store", "TTL", "Timeout", "Reuse", "Base"} {
 		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("the error does not name %s: %v", name, err)
 		}
@@ -757,7 +753,7 @@ func TestNoSharedTLS(t *testing.T) {
 	_, endpoints := fleetOf(t, 2)
 	base := trusting(t)
 	base.TLSClientConfig.ClientSessionCache = tls.NewLRUClientSessionCache(8)
-	rt := newTransport(t, leasehttp.Config{Store: newStore(t, endpoints), Base: base})
+	rt := newTransport(t, leasehttp.Config{Store: newStore(t, endpoints), Base: base, Reuse: leasehttp.ReuseOff})
 	for range 3 {
 		if _, _, err := get(t, rt, target.URL); err != nil {
 			t.Fatal(err)
@@ -798,6 +794,7 @@ func TestNothingIsLeft(t *testing.T) {
 	}
 	all.Wait()
 	store.empty(t)
+	rt.CloseIdleConnections()
 	for end := time.Now().Add(patience); goroutines() > before; runtime.Gosched() {
 		if time.Now().After(end) {
 			stacks := make([]byte, 1<<20)
@@ -812,7 +809,7 @@ func goroutines() int {
 	text := string(stacks[:runtime.Stack(stacks, true)])
 	n := 0
 	for one := range strings.SplitSeq(text, "\n\n") {
-		if strings.Contains(one, "persistConn") || strings.Contains(one, "http2clientConnReadLoop") || strings.Contains(one, "http2ClientConn") || strings.Contains(one, "leasehttp.(*") {
+		if strings.Contains(one, "persistConn") || strings.Contains(one, "http2clientConnReadLoop") || strings.Contains(one, "http2ClientConn") || strings.Contains(one, "route.(*") {
 			n++
 		}
 	}

@@ -93,7 +93,7 @@ func (f *forwarder) tunnel(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.CopyN(destination, buffered, int64(buffered.Reader.Buffered())); err != nil {
 		return
 	}
-	f.tunnels.Relay(unwrapped(client), unwrapped(destination))
+	f.tunnels.New(forward.End{Conn: unwrapped(client)}, forward.End{Conn: unwrapped(destination)}).Relay()
 }
 
 // refuse answers a request that could not be relayed.

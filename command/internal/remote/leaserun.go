@@ -9,24 +9,17 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
 
-const (
-	// leaseVariable holds the ID of the lease in the environment of the command.
-	leaseVariable = "PROXYFLEET_LEASE"
-	// renewRetry is the longest pause after a failed renewal.
-	renewRetry = time.Second
-	// releaseTimeout bounds the release, which may have to wait for a server that restarts.
-	releaseTimeout = 10 * time.Second
-)
+// leaseVariable holds the ID of the lease in the environment of the command.
+const leaseVariable = "PROXYFLEET_LEASE"
 
 func newLeaseRun(c *connection) *cobra.Command {
 	var r lease.Request
@@ -73,13 +66,8 @@ func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.
 	}
 	l := grant.Leases[0]
 	uninterrupted := context.WithoutCancel(cmd.Context()) // the command may outlast a signal
-	defer releaseOrWarn(uninterrupted, fleet, l.ID, cmd.ErrOrStderr())
-
-	var renewer sync.WaitGroup
-	defer renewer.Wait()
-	renewing, stop := context.WithCancel(uninterrupted)
-	defer stop()
-	renewer.Go(func() { keepRenewed(renewing, fleet, l, cmd.ErrOrStderr()) })
+	defer flushOrWarn(uninterrupted, fleet, cmd.ErrOrStderr())
+	defer warningKeeper(fleet, cmd.ErrOrStderr()).Keep(uninterrupted, l).Release()
 
 	child := exec.CommandContext(uninterrupted, args[0], args[1:]...)
 	child.Env = append(os.Environ(), leaseEnvironment(l, serverURL)...)
@@ -100,37 +88,24 @@ func leaseEnvironment(l lease.Lease, server *url.URL) []string {
 	return env
 }
 
-// keepRenewed renews a lease after each third of its TTL, until ctx ends or the lease is lost.
-func keepRenewed(ctx context.Context, store lease.Store, l lease.Lease, stderr io.Writer) {
-	interval := max(l.TTL, time.Second) / 3
-	for pause, failing := interval, false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-		switch _, err := store.Renew(ctx, l.ID, 0); {
-		case ctx.Err() != nil:
-			return
-		case err == nil:
-			pause, failing = interval, false
-		case errors.Is(err, lease.ErrUnknown), errors.Is(err, lease.ErrProxyGone):
+// warningKeeper only prints failures, because the exit code belongs to the command.
+func warningKeeper(store lease.Store, stderr io.Writer) *keeper.Keeper {
+	return &keeper.Keeper{Store: store, Failed: func(_ lease.Lease, call string, err error) {
+		switch {
+		case keeper.Lost(err):
 			cli.PrintError(stderr, fmt.Errorf("the lease is lost, and the command goes on with the same proxy: %w", err))
-			return
-		case !failing:
+		case call == "renew":
 			cli.PrintError(stderr, fmt.Errorf("cannot renew the lease, retrying: %w", err))
-			pause, failing = min(interval, renewRetry), true
+		default:
+			cli.PrintError(stderr, fmt.Errorf("cannot %s the lease: %w", call, err))
 		}
-	}
+	}}
 }
 
-// releaseOrWarn only prints a failure, because the exit code belongs to the command.
-func releaseOrWarn(ctx context.Context, fleet *client.Client, id string, stderr io.Writer) {
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+// flushOrWarn waits for a release that the client repeats, as when the server restarts.
+func flushOrWarn(ctx context.Context, fleet *client.Client, stderr io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, keeper.CallTimeout)
 	defer cancel()
-	if err := fleet.Release(ctx, id); err != nil {
-		cli.PrintError(stderr, fmt.Errorf("cannot release the lease: %w", err))
-	}
 	if fleet.Flush(ctx) != nil {
 		cli.PrintError(stderr, errors.New("giving up: the lease stays taken until it expires"))
 	}

@@ -67,7 +67,9 @@ func TestKeepRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &renewals{errs: []error{nil, io.EOF, io.EOF, nil, lease.ErrProxyGone}, start: time.Now()}
 		var stderr strings.Builder
-		keepRenewed(t.Context(), store, lease.Lease{TTL: time.Minute}, &stderr)
+		warningKeeper(store, &stderr).Keep(t.Context(), lease.Lease{TTL: time.Minute})
+		time.Sleep(time.Hour)
+		synctest.Wait()
 		if want := []float64{20, 40, 41, 42, 62}; !slices.Equal(store.at, want) {
 			t.Errorf("renewals at %v, want %v", store.at, want)
 		}

@@ -1,5 +1,4 @@
-// Package socks5 has both sides of the CONNECT command of SOCKS5 (RFC 1928), with the login of RFC 1929. Unlike
-// golang.org/x/net/proxy, its client distinguishes a refused login from an unreachable destination.
+// Package socks5 has the server's side of the CONNECT command of SOCKS5 (RFC 1928), with the login of RFC 1929.
 //
 // The functions read no byte beyond their messages. Callers set the deadlines.
 package socks5
@@ -25,7 +24,6 @@ const (
 	addressIPv4    = 1
 	addressName    = 3
 	addressIPv6    = 4
-	maxText        = 255
 )
 
 // Reply is the answer of a server to a request. As an error, it is any but [Succeeded].
@@ -87,10 +85,10 @@ func (c *codec) expect(version byte) {
 
 func (c *codec) readText() []byte { return c.read(int(c.read(1)[0])) }
 
-// readMessage reads a request or a reply, which have the same form.
+// readMessage reads a request.
 func (c *codec) readMessage() (code byte, address string) {
 	c.expect(Version)
-	head := c.read(3) // command or reply, reserved, type of address
+	head := c.read(3) // command, reserved, type of address
 	var host string
 	switch head[2] {
 	case addressIPv4:
@@ -104,5 +102,3 @@ func (c *codec) readMessage() (code byte, address string) {
 	}
 	return head[0], net.JoinHostPort(host, strconv.Itoa(int(binary.BigEndian.Uint16(c.read(2)))))
 }
-
-func appendText(b []byte, text string) []byte { return append(append(b, byte(len(text))), text...) }

@@ -1,6 +1,7 @@
-package gateway
+package route
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,23 +21,23 @@ const (
 // sessionTable holds the sessions that are in use or were within sessionIdle.
 type sessionTable struct {
 	mu    sync.Mutex
-	byKey map[string]*session
+	byKey map[string]*Session
 }
 
 // sessionKey identifies a session by name and selector, so that a client never gets a proxy that it has not selected.
-func sessionKey(u user) string { return fmt.Sprintf("%q%q", u.session, u.selector) }
+func sessionKey(r Request) string { return fmt.Sprintf("%q%q", r.Session, r.Selector) }
 
-// find returns the session of a user, or nil.
-func (t *sessionTable) find(u user) *session {
-	key := sessionKey(u)
+// Session returns the session that a request names, or an empty one.
+func (rt *Router) Session(r Request) *Session {
+	t, key := &rt.sessions, sessionKey(r)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.byKey[key]
+	return cmp.Or(t.byKey[key], new(Session))
 }
 
-// enter returns the session of a user, and keeps it until leave is called.
-func (t *sessionTable) enter(u user) (*session, error) {
-	key := sessionKey(u)
+// enter returns the session of a request, and keeps it until leave is called.
+func (t *sessionTable) enter(rt *Router, r Request) (*Session, error) {
+	key := sessionKey(r)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.byKey[key]
@@ -44,34 +45,36 @@ func (t *sessionTable) enter(u user) (*session, error) {
 	case s == nil && len(t.byKey) >= maxSessions:
 		return nil, fmt.Errorf("the gateway has reached its limit of %d sessions", maxSessions)
 	case s == nil:
-		s = &session{name: u.session, key: key, turn: make(chan struct{}, 1)}
+		s = &Session{rt: rt, key: key, turn: make(chan struct{}, 1), tunnels: map[*Tunnel]struct{}{}}
 		t.byKey[key] = s
-	case s.idle != nil:
-		s.idle.Stop()
+	case s.expiry != nil:
+		s.expiry.Stop()
 	}
-	s.users++
+	s.routes.Add(1)
 	return s, nil
 }
 
-func (t *sessionTable) leave(s *session) {
+func (t *sessionTable) leave(s *Session) {
+	s.update(func() { s.used = time.Now() })
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s.users--; s.users == 0 {
-		s.idle = time.AfterFunc(sessionIdle, func() { t.remove(s) })
+	if s.routes.Add(-1) == 0 {
+		s.expiry = time.AfterFunc(sessionIdle, func() { t.remove(s) })
+		s.rt.room.notify()
 	}
 }
 
 // remove ends a session, unless a connection has entered it meanwhile.
-func (t *sessionTable) remove(s *session) {
+func (t *sessionTable) remove(s *Session) {
 	t.mu.Lock()
-	unused := s.users == 0 && t.byKey[s.key] == s
+	unused := s.routes.Load() == 0 && t.byKey[s.key] == s
 	if unused {
-		s.idle.Stop()
+		s.expiry.Stop()
 		delete(t.byKey, s.key)
 	}
 	t.mu.Unlock()
 	if unused {
-		s.replace(nil)
+		s.update(func() { s.current = nil })
 	}
 }
 

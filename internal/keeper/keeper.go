@@ -1,0 +1,169 @@
+// Package keeper renews a lease while it is in use, and releases it after its last user.
+package keeper
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	// CallTimeout bounds each call of the store, beyond the wait that it asks for.
+	CallTimeout = 10 * time.Second
+	// minInterval is the shortest pause between two renewals.
+	minInterval = 100 * time.Millisecond
+	// retryInterval is the longest pause after a failed renewal.
+	retryInterval = time.Second
+)
+
+// Keeper keeps the leases of one store.
+type Keeper struct {
+	Store lease.Store
+	// Failed receives the errors of the calls "renew", "report" and "release"; of a series of failed renewals only the first,
+	// and the one that shows the lease as [Lost]. It is called concurrently, and must not release the lease.
+	Failed func(l lease.Lease, call string, err error)
+}
+
+// Lost reports whether an error of the store means that the lease cannot be renewed any more.
+func Lost(err error) bool {
+	return errors.Is(err, lease.ErrUnknown) || errors.Is(err, lease.ErrProxyGone)
+}
+
+// Lease is a lease that is renewed after each third of its TTL. Its users may go on when it is lost, so that a change of leader
+// breaks no download. It is safe for concurrent use.
+type Lease struct {
+	lease.Lease // as granted
+
+	keeper  *Keeper
+	values  context.Context // never ends: a lease is released even if its request was cancelled
+	renewal sync.WaitGroup  // the one under way
+
+	mu            sync.Mutex
+	users         int
+	lost, failing bool
+	idleSince     time.Time // zero while in use
+	timer         *time.Timer
+	cancelRenewal context.CancelFunc
+}
+
+// Keep takes charge of a lease, with the caller as its one user. Calls of the store carry the values of ctx.
+func (k *Keeper) Keep(ctx context.Context, granted lease.Lease) *Lease {
+	l := &Lease{Lease: granted, keeper: k, values: context.WithoutCancel(ctx), users: 1, cancelRenewal: func() {}}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.timer = time.AfterFunc(l.interval(), l.renew)
+	return l
+}
+
+func (l *Lease) interval() time.Duration { return max(l.TTL/3, minInterval) }
+
+// Share adds a user if the lease is still open, and reports whether it is.
+func (l *Lease) Share() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lost || l.users == 0 {
+		return false
+	}
+	l.users++
+	return true
+}
+
+// Release removes a user. After the last one it releases the lease, and no renewal is under way.
+func (l *Lease) Release() {
+	l.mu.Lock()
+	l.users--
+	last := l.users == 0
+	if last {
+		l.timer.Stop()
+		l.cancelRenewal()
+	}
+	l.mu.Unlock()
+	if last {
+		l.renewal.Wait()
+		_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(ctx, l.ID) })
+	}
+}
+
+// SetIdle stops or resumes the renewals, so that a lease that its user forgets holds no proxy for ever.
+func (l *Lease) SetIdle(idle bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.idleSince = (time.Time{}); idle {
+		l.idleSince = time.Now()
+	}
+}
+
+// Report reports an outcome, also after the release.
+func (l *Lease) Report(r lease.Report) error {
+	return l.call("report", func(ctx context.Context) error {
+		err := l.keeper.Store.Report(ctx, l.ID, r)
+		if r.Outcome == lease.Unreachable && errors.Is(err, lease.ErrInvalidResult) { // a short ban is the nearest that older stores know
+			return l.keeper.Store.Report(ctx, l.ID, lease.Report{Outcome: lease.Banned, Target: r.Target, RetryAfter: 30 * time.Second})
+		}
+		return err
+	})
+}
+
+func (l *Lease) call(name string, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(l.values, CallTimeout)
+	defer cancel()
+	err := do(ctx)
+	if err != nil {
+		l.mu.Lock()
+		l.lost = l.lost || Lost(err)
+		l.mu.Unlock()
+		l.keeper.Failed(l.Lease, name, err)
+	}
+	return err
+}
+
+// renew is called by the timer.
+func (l *Lease) renew() {
+	ctx, cancel := context.WithTimeout(l.values, CallTimeout)
+	defer cancel()
+	if !l.beginRenewal(cancel) {
+		return
+	}
+	defer l.renewal.Done()
+	if _, err := l.keeper.Store.Renew(ctx, l.ID, 0); l.endRenewal(err) {
+		l.keeper.Failed(l.Lease, "renew", err)
+	}
+}
+
+// beginRenewal reports whether the lease should be renewed, and if so adds to l.renewal.
+func (l *Lease) beginRenewal(cancel context.CancelFunc) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch idle := time.Since(l.idleSince); {
+	case l.users == 0, l.lost:
+	case l.idleSince.IsZero(), idle <= l.interval():
+		l.cancelRenewal = cancel
+		l.renewal.Add(1)
+		return true
+	case idle < l.TTL+l.interval(): // it may not have expired yet
+		l.timer.Reset(l.interval())
+	}
+	return false
+}
+
+// endRenewal schedules the next renewal, and reports whether err is news.
+func (l *Lease) endRenewal(err error) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	wasFailing := l.failing
+	switch l.failing = err != nil; {
+	case l.users == 0:
+		return false
+	case Lost(err):
+		l.lost = true
+		return true
+	case l.failing:
+		l.timer.Reset(min(l.interval(), retryInterval))
+		return !wasFailing
+	}
+	l.timer.Reset(l.interval())
+	return false
+}

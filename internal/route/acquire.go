@@ -1,0 +1,161 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	// gatewayTTL is how long the leases of a killed gateway stay open in the store of another process.
+	gatewayTTL = 20 * time.Second
+	// maxCallWait bounds the wait in one call of a crawler. Servers limit it too, and load balancers close silent connections.
+	maxCallWait = 30 * time.Second
+	// storePause is the time between two calls when the store names none.
+	storePause = time.Second
+)
+
+var errOnlyExcluded = errors.New("the store grants only proxies that were tried")
+
+// nextLease returns the lease for another attempt.
+func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
+	if r.session != nil {
+		return r.session.leaseFor(ctx, r)
+	}
+	return r.acquire(ctx, r.request.Target, r.avoided())
+}
+
+// avoided returns the proxies that the next attempt uses only if no other is free.
+func (r *Route) avoided() []string {
+	switch first, sticky := len(r.attempts) == 0, r.request.Session != ""; {
+	case sticky && len(r.excluded) == 0: // a suspicion moves no session
+		return nil
+	case first:
+		return r.advice.AvoidFirst
+	}
+	return append(slices.Clip(r.advice.AvoidLater), r.last().Proxy) // which is not excluded if it rotates
+}
+
+// search is the series of calls by which a route gets one lease.
+type search struct {
+	route   *Route
+	request lease.Request
+	avoid   []string
+	end     time.Time
+	probing bool    // the next call does not wait: its answer shows whether waiting can help
+	waiter  *waiter // or nil
+}
+
+// acquire leases a proxy that is not excluded, within the remaining wait.
+func (r *Route) acquire(ctx context.Context, target string, avoid []string) (*keeper.Lease, error) {
+	cfg := &r.rt.cfg
+	s := search{
+		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid) > 0,
+		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1},
+	}
+	if cfg.Gateway {
+		s.request.TTL, s.request.Spread, s.request.Transient = gatewayTTL, true, true
+	}
+	defer func() {
+		r.request.Wait = s.left()
+		r.rt.room.leave(s.waiter)
+	}()
+	for {
+		began := time.Now()
+		l, err := s.call(ctx)
+		if err == nil {
+			return l, nil
+		}
+		delay, again := s.adapt(err, time.Since(began) >= s.request.Wait)
+		if !again || delay > 0 && delay >= s.left() {
+			return nil, err
+		}
+		if ctx.Err() != nil || delay > 0 && !pause.For(ctx, delay) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (s *search) left() time.Duration { return max(0, time.Until(s.end)) }
+
+// call calls the store once.
+func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
+	rt := s.route.rt
+	s.request.Exclude = slices.Concat(s.route.excluded, s.avoid)
+	if s.request.Wait = s.left(); s.probing {
+		s.request.Wait = 0
+	} else if !rt.cfg.Gateway {
+		s.request.Wait = min(s.request.Wait, maxCallWait)
+	}
+	bounded, cancel := context.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
+	defer cancel()
+	grant, err := rt.cfg.Store.Acquire(bounded, s.request)
+	for _, granted := range grant.Leases {
+		if l := rt.keeper.Keep(ctx, granted); chosen == nil && !s.route.excludes(granted) {
+			chosen = l
+		} else {
+			l.Release()
+		}
+	}
+	if chosen == nil {
+		return nil, cmp.Or(err, errOnlyExcluded)
+	}
+	return chosen, nil
+}
+
+// adapt changes the search after an error, and reports whether to call the store again, and when.
+func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool) {
+	none, refused := errors.AsType[*lease.NoMatch](err)
+	switch {
+	case refused:
+		return s.adaptToRefusal(none, waited)
+	case errors.Is(err, errOnlyExcluded): // the store ignores Exclude, but the leases of one grant are on different proxies
+		s.request.Count++
+		s.probing = true
+		return 0, s.request.Count <= len(s.route.excluded)+1
+	case errors.Is(err, lease.ErrTTL) && s.request.TTL != s.route.rt.cfg.TTL: // its maximum is below gatewayTTL
+		s.request.TTL = s.route.rt.cfg.TTL
+		return 0, true
+	}
+	_, unreachable := errors.AsType[net.Error](err)
+	return storePause, unreachable || errors.Is(err, lease.ErrNotReady)
+}
+
+func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Duration, again bool) {
+	if len(s.avoid) > 0 {
+		s.avoid = nil
+		return 0, true
+	}
+	if s.left() == 0 || !s.worthWaiting(none) {
+		return 0, false
+	}
+	if r := s.route; r.rt.cfg.Gateway && none.AtCapacity > 0 && !none.OverRate && s.waiter == nil {
+		s.waiter = r.rt.room.enter(s.request, none, r.session)
+	}
+	if s.probing = false; waited {
+		return 0, true
+	}
+	return cmp.Or(none.RetryAfter, storePause), true
+}
+
+// worthWaiting reports whether to wait after a refusal. Once a working proxy has answered, waiting delays that answer, so the
+// route waits only for proxies that are known to come free.
+func (s *search) worthWaiting(none *lease.NoMatch) bool {
+	r := s.route
+	answered := slices.ContainsFunc(r.attempts, func(a *attempt) bool { return a.Evidence != blame.Unusable })
+	switch {
+	case none.Considered < s.request.Count:
+		return len(r.attempts) == 0 && !r.rt.cfg.Gateway
+	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
+		return true
+	}
+	return r.last().reported && none.InCooldown > 0 && none.RetryAfter > 0 && none.RetryAfter < s.left()
+}

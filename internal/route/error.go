@@ -1,0 +1,70 @@
+package route
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/dial"
+)
+
+// The parties that can fail. Package leasehttp documents them.
+const (
+	Proxy  = "proxy"
+	Target = "target"
+	Client = "client"
+	Fleet  = "fleet"
+)
+
+// Error is a failed request, or a failed read of a response. Package leasehttp documents its fields.
+type Error struct {
+	By, Doing, Proxy, Target string
+	Attempts, Status         int
+	Err                      error
+	// ProxyStatus is that header of a proxy's refusal.
+	ProxyStatus []string
+
+	evidence blame.Evidence
+}
+
+// Error returns the failed step and the cause.
+func (e *Error) Error() string { return fmt.Sprintf("%s: %v", e.Doing, e.Err) }
+
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.Err }
+
+// failed completes the description of a failure of the last attempt.
+func (r *Route) failed(e Error, cause error) *Error {
+	e.Proxy, e.Target, e.Attempts, e.Err = r.last().Proxy, r.request.Target, len(r.attempts), cause
+	return &e
+}
+
+// dialFailure describes an error of the dialer.
+func dialFailure(err error) Error {
+	switch e, _ := errors.AsType[*dial.Error](err); e.Fault() {
+	case dial.Local:
+		return Error{By: Client, Doing: "opening a connection"}
+	case dial.Unusable:
+		return Error{By: Proxy, Doing: "opening a connection", Status: e.Status, evidence: blame.Unusable}
+	default:
+		return refusalFailure(e.Status)
+	}
+}
+
+// refusalFailure describes the refusal of a proxy. With a status from 500 on, it says that it could not reach the target.
+func refusalFailure(status int) Error {
+	e := Error{By: Proxy, Doing: "asking the proxy for the target", Status: status, evidence: blame.Refused}
+	if status >= http.StatusInternalServerError {
+		e.By = Target
+	}
+	return e
+}
+
+func abandoned() Error { return Error{By: Client, Doing: "giving up"} }
+
+// TimedOut reports whether an error is a timeout.
+func TimedOut(err error) bool {
+	var t interface{ Timeout() bool }
+	return errors.As(err, &t) && t.Timeout()
+}

@@ -1,0 +1,218 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// exchange is an attempt at an HTTP request.
+type exchange struct {
+	route   *Route
+	attempt *attempt
+	request *http.Request // the caller's
+
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	clock  *time.Timer // cancels ctx after Config.Timeout of silence
+	link   *link
+	stage  atomic.Int32
+	sent   atomic.Bool
+	body   *requestBody // or nil
+	finish sync.Once
+
+	resp    *http.Response // without a Body if head is all of it
+	head    []byte
+	failure *Error // instead of resp
+	verdict Verdict
+}
+
+// The stages of an exchange. It returns to connecting if a reused connection turns out to be closed.
+const (
+	preparing  int32 = iota
+	connecting       // to the proxy
+	asking           // the proxy, for the target
+	securing         // the connection to the target
+	waiting          // for the response: the request has left, or parts of it
+	receiving        // the body of the response
+)
+
+// silenceError is the cause of an exchange that timed out without data.
+type silenceError struct{ time.Duration }
+
+func (s silenceError) Error() string { return fmt.Sprintf("nothing came for %v", s.Duration) }
+func (s silenceError) Timeout() bool { return true }
+
+func newExchange(r *Route, a *attempt, req *http.Request) *exchange {
+	x := &exchange{route: r, attempt: a}
+	x.request = req.WithContext(context.WithValue(req.Context(), exchangeKey{}, x))
+	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) {
+			x.stage.Store(waiting)
+			x.sent.Store(true)
+		},
+	}))
+	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
+	x.link = r.rt.linkFor(x)
+	return x
+}
+
+// relayed reports whether the proxy reads the request, and answers for a target that it cannot reach.
+func (x *exchange) relayed() bool {
+	return x.request.URL.Scheme == "http" && !dial.Proxy{Scheme: x.attempt.lease.Proxy.Scheme}.SOCKS()
+}
+
+// run sends the request with a body, and classifies the result.
+func (x *exchange) run(body io.ReadCloser) {
+	a := x.attempt
+	x.failure = x.send(body)
+	a.sent = x.sent.Load()
+	if x.failure != nil {
+		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
+		x.verdict, a.Evidence = x.classifyFailure(x.failure)
+		return
+	}
+	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
+	if o := x.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
+		a.retryAfter = retryAfter(x.resp.Header)
+	}
+}
+
+// send gets the response with the first bytes of its body.
+func (x *exchange) send(body io.ReadCloser) *Error {
+	req := x.request.WithContext(x.ctx)
+	if !x.relayed() {
+		req = forward.OriginForm(req)
+	}
+	if req.Body = body; hasBody(req) {
+		x.body = &requestBody{ReadCloser: body}
+		req.Body = x.body
+		// net/http waits for a read of the body that is under way, whatever happens: closing it ends the read.
+		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
+	}
+	resp, err := x.link.transport.RoundTrip(req)
+	x.clock.Stop()
+	if err != nil {
+		return x.failed(err)
+	}
+	if x.relayed() && isProxyError(resp) {
+		_ = resp.Body.Close()
+		e := refusalFailure(resp.StatusCode)
+		e.ProxyStatus = resp.Header.Values("Proxy-Status")
+		return x.route.failed(e, fmt.Errorf("the proxy answered %d", resp.StatusCode))
+	}
+	x.resp, resp.Request = resp, x.request
+	x.stage.Store(receiving)
+	return x.readAhead()
+}
+
+func (x *exchange) readAhead() *Error {
+	resp, size := x.resp, x.route.rt.cfg.Buffer
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		return nil
+	}
+	if size > 0 {
+		var err error
+		if x.head, err = io.ReadAll(io.LimitReader(timedReader{x, resp.Body}, int64(size))); err != nil {
+			return x.failed(err)
+		}
+	}
+	if len(x.head) < size || resp.Body == http.NoBody {
+		_ = resp.Body.Close()
+		resp.Body = nil
+	}
+	return nil
+}
+
+// result returns what the caller gets. It ends the exchange unless more of the body is to be read.
+func (x *exchange) result() (*http.Response, error) {
+	switch {
+	case x.failure != nil:
+		x.abort()
+		return nil, x.route.rt.cfg.Export(x.failure)
+	case x.resp.Body == nil:
+		x.end(complete)
+		x.resp.Body = bufferedBody(x.head)
+	default:
+		x.resp.Body = newStreamedBody(x)
+	}
+	x.head = nil
+	return x.resp, nil
+}
+
+// ending is how a response has ended.
+type ending int
+
+const (
+	complete ending = iota
+	closedEarly
+	broken
+)
+
+func (x *exchange) abort() { x.end(broken) }
+
+// end gives up connection and lease. Only the first call counts. A success is reported here, because a body may break off.
+func (x *exchange) end(how ending) {
+	x.finish.Do(func() {
+		a := x.attempt
+		x.clock.Stop()
+		x.cancel(net.ErrClosed)
+		if how == complete && a.Evidence.Succeeded() && !x.resp.Close && x.resp.StatusCode != http.StatusSwitchingProtocols {
+			x.route.rt.pool.put(x.link)
+		} else {
+			x.link.close()
+		}
+		if how != broken && a.Evidence == blame.Served {
+			x.route.report(a, lease.OK)
+		}
+		a.release()
+	})
+}
+
+// failed describes an error of net/http.
+func (x *exchange) failed(err error) *Error {
+	if cause, silent := errors.AsType[silenceError](context.Cause(x.ctx)); silent {
+		err = cause
+	}
+	switch dialErr, dialling := errors.AsType[*dial.Error](err); {
+	case x.request.Context().Err() != nil:
+		return x.route.failed(abandoned(), err)
+	case x.body != nil && x.body.broken.Load():
+		return x.route.failed(Error{By: Client, Doing: "reading the body of the request"}, err)
+	case dialling:
+		return x.route.failed(dialFailure(dialErr), dialErr)
+	}
+	return x.route.failed(x.stageFailure(err), err)
+}
+
+func (x *exchange) stageFailure(err error) Error {
+	switch x.stage.Load() {
+	case preparing:
+		return Error{By: Client, Doing: "preparing the request"}
+	case connecting:
+		return dialFailure(&dial.Error{Stage: dial.Connecting, Err: err})
+	case asking:
+		return refusalFailure(0)
+	case securing:
+		return Error{By: Target, Doing: "securing the connection", evidence: blame.Refused}
+	case waiting:
+		e := Error{By: Target, Doing: "waiting for the response", evidence: blame.Refused}
+		if x.relayed() && !TimedOut(err) {
+			e.By = Proxy // it would answer for a target that hangs up
+		}
+		return e
+	}
+	return Error{By: Target, Doing: "reading the body", evidence: blame.SiteError}
+}

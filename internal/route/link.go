@@ -1,0 +1,158 @@
+package route
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// link is a connection through one proxy to one site, for one exchange at a time. Its transport dials again if the connection
+// was closed while it was idle.
+type link struct {
+	key       linkKey // zero if the link is not reused
+	transport *http.Transport
+
+	mu     sync.Mutex
+	conn   net.Conn
+	closed bool
+
+	idle   *list.Element // guarded by the pool
+	expiry *time.Timer   // likewise
+}
+
+// linkKey has everything in which two requests must agree to share a connection.
+type linkKey struct {
+	proxy, incarnation string
+	url                string // of the proxy, with its login
+	tls                lease.TLS
+	scheme, host       string // of the site
+	session            string // a site must not see two sessions on one connection
+}
+
+// linkFor returns an idle link for an exchange, or a new one.
+func (rt *Router) linkFor(x *exchange) *link {
+	granted, req := x.attempt.lease, x.request
+	proxyURL := granted.Proxy.RevealURL()
+	var key linkKey
+	if rt.cfg.Reuse.allows(granted.Proxy) && mayShare(req) {
+		key = linkKey{x.attempt.Proxy, granted.Incarnation, proxyURL.String(), granted.Proxy.TLS, req.URL.Scheme, req.URL.Host, x.route.request.Session}
+		if l := rt.pool.take(key); l != nil {
+			return l
+		}
+	}
+	l := &link{key: key, transport: rt.cfg.Base.Clone()}
+	l.transport.Proxy, l.transport.DialContext = nil, l.dial
+	if x.relayed() {
+		proxyURL.Scheme = "http" // the dialer adds TLS
+		l.transport.Proxy = http.ProxyURL(proxyURL)
+	}
+	if c := l.transport.TLSClientConfig; c != nil {
+		c.ClientSessionCache = nil // a resumed session would tie two proxies together
+	}
+	return l
+}
+
+// mayShare reports whether a request may share a connection. It must be safe to repeat if that is stale, and must not log the
+// whole connection in.
+func mayShare(r *http.Request) bool {
+	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return replayable(r) && !hasBody(r) && !strings.EqualFold(scheme, "NTLM") && !strings.EqualFold(scheme, "Negotiate")
+}
+
+func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	x, _ := ctx.Value(exchangeKey{}).(*exchange)
+	conn, err := x.dial(address)
+	if err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		dial.Abort(conn)
+		return nil, net.ErrClosed
+	}
+	l.conn = conn
+	return forward.Upstream(conn), nil
+}
+
+func (l *link) close() {
+	l.mu.Lock()
+	if l.closed = true; l.conn != nil {
+		dial.Abort(l.conn)
+	}
+	l.mu.Unlock()
+	l.transport.CloseIdleConnections()
+}
+
+// dial connects to the proxy of a relayed request, and otherwise through it to the address. It does not use the context of
+// net/http, which outlives the exchange.
+func (x *exchange) dial(address string) (net.Conn, error) {
+	rt := x.route.rt
+	ctx, cancel := context.WithTimeout(x.ctx, rt.cfg.DialTimeout)
+	defer cancel()
+	proxy := rt.dialProxy(x.attempt.lease.Proxy)
+	x.stage.Store(connecting)
+	if x.relayed() {
+		return dial.Dialer{DialContext: rt.cfg.Base.DialContext}.Connect(ctx, proxy)
+	}
+	d, err := x.tunnelDialer(ctx, address, proxy.SOCKS())
+	if err != nil {
+		x.stage.Store(preparing)
+		return nil, err
+	}
+	conn, _, err := d.Tunnel(ctx, proxy, address) // HTTP and TLS servers send nothing ahead
+	if err == nil {
+		x.stage.Store(securing)
+	}
+	return conn, err
+}
+
+// tunnelDialer returns a dialer with the settings that Config.Base has for CONNECT.
+func (x *exchange) tunnelDialer(ctx context.Context, address string, socks bool) (d dial.Dialer, err error) {
+	base, proxyURL := x.route.rt.cfg.Base, x.attempt.lease.Proxy.RevealURL()
+	d.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := base.DialContext(ctx, network, address)
+		if err == nil {
+			x.stage.Store(asking)
+		}
+		return conn, err
+	}
+	if hook := base.OnProxyConnectResponse; hook != nil {
+		d.OnResponse = func(resp *http.Response) error {
+			if resp.StatusCode != http.StatusOK {
+				return nil
+			}
+			return hook(ctx, proxyURL, resp.Request, resp)
+		}
+	}
+	if d.Header = base.ProxyConnectHeader; base.GetProxyConnectHeader != nil && !socks {
+		d.Header, err = base.GetProxyConnectHeader(ctx, proxyURL, address)
+	}
+	return d, err
+}
+
+// dialProxy describes an endpoint to the dialer.
+func (rt *Router) dialProxy(e lease.Endpoint) dial.Proxy {
+	p := dial.Proxy{Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: e.Password, TLS: rt.cfg.ProxyTLS}
+	if e.TLS == (lease.TLS{}) {
+		return p
+	}
+	p.TLS = cmp.Or(p.TLS.Clone(), &tls.Config{})
+	p.TLS.ServerName, p.TLS.InsecureSkipVerify = e.TLS.ServerName, e.TLS.InsecureSkipVerify
+	if e.TLS.CA != "" {
+		p.TLS.RootCAs = x509.NewCertPool() // trusts nothing if the CA cannot be read
+		p.TLS.RootCAs.AppendCertsFromPEM([]byte(e.TLS.CA))
+	}
+	return p
+}

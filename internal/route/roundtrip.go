@@ -1,0 +1,87 @@
+package route
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
+func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
+	var x *exchange
+	ctx, unsent := req.Context(), req.Body
+	err := r.run(ctx, cmp.Or(req.Method, http.MethodGet)+" "+req.URL.Host+" "+req.URL.String(), func(a *attempt) (retry bool) {
+		if x != nil {
+			x.abort()
+		}
+		x = newExchange(r, a, req)
+		x.run(unsent)
+		if unsent = nil; x.verdict.Retry && (!a.sent || idempotent(req)) {
+			unsent, retry = bodyAgain(req)
+		}
+		return retry
+	})
+	if unsent != nil {
+		_ = unsent.Close()
+	}
+	if x == nil {
+		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
+	}
+	r.concludeHTTP(x)
+	if err != nil && ctx.Err() != nil && x.failure == nil {
+		x.failure = r.unleased(ctx, ctx.Err())
+	}
+	return x.result()
+}
+
+func (r *Route) concludeHTTP(x *exchange) {
+	r.end = x.abort
+	r.conclude()
+	if x.verdict.Outcome == lease.Banned {
+		r.blameRedirect(x.request)
+	}
+	switch e := x.attempt.Evidence; {
+	case r.session == nil, e == blame.None:
+	case e == blame.Refused, x.failure != nil:
+		r.session.countUnanswered(r.attempts[0].lease)
+	case e.Succeeded():
+		r.session.adopt(r)
+		fallthrough
+	default:
+		r.session.confirm(x.attempt.lease)
+	}
+}
+
+// idempotent reports whether a site may see a request twice.
+func idempotent(r *http.Request) bool {
+	return replayable(r) || r.Method == http.MethodPut || r.Method == http.MethodDelete
+}
+
+// replayable reports whether net/http repeats a request by itself when a reused connection turns out to be closed.
+func replayable(r *http.Request) bool {
+	switch r.Method {
+	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+		return true
+	}
+	return r.Header.Get("Idempotency-Key") != "" || r.Header.Get("X-Idempotency-Key") != ""
+}
+
+func hasBody(r *http.Request) bool { return r.Body != nil && r.Body != http.NoBody }
+
+// bodyAgain returns the body for another attempt, and reports whether there can be one.
+func bodyAgain(r *http.Request) (io.ReadCloser, bool) {
+	switch {
+	case !hasBody(r):
+		return r.Body, true
+	case r.GetBody == nil:
+		return nil, false
+	}
+	body, err := r.GetBody()
+	if err != nil {
+		return nil, false
+	}
+	return body, true
+}

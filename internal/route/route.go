@@ -1,0 +1,153 @@
+package route
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// Request says which proxies a route may use.
+type Request struct {
+	Selector map[string]string
+	Target   string
+	Session  string
+	// Wait is the time to wait for free proxies, over all attempts.
+	Wait time.Duration
+}
+
+// Route is the way of one request. One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.
+type Route struct {
+	rt       *Router
+	request  Request  // with the remaining Wait
+	session  *Session // or nil
+	page     blame.Page
+	advice   blame.Advice
+	attempts []*attempt
+	excluded []string // proxies that further attempts do not use
+	end      func()   // ends the last attempt, or nil
+}
+
+// attempt is one try through one proxy.
+type attempt struct {
+	blame.Attempt
+	lease      *keeper.Lease
+	sent       bool          // the site may have seen the request
+	retryAfter time.Duration // that the site has asked for
+	reported   bool
+	released   atomic.Bool
+}
+
+func (a *attempt) release() {
+	if !a.released.Swap(true) {
+		a.lease.Release()
+	}
+}
+
+// Begin returns the route for a request. With Config.Gateway it may fail, and the caller must close the route.
+func (rt *Router) Begin(request Request) (_ *Route, err error) {
+	r := &Route{rt: rt, request: request}
+	if request.Session != "" && rt.cfg.Gateway {
+		r.session, err = rt.sessions.enter(rt, request)
+	}
+	return r, err
+}
+
+// Close ends the tunnel or the response.
+func (r *Route) Close() {
+	if r.end != nil {
+		r.end()
+	}
+	if r.session != nil {
+		r.rt.sessions.leave(r.session)
+	}
+}
+
+// Lease returns the lease of the tunnel or the response.
+func (r *Route) Lease() lease.Lease { return r.last().lease.Lease }
+
+func (r *Route) last() *attempt { return r.attempts[len(r.attempts)-1] }
+
+// run makes attempts at a URL. try sets the evidence of each, and reports whether another proxy may do better. The error says why
+// there was no lease for the next attempt. The caller concludes the route and releases the last attempt.
+func (r *Route) run(ctx context.Context, url string, try func(*attempt) (retry bool)) error {
+	r.page = r.rt.history.Page(r.request.Target, url)
+	r.advice = r.page.Advise()
+	for {
+		l, err := r.nextLease(ctx)
+		if err != nil {
+			return err
+		}
+		a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l}
+		r.attempts = append(r.attempts, a)
+		retry := try(a)
+		r.judge()
+		if !retry || ctx.Err() != nil || !r.mayRetry(a) {
+			return nil
+		}
+		if heldBack := a.reported && a.retryAfter > 0; !heldBack && !a.Rotating {
+			r.excluded = append(r.excluded, a.Proxy)
+		}
+		a.release() // retries that kept their leases could wait for each other
+		r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
+	}
+}
+
+func (r *Route) mayRetry(a *attempt) bool {
+	switch {
+	case len(r.attempts) > r.rt.cfg.Retries:
+		return false
+	case !a.Evidence.Ambiguous(), a.reported && !a.Rotating:
+		return true
+	case r.session != nil && a.sent && a.Evidence != blame.Forbidden && !a.Rotating && r.session.insistsOn(a.lease):
+		return false
+	}
+	return !r.advice.Once
+}
+
+// judge sends the reports that follow from the evidence of the last attempt.
+func (r *Route) judge() {
+	last := r.last()
+	if last.Evidence.Ambiguous() {
+		last.Past = r.page.Recall(last.Proxy)
+	}
+	for i, fault := range blame.Judge(r.evidence()) {
+		if a := r.attempts[i]; fault != "" && !a.reported {
+			a.reported = true
+			r.report(a, fault)
+		}
+	}
+}
+
+// conclude records the evidence for later requests.
+func (r *Route) conclude() { r.page.Record(r.evidence()) }
+
+func (r *Route) evidence() []blame.Attempt {
+	all := make([]blame.Attempt, len(r.attempts))
+	for i, a := range r.attempts {
+		all[i] = a.Attempt
+	}
+	return all
+}
+
+// report names the target, because the lease of a session may be for another one.
+func (r *Route) report(a *attempt, outcome lease.Outcome) {
+	_ = r.rt.report(a.lease, r.session, lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter})
+}
+
+func (r *Route) excludes(l lease.Lease) bool {
+	return len(r.excluded) > 0 && slices.Contains(r.excluded, l.Proxy.FullName())
+}
+
+// unleased is the error of a request for which there is no lease.
+func (r *Route) unleased(ctx context.Context, err error) *Error {
+	by := Fleet
+	if ctx.Err() != nil {
+		by = Client
+	}
+	return &Error{By: by, Doing: "leasing a proxy", Target: r.request.Target, Attempts: len(r.attempts), Err: err}
+}

@@ -1,0 +1,104 @@
+// Package route is the one path that a request takes through the fleet, whether it is a tunnel or an HTTP request, and whether it
+// comes from package gateway or leasehttp:
+//
+//	lease → dial, or reuse → attempt → blame → report → release
+//
+// route.go has that loop. acquire.go leases, with the help of session.go and room.go. tunnel.go and exchange.go are the two
+// kinds of attempts.
+package route
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// Config configures a [Router]. The fronts validate it, and supply the defaults.
+type Config struct {
+	Store lease.Store
+	// Gateway means that the requests are those of other programs. Leases then rotate, are short, and end with this process. The
+	// routes of a session share one lease, and a selector that matches no proxy is refused at once. [Router.Run] must run.
+	Gateway bool
+	// TTL is that of the leases without Gateway; 0 is the store's default.
+	TTL time.Duration
+	// Retries is how many attempts may follow the first.
+	Retries int
+	// DialTimeout limits the time to open a tunnel, or a connection to a proxy.
+	DialTimeout time.Duration
+	// Timeout limits the time from the lease to the header of a response, and each read of its body.
+	Timeout time.Duration
+	// Buffer is how many bytes of a body are read before the response is judged.
+	Buffer int
+	// Base has the settings of connections. Its DialContext is set.
+	Base *http.Transport
+	// ProxyTLS is used towards https proxies, where their endpoints say nothing else. It may be nil.
+	ProxyTLS *tls.Config
+	Reuse    Reuse
+	// Classify is the caller's own judgement of HTTP attempts, or nil.
+	Classify func(resp *http.Response, body []byte, err error) Verdict
+	// Export converts errors for Classify and for the caller. If it is nil, they get the [*Error].
+	Export func(*Error) error
+	Logger *slog.Logger
+}
+
+// Router holds what the requests of one front share. It is safe for concurrent use.
+type Router struct {
+	cfg      Config
+	keeper   keeper.Keeper
+	history  *blame.History
+	pool     pool
+	sessions sessionTable
+	room     *room
+	tunnels  forward.Tunnels
+}
+
+// New returns a router.
+func New(c Config) *Router {
+	if c.Export == nil {
+		c.Export = func(e *Error) error { return e }
+	}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom()}
+	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	rt.sessions.byKey = map[string]*Session{}
+	return rt
+}
+
+// Run lets idle sessions and tunnels make room for waiting requests. The caller ends ctx after it has closed all routes; Run then
+// releases the leases of the sessions.
+func (rt *Router) Run(ctx context.Context) {
+	rt.room.run(ctx)
+	rt.sessions.close()
+	rt.CloseIdleConnections()
+}
+
+// CloseIdleConnections closes the connections that are kept for reuse.
+func (rt *Router) CloseIdleConnections() { rt.pool.dropAll() }
+
+func (rt *Router) callFailed(l lease.Lease, call string, err error) {
+	if errors.Is(err, lease.ErrProxyGone) {
+		rt.pool.drop(l.Proxy.FullName())
+	}
+	if !rt.cfg.Gateway || !keeper.Lost(err) { // a restart of the server ends all leases of a gateway
+		rt.cfg.Logger.Warn("a call of the lease store failed", "call", call, "proxy", l.Proxy.FullName(), "target", l.Target, "err", err)
+	}
+}
+
+// report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
+func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
+	err := l.Report(r)
+	if r.Outcome != lease.OK {
+		rt.pool.drop(l.Proxy.FullName())
+		if s != nil {
+			s.leaveAfter(l, r)
+		}
+	}
+	return err
+}

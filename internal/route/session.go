@@ -1,0 +1,227 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// maxUnanswered is how many requests in a row may fail to reach their site before a session doubts its proxy.
+const maxUnanswered = 3
+
+// ErrNoLease means that a session has no lease to report on.
+var ErrNoLease = errors.New("the session has no proxy to report on")
+
+// Session shares one lease among the routes that name it. It moves when its proxy is at fault, or when another proxy has
+// succeeded in its place. The zero value is a session without a lease.
+type Session struct {
+	rt   *Router
+	key  string
+	turn chan struct{} // full while a route acquires a lease
+
+	routes atomic.Int32 // changed by the table
+	expiry *time.Timer  // guarded by the table; runs while there are no routes
+
+	mu         sync.Mutex
+	current    *keeper.Lease // or nil; the session is one of its users
+	trial      *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
+	banned     *keeper.Lease // the last lease that it has left after a ban
+	proxy      string        // of the latest current
+	target     string        // of the last cooldown, which the next lease must respect
+	failed     []string      // the proxy that the next lease avoids, if any
+	moved      bool          // the store does not know yet that current works
+	unanswered int           // requests in a row on current
+	used       time.Time
+	tunnels    map[*Tunnel]struct{}
+	failure    string
+}
+
+// State returns the lease of the session, which is zero if there is none, and the text of the last failure.
+func (s *Session) State() (l lease.Lease, failure string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != nil {
+		l = s.current.Lease
+	}
+	return l, s.failure
+}
+
+// Report reports on the lease of the session. The error is [ErrNoLease] or that of the store; the session moves in spite of the latter.
+func (s *Session) Report(r lease.Report) error {
+	s.mu.Lock()
+	l := s.current
+	s.mu.Unlock()
+	if l == nil {
+		return ErrNoLease
+	}
+	r.Target = cmp.Or(r.Target, l.Target)
+	return s.rt.report(l, s, r)
+}
+
+// NoteFailure records in the session of the route, if any, why the route has failed.
+func (r *Route) NoteFailure(reason string) {
+	if s := r.session; s != nil {
+		s.update(func() { s.failure = r.request.Target + ": " + reason })
+	}
+}
+
+// update changes the session under its lock. If the change replaces the lease, it releases the previous one afterwards.
+func (s *Session) update(change func()) {
+	s.mu.Lock()
+	previous := s.current
+	change()
+	replaced := s.current != previous
+	if replaced && s.current == nil {
+		s.rt.room.remove(s)
+	} else if replaced {
+		s.proxy, s.unanswered, s.failed = s.current.Proxy.FullName(), 0, nil
+		s.rt.room.add(s)
+	}
+	s.mu.Unlock()
+	if replaced && previous != nil {
+		previous.Release()
+	}
+}
+
+// leaseFor returns a lease for the next attempt of a route: that of the session, or else one to compare it with.
+func (s *Session) leaseFor(ctx context.Context, r *Route) (*keeper.Lease, error) {
+	if l := s.share(r); l != nil {
+		return l, nil
+	}
+	if err := s.takeTurn(ctx, r); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.turn }()
+	if l := s.share(r); l != nil {
+		return l, nil
+	}
+	s.mu.Lock()
+	target, avoid := cmp.Or(s.target, r.request.Target), slices.Concat(s.failed, r.avoided())
+	s.mu.Unlock()
+	l, err := r.acquire(ctx, target, avoid)
+	if err != nil {
+		return nil, err
+	}
+	s.update(func() {
+		if s.current != nil {
+			s.trial = l
+		} else if l.Share() {
+			s.current, s.moved = l, len(avoid) > 0
+		}
+	})
+	return l, nil
+}
+
+// share adds the route to the users of a lease that it has not tried, or returns nil.
+func (s *Session) share(r *Route) (l *keeper.Lease) {
+	s.update(func() {
+		switch {
+		case s.current == nil:
+		case r.excludes(s.current.Lease):
+			if s.trial != nil && !r.excludes(s.trial.Lease) && s.trial.Share() {
+				l = s.trial
+			}
+		case s.current.Share():
+			l = s.current
+		default:
+			s.current = nil // it is lost
+		}
+	})
+	return l
+}
+
+// takeTurn waits for the route that is acquiring. Even a route without a wait allows it one call of the store.
+func (s *Session) takeTurn(ctx context.Context, r *Route) error {
+	end := time.Now().Add(r.request.Wait)
+	select {
+	case s.turn <- struct{}{}:
+		r.request.Wait = max(0, time.Until(end))
+		return nil
+	case <-time.After(r.request.Wait + keeper.CallTimeout):
+		return errors.New("no proxy is free: another connection of the session is waiting for one")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// adopt moves the session to the lease with which a route has succeeded, if that was its trial.
+func (s *Session) adopt(r *Route) {
+	l := r.last().lease
+	s.update(func() {
+		if l == s.trial && (s.current == nil || r.excludes(s.current.Lease)) && l.Share() {
+			s.current, s.trial, s.moved = l, nil, true
+		}
+	})
+}
+
+// confirm records that a site has answered through a lease, and reports whether that is the first answer after a move.
+func (s *Session) confirm(l *keeper.Lease) (first bool) {
+	s.update(func() {
+		if s.current == l {
+			first, s.moved, s.unanswered = s.moved, false, 0
+		}
+	})
+	return first
+}
+
+// leaveAfter takes the session off a lease after a fault. A ban also closes the tunnels, which a browser would keep using.
+func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
+	s.update(func() {
+		if s.trial == l {
+			s.trial = nil
+		}
+		if s.current != l {
+			return
+		}
+		switch s.current = nil; r.Outcome {
+		case lease.Failed:
+			s.failed = []string{s.proxy}
+		case lease.Unreachable:
+			s.target = r.Target
+		default:
+			s.target, s.banned = r.Target, l
+			s.stopTunnels()
+		}
+	})
+}
+
+// insistsOn reports whether a request that has left through a lease must not be repeated through another. One failure is too
+// little reason to show the site the cookies of the session from another address.
+func (s *Session) insistsOn(l *keeper.Lease) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current == l && s.unanswered < maxUnanswered-1
+}
+
+// countUnanswered records a request that has not reached its site. The fault may be the site's, so a series of them only ends the
+// lease. The store then grants the same proxy again, unless it knows that the proxy is dead.
+func (s *Session) countUnanswered(l *keeper.Lease) {
+	s.update(func() {
+		if s.current != l {
+			return
+		}
+		if s.unanswered++; s.unanswered >= maxUnanswered && len(s.tunnels) == 0 {
+			s.current = nil
+		}
+	})
+}
+
+// countDeadTunnel records a tunnel that has ended without an answer. It cannot be repeated, so after a series of them the next
+// connection tries another proxy. The store keeps the session with the old one until a site has answered.
+func (s *Session) countDeadTunnel(l *keeper.Lease) {
+	s.update(func() {
+		if s.current != l {
+			return
+		}
+		if s.unanswered++; s.unanswered >= maxUnanswered && len(s.tunnels) == 1 {
+			s.current, s.failed = nil, []string{s.proxy}
+		}
+	})
+}

@@ -1,0 +1,124 @@
+package leasehttp_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// connections counts those that a transport has dialled, and those that are open.
+type connections struct{ dialled, open atomic.Int32 }
+
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c countedConn) Close() error { c.closed(); return c.Conn.Close() }
+
+func (n *connections) over(base *http.Transport) *http.Transport {
+	return &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		n.dialled.Add(1)
+		n.open.Add(1)
+		c, err := base.DialContext(ctx, network, address)
+		return countedConn{c, sync.OnceFunc(func() { n.open.Add(-1) })}, err
+	}}
+}
+
+func TestWhichRequestsShareAConnection(t *testing.T) {
+	type change = func(*lease.Candidate, *http.Request)
+	named := func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Host = "proxy.test" }
+	for name, test := range map[string]struct {
+		reuse        leasehttp.Reuse
+		both, second change
+		want         int32
+	}{
+		"by default":          {want: 1},
+		"off":                 {reuse: leasehttp.ReuseOff, want: 2},
+		"host name":           {both: named, want: 2},
+		"host name, all":      {reuse: leasehttp.ReuseAll, both: named, want: 1},
+		"rotating":            {reuse: leasehttp.ReuseAll, both: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Rotating = true }, want: 2},
+		"another login":       {second: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Password = secret.New("new") }, want: 2},
+		"another incarnation": {second: func(c *lease.Candidate, _ *http.Request) { c.Incarnation = "new" }, want: 2},
+		"another session":     {second: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Cookie", "new") }, want: 2},
+		"POST":                {second: func(_ *lease.Candidate, r *http.Request) { r.Method = http.MethodPost }, want: 2},
+		"NTLM":                {both: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Authorization", "NTLM x") }, want: 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var n connections
+			store := newStore(t, nil)
+			rt := newTransport(t, leasehttp.Config{Store: store, Base: n.over(newPipes(t, site)), Reuse: test.reuse,
+				Session: func(r *http.Request) string { return r.Header.Get("Cookie") }})
+			c := lease.Candidate{Key: "a", Healthy: true, MaxLeases: 1, Endpoint: lease.Endpoint{Scheme: "http", Host: "192.0.2.7", Port: 1}}
+			r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, page, nil)
+			for _, change := range []change{test.both, test.second} {
+				if r = r.Clone(t.Context()); change != nil {
+					change(&c, r)
+				}
+				store.Set(c)
+				if _, _, err := send(t, rt, r); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := n.dialled.Load(); got != test.want {
+				t.Errorf("%s: %d connections, want %d", name, got, test.want)
+			}
+		})
+	}
+}
+
+func TestIdleConnectionsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n connections
+		rt := newTransport(t, leasehttp.Config{Store: single(t), Base: n.over(newPipes(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "limit.test" {
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}))})
+		for name, end := range map[string]func(){
+			"a cooldown": func() { get(t, rt, "http://limit.test/") }, "30 s": func() { time.Sleep(30 * time.Second) }, "a call": rt.CloseIdleConnections,
+		} {
+			for i := range 100 {
+				get(t, rt, fmt.Sprintf("http://host%d.test/", i))
+			}
+			before := n.open.Load()
+			end()
+			if synctest.Wait(); before != 64 || n.open.Load() != 0 {
+				t.Errorf("%d connections are open before %s and %d after, want 64 and 0", before, name, n.open.Load())
+			}
+		}
+	})
+}
+
+// The proxy closes each connection when the second request arrives.
+func TestStaleConnectionCausesNoReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := single(t)
+		rt := newTransport(t, leasehttp.Config{Store: store, Retries: -1, Base: newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
+			c, in, _ := http.NewResponseController(w).Hijack()
+			defer c.Close()
+			io.WriteString(c, "HTTP/1.1 204 No Content\r\n\r\n")
+			http.ReadRequest(in.Reader)
+		})})
+		for range 3 {
+			if _, _, err := get(t, rt, page); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if said := store.said(); !slices.Equal(said, slices.Repeat([]string{"berlin ok"}, 3)) {
+			t.Errorf("reports %v", said)
+		}
+	})
+}
