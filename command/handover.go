@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"math"
 
 	"github.com/proxyfleet/fleet/lease/handover"
 )
@@ -9,32 +10,50 @@ import (
 // maxHandover leaves room for metadata in an object of 1 MiB.
 const maxHandover = 900 << 10
 
-// receiveLeases returns a log with what the last leader has handed over. The log is empty after a crash or a failure.
-func (r *replica) receiveLeases(ctx context.Context) (log *handover.Log) {
+// receiveLeases returns the log for a new term: that of the replica's last term if no other replica has led since, and otherwise
+// what the last leader has handed over. It has the cooldowns of both, because a site's ban does not depend on the leader.
+func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
+	log, received := r.takeHandover(ctx)
+	own, err := handover.Parse(r.kept)
+	r.kept = nil
+	switch {
+	case err != nil:
+		r.log.Error("the leases of this replica's last term cannot be read", "err", err)
+		return log
+	case r.cluster.Elector.Resumes():
+		r.log.Info("kept the leases and cooldowns of this replica's last term")
+		own.AddCooldowns(log)
+		return own
+	case received:
+		r.log.Info("received the leases and cooldowns of the earlier leader")
+	case r.cluster.Elector.Succeeds():
+		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
+	}
+	log.AddCooldowns(own)
+	return log
+}
+
+// takeHandover returns what the last leader has handed over. The log is empty after a crash or a failure.
+func (r *replica) takeHandover(ctx context.Context) (log *handover.Log, received bool) {
 	message, err := r.cluster.Handover.Take(ctx)
 	if err == nil {
 		log, err = handover.Parse(message)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		r.log.Warn("leases cannot be received from an earlier leader", "err", err)
-	case len(message) > 0:
-		r.log.Info("received the leases and cooldowns of the earlier leader")
-		return log
+		return &handover.Log{}, false
 	}
-	if r.cluster.Elector.Succeeds() {
-		r.log.Warn("leases and cooldowns of the earlier leader are lost: holders find out at their next call")
-	}
-	return &handover.Log{}
+	return log, len(message) > 0
 }
 
 // handOverLeases leaves the records of a term that has ended for the next leader, if the process is shutting down. A replica
-// that has lost the election must end its term before the next one begins, so it does not wait for the API server.
+// that has lost the election must end its term before the next one begins, so it keeps them and does not wait for the API server.
 func (r *replica) handOverLeases(ctx context.Context, log *handover.Log, open int) {
 	select {
 	case <-r.ending:
 	default:
-		r.log.Warn("the term has ended: its leases and cooldowns are lost", "leases", open)
+		r.kept, _ = log.Seal(math.MaxInt)
+		r.log.Warn("the term has ended: its leases and cooldowns are lost unless this replica leads again", "leases", open)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.shutdownTimeout/4)

@@ -27,6 +27,7 @@ type replica struct {
 	cluster  clustermode.Cluster
 	follower http.Handler                 // the API outside of a term
 	current  atomic.Pointer[http.Handler] // follower, or the API of the term's service
+	kept     []byte                       // the sealed lease log of a term that was lost, until the next one
 }
 
 func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica, error) {

@@ -31,6 +31,7 @@ type fakeElector struct {
 	elect, lose chan struct{}
 	leads       atomic.Bool
 	terms       atomic.Int32
+	resumes     atomic.Bool
 	other       string // who leads else
 }
 
@@ -65,6 +66,7 @@ func (f *fakeElector) Run(ctx context.Context, lead func(context.Context) error)
 }
 
 func (f *fakeElector) Leader() (string, bool) { return f.other, f.leads.Load() }
+func (f *fakeElector) Resumes() bool          { return f.resumes.Load() }
 func (f *fakeElector) Succeeds() bool         { return f.terms.Load() > 1 }
 
 // inMemory is a store of objects that are in no cluster.
@@ -247,7 +249,7 @@ func TestTerms(t *testing.T) {
 			if text := scraped(r); strings.Contains(text, "proxyfleet_leases_active") || int(r.checks.pruned.Load()) != term {
 				t.Errorf("after term %d, pruned %d times:\n%s", term, r.checks.pruned.Load(), text)
 			}
-			if n := strings.Count(r.journal.String(), `level=WARN msg="the term has ended: its leases and cooldowns are lost" leases=1`); n != term {
+			if n := strings.Count(r.journal.String(), `level=WARN msg="the term has ended: its leases and cooldowns are lost unless this replica leads again" leases=1`); n != term {
 				t.Errorf("%d terms have logged their lost leases, not %d:\n%s", n, term, r.journal)
 			}
 		}
@@ -266,6 +268,36 @@ func TestTerms(t *testing.T) {
 			t.Error(err)
 		}
 		// The bubble finds goroutines that are left.
+	})
+}
+
+// A replica that leads again has its cooldowns, and its leases too unless another replica has led.
+func TestLeadingAgain(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, &manifest.Configuration{}, nil)
+		r.declare(forward, 10)
+		ctx, end := context.WithCancel(t.Context())
+		go func() { r.ended <- r.campaign(ctx) }()
+		r.elector.elect <- struct{}{}
+		lease := "POST /v1/leases/" + between(r.until("POST /v1/leases", `{"target":"shop"}`, http.StatusCreated).Body.String(), `"leaseID":"`, `"`)
+		r.until(lease+"/report", `{"result":"banned"}`, http.StatusNoContent)
+		for _, resumes := range []bool{true, true, false} {
+			r.elector.lose <- struct{}{}
+			r.elector.resumes.Store(resumes)
+			r.elector.elect <- struct{}{}
+			r.until("POST /v1/leases", `{"target":"news"}`, http.StatusCreated)
+			if w := r.ask("POST /v1/leases", `{"target":"shop"}`); !strings.Contains(w.Body.String(), `"inCooldown":1`) {
+				t.Errorf("resumes = %v: the ban is lost: %s", resumes, w.Body)
+			}
+			if w := r.ask(lease+"/renew", "{}"); (w.Code == http.StatusOK) != resumes {
+				t.Errorf("resumes = %v: a renewal gets %d", resumes, w.Code)
+			}
+		}
+		end()
+		if err := <-r.ended; err != nil {
+			t.Error(err)
+		}
 	})
 }
 

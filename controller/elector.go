@@ -76,9 +76,11 @@ type Elector struct {
 	key       *ed25519.PrivateKey // signs credentials
 	published time.Time           // when the key was last written to the Lease
 
-	mu    sync.Mutex
-	ended <-chan struct{} // closed when the last term has ended; nil before the first
-	terms int             // so far, this one included
+	mu      sync.Mutex
+	ended   <-chan struct{} // closed when the last term has ended; nil before the first
+	terms   int             // so far, this one included
+	began   observation     // the Lease at the start of the last term
+	resumes bool
 }
 
 // NewElector makes an elector. It sends no request; the error lists all problems of cfg.
@@ -153,6 +155,8 @@ func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(contex
 
 	e.mu.Lock()
 	e.ended = ctx.Done()
+	seen := e.lock.last()
+	e.resumes, e.began = e.terms > 0 && seen.follows(e.began), seen
 	e.terms++
 	e.mu.Unlock()
 	e.cfg.Logger.InfoContext(ctx, "this replica leads", "identity", e.lock.identity)
@@ -220,4 +224,11 @@ func (e *Elector) Succeeds() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return ptr.Deref(e.lock.last().Spec.LeaseTransitions, 0) > 0 || e.terms > 1
+}
+
+// Resumes reports whether the current term follows one of this replica, with no other leader in between.
+func (e *Elector) Resumes() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.resumes
 }

@@ -304,7 +304,7 @@ func TestElectorSucceedsItself(t *testing.T) {
 	way := newLink(t, restOf(t, sharedCluster(t).Kubeconfig()))
 	c := stand(t, short(way.rest, newLease(t), "a:1"))
 	until(t, "it leads", c.leads.Load)
-	if c.Succeeds() {
+	if c.Succeeds() || c.Resumes() {
 		t.Error("the first term of all comes after another one")
 	}
 	way.sever()
@@ -313,6 +313,28 @@ func TestElectorSucceedsItself(t *testing.T) {
 	until(t, "it leads again", c.leads.Load)
 	if !c.Succeeds() {
 		t.Error("its second term comes after none")
+	}
+	if !c.Resumes() {
+		t.Error("its second term does not resume the first")
+	}
+
+	// Another replica leads, and releases the Lease again.
+	way.sever()
+	leases := coordinationv1.NewForConfigOrDie(restOf(t, sharedCluster(t).Kubeconfig())).Leases("crawl")
+	until(t, "its term ends", func() bool { return !c.leads.Load() })
+	lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	(&lock{identity: "other", duration: time.Second}).hold(lease)
+	lease.Spec.HolderIdentity = new("")
+	if _, err := leases.Update(t.Context(), lease, metav1.UpdateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	way.mend()
+	until(t, "it leads again", c.leads.Load)
+	if c.Resumes() {
+		t.Error("its third term resumes the second, although another replica has led")
 	}
 }
 

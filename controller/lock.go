@@ -50,6 +50,13 @@ func (o observation) held() bool {
 	return o.holder() != "" && time.Since(o.renewed) <= time.Duration(ptr.Deref(o.Spec.LeaseDurationSeconds, 0))*time.Second
 }
 
+// follows reports whether the Lease had no other holder between two observations with the same one. Taking a released Lease back
+// is one transition, and taking it from another replica at least two.
+func (o observation) follows(earlier observation) bool {
+	transitions := ptr.Deref(o.Spec.LeaseTransitions, 0) - ptr.Deref(earlier.Spec.LeaseTransitions, 0)
+	return o.UID == earlier.UID && (transitions == 0 || transitions == 1)
+}
+
 func newLock(cfg ElectorConfig) (*lock, error) {
 	c := rest.CopyConfig(cfg.REST)
 	c.Timeout, c.RateLimiter, c.QPS = cfg.RenewDeadline/2, nil, -1

@@ -69,4 +69,5 @@ type soleLeader struct{}
 
 func (soleLeader) Run(ctx context.Context, lead func(context.Context) error) error { return lead(ctx) }
 func (soleLeader) Leader() (address string, self bool)                             { return "", true }
+func (soleLeader) Resumes() bool                                                   { return false }
 func (soleLeader) Succeeds() bool                                                  { return false }

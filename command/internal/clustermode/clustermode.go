@@ -86,6 +86,8 @@ type Elector interface {
 	fleet.Elector
 	// Succeeds reports, during a term, whether there was a leader before.
 	Succeeds() bool
+	// Resumes reports, during a term, whether the last leader was this replica. It reports false if that is uncertain.
+	Resumes() bool
 }
 
 // Checks publishes the results of the leader's provider checks. Its methods may be called concurrently.
