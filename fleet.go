@@ -34,7 +34,7 @@ func New(c Config) (*Fleet, error) {
 	}
 	var healthErr, leaseErr error
 	f.engine, healthErr = health.New(c.Health)
-	c.Lease.Failed = f.hurry(c.Lease.Failed)
+	c.Lease.Failed, c.Lease.Probe = f.hurry(c.Lease.Failed), f.hurry(c.Lease.Probe)
 	f.leases, leaseErr = lease.NewMemory(c.Lease)
 	if err := errors.Join(problems, healthErr, leaseErr); err != nil {
 		return nil, fmt.Errorf("fleet: configuration: %w", err)
@@ -50,7 +50,7 @@ func New(c Config) (*Fleet, error) {
 	return f, nil
 }
 
-// hurry returns a function that schedules an immediate probe of a proxy that a crawler reported as failed.
+// hurry returns a function that schedules an immediate probe of a proxy, for the lease store.
 func (f *Fleet) hurry(also func(string)) func(string) {
 	return func(key string) {
 		f.engine.Verify(key)

@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -77,5 +78,15 @@ func (a *api) cooldownRequest(r *http.Request) (store CooldownStore, f lease.Coo
 func showProxyCooldown(c lease.CooldownInfo) wire.ProxyCooldown {
 	return wire.ProxyCooldown{
 		Proxy: c.Key, Cooldown: showCooldown(Cooldown(c.Cooldown)), Since: instant(c.Since), Result: string(c.Outcome), InARow: c.InARow,
+		Exit: showExit(c.Exit),
 	}
+}
+
+// showExit returns an exit that is an address or a prefix. Other presumed exits mean nothing to a client.
+func showExit(exit string) string {
+	address, _, _ := strings.Cut(exit, "/")
+	if _, err := netip.ParseAddr(address); err != nil {
+		return ""
+	}
+	return exit
 }

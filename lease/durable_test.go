@@ -105,7 +105,7 @@ func (w *restarts) restart() {
 	clear(w.model.intervals)
 	clear(w.model.rates)
 	for _, l := range w.model.leases {
-		l.bare, l.failed = true, false
+		l.bare, l.failed, l.detour = true, false, false
 	}
 	for _, p := range w.model.proxies { // in any order
 		p.granted, p.used, p.failures = 0, 0, modelFailures{}

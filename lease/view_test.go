@@ -86,6 +86,11 @@ func (w *walker) viewed() {
 	w.Helper()
 	w.listed()
 	cooldowns := 0
+	for _, c := range w.model.cooldowns {
+		if !c.opened {
+			cooldowns++
+		}
+	}
 	for key := range w.model.proxies {
 		var want lease.View
 		if f := w.model.proxies[key].failures; f.suspended() {
@@ -95,15 +100,16 @@ func (w *walker) viewed() {
 			want.Leases = append(want.Leases, lease.Open{Target: l.Target, Expires: l.Expires})
 		}
 		for of, c := range w.model.cooldowns {
-			if of.key == key && !c.opened {
+			if slices.Contains(w.model.owners(key), of.key) && !c.opened {
 				want.Cooldowns = append(want.Cooldowns, lease.Cooldown{Target: of.target, Until: c.until, HalfOpen: !time.Now().Before(c.until)})
 			}
 		}
-		cooldowns += len(want.Cooldowns)
 		byTarget := cmpopts.SortSlices(func(a, b lease.Open) int {
 			return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.Target, b.Target))
 		})
-		slices.SortFunc(want.Cooldowns, func(a, b lease.Cooldown) int { return cmp.Compare(a.Target, b.Target) })
+		slices.SortFunc(want.Cooldowns, func(a, b lease.Cooldown) int {
+			return cmp.Or(cmp.Compare(a.Target, b.Target), a.Until.Compare(b.Until))
+		})
 		if d := gocmp.Diff(want, w.store.View(key), byTarget, cmpopts.IgnoreFields(lease.Open{}, "Granted")); d != "" {
 			w.Fatalf("the views of %s differ (-model +store):\n%s", key, d)
 		}

@@ -67,12 +67,12 @@ func (m *model) setRules(rules []lease.Rule) {
 	}
 }
 
-func (c *modelCooldown) ban(id string, r lease.Report, rule lease.Rule) {
+func (c *modelCooldown) ban(l *modelLease, r lease.Report, rule lease.Rule) {
 	now := time.Now()
-	cooling, timed := now.Before(c.until), r.RetryAfter > 0 && !rule.IgnoreRetryAfter
+	cooling, timed := now.Before(c.until) && c.outcome != lease.Unreachable, r.RetryAfter > 0 && !rule.IgnoreRetryAfter
 	length := min(max(r.RetryAfter, time.Second), rule.MaxCooldown)
 	switch {
-	case c.bans[id], cooling && !timed, cooling && length < c.until.Sub(now):
+	case c.bans[l.ID], cooling && !timed, cooling && length < c.until.Sub(now):
 		return
 	case timed:
 		c.retryAfter = length
@@ -83,8 +83,8 @@ func (c *modelCooldown) ban(id string, r lease.Report, rule lease.Rule) {
 	if !cooling {
 		c.inARow++
 	}
-	c.until, c.trial, c.opened, c.bans[id] = now.Add(length), "", false, true
-	c.quiet, c.since, c.outcome = c.until, now, r.Outcome
+	c.bans[l.ID] = true
+	c.begin(l, r.Outcome, length)
 }
 
 type modelFailures struct {
@@ -130,8 +130,9 @@ func (w *walker) operate() {
 		_, err := w.store.ClearCooldowns(w.Context(), f)
 		w.wants(nil, err)
 		w.model.tick()
-		maps.DeleteFunc(w.model.cooldowns, func(of pair, _ *modelCooldown) bool {
-			return cmp.Or(f.Key, of.key) == of.key && cmp.Or(f.Target, of.target) == of.target
+		maps.DeleteFunc(w.model.cooldowns, func(of pair, c *modelCooldown) bool {
+			ofProxy := f.Key == "" || f.Key == c.reported || slices.Contains(w.model.owners(f.Key), of.key)
+			return ofProxy && cmp.Or(f.Target, of.target) == of.target
 		})
 	case 3:
 		for range 8 {
@@ -186,11 +187,12 @@ func (w *walker) listed() {
 	for of, c := range w.model.cooldowns {
 		if !c.opened {
 			view := lease.Cooldown{Target: of.target, Until: c.until, HalfOpen: time.Until(c.until) <= 0}
-			want[of] = lease.CooldownInfo{Cooldown: view, Key: of.key, Since: c.since, Outcome: c.outcome, InARow: c.inARow}
+			want[of] = lease.CooldownInfo{Cooldown: view, Key: c.reported, Since: c.since, Outcome: c.outcome, InARow: c.inARow,
+				Exit: strings.TrimPrefix(of.key, c.reported)}
 		}
 	}
 	for _, c := range w.store.ListCooldowns(lease.CooldownFilter{}) {
-		got[pair{c.Key, c.Target}] = c
+		got[pair{cmp.Or(c.Exit, c.Key), c.Target}] = c
 	}
 	if d := gocmp.Diff(want, got); d != "" {
 		w.Fatalf("cooldowns differ (-model +store):\n%s", d)
@@ -263,6 +265,7 @@ func TestWalkCatchesBrokenStores(t *testing.T) {
 		"suffixes":         {rule: func(r *lease.Rule) { r.Name = strings.TrimPrefix(r.Name, "*.") }},
 		"retryAfter":       {report: func(r *lease.Report) { r.RetryAfter = 0 }},
 		"rotating":         {candidate: func(c *lease.Candidate) { c.Endpoint.Rotating = false }},
+		"presumed exits":   {candidate: func(c *lease.Candidate) { c.PresumedExit = "" }},
 		"probes":           {candidate: func(c *lease.Candidate) { c.Probed = time.Time{} }},
 		"filters":          {filter: func(f *lease.CooldownFilter) { f.Target = "" }},
 		"releases": {rule: func(r *lease.Rule) {

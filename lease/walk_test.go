@@ -50,10 +50,12 @@ type modelLease struct {
 	moved            bool
 	session          *modelSession // of the first lease of a grant
 	ended            time.Time
-	failed           bool
-	bare             bool // granted by an earlier process, and not asked for since: the store knows no endpoint
+	failed, detour   bool
+	exit             string // that its bans belong to
+	bare             bool   // granted by an earlier process, and not asked for since: the store knows no endpoint
 }
 
+// pair names a cooldown or an interval. The key is that of a proxy, or an exit.
 type pair struct{ key, target string }
 
 type modelCooldown struct {
@@ -62,7 +64,7 @@ type modelCooldown struct {
 	outcome            lease.Outcome
 	inARow             int
 	until, quiet       time.Time // quiet is since when nothing has happened
-	trial              string
+	trial, reported    string
 	opened             bool
 	bans               map[string]bool
 }
@@ -143,9 +145,8 @@ func (m *model) matching(selector map[string]string, target string) (found []*mo
 
 // blocked returns how long cooldowns keep a proxy from a target.
 func (m *model) blocked(key, target string, now time.Time) (wait time.Duration) {
-	for _, c := range []*modelCooldown{m.cooldowns[pair{key, target}], m.cooldowns[pair{key, ""}]} {
+	for _, c := range m.cooldownsOf(key, target) {
 		switch {
-		case c == nil:
 		case now.Before(c.until):
 			wait = max(wait, c.until.Sub(now))
 		case c.trial != "":
@@ -158,12 +159,16 @@ func (m *model) blocked(key, target string, now time.Time) (wait time.Duration) 
 // choose returns the proxies that must be granted, or the counts of the refusal.
 func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refusal lease.NoMatch) {
 	if next, ok := m.rates[r.Target]; ok {
-		_, refusal = m.choose(lease.Request{Selector: r.Selector, Count: math.MaxInt}, now)
+		_, refusal = m.choose(lease.Request{Selector: r.Selector, Exclude: r.Exclude, Count: math.MaxInt}, now)
 		refusal.OverRate, refusal.RetryAfter = true, next.Sub(now)
 		return nil, refusal
 	}
 	var waits []time.Duration
 	for _, p := range m.matching(r.Selector, r.Target) {
+		if slices.Contains(r.Exclude, p.Key) {
+			refusal.Excluded++
+			continue
+		}
 		open, blocked := m.open(p.Key), m.blocked(p.Key, r.Target, now)
 		paced := m.paced(p.Key, r.Target)
 		own := m.sessions[r.Session] != nil && !m.moved(r, p)
@@ -197,6 +202,7 @@ func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refu
 			}
 		}
 	}
+	best = m.oneTrialEach(best, r.Target)
 	if n := max(1, r.Count); len(best) >= n {
 		return best[:n], lease.NoMatch{}
 	}
@@ -214,19 +220,21 @@ func (m *model) moved(r lease.Request, p *modelProxy) bool {
 
 // granted writes down what the store has granted.
 func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, now time.Time) {
+	detour := m.detours(r, now)
 	var siblings []string
 	for _, l := range g.Leases {
 		siblings = append(siblings, l.ID)
 	}
 	for i, l := range g.Leases {
 		p := proxies[i]
-		m.leases[l.ID] = &modelLease{Lease: l, key: p.Key, incarnation: p.Incarnation, request: r, siblings: siblings, moved: g.Moved}
+		m.leases[l.ID] = &modelLease{Lease: l, key: p.Key, incarnation: p.Incarnation, request: r, siblings: siblings, moved: g.Moved,
+			exit: p.exit(), detour: detour && i == 0}
 		m.grants++
 		m.uses++
 		p.granted, p.used = m.grants, m.uses
 		m.charge(p.Key, r.Target)
-		for _, target := range []string{r.Target, ""} {
-			if c := m.cooldowns[pair{p.Key, target}]; c != nil && !c.opened && c.trial == "" {
+		for _, c := range m.cooldownsOf(p.Key, r.Target) {
+			if !c.opened && c.trial == "" {
 				c.trial = l.ID
 			}
 		}
@@ -237,7 +245,9 @@ func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, n
 			s = new(modelSession)
 			m.sessions[r.Session] = s
 		}
-		*s = modelSession{proxies[0].Key, proxies[0].Incarnation, now}
+		if s.last = now; !detour {
+			s.key, s.incarnation = proxies[0].Key, proxies[0].Incarnation
+		}
 		m.leases[siblings[0]].session = s
 	}
 }
@@ -272,31 +282,43 @@ func (m *model) knows(l *modelLease) bool {
 	if l.bare && m.instance(l) {
 		l.Proxy, l.bare = m.proxies[l.key].Endpoint, false
 		l.Proxy.Attributes = m.proxies[l.key].Attributes
+		l.Exit = ""
+		if p := m.proxies[l.key]; l.exit == "" || l.exit == p.exit() {
+			l.Exit, l.exit = p.Exit, p.exit()
+		}
 	}
 	return !l.bare
 }
 
 func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
-	target := cmp.Or(r.Target, l.Target)
-	c := m.cooldowns[pair{l.key, target}]
-	p := m.proxies[l.key]
-	p.failures.report(l, r.Outcome)
+	target, p, live := cmp.Or(r.Target, l.Target), m.proxies[l.key], m.instance(l)
+	if target == "" && r.Outcome == lease.Unreachable {
+		r.Outcome = lease.Failed
+	}
+	exit, private := l.exit, ""
+	if live {
+		exit = cmp.Or(exit, p.exit())
+		if !p.Endpoint.Rotating {
+			private = l.key
+		}
+		if r.Outcome != lease.Unreachable {
+			p.failures.report(l, r.Outcome)
+		}
+	} else if exit == "" {
+		return
+	}
 	switch r.Outcome {
 	case lease.OK:
-		for _, of := range []pair{{l.key, target}, {l.key, ""}} {
-			if c := m.cooldowns[of]; c != nil && (c.trial == l.ID || c.opened) {
-				delete(m.cooldowns, of)
-			}
+		maps.DeleteFunc(m.cooldowns, func(of pair, c *modelCooldown) bool {
+			return cmp.Or(of.target, target) == target && (c.trial == l.ID || c.opened && (of.key == exit || of.key == private))
+		})
+		if live && l.detour && l.ended.IsZero() {
+			*l.session, l.detour = modelSession{l.key, l.incarnation, now}, false
 		}
 	case lease.Banned, lease.RateLimited:
-		if p.Endpoint.Rotating {
-			return
-		}
-		if c == nil {
-			c = &modelCooldown{bans: map[string]bool{}}
-			m.cooldowns[pair{l.key, target}] = c
-		}
-		c.ban(l.ID, r, m.rule(target))
+		m.cooldown(cmp.Or(exit, private), target).ban(l, r, m.rule(target))
+	case lease.Unreachable:
+		m.cooldown(private, target).unreachable(l, m.rule(target))
 	}
 }
 
@@ -315,7 +337,10 @@ func (m *model) set(c lease.Candidate) {
 	} else if p.failures.demoted() && c.Healthy && (!p.Healthy || c.Probed.After(p.failures.last)) {
 		p.failures.until = time.Now()
 	}
-	p.Candidate, p.known = c, true
+	if p.Candidate, p.known = c, true; c.Endpoint.Rotating {
+		p.Exit, p.PresumedExit = "", ""
+	}
+	m.passBans(p)
 }
 
 // remembered reports whether a proxy that was removed is the same one when it comes back.
@@ -388,7 +413,7 @@ func TestRandomWalk(t *testing.T) {
 	for _, what := range []string{
 		"granted", "retried", "mismatch", "unhealthy", "at capacity", "in cooldown", "nothing matches", "trial out",
 		"renewed", "renewed gone", "renewed unknown", "reported", "reported gone", "reported late", "reported unknown",
-		"granted several", "moved", "paced",
+		"granted several", "moved", "paced", "excluded",
 	} {
 		if seen[what] < walks {
 			t.Errorf("%q was seen %d times in %d walks: the walk does not go there", what, seen[what], walks)
@@ -462,6 +487,9 @@ func (w *walker) request() lease.Request {
 	if w.IntN(5) == 0 {
 		r.Count = w.IntN(4)
 	}
+	for w.IntN(5) == 0 {
+		r.Exclude = append(r.Exclude, "default/"+w.name())
+	}
 	if w.IntN(3) == 0 {
 		r = lease.Request{Count: w.IntN(3), ID: fmt.Sprint(w.IntN(4)), TTL: []time.Duration{0, time.Hour}[w.IntN(2)]}
 	}
@@ -478,6 +506,7 @@ func (w *walker) acquire() {
 		w.acquireAgain(r, l, g, err)
 		return
 	}
+	w.noExitInCooldown(g, now)
 	best, refusal := w.model.choose(r, now)
 	if best == nil || refusal.Considered > 0 {
 		w.refused(r, refusal, err)
@@ -486,7 +515,7 @@ func (w *walker) acquire() {
 	if err != nil {
 		w.Fatalf("Acquire(%+v): %v, want %s", r, err, best[0].Key)
 	}
-	want := lease.Grant{Moved: w.model.moved(r, best[0])}
+	want := lease.Grant{Moved: w.model.moved(r, best[0]) && !w.model.detours(r, now)}
 	for i, p := range best {
 		l := lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL, Incarnation: p.Incarnation, Exit: p.Exit}
 		l.Proxy.Attributes = p.Attributes
@@ -542,7 +571,8 @@ func (w *walker) refused(r lease.Request, want lease.NoMatch, err error) {
 	if got.Considered != got.Unhealthy+got.AtCapacity+got.InCooldown+got.Eligible {
 		w.Fatalf("numbers do not add up: %+v", *got)
 	}
-	for what, n := range map[string]int{"unhealthy": got.Unhealthy, "at capacity": got.AtCapacity, "in cooldown": got.InCooldown, "paced": got.Paced} {
+	for what, n := range map[string]int{"unhealthy": got.Unhealthy, "at capacity": got.AtCapacity, "in cooldown": got.InCooldown, "paced": got.Paced,
+		"excluded": got.Excluded} {
 		w.seen[what] += min(n, 1)
 	}
 	if got.Considered == 0 {
@@ -598,7 +628,7 @@ func (w *walker) release() {
 func (w *walker) report() {
 	w.Helper()
 	id := w.some()
-	r := lease.Report{Target: w.target(), Outcome: []lease.Outcome{lease.OK, lease.Banned, lease.RateLimited, lease.Failed}[w.IntN(4)]}
+	r := lease.Report{Target: w.target(), Outcome: pick(w, lease.OK, lease.Banned, lease.RateLimited, lease.Failed, lease.Unreachable)}
 	r.RetryAfter = pick(w, 0, 0, time.Millisecond, time.Minute, 24*time.Hour)
 	w.reportOn(id, r)
 }
@@ -614,6 +644,7 @@ func (w *walker) reportOn(id string, r lease.Report) {
 		w.seen["reported unknown"]++
 	case !w.model.instance(l):
 		w.wants(nil, err)
+		w.model.report(l, r, now)
 		w.seen["reported gone"]++
 	default:
 		w.wants(nil, err)
@@ -639,6 +670,7 @@ func (w *walker) set() {
 	if w.IntN(4) == 0 {
 		c.Incarnation = "second"
 	}
+	c.Exit, c.PresumedExit = pick(w, "", "", "exit-"+w.name()), pick(w, "", "", "exit-"+w.name())
 	c.Endpoint.Rotating = w.IntN(10) == 0
 	c.Probed = time.Now().Add(-pick(w, 0, time.Second, time.Hour))
 	w.store.Set(c)

@@ -66,6 +66,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	if known, _ := f.engine.Snapshot(c.Key, c.Incarnation); known.Last.OK {
 		c.Probed = known.Last.At.Add(-known.Last.Latency)
 	}
+	f.identify(&c, p, in, source)
 	f.leases.Set(c)
 }
 

@@ -46,7 +46,8 @@ func run(t testing.TB, url string, proxies ...lease.Candidate) (s *share.Store, 
 
 func theProxy() lease.Candidate {
 	attributes := map[string]string{"region": "eu"}
-	return lease.Candidate{Key: "a", MaxLeases: 1, Healthy: true, Attributes: attributes, Endpoint: lease.Endpoint{
+	return lease.Candidate{Key: "a", Incarnation: "first", Exit: "192.0.2.1", MaxLeases: 1, Healthy: true, Attributes: attributes, Endpoint: lease.Endpoint{
+		TLS:  lease.TLS{ServerName: "vendor.test"},
 		Name: "a", Scheme: "http", Host: "a.test", Port: 3128, User: secret.New("anna"), Password: secret.New("hunter2\xff"), Attributes: attributes}}
 }
 
@@ -95,6 +96,10 @@ func TestCalls(t *testing.T) {
 		if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.InCooldown != 1 || none.RetryAfter < 50*time.Minute {
 			t.Errorf("after the report: %#v", err)
 		}
+		err = errorOf(other.Acquire(ctx, lease.Request{Exclude: []string{"a"}}))
+		if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.Excluded != 1 {
+			t.Errorf("with an exclusion: %#v", err)
+		}
 	})
 }
 
@@ -102,7 +107,7 @@ func TestWaitOutlastsHolder(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Valkey)
 	holder, other, stopHolder := pair(t, engine.Released().URL(valkeytest.LongTerm))
-	held := acquire(t, holder, lease.Request{})
+	held := acquire(t, holder, lease.Request{Transient: true}) // which a shared store ignores
 	waited := make(chan error)
 	go func() { waited <- errorOf(other.Acquire(t.Context(), lease.Request{ID: "waits", Wait: time.Minute})) }()
 	engine.Await("waits", "XRANGE", "{test}:calls", "-", "+")

@@ -45,17 +45,18 @@ until its time has passed, and then half-open: one lease may try it.`,
 }
 
 func cooldownListing(list client.CooldownList) listing {
-	l := listing{document: list, header: []string{"PROXY", "TARGET", "STATE", "UNTIL", "REPORT", "REPORTED", "IN A ROW"},
+	l := listing{document: list, header: []string{"PROXY", "TARGET", "STATE", "UNTIL", "REPORT", "REPORTED", "IN A ROW", "EXIT"},
 		empty: "No cooldowns found.", summary: fmt.Sprintf("%d cooldowns", list.Count)}
 	if n := len(list.Cooldowns); n < list.Count {
 		l.warnings = []string{fmt.Sprintf("only the first %d are shown; --proxy and --target narrow the list", n)}
 	}
 	for _, c := range list.Cooldowns {
 		cells := func(state string) []string {
-			return []string{c.Proxy, cmp.Or(c.Target, "(all)"), state, stamp(c.Until), cmp.Or(c.Result, "-"), ago(list.At, c.Since), strconv.Itoa(c.InARow)}
+			return []string{c.Proxy, cmp.Or(c.Target, "(all)"), state, stamp(c.Until), cmp.Or(c.Result, "-"), ago(list.At, c.Since),
+				strconv.Itoa(c.InARow), cmp.Or(c.Exit, "-")}
 		}
 		name := c.Proxy + " " + c.Target
-		l.items = append(l.items, item{key: name, name: name, state: c.State + stamp(c.Until), rows: [][]string{cells(c.State)}, gone: cells("ended")})
+		l.items = append(l.items, item{key: name + " " + c.Exit, name: name, state: c.State + stamp(c.Until), rows: [][]string{cells(c.State)}, gone: cells("ended")})
 	}
 	return l
 }

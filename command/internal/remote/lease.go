@@ -219,11 +219,13 @@ proxy does not get through to the target although another does, and keeps it fro
 
 // leaseDocument is a lease as the API shows it.
 type leaseDocument struct {
-	LeaseID    string        `json:"leaseID"`
-	Proxy      leaseEndpoint `json:"proxy"`
-	Target     string        `json:"target,omitempty"`
-	ExpiresAt  time.Time     `json:"expiresAt"`
-	TTLSeconds int64         `json:"ttlSeconds"`
+	LeaseID     string        `json:"leaseID"`
+	Proxy       leaseEndpoint `json:"proxy"`
+	Target      string        `json:"target,omitempty"`
+	ExpiresAt   time.Time     `json:"expiresAt"`
+	TTLSeconds  int64         `json:"ttlSeconds"`
+	Incarnation string        `json:"incarnation,omitempty"`
+	Exit        string        `json:"exit,omitempty"`
 }
 
 type leaseEndpoint struct {
@@ -236,16 +238,26 @@ type leaseEndpoint struct {
 	Namespace  string            `json:"namespace"`
 	Attributes map[string]string `json:"attributes"`
 	Rotating   bool              `json:"rotating,omitempty"`
+	TLS        leaseTLS          `json:"tls,omitzero"`
+}
+
+type leaseTLS struct {
+	CA                 string `json:"ca,omitempty"`
+	ServerName         string `json:"serverName,omitempty"`
+	InsecureSkipVerify bool   `json:"insecureSkipVerify,omitempty"`
 }
 
 // documentOf returns a lease with the credentials of its proxy, for its holder.
 func documentOf(l lease.Lease) leaseDocument {
 	p := l.Proxy
 	return leaseDocument{
-		LeaseID:    l.ID,
-		Proxy:      leaseEndpoint{p.RevealURL().String(), p.User.Reveal(), p.Password.Reveal(), p.Host, p.Port, p.Name, p.Namespace, p.Attributes, p.Rotating},
-		Target:     l.Target,
-		ExpiresAt:  l.Expires,
-		TTLSeconds: int64(l.TTL / time.Second),
+		LeaseID: l.ID,
+		Proxy: leaseEndpoint{p.RevealURL().String(), p.User.Reveal(), p.Password.Reveal(), p.Host, p.Port, p.Name, p.Namespace,
+			p.Attributes, p.Rotating, leaseTLS(p.TLS)},
+		Target:      l.Target,
+		ExpiresAt:   l.Expires,
+		TTLSeconds:  int64(l.TTL / time.Second),
+		Incarnation: l.Incarnation,
+		Exit:        l.Exit,
 	}
 }

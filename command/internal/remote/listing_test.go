@@ -65,7 +65,7 @@ func TestGetAndComplete(t *testing.T) {
 		"__complete gc --allow c":             "cloud :36",
 		"__complete get proxies --provider w": "well :36",
 		"__complete lease report ":            ":4",
-		"__complete lease report ID ":         "ok rate_limited banned failed :4",
+		"__complete lease report ID ":         "ok rate_limited banned failed unreachable :4",
 	} {
 		if got := calling(t, c, strings.Split(args, " ")...); got.code != 0 || oneLine(got.stdout) != want {
 			t.Errorf("%s: %+v, want %q", args, got, want)

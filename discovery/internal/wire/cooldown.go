@@ -13,7 +13,7 @@ type CooldownList struct {
 
 // ProxyCooldown is a cooldown with its proxy and its cause.
 type ProxyCooldown struct {
-	// Proxy is namespace/name.
+	// Proxy is namespace/name of the proxy that was reported.
 	Proxy string `json:"proxy"`
 	Cooldown
 	// Since and Result describe the report that started it. They are left out if an earlier release has stored it.
@@ -21,6 +21,8 @@ type ProxyCooldown struct {
 	Result string    `json:"result,omitempty"`
 	// InARow is the number of cooldowns without a success in between, including this one.
 	InARow int `json:"inARow"`
+	// Exit is the address that the cooldown belongs to, if it is known.
+	Exit string `json:"exit,omitempty"`
 }
 
 // Cleared is the answer to a deletion of cooldowns.
