@@ -20,7 +20,7 @@ lint compat: export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 
 .PHONY: help
 help: ## List the targets.
-	@sed -nE 's/^([a-z-]+):.*## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 14
+	@sed -nE 's/^([a-z-]+):.*## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
 
 .PHONY: build
 build: ## Build bin/proxyfleet.
@@ -103,6 +103,12 @@ fuzz: ## Run each fuzz target for FUZZTIME (1m).
 .PHONY: bench
 bench: ## Run the benchmarks that match BENCH (all).
 	go test -run '^$$' -bench '$(BENCH)' -benchmem $(TESTFLAGS) ./...
+
+.PHONY: bench-gateway
+bench-gateway: PROGRAM ?= bin/proxyfleet
+bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new bin/proxyfleet) with HAProxy (2 minutes).
+	PROGRAM=$(abspath $(PROGRAM)) TMPDIR=/var/tmp CGO_ENABLED=0 \
+		go test -trimpath -v -run '^$$' -bench 'Gateway/$(BENCH)' -benchtime 1x ./internal/tests/traffic # /tmp may be in memory
 
 .PHONY: generate
 generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects.

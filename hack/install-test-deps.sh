@@ -32,6 +32,7 @@ need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need redis-server redis-server
 need /usr/lib/python3/dist-packages/requests python3-requests
+need /usr/lib/python3/dist-packages/aiohttp python3-aiohttp
 need javac default-jdk-headless
 need git git
 need strace strace

@@ -22,6 +22,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -38,7 +39,6 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	needModules(t, "scrapy")
 	store, err := lease.NewMemory(lease.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func (f *fixture) crawl(urls ...string) string {
 	ctx, cancel := context.WithTimeout(f.Context(), 3*time.Minute)
 	defer cancel()
 	args := append([]string{"-B", "crawl.py", "--fleet", server.URL, "--wait", "0"}, urls...)
-	output, err := exec.CommandContext(ctx, python, args...).CombinedOutput()
+	output, err := exec.CommandContext(ctx, testenv.Python(f, "scrapy"), args...).CombinedOutput()
 	f.Logf("%s", output)
 	if err != nil {
 		f.Fatal(err)
@@ -92,7 +92,7 @@ func (f *fixture) wantCooldowns(name string, want ...string) {
 }
 
 func TestBlockPages(t *testing.T) {
-	needModules(t, "brotli", "zstandard")
+	testenv.Python(t, "brotli", "zstandard")
 	f := newFixture(t)
 	f.add("a", func(w http.ResponseWriter, r *http.Request) {
 		var b bytes.Buffer
@@ -201,7 +201,7 @@ func TestSilentSiteSuspendsNoProxy(t *testing.T) {
 }
 
 func TestFailureClasses(t *testing.T) {
-	needModules(t, "scrapy")
+	python := testenv.Python(t, "scrapy")
 	const script = `
 from proxyfleet import classify_failure, error
 assert classify_failure(error.TimeoutError()) == (None, True, False), "a POST that timed out may have arrived"

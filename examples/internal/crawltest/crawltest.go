@@ -7,17 +7,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
 // pages is the number of pages to crawl.
@@ -33,26 +30,24 @@ const patience = 90 * time.Second
 type Trial struct {
 	t      testing.TB
 	ctx    context.Context // ends with the test
-	dir    string
-	net    string // a prefix of loopback addresses, such as 127.7.8.
+	world  *world.World
 	site   *site
 	ledger *ledger
-	own    map[string]*forward // the External proxies, by name
-	log    bytes.Buffer
+	own    map[string]*world.Proxy // the External proxies, by name
 }
 
 // New starts a trial, and returns when all proxies are ready. Everything ends with the test.
 func New(t testing.TB) *Trial {
 	t.Helper()
-	r := &Trial{t: t, ctx: t.Context(), dir: t.TempDir(), net: fmt.Sprintf("127.%d.%d.", 2+rand.IntN(250), rand.IntN(256)), site: newSite(pages), own: map[string]*forward{}}
+	r := &Trial{t: t, ctx: t.Context(), world: world.New(t), site: newSite(pages), own: map[string]*world.Proxy{}}
 	t.Cleanup(r.site.server.Close)
-	for i, name := range []string{"old-1", "old-2", "old-3", "old-4"} {
-		r.start(name, i)
+	for _, name := range []string{"old-1", "old-2", "old-3", "old-4"} {
+		r.start(name)
 	}
-	r.declare("made-1", "made-2", "made-3", "made-4")
-	fleet := r.run()
+	fleet := r.world.StartFleet(world.Build(t), "-f", r.declare("made-1", "made-2", "made-3", "made-4"),
+		"--documents-poll", "50ms", "--requeue-interval", "50ms", "--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drain-timeout", "5s")
 	var err error
-	if r.ledger, err = newLedger(fleet); err != nil {
+	if r.ledger, err = newLedger("http://" + fleet.API); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.ledger.server.Close)
@@ -68,18 +63,11 @@ func (r *Trial) Start() string { return r.site.url(1) }
 func (r *Trial) Fleet() string { return r.ledger.server.URL }
 
 // start starts an External proxy.
-func (r *Trial) start(name string, i int) {
-	f, err := newForward(fmt.Sprintf("%s%d", r.net, 100+i))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(f.kill)
-	r.own[name] = f
-}
+func (r *Trial) start(name string) { r.own[name] = r.world.StartProxy(world.ProxyConfig{}) }
 
-// declare writes the documents of the fleet, with these Managed proxies.
-func (r *Trial) declare(made ...string) {
-	addresses := fmt.Sprintf("%s1-%s20", r.net, r.net)
+// declare writes the documents of the fleet, with these Managed proxies, and returns their path.
+func (r *Trial) declare(made ...string) string {
+	addresses := r.world.Address(1) + "-" + r.world.Address(20)
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 8} # a crawler finds a killed proxy before the probes do
@@ -99,53 +87,14 @@ metadata: {name: %s}
 spec: {provider: here, credentials: {secretRef: {name: login}}}
 `, name))
 	}
-	for name, f := range r.own {
-		host, port, _ := net.SplitHostPort(f.address)
+	for name, p := range r.own {
 		documents = append(documents, fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: Proxy
 metadata: {name: %s}
-spec: {mode: External, endpoint: {scheme: http, host: %s, port: %s}}
-`, name, host, port))
+spec: {mode: External, endpoint: {scheme: http, host: %s, port: %d}}
+`, name, p.Exit, p.Port))
 	}
-	next := filepath.Join(r.dir, ".next")
-	if err := os.WriteFile(next, []byte(strings.Join(documents, "---\n")), 0o600); err != nil {
-		r.t.Fatal(err)
-	}
-	if err := os.Rename(next, filepath.Join(r.dir, "fleet.yaml")); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-// run builds the binary, starts the fleet and returns the URL of its API.
-func (r *Trial) run() string {
-	_, here, _, _ := runtime.Caller(0)
-	binary := filepath.Join(r.dir, "proxyfleet")
-	build := exec.CommandContext(r.ctx, "go", "build", "-trimpath", "-o", binary, "./examples/quickstart")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make build, to share its cache
-	build.Dir = filepath.Join(filepath.Dir(here), "../../..")
-	if output, err := build.CombinedOutput(); err != nil {
-		r.t.Fatalf("%v: %s", err, output)
-	}
-	l, err := net.Listen("tcp", r.net+"99:0")
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	address := l.Addr().String()
-	_ = l.Close() // nothing else listens on this host
-	cmd := exec.CommandContext(r.ctx, binary, "run", "-f", filepath.Join(r.dir, "fleet.yaml"), "--listen", address,
-		"--documents-poll", "50ms", "--requeue-interval", "50ms", "--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drain-timeout", "5s")
-	cmd.Stderr = &r.log
-	if err := cmd.Start(); err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if r.t.Failed() {
-			r.t.Logf("the fleet says:\n%s", r.log.String())
-		}
-	})
-	return "http://" + address
+	return r.world.Write("fleet.yaml", strings.Join(documents, "---\n"))
 }
 
 // await waits until these proxies are ready. It runs while the site serves no caller, and on other goroutines than the test's.
@@ -201,12 +150,12 @@ func (r *Trial) plan() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.events[30] = func() { s.banned[made["made-1"]] = http.StatusForbidden }
-	s.events[60] = func() { r.own["old-1"].kill() }
+	s.events[60] = func() { r.own["old-1"].Kill() }
 	s.events[90] = func() { s.banned[made["old-2"]] = http.StatusTooManyRequests }
 	s.events[120] = func() { r.declare("made-1", "made-3", "made-4") } // made-2 is no more
 	s.events[150] = func() { s.banned[made["made-3"]] = captcha }
 	s.events[180] = func() {
-		r.start("new-1", 10)
+		r.start("new-1")
 		r.declare("made-1", "made-3", "made-4", "new-2")
 		r.await("new-1", "new-2")
 		for name, address := range r.addresses() {
@@ -215,7 +164,7 @@ func (r *Trial) plan() {
 			}
 		}
 	}
-	s.events[240] = func() { r.own["old-4"].kill() }
+	s.events[240] = func() { r.own["old-4"].Kill() }
 }
 
 // Run runs a crawler to its end and returns what it printed.

@@ -1,0 +1,146 @@
+package world
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+)
+
+// Sites are all web sites of a world. The text of every page is the visitor's address. The methods may run concurrently.
+type Sites struct {
+	addresses map[string]string // of the listeners, by the port that clients ask for
+
+	mu       sync.Mutex
+	limits   map[string]Limit // by host
+	visitors map[visitor]standing
+	hits     []Hit
+}
+
+// Limit is what a site allows each address: a token bucket. The zero value allows everything.
+type Limit struct {
+	// Interval is the time in which an address earns one page. A request without one gets 429.
+	Interval time.Duration
+	// Burst is how many pages an address can save. Defaults to 1.
+	Burst int
+	// RetryAfter, if set, is the header Retry-After of a 429.
+	RetryAfter string
+	// BanAfter, if set, is the number of 429s after which an address gets only 403.
+	BanAfter int
+}
+
+// Hit is a request that a site has answered.
+type Hit struct {
+	At               time.Time
+	Host, Path, Exit string
+	Status           int
+}
+
+type visitor struct{ host, exit string }
+
+// standing is what a site remembers of an address.
+type standing struct {
+	full     time.Time // when its bucket is full again
+	refusals int
+	banned   bool
+}
+
+func (w *World) startSites() *Sites {
+	plain, secure := w.listen("127.0.0.1:0"), w.listen("127.0.0.1:0")
+	s := &Sites{
+		addresses: map[string]string{"80": plain.Addr().String(), "443": secure.Addr().String()},
+		limits:    map[string]Limit{}, visitors: map[visitor]standing{},
+	}
+	server := newServer(s.serve)
+	server.TLSConfig = w.tls.Clone()
+	server.TLSConfig.NextProtos = []string{"h2", "http/1.1"}
+	go func() { _ = server.Serve(plain) }()
+	go func() { _ = server.ServeTLS(secure, "", "") }()
+	w.t.Cleanup(func() { _ = server.Close() })
+	return s
+}
+
+func newServer(h http.HandlerFunc) *http.Server {
+	return &http.Server{Handler: h, ReadHeaderTimeout: poll.Patience, ErrorLog: log.New(io.Discard, "", 0)}
+}
+
+// resolve returns the listener of a site. Other destinations must be loopback addresses.
+func (s *Sites) resolve(address string) (string, error) {
+	host, port, _ := net.SplitHostPort(address)
+	if listener, ok := s.addresses[port]; ok && strings.HasSuffix(host, ".test") {
+		return listener, nil
+	}
+	if !net.ParseIP(host).IsLoopback() {
+		return "", fmt.Errorf("%s is not in the test world", address)
+	}
+	return address, nil
+}
+
+// Limit sets the limit of a site.
+func (s *Sites) Limit(host string, l Limit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits[host] = l
+}
+
+// Ban makes a site answer 403 to an address.
+func (s *Sites) Ban(host, exit string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.visitors[visitor{host, exit}] = standing{banned: true}
+}
+
+// Hits returns all requests so far, in order.
+func (s *Sites) Hits() []Hit {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.hits)
+}
+
+func (s *Sites) serve(w http.ResponseWriter, r *http.Request) {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	if host == probeHost {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+	status, limit := s.visit(visitor{host, exit}, r.URL.Path)
+	if status == http.StatusTooManyRequests && limit.RetryAfter != "" {
+		w.Header().Set("Retry-After", limit.RetryAfter)
+	}
+	w.WriteHeader(status)
+	fmt.Fprint(w, exit)
+}
+
+// visit records a request, and returns its status and the site's limit.
+func (s *Sites) visit(v visitor, path string) (int, Limit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	limit, hit := s.limits[v.host], Hit{At: time.Now(), Host: v.host, Path: path, Exit: v.exit}
+	s.visitors[v], hit.Status = limit.admit(s.visitors[v], hit.At)
+	s.hits = append(s.hits, hit)
+	return hit.Status, limit
+}
+
+// admit returns the standing of an address after a request, and the status of the answer.
+func (l Limit) admit(s standing, now time.Time) (standing, int) {
+	debt := max(s.full.Sub(now), 0)
+	switch {
+	case s.banned:
+		return s, http.StatusForbidden
+	case l.Interval > 0 && debt > time.Duration(max(l.Burst-1, 0))*l.Interval:
+		s.refusals++
+		s.banned = l.BanAfter > 0 && s.refusals >= l.BanAfter
+		return s, http.StatusTooManyRequests
+	}
+	s.full = now.Add(debt + l.Interval)
+	return s, http.StatusOK
+}

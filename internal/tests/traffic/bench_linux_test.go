@@ -1,0 +1,156 @@
+package traffic
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+)
+
+const (
+	upstreamCount = 20
+	runs          = 5
+	runLength     = 1500 * time.Millisecond
+	distance      = 50 * time.Millisecond
+)
+
+// BenchmarkGateway compares the gateway of "proxyfleet run --proxies" with HAProxy and a bare Go relay, as medians of alternating
+// runs. Those two only relay TCP, so they do not rotate within a connection. A lost page fails the benchmark.
+func BenchmarkGateway(b *testing.B) {
+	program := world.Build(b)
+	for _, l := range []load{
+		{"tunnels", true, 8, 0},
+		{"tunnels", true, 500, distance},
+		{"plain", false, 8, 0},
+		{"plain", false, 32, distance},
+	} {
+		b.Run(fmt.Sprintf("%s,clients=%d,rtt=%v", l.name, l.clients, l.rtt), func(b *testing.B) {
+			subjects := startSubjects(b, program, l.rtt)
+			for range runs * b.N {
+				for _, s := range subjects {
+					s.measure(b, l)
+				}
+			}
+			b.ReportMetric(0, "ns/op")
+			for _, s := range subjects {
+				b.Logf("%-8s %6.0f pages/s, p50 %6.1f ms, p99 %6.1f ms, %4.0f µs of CPU a page",
+					s.name, median(s.rate), 1e3*median(s.p50), 1e3*median(s.p99), 1e6*median(s.cpu))
+			}
+			for _, s := range subjects[1:] {
+				b.ReportMetric(median(s.rate)/median(subjects[0].rate), s.name+"/haproxy")
+				if !l.tunnels && l.rtt > 0 {
+					b.ReportMetric(median(s.p50)/l.rtt.Seconds(), s.name+"-round-trips")
+				}
+			}
+		})
+	}
+}
+
+type load struct {
+	name    string
+	tunnels bool
+	clients int
+	rtt     time.Duration // between subject and proxies
+}
+
+// subject is a process that rotates over proxies.
+type subject struct {
+	name, address       string
+	pid                 int
+	rate, p50, p99, cpu []float64 // of each run; times are seconds
+}
+
+const haproxyConfig = `global
+ maxconn 2000
+listen proxies
+ bind %s
+ mode tcp
+ balance roundrobin
+ timeout connect 5s
+ timeout client 30s
+ timeout server 30s
+`
+
+// startSubjects starts proxies, and the subjects in front of them. HAProxy is the first.
+func startSubjects(b *testing.B, program world.Program, rtt time.Duration) []*subject {
+	w := world.New(b)
+	free := func() string { return fmt.Sprint("127.0.0.1:", testenv.ReservePort(b)) }
+	haproxy, relay := &subject{name: "haproxy", address: free()}, &subject{name: "relay", address: free()}
+	upstreams, config := make([]string, upstreamCount), fmt.Appendf(nil, haproxyConfig, haproxy.address)
+	for i := range upstreams {
+		upstreams[i] = free()
+		config = fmt.Appendf(config, " server s%d %s\n", i, upstreams[i])
+	}
+	start(b, upstreams[upstreamCount-1], os.Args[0], append([]string{"upstream", rtt.String()}, upstreams...)...)
+	haproxy.pid = start(b, haproxy.address, testenv.Installed(b, "haproxy", "haproxy"), "-db", "-f", w.Write("haproxy.cfg", string(config)))
+	relay.pid = start(b, relay.address, os.Args[0], append([]string{"relay", relay.address}, upstreams...)...)
+	f := w.StartFleet(program, "--proxies", w.Write("proxies.txt", strings.Join(upstreams, "\n")), "--proxies-probe-url", world.ProbeURL)
+	f.AwaitReady(upstreamCount)
+	return []*subject{haproxy, relay, {name: "gateway", address: f.Gateway, pid: f.PID()}}
+}
+
+// start runs a command, and returns its process ID when it listens at an address.
+func start(b *testing.B, address, name string, args ...string) int {
+	cmd := exec.CommandContext(b.Context(), name, args...)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	testenv.Check(b, cmd.Start())
+	b.Cleanup(func() { cmd.Wait() })
+	poll.Until(b, name+" listens", func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	})
+	return cmd.Process.Pid
+}
+
+// measure adds one run.
+func (s *subject) measure(b *testing.B, l load) {
+	var all sync.WaitGroup
+	byClient, cpu, begin := make([][]float64, l.clients), s.cpuSeconds(b), time.Now()
+	for i := range byClient {
+		all.Go(func() {
+			c := client{proxy: s.address, tunnels: l.tunnels}
+			defer c.close()
+			for sent := time.Now(); sent.Sub(begin) < runLength; sent = time.Now() {
+				if err := c.fetch(); err != nil {
+					b.Errorf("%s: %v", s.name, err)
+					return
+				}
+				byClient[i] = append(byClient[i], time.Since(sent).Seconds())
+			}
+		})
+	}
+	if all.Wait(); b.Failed() {
+		b.FailNow()
+	}
+	times := slices.Concat(byClient...)
+	s.rate = append(s.rate, float64(len(times))/time.Since(begin).Seconds())
+	s.cpu = append(s.cpu, (s.cpuSeconds(b)-cpu)/float64(len(times)))
+	s.p50, s.p99 = append(s.p50, median(times)), append(s.p99, percentile(times, 99))
+}
+
+func (s *subject) cpuSeconds(b *testing.B) float64 {
+	const ticksPerSecond = 100
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.pid))
+	testenv.Check(b, err)
+	fields := strings.Fields(string(stat))
+	user, _ := strconv.ParseFloat(fields[13], 64)
+	system, _ := strconv.ParseFloat(fields[14], 64)
+	return (user + system) / ticksPerSecond
+}
+
+func percentile(values []float64, p int) float64 {
+	return slices.Sorted(slices.Values(values))[len(values)*p/100]
+}
+
+func median(values []float64) float64 { return percentile(values, 50) }

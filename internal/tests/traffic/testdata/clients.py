@@ -1,0 +1,50 @@
+"""clients.py CLIENT URL... fetches pages with a client at its default settings, and prints the status and URL of each.
+
+The proxy and the CA come from the environment.
+"""
+
+import asyncio
+import sys
+
+
+def with_requests(urls):
+    import requests
+
+    with requests.Session() as session:
+        for url in urls:
+            print(session.get(url).status_code, url)
+
+
+def with_aiohttp(urls):
+    import aiohttp
+
+    async def fetch(session, url):
+        async with session.get(url) as response:
+            await response.read()
+            print(response.status, url)
+
+    async def fetch_all():
+        async with aiohttp.ClientSession(trust_env=True) as session:  # 100 connections at a time
+            await asyncio.gather(*(fetch(session, url) for url in urls))
+
+    asyncio.run(fetch_all())
+
+
+def with_scrapy(urls):
+    import scrapy.crawler
+
+    class Pages(scrapy.Spider):
+        name = "pages"
+        start_urls = urls
+
+        def parse(self, response):
+            print(response.status, response.url)
+
+    # Retries would hide a lost page.
+    process = scrapy.crawler.CrawlerProcess({"RETRY_ENABLED": False, "TELNETCONSOLE_ENABLED": False, "LOG_LEVEL": "ERROR"})
+    process.crawl(Pages)
+    process.start()
+
+
+CLIENTS = {"requests": with_requests, "aiohttp": with_aiohttp, "scrapy": with_scrapy}
+CLIENTS[sys.argv[1]](sys.argv[2:])
