@@ -47,12 +47,13 @@ compile() {
 	echo "Compiling the programs of $1: its examples, and the tests that use the exported API alone."
 	local file programs
 	local -A overlay
-	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go'); do
+	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' internal/testbed/valkeytest); do
 		overlay[$file]=
 	done
 	programs=$(cd "$work/$1" && programs)
-	for file in $programs; do
-		overlay[$file]=$work/$1/$file # the releases import the servers for tests by other paths
+	# The releases import the servers for tests by other paths, and need their own version of valkeytest.
+	for file in $programs $(cd "$work/$1" && find internal -path '*/valkeytest/*.go'); do
+		overlay[${file/#internal\/valkeytest/internal/testbed/valkeytest}]=$work/$1/$file
 		sed -i.orig -E "s,$module/internal/(testenv|programs|cluster|hypervisor|valkeytest),$module/internal/testbed/\1," "$work/$1/$file"
 	done
 	for file in "${!overlay[@]}"; do

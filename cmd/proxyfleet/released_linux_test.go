@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// releasedData is what commit e0f43a5 wrote: a state file, a lease file and the folders of two providers, with the documents and the
+	// releasedData is what release 0.1.0 wrote: a state file, a lease file and the folders of two providers, with the documents and the
 	// machines that belong to them.
 	releasedData = "testdata/released"
 	// releasedLease is a lease of e1 that lasts until 2036.
@@ -46,7 +46,7 @@ func TestReleasedData(t *testing.T) {
 
 	s := p.start("--cooldown-window", "87600h", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h")
 	began := time.Now()
-	eventually(t, func() string { return s.notGoneOn(began) })
+	eventually(t, func() string { return s.notGoneOn(began, 9) })
 
 	if diff := cmp.Diff(incarnations, p.incarnations()); diff != "" {
 		t.Errorf("listeners are others than before (-before +after):\n%s", diff)
@@ -68,10 +68,10 @@ func TestReleasedData(t *testing.T) {
 }
 
 // notGoneOn describes what is missing until a pass after the start has found each proxy Ready and as declared.
-func (s *server) notGoneOn(start time.Time) string {
+func (s *server) notGoneOn(start time.Time, count int) string {
 	s.t.Helper()
 	all := s.list()
-	if len(all) != 9 {
+	if len(all) != count {
 		return "it does not have all proxies"
 	}
 	for name, p := range all {
