@@ -91,7 +91,6 @@ type subject struct {
 }
 
 const squidConfig = `http_port %s
-server_persistent_connections %s
 http_access allow all
 cache deny all
 access_log none
@@ -108,16 +107,16 @@ func openFileLimit() int {
 	return int(min(limit.Max, 1<<16))
 }
 
-// startSubject starts "gateway", "relay", "squid", or "squid-unpooled", which like the gateway connects anew for each request.
+// startSubject starts "gateway", "relay" or "squid".
 func startSubject(b *testing.B, kind, origin string) subject {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	l.Close()
 	address := l.Addr().String()
 	cmd := exec.Command(os.Args[0])
-	if pooling, ok := map[string]string{"squid": "on", "squid-unpooled": "off"}[kind]; ok {
+	if kind == "squid" {
 		file := filepath.Join(b.TempDir(), "squid.conf")
-		os.WriteFile(file, fmt.Appendf(nil, squidConfig, address, pooling, openFileLimit()), 0o644)
-		cmd = exec.Command(testenv.Installed(b, "/usr/sbin/squid", "squid"), "-N", "-n", "bench"+pooling, "-f", file)
+		os.WriteFile(file, fmt.Appendf(nil, squidConfig, address, openFileLimit()), 0o644)
+		cmd = exec.Command(testenv.Installed(b, "/usr/sbin/squid", "squid"), "-N", "-n", "bench", "-f", file)
 	}
 	cmd.Env = []string{subjectVariable + "=" + kind + " " + address + " " + origin}
 	if err := cmd.Start(); err != nil {
@@ -142,8 +141,8 @@ func (s subject) usage() (cpu, memory float64) {
 	return (field(13) + field(14)) / 100, field(23) * float64(os.Getpagesize())
 }
 
-// fetch downloads size bytes over a new connection, which it leaves open.
-func (s subject) fetch(tunnel bool, size int) net.Conn {
+// fetch downloads size bytes through a new tunnel, which it leaves open.
+func (s subject) fetch(size int) net.Conn {
 	c := must(net.Dial("tcp", s.address))
 	in := bufio.NewReaderSize(c, min(size, 256<<10))
 	exchange := func(request string) {
@@ -152,9 +151,7 @@ func (s subject) fetch(tunnel bool, size int) net.Conn {
 			panic(resp.Status)
 		}
 	}
-	if tunnel {
-		exchange("CONNECT " + s.origin)
-	}
+	exchange("CONNECT " + s.origin)
 	exchange(fmt.Sprintf("GET http://%s/%d", s.origin, size))
 	must(in.Discard(size))
 	return c
@@ -169,47 +166,37 @@ func medianRatio(a, b []float64) float64 {
 	return ratios[len(ratios)/2]
 }
 
-// BenchmarkCost reports CPU time and speed as ratios to the first subject of each case: medians of alternating runs.
-func BenchmarkCost(b *testing.B) {
-	for _, c := range []struct {
-		name, kinds string
-		tunnel      bool
-		size, each  int
-	}{
-		{"tunnel", "relay gateway squid", true, 2 << 10, 500},
-		{"throughput", "relay gateway squid", true, 64 << 20, 4},
-		{"plain", "squid gateway squid-unpooled", false, 2 << 10, 500},
-	} {
-		b.Run(c.name, func(b *testing.B) {
-			origin, kinds := startOrigin(b), strings.Fields(c.kinds)
-			var subjects []subject
-			for _, kind := range kinds {
-				subjects = append(subjects, startSubject(b, kind, origin))
-			}
-			cpu, wall := make([][]float64, len(kinds)), make([][]float64, len(kinds))
-			for range benchRuns * b.N {
-				for i, s := range subjects {
-					before, _ := s.usage()
-					begin := time.Now()
-					var clients sync.WaitGroup
-					for range benchClients {
-						clients.Go(func() {
-							for range c.each {
-								s.fetch(c.tunnel, c.size).Close()
-							}
-						})
+// BenchmarkThroughput reports CPU time and speed of large downloads as ratios to the relay's: medians of alternating runs.
+// "make bench-gateway" measures small pages, where leases dominate.
+func BenchmarkThroughput(b *testing.B) {
+	const size, each = 64 << 20, 4
+	origin, kinds := startOrigin(b), []string{"relay", "gateway", "squid"}
+	var subjects []subject
+	for _, kind := range kinds {
+		subjects = append(subjects, startSubject(b, kind, origin))
+	}
+	cpu, wall := make([][]float64, len(kinds)), make([][]float64, len(kinds))
+	for range benchRuns * b.N {
+		for i, s := range subjects {
+			before, _ := s.usage()
+			begin := time.Now()
+			var clients sync.WaitGroup
+			for range benchClients {
+				clients.Go(func() {
+					for range each {
+						s.fetch(size).Close()
 					}
-					clients.Wait()
-					after, _ := s.usage()
-					cpu[i], wall[i] = append(cpu[i], after-before), append(wall[i], time.Since(begin).Seconds())
-				}
+				})
 			}
-			b.ReportMetric(0, "ns/op")
-			for i := 1; i < len(kinds); i++ {
-				b.ReportMetric(medianRatio(cpu[i], cpu[0]), kinds[i]+"-cpu/"+kinds[0])
-				b.ReportMetric(medianRatio(wall[0], wall[i]), kinds[i]+"-speed/"+kinds[0])
-			}
-		})
+			clients.Wait()
+			after, _ := s.usage()
+			cpu[i], wall[i] = append(cpu[i], after-before), append(wall[i], time.Since(begin).Seconds())
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	for i := 1; i < len(kinds); i++ {
+		b.ReportMetric(medianRatio(cpu[i], cpu[0]), kinds[i]+"-cpu/"+kinds[0])
+		b.ReportMetric(medianRatio(wall[0], wall[i]), kinds[i]+"-speed/"+kinds[0])
 	}
 }
 
@@ -220,7 +207,7 @@ func BenchmarkIdleTunnels(b *testing.B) {
 			s, n := startSubject(b, kind, startOrigin(b)), min(10_000, (openFileLimit()-400)/files)
 			_, before := s.usage()
 			for range n {
-				defer s.fetch(true, 100).Close()
+				defer s.fetch(100).Close()
 			}
 			_, after := s.usage()
 			b.ReportMetric(0, "ns/op")
