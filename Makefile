@@ -52,12 +52,12 @@ publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY and GitH
 	hack/release/publish.sh
 
 .PHONY: quickstart
-quickstart: ## Run a fleet of three local proxies, and a site to crawl, in the foreground.
+quickstart: ## Serve the gateway over three local proxies, or over the list PROXIES, with further FLAGS of "proxyfleet run".
 	@echo 'Building bin/proxyfleet with only the provider local; "make build" adds the others and Kubernetes.'
 	@echo 'The first build takes about a minute, and lists the packages that it compiles.'
 	@$(GOBUILD) -v -o bin/proxyfleet ./examples/quickstart
 	@$(GOBUILD) -o bin/quickstart-target ./examples/quickstart/target
-	@examples/quickstart/run.sh
+	@examples/quickstart/run.sh $(FLAGS)
 
 .PHONY: deps
 deps: ## Install what the tests need besides Go (Debian, as root).
@@ -126,6 +126,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
 	go tool -modfile=tools/go.mod golangci-lint run
+	hack/lint-python.sh
 	rm -rf bin/_generated
 	$(call GENERATE,bin/_generated)
 	diff -r --exclude=kustomization.yaml bin/_generated/crds api/v1alpha1/crds

@@ -33,6 +33,13 @@ func TestFirstCrawl(t *testing.T) {
 	sandbox(t, clone(t), "bash", script(t, module+"/docs/first-crawl.md", "testdata/hints.md"))
 }
 
+func TestQuickstartWithList(t *testing.T) {
+	t.Parallel()
+	needSandbox(t)
+	testenv.Installed(t, "tinyproxy", "tinyproxy")
+	sandbox(t, clone(t), "bash", script(t, "testdata/list.md"))
+}
+
 func TestFirstProvider(t *testing.T) {
 	t.Parallel()
 	needSandbox(t)
