@@ -35,6 +35,9 @@ type Config struct {
 	MaxInstances map[string]int
 	// HealthCheck supplies the fields that a spec omits. Its fields default to those that [proxy.HealthCheck] names.
 	HealthCheck proxy.HealthCheck
+	// ExitURL answers with the client's IP address as plain text. The fleet requests it through each proxy that does not rotate,
+	// before the first lease and then hourly. Proxies with one exit share their cooldowns. Defaults to none.
+	ExitURL string
 	// Health configures the probing engine. Its Logger and TracerProvider default to those of the fleet.
 	Health health.Config
 	// Lease configures the lease store. Its Failed is called in addition to the fleet's own.
@@ -73,7 +76,7 @@ func (c Config) validate() error {
 		problems = append(problems, problem("LeasePolicy", "must not be set with Lease.Policy"))
 	}
 	problems = append(problems, c.providerProblems()...)
-	problems = append(problems, proxy.ValidateHealthCheck("HealthCheck", c.HealthCheck), c.Intervals.Validate())
+	problems = append(problems, proxy.ValidateHealthCheck("HealthCheck", c.HealthCheck), proxy.ValidateURL("ExitURL", c.ExitURL), c.Intervals.Validate())
 	return errors.Join(problems...)
 }
 

@@ -45,7 +45,8 @@ func New(c Config) (*Fleet, error) {
 		Tracer: c.TracerProvider.Tracer("github.com/proxyfleet/fleet"), Recorder: c.Recorder,
 	}
 	f.scheduler = scheduler.New(scheduler.Config{
-		Reconciler: f.reconciler, Health: f.engine, Leases: f.leases, HealthCheck: c.HealthCheck, ExternalWorkers: c.ExternalWorkers,
+		Reconciler: f.reconciler, Health: f.engine, Leases: f.leases, HealthCheck: c.HealthCheck, ExitURL: c.ExitURL,
+		ExternalWorkers: c.ExternalWorkers,
 	})
 	return f, nil
 }

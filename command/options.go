@@ -12,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/service"
 )
 
@@ -74,6 +75,7 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
 	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
+	flags.StringVar(&o.service.ExitURL, "exit-url", "", "`URL` that answers with the client's IP address, to observe the exit of each proxy (default: exitURL of the FleetConfiguration)")
 }
 
 // addServingFlags adds the flags that the command gateway has, too.
@@ -155,6 +157,9 @@ func (o *runOptions) validate() error {
 	}
 	if err := o.validateServing(); err != nil {
 		return err
+	}
+	if err := proxy.ValidateURL("--exit-url", o.service.ExitURL); err != nil {
+		return cli.Usagef("%v", err)
 	}
 	checks, intervals := o.service.Checks, o.service.Intervals
 	switch {

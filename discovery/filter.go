@@ -30,6 +30,7 @@ type filter struct {
 	from       position
 	limit      int
 	ids        bool // a list of leases shows their IDs
+	exits      bool // a list of proxies counts their exits
 }
 
 // readFilter parses the query of a list. It refuses an empty parameter, which is usually an unset shell variable and must not
@@ -66,6 +67,8 @@ func (f *filter) set(name, value string) error {
 		*f.healthy, err = readBool(name, value)
 	case "ids":
 		f.ids, err = readBool(name, value)
+	case "exits":
+		f.exits, err = readBool(name, value)
 	case "limit":
 		if f.limit, err = strconv.Atoi(value); err != nil || f.limit < 1 || f.limit > maxLimit {
 			return invalid("limit must be a whole number from 1 to %d, not %q", maxLimit, value)
@@ -142,6 +145,17 @@ func (f *filter) count(all proxy.Listing) (n, reuse int) {
 		return n, n
 	}
 	return n, 0
+}
+
+// countExits returns the number of distinct observed exits among the matches.
+func (f *filter) countExits(all proxy.Listing) int {
+	exits := map[string]bool{}
+	for _, p := range all.All() {
+		if exit := p.Status.ExitAddress(); exit != "" && (f.namespace == "" || f.namespace == p.Namespace) && f.matches(p) {
+			exits[exit] = true
+		}
+	}
+	return len(exits)
 }
 
 // position is where a page begins. It holds a key and not an offset, so that changes between pages neither repeat nor skip

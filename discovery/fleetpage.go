@@ -142,6 +142,9 @@ func (a *api) figures(s summary, active map[string]int) []figure {
 		value, unit, _ := strings.Cut(millis(s.latencies[n/2]), " ")
 		figures = append(figures, figure{"Median latency", value, unit})
 	}
+	if s.observed > 0 {
+		figures = append(figures, figure{"Exits", grouped(len(s.exits)), "of " + rangeOf(0, s.observed, s.observed)})
+	}
 	if a.Cooldowns != nil {
 		figures = append(figures, figure{Name: "Cooldowns", Value: grouped(a.Cooldowns())})
 	}

@@ -14,7 +14,7 @@ import (
 const annotateTimeout = 10 * time.Second
 
 func (a *api) listProxies(w http.ResponseWriter, r *http.Request) error {
-	f, err := readFilter(r)
+	f, err := readFilter(r, "exits")
 	if err != nil {
 		return err
 	}
@@ -34,6 +34,9 @@ func (a *api) list(ctx context.Context, f filter) ([]byte, error) {
 	}
 	page, count, next := f.page(all)
 	list := wire.ProxyList{Proxies: make([]wire.Proxy, 0, len(page)), Count: count, Continue: next, Warnings: a.warnings()}
+	if f.exits {
+		list.Exits = f.countExits(all)
+	}
 	active := a.active()
 	for _, p := range page {
 		list.Proxies = append(list.Proxies, show(p, active))
@@ -121,6 +124,7 @@ func show(p *proxy.Proxy, active map[string]int) wire.Proxy {
 		InstanceID:          status.Instance.ID,
 		Host:                status.Instance.Host,
 		Port:                status.Instance.Port,
+		Exit:                status.ExitAddress(),
 		LatencyMillis:       status.LatencyMillis,
 		LastHealthCheckTime: status.LastHealthCheckTime.Std(),
 		Attributes:          spec.Attributes,

@@ -114,6 +114,7 @@ func (a *api) explanation(r *http.Request) (Explanation, error) {
 func factsOf(p wire.Proxy, i proxy.Instance) []fact {
 	facts := []fact{
 		{Name: "Address", Value: address(p)},
+		{Name: "Exit", Value: clip(p.Exit, 63)},
 		{Name: "Latency", Value: millis(p.LatencyMillis), At: at(p.LastHealthCheckTime)},
 		{Name: "Open leases", Value: cmp.Or(openLeases(p), "–") + " of " + grouped(p.MaxLeases)},
 		{Name: "Mode", Value: p.Mode},

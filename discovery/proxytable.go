@@ -34,6 +34,7 @@ type proxyRow struct {
 	Namespace, Name, Href string
 	Phase, Tone           string
 	Provider, Address     string
+	Exit                  string
 	Latency, Leases       string
 	Why                   why
 }
@@ -147,7 +148,7 @@ func rangeOf(first, last, count int) string {
 // containsAll reports whether each word occurs in a searchable field of p.
 func containsAll(p wire.Proxy, words []string) bool {
 	w := whyOf(p)
-	known := []string{p.Namespace + "/" + p.Name, p.Phase, p.Mode, p.Provider, p.DeclaredProvider, p.InstanceID, address(p), w.Reason, w.Message}
+	known := []string{p.Namespace + "/" + p.Name, p.Phase, p.Mode, p.Provider, p.DeclaredProvider, p.InstanceID, address(p), p.Exit, w.Reason, w.Message}
 	for k, v := range p.Attributes {
 		known = append(known, k+"="+v)
 	}
@@ -159,7 +160,7 @@ func rowOf(p wire.Proxy) proxyRow {
 	return proxyRow{
 		Namespace: p.Namespace, Name: p.Name, Href: "./proxies/" + url.PathEscape(p.Namespace) + "/" + url.PathEscape(p.Name),
 		Phase: p.Phase, Tone: tone(p.Phase),
-		Provider: providerOf(p), Address: address(p),
+		Provider: providerOf(p), Address: address(p), Exit: clip(p.Exit, 63),
 		Latency: millis(p.LatencyMillis), Leases: fmt.Sprintf("%s/%d", cmp.Or(openLeases(p), "–"), p.MaxLeases),
 		Why: whyOf(p),
 	}

@@ -14,10 +14,13 @@ type summary struct {
 	// capacity and latencies are those of the Ready proxies.
 	capacity  int
 	latencies []int64
+	// observed counts the Ready proxies with a known exit, and exits holds those.
+	observed int
+	exits    map[string]bool
 }
 
 func summarize(all proxy.Listing) summary {
-	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}}
+	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}, exits: map[string]bool{}}
 	for _, p := range all.All() {
 		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)
 		s.phases[proxy.Phase(phaseOf(p))]++
@@ -29,6 +32,10 @@ func summarize(all proxy.Listing) summary {
 		}
 		s.ready[provider]++
 		s.capacity += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
+		if exit := p.Status.ExitAddress(); exit != "" {
+			s.observed++
+			s.exits[exit] = true
+		}
 		if p.Status.LatencyMillis > 0 {
 			s.latencies = append(s.latencies, p.Status.LatencyMillis)
 		}

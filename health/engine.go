@@ -22,6 +22,7 @@ type Engine struct {
 	running atomic.Bool
 	late    throttle
 	local   throttle
+	noExit  throttle
 
 	mu       sync.Mutex
 	entries  map[string]*entry
@@ -47,7 +48,7 @@ func New(cfg Config) (*Engine, error) {
 	}, nil
 }
 
-// Events delivers the key of a target when its verdict or [Snapshot.Suspect] changes. At most once per MinReportInterval it also
+// Events delivers the key of a target when its verdict, exit or [Snapshot.Suspect] changes. At most once per MinReportInterval it also
 // does so when the latency of a healthy proxy changes by more than 20 ms and more than half, or the party of an unhealthy one.
 //
 // Events are delivered while Run runs. None is lost, and a slow receiver delays no probe, but events that wait for the same key
@@ -91,9 +92,12 @@ func (e *Engine) update(known *entry, t packedTarget, now time.Time) {
 		defer e.urls.add(known)
 	}
 	if replaced {
-		t.seed = Unknown
+		t.seed, t.seedExit = Unknown, ""
 		known.reset(t, now)
 		return
+	}
+	if known.target.check.ExitURL != t.check.ExitURL {
+		known.exit = newExit(t.check, known.snapshot().Exit)
 	}
 	known.target = t
 	known.dueBy(now.Add(t.check.Interval))

@@ -50,7 +50,7 @@ func BenchmarkEngineProbe(b *testing.B) {
 	e := benchmarkEngine(b, time.Nanosecond)
 	for b.Loop() {
 		ctx, p, _ := e.take(b.Context())
-		e.finish(b.Context(), p, e.probe(ctx, p.target))
+		e.finish(b.Context(), p, e.probe(ctx, p.target), nil)
 	}
 }
 
@@ -64,7 +64,7 @@ func BenchmarkBytesPerTarget(b *testing.B) {
 		e := benchmarkEngine(b, time.Nanosecond)
 		for range 5 * benchmarkFleet {
 			ctx, p, _ := e.take(b.Context())
-			e.finish(b.Context(), p, e.probe(ctx, p.target))
+			e.finish(b.Context(), p, e.probe(ctx, p.target), nil)
 		}
 		runtime.GC()
 		runtime.ReadMemStats(&after)

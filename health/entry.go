@@ -13,6 +13,7 @@ type entry struct {
 	history  history
 	report   report
 	refusals *refusals // of the last probe, or nil
+	exit     *exit     // nil without an exit URL
 
 	due      time.Time // of the next probe
 	probe    *probe    // the running one, or nil
@@ -34,7 +35,7 @@ func (e *entry) abandon() {
 // reset starts the entry afresh with a target and its seed.
 func (e *entry) reset(t packedTarget, now time.Time) {
 	e.abandon()
-	*e = entry{target: t, probe: e.probe, due: now}
+	*e = entry{target: t, probe: e.probe, due: now, exit: newExit(t.check, t.seedExit)}
 	if t.seed != Unknown {
 		e.tally.verdict = t.seed
 		e.report = report{verdict: t.seed, sample: newSample(Result{OK: t.seed == Healthy, Latency: t.seedLatency})}

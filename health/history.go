@@ -5,7 +5,7 @@ import (
 	"unique"
 )
 
-// sample is a [Result] in 24 bytes instead of 80. The engine keeps seven per target.
+// sample is a [Result] in 24 bytes. The engine keeps seven per target.
 type sample struct {
 	outcome unique.Handle[outcome]
 	latency time.Duration

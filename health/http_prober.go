@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -25,7 +26,9 @@ import (
 // tunnel. Through a SOCKS5 proxy both go through a tunnel. Names of probed hosts are resolved by the proxy. An HTTP proxy gets
 // Basic credentials without a challenge, and a SOCKS5 proxy gets user name and password.
 //
-// The status of the response decides; the body is not read. For an http URL through an HTTP proxy, the response may come from the
+// The status of the response decides; only the body of the target's ExitURL is read.
+//
+// For an http URL through an HTTP proxy, the response may come from the
 // proxy itself. That is certain only for 407, and for a 401 that names tinyproxy, which refuses wrong credentials that way; both
 // are PartyProxyAuth. A 403, 502, 503 or 504 may also come from the target or its gateway, whatever the headers say, and is
 // PartyStatus. An https URL has no such ambiguity. Requests ask caches for a fresh response.
@@ -50,7 +53,7 @@ func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	if a.http1Declined && speaksHTTP2(ctx, t) {
 		failed = &failure{PartyTarget, onlyHTTP2}
 	}
-	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status}
+	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status, Exit: a.exit}
 	switch {
 	case failed == nil:
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -77,11 +80,12 @@ func speaksHTTP2(ctx context.Context, t Target) bool {
 // attempt is one connection of a probe.
 type attempt struct {
 	target   Target
-	url      *url.URL // the target's
-	port     int      // of url
-	conn     net.Conn // to the proxy, and later through it
-	tlsParty Party    // who is blamed for an alert on conn: the innermost TLS on it, if any
-	status   int      // of the answer that decided
+	url      *url.URL   // the target's
+	port     int        // of url
+	conn     net.Conn   // to the proxy, and later through it
+	tlsParty Party      // who is blamed for an alert on conn: the innermost TLS on it, if any
+	status   int        // of the answer that decided
+	exit     netip.Addr // in its body
 
 	protocol      string // offered to the URL's server; with HTTP/2 the attempt ends after the handshake
 	negotiated    string // in the last handshake
@@ -211,6 +215,9 @@ func (a *attempt) get(target, headers string) (http.Header, error) {
 		return nil, dial.ErrNotHTTP // err quotes the peer
 	}
 	a.status = answer.Status
+	if a.target.urls()[0] == a.target.ExitURL && a.status == http.StatusOK {
+		a.exit = readExit(response.Body)
+	}
 	return response.Header, nil
 }
 

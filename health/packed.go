@@ -16,6 +16,7 @@ type packedTarget struct {
 	user, password   secret.Text
 	seed             Verdict
 	seedLatency      time.Duration
+	seedExit         string
 	check            *Target // without the fields above; never modified
 }
 
@@ -23,6 +24,7 @@ func (p *packedTarget) unpack() Target {
 	t := *p.check
 	t.Key, t.Incarnation, t.Seed, t.SeedLatency = p.key, p.incarnation, p.seed, p.seedLatency
 	t.Scheme, t.Host, t.Port, t.User, t.Password = p.scheme, p.host, p.port, p.user, p.password
+	t.SeedExit = p.seedExit
 	return t
 }
 
@@ -35,13 +37,14 @@ func (k *packer) pack(t Target) packedTarget {
 		k.last = &Target{
 			ProxyTLS: t.ProxyTLS, TLS: t.TLS, URL: t.URL, URLs: slices.Clone(t.URLs), ExpectedStatus: slices.Clone(t.ExpectedStatus),
 			Interval: t.Interval, Timeout: t.Timeout, SuccessThreshold: t.SuccessThreshold, FailureThreshold: t.FailureThreshold,
+			ExitURL: t.ExitURL,
 		}
 	}
-	return packedTarget{t.Key, t.Incarnation, t.Scheme, t.Host, t.Port, t.User, t.Password, t.Seed, t.SeedLatency, k.last}
+	return packedTarget{t.Key, t.Incarnation, t.Scheme, t.Host, t.Port, t.User, t.Password, t.Seed, t.SeedLatency, t.SeedExit, k.last}
 }
 
 func sameCheck(a, b *Target) bool {
 	return a.ProxyTLS == b.ProxyTLS && a.TLS == b.TLS && a.URL == b.URL && slices.Equal(a.URLs, b.URLs) &&
 		slices.Equal(a.ExpectedStatus, b.ExpectedStatus) && a.Interval == b.Interval && a.Timeout == b.Timeout &&
-		a.SuccessThreshold == b.SuccessThreshold && a.FailureThreshold == b.FailureThreshold
+		a.SuccessThreshold == b.SuccessThreshold && a.FailureThreshold == b.FailureThreshold && a.ExitURL == b.ExitURL
 }

@@ -22,6 +22,8 @@ type Snapshot struct {
 	// Suspect is set if the target is Healthy and a suspect URL refused its last probe. It is a sentence that names the URL's
 	// host and the status.
 	Suspect string
+	// Exit is the last address that [Target.ExitURL] saw, or empty. For an IPv6 address of another host it is the /64 prefix.
+	Exit string
 }
 
 // report is the state of a target at its last event.
@@ -33,7 +35,11 @@ type report struct {
 }
 
 func (e *entry) snapshot() Snapshot {
-	return Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect}
+	s := Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect}
+	if e.exit != nil {
+		s.Exit = e.exit.address
+	}
+	return s
 }
 
 // updateReport renews the report if an event is due, and reports whether it did. A change of latency or party waits until the

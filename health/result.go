@@ -1,6 +1,9 @@
 package health
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Result is what one probe found.
 type Result struct {
@@ -17,6 +20,8 @@ type Result struct {
 	At time.Time
 	// StatusCode is the status of the answer that decided, or 0 if none did.
 	StatusCode int
+	// Exit is the address in the answer of [Target.ExitURL], if there is one. The engine keeps it only as [Snapshot.Exit].
+	Exit netip.Addr
 }
 
 // Party is who failed in a probe. The set is closed, so that it can be a metric label and a condition's reason.

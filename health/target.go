@@ -61,6 +61,13 @@ type Target struct {
 	Seed Verdict
 	// SeedLatency is the latency that was reported with Seed. It may be zero.
 	SeedLatency time.Duration
+
+	// ExitURL answers with status 200 and the client's IP address as its body. The engine calls the [Prober] with it as URL before
+	// the first verdict Healthy, and then hourly. The result never affects the verdict. TLS applies to it only if a probed URL has
+	// the same host. Empty observes no exit.
+	ExitURL string
+	// SeedExit is the [Snapshot.Exit] of an earlier process, or empty. It counts only when the engine does not know the key.
+	SeedExit string
 }
 
 // Validate returns all problems of the target, joined, or nil. The error holds no credential.
@@ -82,6 +89,10 @@ func (t Target) Validate() error {
 			problems = append(problems, err)
 		}
 		check(slices.Index(t.urls(), raw) == i, "URLs: must not list a URL twice")
+	}
+	if t.ExitURL != "" {
+		_, _, err := parseURL(t.ExitURL)
+		check(err == nil, "Exit%w", err) // err begins with "URL:"
 	}
 	check(len(t.ExpectedStatus) > 0, "ExpectedStatus: is missing")
 	check(t.Interval > 0, "Interval: %v is not positive", t.Interval)

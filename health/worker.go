@@ -18,6 +18,7 @@ type probe struct {
 	priority  priority
 	started   time.Time
 	cancel    context.CancelFunc
+	exitDue   bool
 	abandoned bool // its result must be dropped
 }
 
@@ -44,7 +45,8 @@ func (e *Engine) work(ctx context.Context) {
 			if more {
 				signal(e.wake)
 			}
-			for _, line := range e.finish(ctx, p, e.probe(probeCtx, p.target)) {
+			results := e.probe(probeCtx, p.target)
+			for _, line := range e.finish(ctx, p, results, e.observe(probeCtx, p, decisive(results))) {
 				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...) //nolint:sloglint // each logLine has a literal message
 			}
 		}
@@ -63,6 +65,7 @@ func (e *Engine) take(ctx context.Context) (probeCtx context.Context, p *probe, 
 	probeCtx, cancel := context.WithCancel(ctx)
 	next.hurried = false
 	next.probe = &probe{entry: next, target: next.target.unpack(), priority: next.priority, started: now, cancel: cancel}
+	next.probe.exitDue = next.exit != nil && !now.Before(next.exit.due)
 	return probeCtx, next.probe, e.schedule.peek(now) != nil
 }
 
@@ -113,7 +116,7 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 }
 
 // finish counts the results of a probe, and puts the target back into the schedule.
-func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []logLine) {
+func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *observation) (log []logLine) {
 	p.cancel()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -131,6 +134,7 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result) (log []
 		return []logLine{{slog.LevelWarn, "health probes do not count: this process is out of resources",
 			[]any{"proxy", p.target.Key, "message", r.Message}}}
 	}
+	log = e.recordExit(known, seen, now)
 	e.urls.record(p, results, now)
 	for _, g := range e.urls.review(p.target.urls()) {
 		delete(g.blamed, known) // its result is counted below

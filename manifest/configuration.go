@@ -15,6 +15,8 @@ type Configuration struct {
 	FleetID string `json:"fleetID,omitempty"`
 	// HealthCheck holds the defaults of the proxies' health checks. Its own fields default to the built-in ones.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
+	// ExitURL answers with the client's IP address, and so shows the exit of each proxy. Defaults to none.
+	ExitURL string `json:"exitURL,omitempty"`
 	// Providers are the providers that Managed proxies may use.
 	Providers []Provider `json:"providers,omitempty"`
 	// Targets are the rules for single targets. Unlike the other fields they may change while the fleet runs.
@@ -48,6 +50,9 @@ func (c *Configuration) validate() []error {
 		add("fleetID", "must be 1 to 63 lower-case letters, digits or '-', not %q", c.FleetID)
 	}
 	if err := proxy.ValidateHealthCheck("healthCheck", c.HealthCheck); err != nil {
+		all = append(all, err)
+	}
+	if err := proxy.ValidateURL("exitURL", c.ExitURL); err != nil {
 		all = append(all, err)
 	}
 	names := map[string]bool{}

@@ -14,6 +14,7 @@ type ownFields struct {
 	endpointPort, port               int32
 	created, lastChecked, firstReady Time
 	latency                          int64
+	exit                             Exit
 	attributes                       map[string]string
 	conditions                       []Condition
 }
@@ -39,6 +40,7 @@ func (o *ownFields) exchange(r *Record) {
 	swap(&o.lastChecked, &s.LastHealthCheckTime)
 	swap(&o.firstReady, &s.FirstReadyTime)
 	swap(&o.latency, &s.LatencyMillis)
+	swap(&o.exit, &s.Exit)
 	swap(&o.conditions, &s.Conditions)
 }
 

@@ -22,6 +22,7 @@ func similarProxy(r *rand.Rand, i int) *proxy.Proxy {
 		Spec:        proxy.Spec{MaxLeases: number(), Attributes: map[string]string{"a": text()}},
 		Status: proxy.Status{
 			Conditions: []proxy.Condition{{Reason: text()}}, LatencyMillis: int64(number()), LastHealthCheckTime: at(), FirstReadyTime: at(),
+			Exit:     proxy.Exit{Address: text(), Incarnation: text()},
 			Instance: proxy.Instance{ID: text(), Incarnation: text(), Host: text(), Port: number()},
 		},
 	}

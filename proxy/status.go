@@ -52,6 +52,24 @@ type Status struct {
 	FirstReadyTime Time `json:"firstReadyTime,omitzero"`
 	// ObservedGeneration is the generation of the spec that the last pass saw.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// Exit is what the fleet's exit URL last saw of the proxy.
+	Exit Exit `json:"exit,omitzero"`
+}
+
+// Exit is the address that sites see of one incarnation.
+type Exit struct {
+	// Address is an IP address, or the /64 prefix of an IPv6 address.
+	Address string `json:"address,omitempty"`
+	// Incarnation is the one that was observed. In a cluster, an earlier release replaces an instance and leaves its exit in place.
+	Incarnation string `json:"incarnation,omitempty"`
+}
+
+// ExitAddress returns the observed exit of the current incarnation, or "".
+func (s Status) ExitAddress() string {
+	if s.Exit.Incarnation != s.Instance.Incarnation {
+		return ""
+	}
+	return s.Exit.Address
 }
 
 // Instance is what the fleet knows of the one instance that a proxy has or is about to have. It is written as an intent
@@ -187,5 +205,5 @@ func (s Status) Equal(o Status) bool {
 	sameConditions := slices.Equal(s.Conditions, o.Conditions)
 	return sameConditions && s.Format == o.Format && s.Phase == o.Phase && s.Instance == o.Instance &&
 		s.LatencyMillis == o.LatencyMillis && s.LastHealthCheckTime == o.LastHealthCheckTime &&
-		s.FirstReadyTime == o.FirstReadyTime && s.ObservedGeneration == o.ObservedGeneration
+		s.FirstReadyTime == o.FirstReadyTime && s.ObservedGeneration == o.ObservedGeneration && s.Exit == o.Exit
 }

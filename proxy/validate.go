@@ -91,6 +91,15 @@ func ValidateUpdate(old, updated Spec) error {
 		fmt.Sprintf("cannot change from %s to %s; delete the proxy and declare it anew", was, is)}, ErrImmutable)
 }
 
+// ValidateURL checks an optional URL at the path field, as [Validate] checks that of a health check.
+func ValidateURL(field, rawURL string) error {
+	var p problems
+	if rawURL != "" {
+		p.url(field, rawURL)
+	}
+	return p.join()
+}
+
 // ValidateHealthCheck checks the health check at the path field, as [Validate] does.
 func ValidateHealthCheck(field string, h HealthCheck) error {
 	var p problems

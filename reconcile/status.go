@@ -66,6 +66,10 @@ func (s *status) applyHealth(h *health.Snapshot) {
 	if h == nil {
 		return
 	}
+	s.Exit = proxy.Exit{}
+	if h.Exit != "" {
+		s.Exit = proxy.Exit{Address: h.Exit, Incarnation: s.Instance.Incarnation}
+	}
 	switch h.Verdict {
 	case health.Unknown:
 		if r := h.Reported; r.At.IsZero() || r.OK {
@@ -106,9 +110,9 @@ func (s *status) setIncarnation(incarnation string) {
 	}
 }
 
-// clearEndpoint removes the address and the verdict on it.
+// clearEndpoint removes the address, its exit and the verdict on it.
 func (s *status) clearEndpoint() {
-	s.Instance.Host, s.Instance.Port = "", 0
+	s.Instance.Host, s.Instance.Port, s.Exit = "", 0, proxy.Exit{}
 	s.clearHealth()
 }
 

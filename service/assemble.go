@@ -95,6 +95,7 @@ func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metri
 		Providers:       providers,
 		MaxInstances:    limits,
 		HealthCheck:     c.HealthCheck,
+		ExitURL:         c.ExitURL,
 		Health:          c.Health,
 		Lease:           c.Lease,
 		ExternalWorkers: writers,

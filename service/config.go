@@ -52,6 +52,8 @@ type Config struct {
 
 	// HealthCheck fills in what a spec leaves out. Its fields default as [proxy.HealthCheck] says.
 	HealthCheck proxy.HealthCheck
+	// ExitURL shows the exit of each proxy, as in [fleet.Config]. Defaults to that of the Documents, or none.
+	ExitURL string
 	// Health configures the probes, with the defaults of [fleet.Config]. The service sets its Recorder.
 	Health health.Config
 	// Lease configures the lease store. Each field has a default. The service sets its Recorder.

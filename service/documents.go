@@ -14,8 +14,8 @@ import (
 
 // Documents are the YAML documents and lists that a service follows; see [manifest.Applier] for the edits that it refuses.
 //
-// Their FleetConfiguration supplies Fleet and HealthCheck of the [Config], and adds to its Providers and Lease.Targets. Edits of
-// targets apply at once. With [Config.Store], the documents may hold only a FleetConfiguration.
+// Their FleetConfiguration supplies Fleet, HealthCheck and ExitURL of the [Config], and adds to its Providers and Lease.Targets.
+// Edits of targets apply at once. With [Config.Store], the documents may hold only a FleetConfiguration.
 type Documents struct {
 	// Sources are the files. Defaults to none.
 	Sources manifest.Sources
@@ -55,6 +55,7 @@ func (c Config) withDocuments() (_ Config, _ *documents, err error) {
 
 	c.Documents.Loaded = nil // large, and not needed after Apply
 	c.Fleet = cmp.Or(c.Fleet, declared.FleetID)
+	c.ExitURL = cmp.Or(c.ExitURL, declared.ExitURL)
 	if isSet(declared.HealthCheck) {
 		c.HealthCheck = declared.HealthCheck
 	}

@@ -149,7 +149,7 @@ func (s *server) showsColumns(t *testing.T) {
 		"proxies": {"NAME PHASE PROVIDER IP LATENCY HEALTHY LAST CHECK AGE", "seen Ready lab 192.0.2.7 87 True 30h"},
 		"pxy --field-selector=spec.provider=lab,status.phase=Ready": {"seen Ready"},
 		"proxyfleet":            {"proxy.crawl.example.com/seen", "providerhealth.crawl.example.com/lab"},
-		"proxies --output=wide": {"HEALTHY LAST CHECK AGE MESSAGE", " booting"},
+		"proxies --output=wide": {"HEALTHY LAST CHECK AGE EXIT MESSAGE", " booting"},
 		"ph":                    {"NAME TYPE READY TARGETS LAST CHECK AGE", "lab kvm False 1/2 150m"},
 	} {
 		out, err := s.Kubectl(t.Context(), append([]string{"get"}, strings.Fields(kind)...)...)

@@ -31,6 +31,7 @@ const (
 // +kubebuilder:printcolumn:name=Healthy,type=string,JSONPath=`.status.conditions[?(@.type=="Healthy")].status`
 // +kubebuilder:printcolumn:name="Last Check",type=date,JSONPath=`.status.lastHealthCheckTime`,description="Age of the last reported probe. A running fleet reports one about every 10 minutes."
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:printcolumn:name=Exit,type=string,priority=1,JSONPath=`.status.exit.address`,description="The address that sites see."
 // +kubebuilder:printcolumn:name=Message,type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,description="Why the proxy is not Ready, or not as declared."
 
 // Proxy is one forward proxy of a fleet.

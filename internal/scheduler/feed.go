@@ -19,6 +19,7 @@ type feed struct {
 	engine   *health.Engine
 	leases   *lease.Memory
 	defaults proxy.HealthCheck
+	exitURL  string
 	log      *slog.Logger
 
 	// logins holds the inputs that each instance was created with. After a rotation an instance serves with its old password
@@ -67,7 +68,16 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 		c.Probed = known.Last.At.Add(-known.Last.Latency)
 	}
 	f.identify(&c, p, in, source)
+	c.Exit = f.exit(p)
 	f.leases.Set(c)
+}
+
+// exit returns the observed exit of a proxy, or "". The status has a new one only after a pass.
+func (f *feed) exit(p *proxy.Proxy) string {
+	if s, ok := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation); ok {
+		return s.Exit
+	}
+	return p.Status.ExitAddress()
 }
 
 // login returns the inputs that the instance was created with, as far as they are known.
@@ -113,6 +123,9 @@ func (f *feed) endpointEdited(p *proxy.Proxy, in proxy.Inputs) bool {
 // probe registers the instance with the health engine, and reports whether that succeeded.
 func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, source loginSource) bool {
 	t, err := target(p, in, p.Spec.HealthCheck.WithDefaults(f.defaults))
+	if !p.Spec.Rotating {
+		t.ExitURL, t.SeedExit = f.exitURL, p.Status.ExitAddress()
+	}
 	if source != originalLogin {
 		t.Seed = health.Unknown // the verdict in the status was not on these inputs
 	}

@@ -432,3 +432,39 @@ func TestFeed(t *testing.T) {
 		}
 	})
 }
+
+func TestExitOfACandidate(t *testing.T) {
+	const url = "http://exit.test/"
+	managed := proxy.Spec{Provider: "cloud"}
+	external := proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 3128}}
+	rotating := external
+	rotating.Rotating = true
+	for name, c := range map[string]struct {
+		spec             proxy.Spec
+		url, stale, want string
+	}{
+		"stored":               {managed, url, "", "192.0.2.7"},
+		"of a predecessor":     {managed, url, "-old", ""},
+		"no longer observed":   {managed, "", "", ""},
+		"External":             {external, url, "", "192.0.2.7"},
+		"External, unobserved": {external, "", "", ""},
+		"rotating":             {rotating, url, "", ""},
+	} {
+		feeds(t, name, func(t *testing.T, f *testFeed) {
+			f.feed.exitURL = c.url
+			f.put(c.spec, func(p *proxy.Proxy) {
+				serves("i-1", proxy.Inputs{})(p)
+				if c.spec.Mode == proxy.External {
+					p.Status.Instance.Incarnation = hasher.Incarnation(p, proxy.Inputs{})
+				}
+				p.Status.Exit = proxy.Exit{Address: "192.0.2.7", Incarnation: p.Status.Instance.Incarnation + c.stale}
+			})
+			if asked := f.update().URL == url; asked != (c.url != "" && !c.spec.Rotating) {
+				t.Errorf("the exit URL was requested: %v", asked)
+			}
+			if l, no := f.acquire(); no != nil || l.Exit != c.want {
+				t.Errorf("got the exit %q, %v, want %q", l.Exit, no, c.want)
+			}
+		})
+	}
+}

@@ -30,6 +30,8 @@ type Config struct {
 	Leases *lease.Memory
 	// HealthCheck supplies the fields that a spec omits.
 	HealthCheck proxy.HealthCheck
+	// ExitURL shows the exit of each proxy. Defaults to none.
+	ExitURL string
 	// ExternalWorkers is how many passes over External proxies run at once. Defaults to 3.
 	ExternalWorkers int
 }
@@ -45,7 +47,8 @@ type Scheduler struct {
 // New returns a scheduler. It starts nothing.
 func New(c Config) *Scheduler {
 	r := c.Reconciler
-	f := &feed{hasher: r.Hasher, engine: c.Health, leases: c.Leases, defaults: c.HealthCheck, log: r.Logger, logins: map[proxy.Key]login{}}
+	f := &feed{hasher: r.Hasher, engine: c.Health, leases: c.Leases, defaults: c.HealthCheck, exitURL: c.ExitURL,
+		log: r.Logger, logins: map[proxy.Key]login{}}
 	return &Scheduler{cfg: c, tracker: newTracker(r, f), readiness: &readiness{store: r.Store}}
 }
 

@@ -121,7 +121,7 @@ func status() proxy.Status {
 	at := proxy.At(time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC))
 	s := proxy.Status{
 		Format: proxy.StatusFormat, Phase: proxy.Ready, LatencyMillis: 12, LastHealthCheckTime: at, FirstReadyTime: at,
-		ObservedGeneration: 1,
+		ObservedGeneration: 1, Exit: proxy.Exit{Address: "192.0.2.7", Incarnation: "i-1"},
 		Instance: proxy.Instance{
 			Provider: "lab", ID: "a/p-1", Incarnation: "i-1", Host: "192.0.2.1", Port: 3128, Retiring: "i-0",
 			Hash: "v1-00", Attempt: 2, Planned: at, Retry: at, Asked: "now", Account: "projects/p", AccountPlanned: at,

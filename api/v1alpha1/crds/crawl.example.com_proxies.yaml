@@ -43,6 +43,11 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - description: The address that sites see.
+      jsonPath: .status.exit.address
+      name: Exit
+      priority: 1
+      type: string
     - description: Why the proxy is not Ready, or not as declared.
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
@@ -475,6 +480,19 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              exit:
+                description: Exit is what the fleet's exit URL last saw of the proxy.
+                properties:
+                  address:
+                    description: Address is an IP address, or the /64 prefix of an
+                      IPv6 address.
+                    type: string
+                  incarnation:
+                    description: Incarnation is the one that was observed. In a cluster,
+                      an earlier release replaces an instance and leaves its exit
+                      in place.
+                    type: string
+                type: object
               firstReadyTime:
                 description: |-
                   FirstReadyTime is when the proxy was Ready for the first time, whatever became of it since; zero where it is not

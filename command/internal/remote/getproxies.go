@@ -114,7 +114,7 @@ func (q *proxyQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 		empty = "No proxies match --phase and --provider."
 	}
 	list.Proxies = append([]client.Proxy{}, slices.DeleteFunc(list.Proxies, q.excludes)...) // never null
-	list.Count = len(list.Proxies)
+	list.Count, list.Exits = len(list.Proxies), countExits(list.Proxies)
 	l := q.listing(list, list.Proxies...)
 	l.empty, l.warnings = empty, list.Warnings
 	return l, nil
@@ -138,24 +138,39 @@ func (q *proxyQuery) one(namespace, name string) func(context.Context, *client.C
 
 func (q *proxyQuery) listing(document any, proxies ...client.Proxy) listing {
 	l := listing{document: document}
-	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "REASON"})
+	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "EXIT", "REASON"})
 	counts := map[string]int{}
 	for _, p := range proxies {
 		counts[p.Phase]++
 		cells := []string{p.Namespace, p.Name, p.Phase, cmp.Or(p.Provider, p.Mode), address(p), latency(p),
-			fmt.Sprintf("%s/%d", openLeases(p), p.MaxLeases), cmp.Or(p.InstanceID, "-"), cmp.Or(formatAttributes(p.Attributes), "-"), why(p)}
+			fmt.Sprintf("%s/%d", openLeases(p), p.MaxLeases), cmp.Or(p.InstanceID, "-"), cmp.Or(formatAttributes(p.Attributes), "-"),
+			cmp.Or(p.Exit, "-"), why(p)}
 		l.items = append(l.items, item{
 			key: row(p.Namespace, p.Name), name: p.Namespace + "/" + p.Name, state: row(cells...), rows: [][]string{q.row(cells)},
-			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "no longer listed"}),
+			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "-", "no longer listed"}),
 		})
 	}
 	l.summary = fmt.Sprintf("%d proxies: %s", len(proxies), formatCounts(counts))
+	if n := countExits(proxies); n > 0 {
+		l.summary += fmt.Sprintf("; distinct exits: %d", n)
+		l.summarize = q.output == wide && !q.watch && len(proxies) > 1
+	}
 	return l
+}
+
+// countExits returns the number of distinct observed exits.
+func countExits(proxies []client.Proxy) int {
+	exits := map[string]bool{}
+	for _, p := range proxies {
+		exits[p.Exit] = true
+	}
+	delete(exits, "")
+	return len(exits)
 }
 
 // row returns those of all cells that the flags ask for.
 func (q *proxyQuery) row(cells []string) []string {
-	const instance, reason = 7, 9
+	const instance, reason = 7, 10
 	if q.output != wide {
 		cells = slices.Concat(cells[:instance], cells[reason:])
 	}
@@ -181,6 +196,9 @@ func printProxy(w io.Writer, p client.Proxy) error {
 	line("Provider", providerOf(p))
 	line("Instance", cmp.Or(p.InstanceID, "-"))
 	line("Address", address(p))
+	if p.Exit != "" {
+		line("Exit", p.Exit)
+	}
 	line("Latency", latency(p))
 	line("Leases", fmt.Sprintf("%s of %d", openLeases(p), p.MaxLeases))
 	line("Attributes", cmp.Or(formatAttributes(p.Attributes), "-"))

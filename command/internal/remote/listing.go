@@ -18,12 +18,13 @@ import (
 
 // listing is a result of get, in the forms that the output formats need.
 type listing struct {
-	document any // for JSON and YAML
-	header   []string
-	items    []item
-	summary  string // stands above a long table
-	empty    string // stands in for a table without rows
-	warnings []string
+	document  any // for JSON and YAML
+	header    []string
+	items     []item
+	summary   string // stands above a long table
+	summarize bool   // also above a short one
+	empty     string // stands in for a table without rows
+	warnings  []string
 }
 
 // item is one proxy, provider or lease.
@@ -162,7 +163,7 @@ func (p *listPrinter) printNames(items []item) error {
 }
 
 func (p *listPrinter) printRows(l listing, items []item) error {
-	if p.table.terminal && len(items) > longList { // scripts expect the header in the first line
+	if p.table.terminal && (l.summarize || len(items) > longList) { // scripts expect the header in the first line
 		fmt.Fprintf(p.stdout, "%s\n\n", cli.Printable(l.summary))
 	}
 	var rows [][]string

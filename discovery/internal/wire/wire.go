@@ -40,6 +40,8 @@ type Proxy struct {
 	MaxLeases           int32             `json:"maxLeases"`
 	// ActiveLeases is left out by a replica that does not lead: it does not know.
 	ActiveLeases *int `json:"activeLeases,omitempty"`
+	// Exit is the address that sites see, if the fleet has observed it. For IPv6 it may be a /64 prefix.
+	Exit string `json:"exit,omitempty"`
 }
 
 // Condition is one aspect of a proxy.
@@ -63,6 +65,8 @@ type ProxyList struct {
 	Continue string `json:"continue,omitempty"`
 	// Warnings describe problems of the fleet that need an operator.
 	Warnings []string `json:"warnings,omitempty"`
+	// Exits is the number of distinct observed exits of all that match, if it was asked for.
+	Exits int `json:"exits,omitempty"`
 }
 
 // LeaseRequest asks for a lease.
