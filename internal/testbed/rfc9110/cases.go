@@ -3,6 +3,7 @@ package rfc9110
 import (
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,10 +20,12 @@ const (
 
 func targets(b *bed) {
 	client := b.client("")
-	arrives := func(target, want string) {
+	arrives := func(target string, want ...string) {
 		client.send("GET http://SITE" + target + " HTTP/1.1\r\nHost: SITE\r\n\r\n")
 		site, line, _ := b.accept()
-		b.equal("the request", line, "GET "+want+" HTTP/1.1")
+		if got := strings.TrimSuffix(strings.TrimPrefix(line, "GET "), " HTTP/1.1"); !slices.Contains(want, got) {
+			b.t.Errorf("%q arrives as %q", target, got)
+		}
 		finish(site, client)
 	}
 	for _, target := range []string{
@@ -32,7 +35,7 @@ func targets(b *bed) {
 		arrives(target, target)
 	}
 	arrives("?a/b", "/?a/b")
-	arrives("//x|%2F", "http://SITE//x|%2F")
+	arrives("//x|%2F", "//x|%2F", "http://SITE//x|%2F") // see forward.OriginForm
 }
 
 func pipelined(b *bed) {
