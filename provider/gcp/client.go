@@ -1,26 +1,25 @@
 package gcp
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
+	compute "cloud.google.com/go/compute/apiv1"
+	"cloud.google.com/go/compute/apiv1/computepb"
+	"github.com/googleapis/gax-go/v2"
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
-	"google.golang.org/api/googleapi"
-
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
+	"google.golang.org/api/option"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -33,11 +32,11 @@ const (
 // errUnexpectedResponse means that a response is not the requested resource, and so proves nothing.
 var errUnexpectedResponse = errors.New("no answer of the Compute Engine API")
 
-// client calls the API. It connects at the first request, because finding credentials may need the network, and again after a failure,
-// so that it finds credentials that are added later.
+// client calls the API through Google's library. It connects at the first request, because finding credentials may need the network,
+// and again after a failure, so that it finds credentials that are added later.
 type client struct {
 	settings settings
-	root     string // the URL of the API, with a final slash
+	endpoint string // without a final slash
 	tracers  trace.TracerProvider
 	base     http.RoundTripper
 
@@ -50,8 +49,8 @@ func newClient(s settings, tracers trace.TracerProvider) *client {
 	base.MaxIdleConnsPerHost = 8
 	// Google's auth library reads the same variable, and refuses credentials of another universe.
 	endpoint := cmp.Or(s.Endpoint, "https://compute."+cmp.Or(os.Getenv("GOOGLE_CLOUD_UNIVERSE_DOMAIN"), "googleapis.com"))
-	root := strings.TrimSuffix(endpoint, "/") + "/compute/v1/"
-	return &client{settings: s, root: root, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
+	endpoint = strings.TrimSuffix(endpoint, "/")
+	return &client{settings: s, endpoint: endpoint, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
 }
 
 // open returns the authenticated HTTP client, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
@@ -98,141 +97,144 @@ func traced(base http.RoundTripper, tracers trace.TracerProvider) http.RoundTrip
 		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()))
 }
 
-// request is a request to the API.
-type request struct {
-	method string
-	path   string // below the API's root, escaped
-	query  url.Values
-	body   []byte
-}
-
-// call sends r once, because retries belong to the reconciler, and decodes the response. An error response is a [googleapi.Error].
-func call[T any](ctx context.Context, c *client, r request) (T, error) {
+// call makes one request with a client of the library, which is made for this request because its list methods drop their context.
+// The connections are shared, so that client needs no Close.
+func call[API, T any](
+	ctx context.Context, c *client, newAPI func(context.Context, ...option.ClientOption) (API, error), request func(API) (T, error),
+) (T, error) {
 	var zero T
-	body, err := c.send(ctx, r)
-	if err != nil {
-		return zero, err
-	}
-	var result *T
-	if json.Unmarshal(body, &result) != nil || result == nil {
-		return zero, errUnexpectedResponse // the cause might quote metadata
-	}
-	return *result, nil
-}
-
-func (c *client) send(ctx context.Context, r request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	conn, err := c.open(ctx)
 	if err != nil {
-		return nil, err
+		return zero, err
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, c.root+r.path, bytes.NewReader(r.body))
+	bound := *conn
+	bound.Transport = contextual{ctx, conn.Transport}
+	// Without a logger of ours, an environment variable would make the library print requests, secrets included.
+	api, err := newAPI(ctx, option.WithHTTPClient(&bound), option.WithEndpoint(c.endpoint), option.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
-		return nil, err
+		return zero, err
 	}
-	req.URL.RawQuery = r.query.Encode()
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := conn.Do(req)
-	if err != nil {
-		return nil, err
+	result, err := request(api)
+	if errors.Is(err, proto.Error) {
+		return zero, errUnexpectedResponse // the cause might quote metadata
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return nil, err
-	}
-	return body, googleapi.CheckResponseWithBody(resp, body)
+	return result, err
 }
 
-// zonal returns the path of a collection or a resource in a zone.
-func zonal(project, zone string, names ...string) string {
-	parts := append([]string{"projects", project, "zones", zone}, names...)
-	for i, part := range parts {
-		parts[i] = url.PathEscape(part)
-	}
-	return strings.Join(parts, "/")
-}
-
-// paging returns the query for a page. The first page has no token.
-func paging(size int, token string) url.Values {
-	query := url.Values{"maxResults": {strconv.Itoa(size)}}
-	if token != "" {
-		query.Set("pageToken", token)
-	}
-	return query
-}
-
-// aggregated returns the request for a page of a collection in all zones. An unreachable zone does not make it fail.
-func (c *client) aggregated(collection, filter string, size int, token string) request {
-	query := paging(size, token)
-	query.Set("returnPartialSuccess", "true")
-	if filter != "" {
-		query.Set("filter", filter)
-	}
-	return request{method: http.MethodGet, path: "projects/" + c.settings.Project + "/aggregated/" + collection, query: query}
-}
+// once turns off the retries of the library, which repeats a read for ten minutes and loses the cause. Retries belong to the reconciler.
+func once() gax.CallOption { return gax.WithRetry(nil) }
 
 // insert asks for a machine, and returns the operation that makes it.
-func (c *client) insert(ctx context.Context, zone, requestID string, vm compute.Instance) (compute.Operation, error) {
-	body, err := json.Marshal(vm)
-	if err != nil {
-		return compute.Operation{}, err
-	}
-	op, err := call[compute.Operation](ctx, c, request{
-		method: http.MethodPost, path: zonal(c.settings.Project, zone, "instances"), query: url.Values{"requestId": {requestID}}, body: body,
+func (c *client) insert(ctx context.Context, zone, requestID string, vm *computepb.Instance) (*computepb.Operation, error) {
+	r := &computepb.InsertInstanceRequest{Project: c.settings.Project, Zone: zone, RequestId: &requestID, InstanceResource: vm}
+	op, err := call(ctx, c, compute.NewInstancesRESTClient, func(api *compute.InstancesClient) (*compute.Operation, error) {
+		return api.Insert(ctx, r, once())
 	})
-	if err == nil && op.Name == "" {
-		return compute.Operation{}, errUnexpectedResponse
+	switch {
+	case err != nil:
+		return nil, err
+	case op.Name() == "":
+		return nil, errUnexpectedResponse
 	}
-	return op, err
+	return op.Proto(), nil
 }
 
 // get returns a machine.
-func (c *client) get(ctx context.Context, at place) (compute.Instance, error) {
-	vm, err := call[compute.Instance](ctx, c, request{method: http.MethodGet, path: zonal(at.project, at.zone, "instances", at.name)})
-	if err == nil && (vm.Name != at.name || vm.ID == 0) {
-		return compute.Instance{}, errUnexpectedResponse
+func (c *client) get(ctx context.Context, at place) (*computepb.Instance, error) {
+	vm, err := call(ctx, c, compute.NewInstancesRESTClient, func(api *compute.InstancesClient) (*computepb.Instance, error) {
+		return api.Get(ctx, &computepb.GetInstanceRequest{Project: at.project, Zone: at.zone, Instance: at.name}, once())
+	})
+	if err == nil && (vm.GetName() != at.name || vm.GetId() == 0) {
+		return nil, errUnexpectedResponse
 	}
 	return vm, err
 }
 
 // delete begins the deletion of the machine that has a numeric id, and returns the name of the operation that deletes it.
 func (c *client) delete(ctx context.Context, at place, id string) (operation string, err error) {
-	op, err := call[compute.Operation](ctx, c, request{method: http.MethodDelete, path: zonal(at.project, at.zone, "instances", id)})
-	return op.Name, err
+	// The id may come from a record, and the library does not escape slashes.
+	r := &computepb.DeleteInstanceRequest{Project: at.project, Zone: at.zone, Instance: url.PathEscape(id)}
+	op, err := call(ctx, c, compute.NewInstancesRESTClient, func(api *compute.InstancesClient) (*compute.Operation, error) {
+		return api.Delete(ctx, r, once())
+	})
+	if err != nil {
+		return "", err
+	}
+	return op.Name(), nil
 }
 
 // operation returns an operation on the machine in a place.
-func (c *client) operation(ctx context.Context, at place, name string) (compute.Operation, error) {
-	op, err := call[compute.Operation](ctx, c, request{method: http.MethodGet, path: zonal(at.project, at.zone, "operations", name)})
-	if err == nil && op.Name != name {
-		return compute.Operation{}, errUnexpectedResponse
+func (c *client) operation(ctx context.Context, at place, name string) (*computepb.Operation, error) {
+	op, err := call(ctx, c, compute.NewZoneOperationsRESTClient, func(api *compute.ZoneOperationsClient) (*computepb.Operation, error) {
+		return api.Get(ctx, &computepb.GetZoneOperationRequest{Project: at.project, Zone: at.zone, Operation: name}, once())
+	})
+	if err == nil && op.GetName() != name {
+		return nil, errUnexpectedResponse
 	}
 	return op, err
 }
 
 // operationsPage returns a page of the operations of a zone, the youngest first.
-func (c *client) operationsPage(ctx context.Context, zone, token string) (compute.OperationPage, error) {
-	query := paging(pageSize, token)
-	query.Set("orderBy", "creationTimestamp desc")
-	return call[compute.OperationPage](ctx, c, request{method: http.MethodGet, path: zonal(c.settings.Project, zone, "operations"), query: query})
+func (c *client) operationsPage(ctx context.Context, zone, token string) (*computepb.OperationList, error) {
+	r := &computepb.ListZoneOperationsRequest{Project: c.settings.Project, Zone: zone, OrderBy: new("creationTimestamp desc")}
+	return call(ctx, c, compute.NewZoneOperationsRESTClient, func(api *compute.ZoneOperationsClient) (*computepb.OperationList, error) {
+		it := api.List(ctx, r, once())
+		_, _, err := it.InternalFetch(pageSize, token)
+		return pageOf[computepb.OperationList](it.Response, err)
+	})
 }
 
 // instancesPage returns a page of the matching machines of all zones. Unreachable zones are reported in the page, not as an error.
-func (c *client) instancesPage(ctx context.Context, filter string, size int, token string) (compute.InstancePage, error) {
-	return call[compute.InstancePage](ctx, c, c.aggregated("instances", filter, size, token))
+func (c *client) instancesPage(ctx context.Context, filter string, size int, token string) (*computepb.InstanceAggregatedList, error) {
+	r := &computepb.AggregatedListInstancesRequest{Project: c.settings.Project, ReturnPartialSuccess: new(true)}
+	if filter != "" {
+		r.Filter = &filter
+	}
+	return call(ctx, c, compute.NewInstancesRESTClient, func(api *compute.InstancesClient) (*computepb.InstanceAggregatedList, error) {
+		it := api.AggregatedList(ctx, r, once())
+		_, _, err := it.InternalFetch(size, token)
+		return pageOf[computepb.InstanceAggregatedList](it.Response, err)
+	})
 }
 
 // disksPage returns a page of the matching disks of all reachable zones.
-func (c *client) disksPage(ctx context.Context, filter, token string) (compute.DiskPage, error) {
-	return call[compute.DiskPage](ctx, c, c.aggregated("disks", filter, pageSize, token))
+func (c *client) disksPage(ctx context.Context, filter, token string) (*computepb.DiskAggregatedList, error) {
+	r := &computepb.AggregatedListDisksRequest{Project: c.settings.Project, Filter: &filter, ReturnPartialSuccess: new(true)}
+	return call(ctx, c, compute.NewDisksRESTClient, func(api *compute.DisksClient) (*computepb.DiskAggregatedList, error) {
+		it := api.AggregatedList(ctx, r, once())
+		_, _, err := it.InternalFetch(pageSize, token)
+		return pageOf[computepb.DiskAggregatedList](it.Response, err)
+	})
+}
+
+// pageOf returns the response of an iterator's InternalFetch. Its Next and its pager would skip a page without items, which may still
+// name an unreachable zone.
+func pageOf[T any](response any, err error) (*T, error) {
+	page, ok := response.(*T)
+	if err == nil && !ok {
+		return nil, errUnexpectedResponse
+	}
+	return page, err
 }
 
 // deleteDisk begins the deletion of a disk. One that a machine uses is refused.
 func (c *client) deleteDisk(ctx context.Context, zone, name string) error {
-	_, err := call[compute.Operation](ctx, c, request{method: http.MethodDelete, path: zonal(c.settings.Project, zone, "disks", name)})
+	_, err := call(ctx, c, compute.NewDisksRESTClient, func(api *compute.DisksClient) (*compute.Operation, error) {
+		return api.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.settings.Project, Zone: zone, Disk: name}, once())
+	})
 	return err
+}
+
+// contextual replaces the context of every request.
+type contextual struct {
+	ctx  context.Context
+	next http.RoundTripper
+}
+
+func (t contextual) RoundTrip(r *http.Request) (*http.Response, error) {
+	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
 // bounded limits the size of responses.

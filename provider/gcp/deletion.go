@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -60,13 +62,13 @@ func (p *machines) deleting(ctx context.Context, op string, at place, incarnatio
 		return false, nil
 	}
 	now, err := p.client.operation(ctx, at, sent.operation)
-	failures := now.Error.Errors
+	failures := now.GetError().GetErrors()
 	switch {
-	case err == nil && !now.Done():
+	case err == nil && now.GetStatus() != computepb.Operation_DONE:
 		return true, nil
-	case err == nil && len(failures) > 0 && failures[0].Code != "RESOURCE_NOT_FOUND":
+	case err == nil && len(failures) > 0 && failures[0].GetCode() != "RESOURCE_NOT_FOUND":
 		return false, &provider.Error{Op: op, Class: provider.ErrTransient, Reason: deleteFailed,
-			Err: fmt.Errorf("%s: %s", failures[0].Code, sanitize(failures[0].Message))}
+			Err: fmt.Errorf("%s: %s", failures[0].GetCode(), sanitize(failures[0].GetMessage()))}
 	}
 	// The operation has succeeded, and reads lag behind it, or it cannot be read.
 	return time.Since(sent.sent) < p.settings.delays.Settle, nil

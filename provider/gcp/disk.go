@@ -10,23 +10,26 @@ import (
 	"strings"
 	"time"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/googleapi"
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // disk returns the boot disk, which is deleted with its machine. Its default name would be the machine's and could collide with a
 // predecessor's disk, which Compute Engine would attach unchanged or report as a conflict.
-func (s settings) disk(r provider.Request) compute.AttachedDisk {
-	from := compute.InitializeParams{
-		DiskName: diskName(r.Name, r.Token), Labels: labels(r.Marks), SourceImage: r.Placement.Image, DiskSizeGb: r.Placement.DiskSizeGb,
+func (s settings) disk(r provider.Request) *computepb.AttachedDisk {
+	from := &computepb.AttachedDiskInitializeParams{
+		DiskName: new(diskName(r.Name, r.Token)), Labels: labels(r.Marks), SourceImage: new(r.Placement.Image),
+	}
+	if r.Placement.DiskSizeGb != 0 {
+		from.DiskSizeGb = new(r.Placement.DiskSizeGb)
 	}
 	if s.DiskType != "" {
-		from.DiskType = "zones/" + r.Placement.Zone + "/diskTypes/" + s.DiskType
+		from.DiskType = new("zones/" + r.Placement.Zone + "/diskTypes/" + s.DiskType)
 	}
-	return compute.AttachedDisk{Boot: true, AutoDelete: true, InitializeParams: from}
+	return &computepb.AttachedDisk{Boot: new(true), AutoDelete: new(true), InitializeParams: from}
 }
 
 // diskDigits is the length of the suffix that identifies the intent.
@@ -40,7 +43,7 @@ func diskName(machine, token string) string {
 }
 
 // insertLabelled sends an insert. If the role may not label disks, it retries without disk labels; such a disk is never collected.
-func (p *machines) insertLabelled(ctx context.Context, r provider.Request, vm compute.Instance) (compute.Operation, error) {
+func (p *machines) insertLabelled(ctx context.Context, r provider.Request, vm *computepb.Instance) (*computepb.Operation, error) {
 	started, err := p.client.insert(ctx, r.Placement.Zone, requestID(r.Token), vm)
 	if !denied(err, "compute.disks.setLabels") {
 		return started, err
@@ -48,8 +51,8 @@ func (p *machines) insertLabelled(ctx context.Context, r provider.Request, vm co
 	p.warnLabels.Do(func() {
 		p.logger.WarnContext(ctx, "boot disks get no labels, and those that machines leave behind are not deleted: the role needs compute.disks.setLabels")
 	})
-	for i := range vm.Disks {
-		vm.Disks[i].InitializeParams.Labels = nil
+	for _, disk := range vm.GetDisks() {
+		disk.GetInitializeParams().Labels = nil
 	}
 	return p.client.insert(ctx, r.Placement.Zone, requestID(r.Token+" without labels"), vm) // another request needs another ID
 }
@@ -103,9 +106,9 @@ func (p *machines) collectDisks(ctx context.Context) *provider.Error {
 	}
 	var first *provider.Error
 	for _, disk := range disks {
-		zone := lastOf(disk.Zone)
-		if err := p.client.deleteDisk(ctx, zone, disk.Name); err == nil {
-			p.logger.InfoContext(ctx, "boot disk deleted that no machine used", "zone", zone, "disk", disk.Name, "uid", disk.Labels[uidLabel])
+		zone := lastOf(disk.GetZone())
+		if err := p.client.deleteDisk(ctx, zone, disk.GetName()); err == nil {
+			p.logger.InfoContext(ctx, "boot disk deleted that no machine used", "zone", zone, "disk", disk.GetName(), "uid", disk.GetLabels()[uidLabel])
 		} else if first == nil {
 			first = failure(ctx, op, err)
 		}
@@ -114,17 +117,17 @@ func (p *machines) collectDisks(ctx context.Context) *provider.Error {
 }
 
 // disksLeftBehind returns up to maxDisks disks to delete.
-func (p *machines) disksLeftBehind(ctx context.Context) ([]compute.Disk, error) {
-	var disks []compute.Disk
+func (p *machines) disksLeftBehind(ctx context.Context) ([]*computepb.Disk, error) {
+	var disks []*computepb.Disk
 	for token := ""; ; {
 		page, err := p.client.disksPage(ctx, p.filter(), token)
 		if err != nil {
 			return nil, err
 		}
-		for _, scope := range page.Items {
-			disks = append(disks, slices.DeleteFunc(scope.Disks, func(d compute.Disk) bool { return !p.leftBehind(d) })...)
+		for _, scope := range page.GetItems() {
+			disks = append(disks, slices.DeleteFunc(scope.GetDisks(), func(d *computepb.Disk) bool { return !p.leftBehind(d) })...)
 		}
-		if token = page.NextPageToken; token == "" || len(disks) >= maxDisks {
+		if token = page.GetNextPageToken(); token == "" || len(disks) >= maxDisks {
 			return disks[:min(len(disks), maxDisks)], nil
 		}
 	}
@@ -132,13 +135,13 @@ func (p *machines) disksLeftBehind(ctx context.Context) ([]compute.Disk, error) 
 
 // leftBehind reports whether this provider created the disk and it has been unattached for diskAge. The name is checked too, because
 // an operator's copy may have the same labels.
-func (p *machines) leftBehind(disk compute.Disk) bool {
-	marks := disk.Labels
-	digits, named := strings.CutPrefix(disk.Name, provider.Name(p.fleet, marks[uidLabel])+"-")
-	if marks[fleetLabel] != p.fleet || !named || len(digits) != diskDigits || len(disk.Users) > 0 {
+func (p *machines) leftBehind(disk *computepb.Disk) bool {
+	marks := disk.GetLabels()
+	digits, named := strings.CutPrefix(disk.GetName(), provider.Name(p.fleet, marks[uidLabel])+"-")
+	if marks[fleetLabel] != p.fleet || !named || len(digits) != diskDigits || len(disk.GetUsers()) > 0 {
 		return false
 	}
-	made, err := time.Parse(time.RFC3339, disk.CreationTimestamp)
-	detached, _ := time.Parse(time.RFC3339, disk.LastDetachTimestamp) // zero where it never was
+	made, err := time.Parse(time.RFC3339, disk.GetCreationTimestamp())
+	detached, _ := time.Parse(time.RFC3339, disk.GetLastDetachTimestamp()) // zero where it never was
 	return err == nil && time.Since(made) > diskAge && time.Since(detached) > diskAge
 }

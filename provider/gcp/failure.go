@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"cloud.google.com/go/auth"
+	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/googleapi"
 
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // The reasons of this provider's errors and states, beside those of package provider and the statuses of machines.
@@ -202,7 +202,7 @@ func exists(err error) bool {
 // aboutDisk reports whether a message is about a disk.
 func aboutDisk(message string) bool { return strings.Contains(message, "/disks/") }
 
-// codesOf returns the error codes of a response.
+// codesOf returns the error codes of a response. The library's Reason is empty for this API.
 func codesOf(answer *googleapi.Error) []string {
 	var words []string
 	for _, item := range answer.Errors {
@@ -250,12 +250,12 @@ func tokenRefusal(op string, err *auth.Error) *provider.Error {
 
 // outcome returns the error of a failed operation, or nil. A name conflict is no failure, because an earlier insert may have created
 // the machine.
-func outcome(op compute.Operation) *provider.Error {
-	failures := op.Error.Errors
-	if !op.Done() || (len(failures) == 0 && op.HTTPErrorStatusCode < http.StatusBadRequest) {
+func outcome(op *computepb.Operation) *provider.Error {
+	failures := op.GetError().GetErrors()
+	if op.GetStatus() != computepb.Operation_DONE || (len(failures) == 0 && op.GetHttpErrorStatusCode() < http.StatusBadRequest) {
 		return nil
 	}
-	v := classifyStatus(op.HTTPErrorStatusCode)
+	v := classifyStatus(int(op.GetHttpErrorStatusCode()))
 	if v.class == provider.ErrTransient {
 		v.reason = createFailed
 	}
@@ -265,26 +265,26 @@ func outcome(op compute.Operation) *provider.Error {
 		if taken(f) {
 			return nil
 		}
-		of, ok := classifyCode(f.Code)
+		of, ok := classifyCode(f.GetCode())
 		if ok && !known {
 			v, known = of, true
 		}
-		text := sanitize(f.Message)
+		text := sanitize(f.GetMessage())
 		if of.reason == zoneExhausted {
 			text = exhausted(detailsOf(f, op), text)
 		}
-		texts = append(texts, fmt.Sprintf("%s: %s", f.Code, text))
+		texts = append(texts, fmt.Sprintf("%s: %s", f.GetCode(), text))
 	}
 	if len(texts) == 0 {
-		texts = []string{sanitize(op.HTTPErrorMessage)}
+		texts = []string{sanitize(op.GetHttpErrorMessage())}
 	}
 	return &provider.Error{Class: v.class, Reason: v.reason, RetryAfter: v.wait, Err: errors.New(strings.Join(texts, "; "))}
 }
 
-func detailsOf(f compute.Failure, op compute.Operation) map[string]string {
-	info := map[string]string{"zone": lastOf(op.Zone)}
-	for _, d := range f.ErrorDetails {
-		for name, value := range d.ErrorInfo.Metadatas {
+func detailsOf(f *computepb.Errors, op *computepb.Operation) map[string]string {
+	info := map[string]string{"zone": lastOf(op.GetZone())}
+	for _, d := range f.GetErrorDetails() {
+		for name, value := range d.GetErrorInfo().GetMetadatas() {
 			if value != "" {
 				info[name] = value
 			}
@@ -327,10 +327,10 @@ func sanitize(message string) string {
 }
 
 // nameConflict reports whether an operation failed because the machine's name is taken.
-func nameConflict(op compute.Operation) bool {
-	return slices.ContainsFunc(op.Error.Errors, taken)
+func nameConflict(op *computepb.Operation) bool {
+	return slices.ContainsFunc(op.GetError().GetErrors(), taken)
 }
 
-func taken(f compute.Failure) bool {
-	return f.Code == "RESOURCE_ALREADY_EXISTS" && !aboutDisk(f.Message)
+func taken(f *computepb.Errors) bool {
+	return f.GetCode() == "RESOURCE_ALREADY_EXISTS" && !aboutDisk(f.GetMessage())
 }

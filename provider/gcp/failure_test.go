@@ -333,7 +333,7 @@ func TestNotFoundIsProof(t *testing.T) {
 	}
 }
 
-// Retries belong to the reconciler.
+// The library would repeat a read for ten minutes, and lose its cause.
 func TestNothingIsRepeated(t *testing.T) {
 	cloud, url := start(t, gcptest.Config{})
 	p := open(t, "f", url, nil)

@@ -9,8 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // insert is the last known state of the operation that creates an instance.
@@ -24,13 +25,13 @@ type insert struct {
 }
 
 // update returns i with the current state of its operation.
-func (i insert) update(op compute.Operation) insert {
-	i.operation = op.Name
-	if target := op.TargetID; target != 0 {
+func (i insert) update(op *computepb.Operation) insert {
+	i.operation = op.GetName()
+	if target := op.GetTargetId(); target != 0 {
 		i.incarnation = strconv.FormatUint(target, 10)
 	}
 	i.seen = time.Now()
-	i.done = op.Done()
+	i.done = op.GetStatus() == computepb.Operation_DONE
 	i.failure = outcome(op)
 	return i
 }
@@ -118,7 +119,7 @@ func (p *machines) lastInsert(ctx context.Context, op string, at place, uid stri
 	if found == nil {
 		return insert{}, false, nil
 	}
-	i := insert{uid: uid}.update(*found)
+	i := insert{uid: uid}.update(found)
 	p.inserts.put(at.id(), i)
 	return i, true, nil
 }
@@ -148,7 +149,7 @@ type history struct {
 // zoneInserts is the last insert of each name in a zone.
 type zoneInserts struct {
 	at      time.Time
-	inserts map[string]*compute.Operation
+	inserts map[string]*computepb.Operation
 }
 
 const (
@@ -159,7 +160,7 @@ const (
 )
 
 // insertOf returns the newest insert of a name, or nil.
-func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*compute.Operation, error) {
+func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*computepb.Operation, error) {
 	h.mu.Lock()
 	recent, ok := h.zones[zone]
 	h.mu.Unlock()
@@ -180,7 +181,7 @@ func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*
 
 // listInserts lists a zone's operations, newest first. It filters on the client, because filters on unindexed fields cost quota.
 func listInserts(ctx context.Context, c *client, zone string) (zoneInserts, error) {
-	recent := zoneInserts{at: time.Now(), inserts: map[string]*compute.Operation{}}
+	recent := zoneInserts{at: time.Now(), inserts: map[string]*computepb.Operation{}}
 	token := ""
 	for range maxPages {
 		page, err := c.operationsPage(ctx, zone, token)
@@ -188,16 +189,16 @@ func listInserts(ctx context.Context, c *client, zone string) (zoneInserts, erro
 			return zoneInserts{}, err
 		}
 		old := false
-		for _, op := range page.Items {
-			if at, err := time.Parse(time.RFC3339, op.InsertTime); err == nil && recent.at.Sub(at) > pastInserts {
+		for _, op := range page.GetItems() {
+			if at, err := time.Parse(time.RFC3339, op.GetInsertTime()); err == nil && recent.at.Sub(at) > pastInserts {
 				old = true
 			}
-			name := nameIn(op.TargetLink)
-			if _, younger := recent.inserts[name]; op.OperationType == "insert" && name != "" && !younger {
-				recent.inserts[name] = &op
+			name := nameIn(op.GetTargetLink())
+			if _, younger := recent.inserts[name]; op.GetOperationType() == "insert" && name != "" && !younger {
+				recent.inserts[name] = op
 			}
 		}
-		if token = page.NextPageToken; token == "" || old {
+		if token = page.GetNextPageToken(); token == "" || old {
 			break
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // The labels that hold the marks. Keys and values of labels have no capitals and no dots.
@@ -78,28 +79,28 @@ func (s settings) problems(r provider.Request) []error {
 }
 
 // resource returns the body of an insert.
-func (s settings) resource(r provider.Request) (compute.Instance, error) {
+func (s settings) resource(r provider.Request) (*computepb.Instance, error) {
 	metadata, err := s.metadata(r)
 	if err != nil {
-		return compute.Instance{}, err
+		return nil, err
 	}
 	zone := r.Placement.Zone
-	vm := compute.Instance{
-		Name:              r.Name,
-		Description:       "A forward proxy of the fleet " + r.Marks.Fleet + ", kept by proxyfleet.",
+	vm := &computepb.Instance{
+		Name:              new(r.Name),
+		Description:       new("A forward proxy of the fleet " + r.Marks.Fleet + ", kept by proxyfleet."),
 		Labels:            labels(r.Marks),
-		MachineType:       "zones/" + zone + "/machineTypes/" + r.Placement.MachineType,
+		MachineType:       new("zones/" + zone + "/machineTypes/" + r.Placement.MachineType),
 		Metadata:          metadata,
-		Disks:             []compute.AttachedDisk{s.disk(r)},
-		NetworkInterfaces: []compute.NetworkInterface{s.networkInterface(zone)},
+		Disks:             []*computepb.AttachedDisk{s.disk(r)},
+		NetworkInterfaces: []*computepb.NetworkInterface{s.networkInterface(zone)},
 		Scheduling:        s.scheduling(),
 	}
 	if len(s.Tags) > 0 {
-		vm.Tags = compute.Tags{Items: s.Tags}
+		vm.Tags = &computepb.Tags{Items: s.Tags}
 	}
 	if s.ServiceAccount != "" {
-		vm.ServiceAccounts = []compute.ServiceAccount{{
-			Email:  s.ServiceAccount,
+		vm.ServiceAccounts = []*computepb.ServiceAccount{{
+			Email:  new(s.ServiceAccount),
 			Scopes: []string{"https://www.googleapis.com/auth/cloud-platform"}, // IAM restricts the account
 		}}
 	}
@@ -111,57 +112,61 @@ func labels(m provider.Marks) map[string]string {
 	return map[string]string{managedLabel: "true", fleetLabel: m.Fleet, uidLabel: m.UID, hashLabel: m.Hash}
 }
 
-func (s settings) networkInterface(zone string) compute.NetworkInterface {
-	nic := compute.NetworkInterface{}
+func (s settings) networkInterface(zone string) *computepb.NetworkInterface {
+	nic := &computepb.NetworkInterface{}
 	switch {
 	case subnetPath.MatchString(s.Subnetwork):
-		nic.Subnetwork = s.Subnetwork
+		nic.Subnetwork = new(s.Subnetwork)
 	case s.Subnetwork != "":
 		region := zone[:strings.LastIndex(zone, "-")]
-		nic.Subnetwork = "regions/" + region + "/subnetworks/" + s.Subnetwork
+		nic.Subnetwork = new("regions/" + region + "/subnetworks/" + s.Subnetwork)
 	default:
-		nic.Network = "global/networks/default"
+		nic.Network = new("global/networks/default")
 	}
 	if s.Address == ipv4 || s.Address == dual {
-		nic.AccessConfigs = []compute.AccessConfig{{Type: "ONE_TO_ONE_NAT", Name: "External NAT", NetworkTier: s.NetworkTier}}
+		external := &computepb.AccessConfig{Type: new("ONE_TO_ONE_NAT"), Name: new("External NAT")}
+		if s.NetworkTier != "" {
+			external.NetworkTier = new(s.NetworkTier)
+		}
+		nic.AccessConfigs = []*computepb.AccessConfig{external}
 	}
 	if s.Address == ipv6 || s.Address == dual {
-		nic.StackType = "IPV4_IPV6"
-		nic.IPv6AccessConfigs = []compute.AccessConfig{{
-			Type: "DIRECT_IPV6", Name: "External IPv6",
-			NetworkTier: "PREMIUM", // there is no other for IPv6
+		nic.StackType = new("IPV4_IPV6")
+		nic.Ipv6AccessConfigs = []*computepb.AccessConfig{{
+			Type: new("DIRECT_IPV6"), Name: new("External IPv6"),
+			NetworkTier: new("PREMIUM"), // there is no other for IPv6
 		}}
 	}
 	return nic
 }
 
 // scheduling makes a preempted spot machine stop rather than vanish, so that the fleet sees the cause before it deletes the machine.
-func (s settings) scheduling() compute.Scheduling {
+func (s settings) scheduling() *computepb.Scheduling {
 	if s.Provisioning == onDemand {
-		return compute.Scheduling{ProvisioningModel: "STANDARD"}
+		return &computepb.Scheduling{ProvisioningModel: new("STANDARD")}
 	}
-	return compute.Scheduling{
-		ProvisioningModel:         "SPOT",
-		InstanceTerminationAction: "STOP",
-		OnHostMaintenance:         "TERMINATE",
+	return &computepb.Scheduling{
+		ProvisioningModel:         new("SPOT"),
+		InstanceTerminationAction: new("STOP"),
+		OnHostMaintenance:         new("TERMINATE"),
 		AutomaticRestart:          new(false),
 	}
 }
 
 // instance converts a machine to an instance.
-func (s settings) instance(at place, vm compute.Instance) provider.Instance {
+func (s settings) instance(at place, vm *computepb.Instance) provider.Instance {
 	in := provider.Instance{
 		ID:          at.id(),
-		Incarnation: strconv.FormatUint(vm.ID, 10),
-		Marks:       provider.Marks{Fleet: vm.Labels[fleetLabel], UID: vm.Labels[uidLabel], Hash: vm.Labels[hashLabel]},
-		Message:     sanitize(vm.StatusMessage),
+		Incarnation: strconv.FormatUint(vm.GetId(), 10),
+		Marks:       provider.Marks{Fleet: vm.GetLabels()[fleetLabel], UID: vm.GetLabels()[uidLabel], Hash: vm.GetLabels()[hashLabel]},
+		Message:     sanitize(vm.GetStatusMessage()),
 	}
-	in.Created, _ = time.Parse(time.RFC3339, vm.CreationTimestamp) // zero is what stands for unknown
-	in.State, in.Reason = stateOf(vm.Status), camel(vm.Status)
+	in.Created, _ = time.Parse(time.RFC3339, vm.GetCreationTimestamp()) // zero is what stands for unknown
+	in.State, in.Reason = stateOf(vm.GetStatus()), camel(vm.GetStatus())
 	if in.State != provider.Running {
 		return in
 	}
-	if vm.Status == statusRunning {
+	if vm.GetStatus() == statusRunning {
 		in.Reason = ""
 	}
 	if in.Host = s.host(vm); in.Host == "" {
@@ -187,19 +192,19 @@ func stateOf(status string) provider.State {
 }
 
 // host returns the address that clients use, or "".
-func (s settings) host(vm compute.Instance) string {
-	for _, nic := range vm.NetworkInterfaces {
+func (s settings) host(vm *computepb.Instance) string {
+	for _, nic := range vm.GetNetworkInterfaces() {
 		address := ""
 		switch s.Address {
 		case internal:
-			address = nic.NetworkIP
+			address = nic.GetNetworkIP()
 		case ipv6:
-			for _, c := range nic.IPv6AccessConfigs {
-				address = c.ExternalIPv6
+			for _, c := range nic.GetIpv6AccessConfigs() {
+				address = c.GetExternalIpv6()
 			}
 		default:
-			for _, c := range nic.AccessConfigs {
-				address = c.NatIP
+			for _, c := range nic.GetAccessConfigs() {
+				address = c.GetNatIP()
 			}
 		}
 		if address != "" {

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // pageSize is the most that the API returns at once.
@@ -23,15 +24,15 @@ func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, er
 			return all, failure(ctx, op, err)
 		}
 		unreached = append(unreached, missingScopes(page)...)
-		for scope, part := range page.Items {
+		for scope, part := range page.GetItems() {
 			zone := strings.TrimPrefix(scope, "zones/")
-			for _, vm := range part.Instances {
-				if in := p.settings.instance(place{p.settings.Project, zone, vm.Name}, vm); in.Marks.Fleet == p.fleet {
+			for _, vm := range part.GetInstances() {
+				if in := p.settings.instance(place{p.settings.Project, zone, vm.GetName()}, vm); in.Marks.Fleet == p.fleet {
 					all = append(all, in)
 				}
 			}
 		}
-		if token = page.NextPageToken; token == "" {
+		if token = page.GetNextPageToken(); token == "" {
 			break
 		}
 	}
@@ -47,14 +48,14 @@ func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, er
 func (p *machines) filter() string { return fmt.Sprintf("labels.%s = %q", fleetLabel, p.fleet) }
 
 // missingScopes returns the zones that a page does not cover. Any unknown warning counts as one.
-func missingScopes(page compute.InstancePage) []string {
+func missingScopes(page *computepb.InstanceAggregatedList) []string {
 	const empty = "NO_RESULTS_ON_PAGE"
-	missing := slices.Clone(page.Unreachables)
-	if code := page.Warning.Code; code != "" && code != empty {
+	missing := slices.Clone(page.GetUnreachables())
+	if code := page.GetWarning().GetCode(); code != "" && code != empty {
 		missing = append(missing, "something ("+code+")")
 	}
-	for scope, part := range page.Items {
-		if code := part.Warning.Code; code != "" && code != empty {
+	for scope, part := range page.GetItems() {
+		if code := part.GetWarning().GetCode(); code != "" && code != empty {
 			missing = append(missing, scope)
 		}
 	}

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/proxyfleet/fleet/nocloud"
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // Compute Engine's limits on the metadata of a machine, in bytes.
@@ -27,14 +28,14 @@ func (s settings) proxy(r provider.Request) nocloud.Proxy {
 // metadata returns the instructions for the first boot. Compute Engine has no vendor-data, so the proxy's set-up and the request's
 // cloud-init share user-data. On images without cloud-init, such as Google's Debian, the guest agent runs the set-up as a startup
 // script.
-func (s settings) metadata(r provider.Request) (compute.Metadata, error) {
+func (s settings) metadata(r provider.Request) (*computepb.Metadata, error) {
 	setup, err := nocloud.VendorData(s.proxy(r))
 	if err != nil {
-		return compute.Metadata{}, err
+		return nil, err
 	}
 	return metadataOf([]entry{
 		{"startup-script", withoutCloudInit + setup.Reveal() + onceDone},
-		{"user-data", nocloud.Combine(setup, r.CloudInit).Reveal()},
+		{"user-data", strings.ToValidUTF8(nocloud.Combine(setup, r.CloudInit).Reveal(), "\uFFFD")}, // the library sends nothing else
 	})
 }
 
@@ -72,18 +73,18 @@ func (s settings) checkMetadataSize(r provider.Request) error {
 }
 
 // metadataOf builds metadata, or returns an error if it exceeds a limit.
-func metadataOf(entries []entry) (compute.Metadata, error) {
-	m := compute.Metadata{}
+func metadataOf(entries []entry) (*computepb.Metadata, error) {
+	m := &computepb.Metadata{}
 	total := 0
 	for _, e := range entries {
 		if len(e.value) > maxValue {
-			return compute.Metadata{}, fmt.Errorf("cloudInit: with what sets up the proxy it has %d bytes, and Compute Engine takes %d", len(e.value), maxValue)
+			return nil, fmt.Errorf("cloudInit: with what sets up the proxy it has %d bytes, and Compute Engine takes %d", len(e.value), maxValue)
 		}
 		total += len(e.key) + len(e.value)
-		m.Items = append(m.Items, compute.Item{Key: e.key, Value: e.value})
+		m.Items = append(m.Items, &computepb.Items{Key: new(e.key), Value: new(e.value)})
 	}
 	if total > maxMetadata {
-		return compute.Metadata{}, fmt.Errorf("cloudInit: all metadata has %d bytes, and Compute Engine takes %d", total, maxMetadata)
+		return nil, fmt.Errorf("cloudInit: all metadata has %d bytes, and Compute Engine takes %d", total, maxMetadata)
 	}
 	return m, nil
 }

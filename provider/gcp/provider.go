@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"sync"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/provider"
-	"github.com/proxyfleet/fleet/provider/gcp/internal/compute"
 )
 
 // machines is the provider.
@@ -102,7 +102,7 @@ func (p *machines) Create(ctx context.Context, r provider.Request) (provider.Ins
 	return p.insert(ctx, op, r, vm)
 }
 
-func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm compute.Instance) (provider.Instance, error) {
+func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm *computepb.Instance) (provider.Instance, error) {
 	id, changed := p.target(r).id(), touch{}
 	defer func() { p.view.touch(id, changed) }()
 	started, err := p.insertLabelled(ctx, r, vm)
@@ -176,7 +176,7 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 }
 
 // instance converts a machine to an instance. During its deletion it is Terminating, whatever its status.
-func (p *machines) instance(ctx context.Context, op string, at place, vm compute.Instance) provider.Instance {
+func (p *machines) instance(ctx context.Context, op string, at place, vm *computepb.Instance) provider.Instance {
 	in := p.settings.instance(at, vm)
 	if in.State == provider.Terminating {
 		return in

@@ -103,11 +103,9 @@ var house = rules{
 			"a provider knows its contract and its backend"},
 		{"./provider/pod", "./secret ./internal/pause ./provider ./nocloud k8s.io/...",
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},
-		{"./provider/gcp", "./secret ./internal/pause ./provider ./nocloud ./provider/gcp/internal/compute cloud.google.com/go/auth/... google.golang.org/api/googleapi " +
+		{"./provider/gcp", "./secret ./internal/pause ./provider ./nocloud cloud.google.com/... google.golang.org/... github.com/googleapis/... " +
 			"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp go.opentelemetry.io/otel/metric/noop go.opentelemetry.io/otel/propagation" + tracing,
 			"a provider knows its contract and its backend; what otelhttp would take from global state it is given"},
-		{"./provider/gcp/internal/compute", "",
-			"it declares the JSON that the provider uses, so that no program links the generated client"},
 		{"./provider/gcp/gcptest", "cloud.google.com/go/compute/apiv1/computepb google.golang.org/protobuf/...",
 			"a backend to test against knows the messages of the API and nothing of the provider"},
 		{"./provider/kvm", "./secret ./provider ./nocloud ./provider/internal/libvirt golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/...",
