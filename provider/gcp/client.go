@@ -176,9 +176,9 @@ func (c *client) operation(ctx context.Context, at place, name string) (*compute
 	return op, err
 }
 
-// operationsPage returns a page of the operations of a zone, the youngest first.
-func (c *client) operationsPage(ctx context.Context, zone, token string) (*computepb.OperationList, error) {
-	r := &computepb.ListZoneOperationsRequest{Project: c.settings.Project, Zone: zone, OrderBy: new("creationTimestamp desc")}
+// operationsPage returns a page of the operations in the zone of a place, the newest first.
+func (c *client) operationsPage(ctx context.Context, at place, token string) (*computepb.OperationList, error) {
+	r := &computepb.ListZoneOperationsRequest{Project: at.project, Zone: at.zone, OrderBy: new("creationTimestamp desc")}
 	return call(ctx, c, compute.NewZoneOperationsRESTClient, func(api *compute.ZoneOperationsClient) (*computepb.OperationList, error) {
 		it := api.List(ctx, r, once())
 		_, _, err := it.InternalFetch(pageSize, token)

@@ -59,8 +59,9 @@ func TestConformance(t *testing.T) {
 		cloud, url := start(t, gcptest.Config{
 			Boot: 50 * time.Millisecond, Insert: 30 * time.Millisecond, Stop: 50 * time.Millisecond, PageSize: 2,
 		})
+		fields := map[string]any{}
 		return providertest.Harness{
-			Open:     func(t testing.TB, fleet string) provider.Provider { return open(t, fleet, url, nil) },
+			Open:     func(t testing.TB, fleet string) provider.Provider { return open(t, fleet, url, fields) },
 			Request:  requests(),
 			Outlives: true,
 			Settle:   20 * time.Second,
@@ -73,9 +74,15 @@ func TestConformance(t *testing.T) {
 				"port":                  func(r *provider.Request) { r.Port = 0 },
 				"cloudInit":             func(r *provider.Request) { r.CloudInit = secret.New(string(make([]byte, 256<<10))) },
 			},
-			Plant:  func(_ testing.TB, r provider.Request) { plant(cloud, r) },
-			Inject: func(f providertest.Fault) bool { return inject(cloud, f) },
-			Count:  func(testing.TB) int { return count(cloud) },
+			Plant: func(_ testing.TB, r provider.Request) { plant(cloud, r) },
+			Inject: func(f providertest.Fault) bool {
+				if f == providertest.OtherAccount {
+					fields["project"] = otherProject
+					return true
+				}
+				return inject(cloud, f)
+			},
+			Count: func(testing.TB) int { return count(cloud) },
 		}
 	})
 }

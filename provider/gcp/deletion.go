@@ -16,6 +16,7 @@ import (
 type deletion struct {
 	operation string // its name
 	sent      time.Time
+	frees     string // the ID of the machine, or "" once an insert may have taken it again
 }
 
 // deletions remembers the deletes that this process sent, by incarnation. A machine may keep its old status for a while, and repeated
@@ -35,7 +36,7 @@ func (d *deletions) get(incarnation string) (deletion, bool) {
 	return sent, ok
 }
 
-func (d *deletions) put(incarnation, operation string) {
+func (d *deletions) put(id, incarnation, operation string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.byIncarnation == nil {
@@ -46,7 +47,19 @@ func (d *deletions) put(incarnation, operation string) {
 			delete(d.byIncarnation, old)
 		}
 	}
-	d.byIncarnation[incarnation] = deletion{operation, time.Now()}
+	d.byIncarnation[incarnation] = deletion{operation, time.Now(), id}
+}
+
+// reuse notes that an insert for an ID follows, so earlier deletes no longer prove that no machine has it.
+func (d *deletions) reuse(id string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for incarnation, sent := range d.byIncarnation {
+		if sent.frees == id {
+			sent.frees = ""
+			d.byIncarnation[incarnation] = sent
+		}
+	}
 }
 
 func (d *deletions) drop(incarnation string) {
@@ -72,6 +85,16 @@ func (p *machines) deleting(ctx context.Context, op string, at place, incarnatio
 	}
 	// The operation has succeeded, and reads lag behind it, or it cannot be read.
 	return time.Since(sent.sent) < p.settings.delays.Settle, nil
+}
+
+// deleted reports whether a deletion sent by this process has succeeded and left the place empty.
+func (p *machines) deleted(ctx context.Context, at place, incarnation string) bool {
+	sent, ok := p.deletions.get(incarnation)
+	if !ok || sent.frees != at.id() {
+		return false
+	}
+	now, err := p.client.operation(ctx, at, sent.operation)
+	return err == nil && now.GetStatus() == computepb.Operation_DONE && now.GetError() == nil && now.GetHttpErrorStatusCode() == 0
 }
 
 // errUnknownIncarnation explains why an unreadable machine is not deleted.
@@ -107,7 +130,7 @@ func (p *machines) Delete(ctx context.Context, ref provider.Ref) error {
 	case err != nil:
 		return p.failure(ctx, op, at, err)
 	}
-	p.deletions.put(incarnation, operation)
+	p.deletions.put(at.id(), incarnation, operation)
 	return nil
 }
 

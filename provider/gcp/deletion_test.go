@@ -116,3 +116,38 @@ func TestDeleteIsFenced(t *testing.T) {
 		})
 	}
 }
+
+// Without the permission to read, a machine is gone once its delete has succeeded, and until its name is used again.
+func TestAFinishedDeleteIsProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cloud, p := bubble(t, gcptest.Config{Stop: time.Minute})
+		r := named("us-central1-a", "u")
+		where := ref(r)
+		where.Incarnation = mustCreate(t, p, r).Incarnation
+		cloud.Deny("compute.instances.get", "compute.instances.list")
+		get := func(when string, want provider.Class) {
+			t.Helper()
+			if _, err := p.Get(t.Context(), where); provider.ClassOf(err) != want {
+				t.Errorf("%s Get returned %v, want the class %s", when, err, want)
+			}
+		}
+		remove := func(want provider.Class) {
+			t.Helper()
+			if err := p.Delete(t.Context(), where); provider.ClassOf(err) != want {
+				t.Fatalf("Delete returned %v, want the class %q", err, want)
+			}
+		}
+		cloud.Inject(gcptest.Fault{Method: "instances.delete", Fails: failed("INTERNAL_ERROR", "Internal error", "")})
+		remove("")
+		time.Sleep(2 * time.Minute)
+		get("after a failed delete", provider.ErrPermanent)
+		remove(provider.ErrTransient) // reports the failure
+		remove("")
+		get("during the delete", provider.ErrPermanent)
+		time.Sleep(2 * time.Minute)
+		get("after the delete", provider.ErrNotFound)
+		r.Token += "-again"
+		mustCreate(t, p, r)
+		get("with a successor", provider.ErrPermanent)
+	})
+}

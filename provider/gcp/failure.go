@@ -171,10 +171,10 @@ func missing(err error, zone, kind, name string) bool {
 	return ok && answer.Code == http.StatusNotFound && strings.Contains(answer.Message, "/zones/"+zone+"/"+kind+"/"+name+"'")
 }
 
-// gone reports whether err proves that the machine with that name or numeric ID does not exist. Outside the configured project a 404
-// is no proof: the credentials may just not see the machine.
+// gone reports whether err proves that the machine with that name or numeric ID does not exist. If its project is only assumed and
+// another is configured, a 404 is no proof: the machine may be in either.
 func (p *machines) gone(err error, at place, name string) bool {
-	return at.project == p.settings.Project && missing(err, at.zone, "instances", name)
+	return (!at.assumed || at.project == p.settings.Project) && missing(err, at.zone, "instances", name)
 }
 
 // failure classifies the error of a request about a machine that may exist.

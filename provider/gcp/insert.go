@@ -112,7 +112,7 @@ func (p *machines) lastInsert(ctx context.Context, op string, at place, uid stri
 	if at.name != provider.Name(p.fleet, uid) { // the name says whose the insert was
 		return insert{}, false, nil
 	}
-	found, err := p.history.insertOf(ctx, p.client, at.zone, at.name)
+	found, err := p.history.insertOf(ctx, p.client, at)
 	if err != nil {
 		return insert{}, false, failure(ctx, op, err)
 	}
@@ -142,8 +142,8 @@ func (p *machines) pollInsert(ctx context.Context, op string, at place, i insert
 // history finds operations whose names were lost. It caches each zone's list briefly, because many Gets need it after a restart.
 type history struct {
 	mu    sync.Mutex
-	age   time.Duration // what is older is listed again
-	zones map[string]zoneInserts
+	age   time.Duration         // what is older is listed again
+	zones map[place]zoneInserts // by project and zone
 }
 
 // zoneInserts is the last insert of each name in a zone.
@@ -159,8 +159,9 @@ const (
 	maxPages = 4
 )
 
-// insertOf returns the newest insert of a name, or nil.
-func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*computepb.Operation, error) {
+// insertOf returns the newest insert at a place, or nil.
+func (h *history) insertOf(ctx context.Context, c *client, at place) (*computepb.Operation, error) {
+	zone := place{project: at.project, zone: at.zone}
 	h.mu.Lock()
 	recent, ok := h.zones[zone]
 	h.mu.Unlock()
@@ -171,16 +172,16 @@ func (h *history) insertOf(ctx context.Context, c *client, zone, name string) (*
 		}
 		h.mu.Lock()
 		if h.zones == nil {
-			h.zones = map[string]zoneInserts{}
+			h.zones = map[place]zoneInserts{}
 		}
 		h.zones[zone] = recent
 		h.mu.Unlock()
 	}
-	return recent.inserts[name], nil
+	return recent.inserts[at.name], nil
 }
 
 // listInserts lists a zone's operations, newest first. It filters on the client, because filters on unindexed fields cost quota.
-func listInserts(ctx context.Context, c *client, zone string) (zoneInserts, error) {
+func listInserts(ctx context.Context, c *client, zone place) (zoneInserts, error) {
 	recent := zoneInserts{at: time.Now(), inserts: map[string]*computepb.Operation{}}
 	token := ""
 	for range maxPages {

@@ -27,7 +27,7 @@ func (p *machines) read(ctx context.Context, op string) ([]provider.Instance, er
 		for scope, part := range page.GetItems() {
 			zone := strings.TrimPrefix(scope, "zones/")
 			for _, vm := range part.GetInstances() {
-				if in := p.settings.instance(place{p.settings.Project, zone, vm.GetName()}, vm); in.Marks.Fleet == p.fleet {
+				if in := p.settings.instance(place{project: p.settings.Project, zone: zone, name: vm.GetName()}, vm); in.Marks.Fleet == p.fleet {
 					all = append(all, in)
 				}
 			}

@@ -1,6 +1,7 @@
 package gcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,10 @@ import (
 )
 
 // place is the location and name of a machine.
-type place struct{ project, zone, name string }
+type place struct {
+	project, zone, name string
+	assumed             bool // the ID did not name the project
+}
 
 // id returns the instance ID.
 func (a place) id() string {
@@ -23,9 +27,9 @@ func (a place) id() string {
 // instanceID matches an ID. The first release wrote IDs without a project.
 var instanceID = regexp.MustCompile(`^(?:projects/([a-z0-9.:-]+)/)?zones/([a-z0-9-]+)/instances/([a-z][a-z0-9-]*)$`)
 
-// ShortID omits the project, because the first release refuses an ID with one.
-func (p *machines) ShortID(id string) string {
-	return strings.TrimPrefix(id, "projects/"+p.settings.Project+"/")
+// Account returns the configured project.
+func (p *machines) Account(context.Context) (string, error) {
+	return "projects/" + p.settings.Project, nil
 }
 
 // parseID returns the place in an ID, which may differ from the current configuration and spec.
@@ -37,7 +41,7 @@ func (p *machines) parseID(op, id string) (place, error) {
 	}
 	at := place{project: parts[1], zone: parts[2], name: parts[3]}
 	if at.project == "" {
-		at.project = p.oldProject
+		at.project, at.assumed = p.oldProject, true
 	}
 	return at, nil
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
@@ -19,20 +21,25 @@ const otherProject = "other-project"
 // twoProjects serves two projects under one URL.
 func twoProjects(t *testing.T) (first, second *gcptest.Server, url string) {
 	t.Helper()
-	first, second = gcptest.New(gcptest.Config{}), gcptest.New(gcptest.Config{Project: otherProject})
-	return first, second, serving(t, func(w http.ResponseWriter, r *http.Request) {
+	first, second, handler := twoClouds(gcptest.Config{})
+	return first, second, serving(t, handler)
+}
+
+func twoClouds(c gcptest.Config) (first, second *gcptest.Server, both http.HandlerFunc) {
+	first, second = gcptest.New(c), gcptest.New(gcptest.Config{Project: otherProject})
+	return first, second, func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/"+otherProject+"/") {
 			second.ServeHTTP(w, r)
 			return
 		}
 		first.ServeHTTP(w, r)
-	})
+	}
 }
 
 // unnamed is the ID that released versions wrote: without the project.
 func unnamed(id string) string { return strings.TrimPrefix(id, "projects/"+project+"/") }
 
-// After a change of project, machines in the old one keep running and can be deleted, and none counts as gone.
+// After a change of project, machines in the old one keep running and can be deleted, and then count as gone.
 func TestAnotherProjectIsConfigured(t *testing.T) {
 	first, second, url := twoProjects(t)
 	r := named("us-central1-a", "u")
@@ -51,38 +58,100 @@ func TestAnotherProjectIsConfigured(t *testing.T) {
 	if count(first) != 0 || count(second) != 1 {
 		t.Errorf("%d and %d machines are left, want that of the second project", count(first), count(second))
 	}
+	if _, err := p.Get(t.Context(), ref(r)); provider.ClassOf(err) != provider.ErrNotFound {
+		t.Errorf("after the deletion Get returned %v, want NotFound", err)
+	}
+	first.Inject(gcptest.Fault{Status: 404, Times: 10, Body: body(404, "notFound", "The resource 'projects/"+project+"' was not found", "")})
 	_, err := p.Get(t.Context(), ref(r))
 	for _, err := range []error{err, p.Delete(t.Context(), ref(r))} {
 		e, ok := err.(*provider.Error)
 		if !ok || e.Class != provider.ErrPermanent || e.Reason != provider.NotConfigured || !strings.Contains(err.Error(), project) {
-			t.Errorf("for a machine that cannot be found in another project the error is %v, want NotConfigured that names the project", err)
+			t.Errorf("for a project that cannot be found the error is %v, want NotConfigured that names the project", err)
 		}
 	}
 }
 
-// The status of a new machine has an ID that the first release accepts, and the fleet still finds the machine after an edit of the project.
-func TestStatusHasShortID(t *testing.T) {
-	first, second, url := twoProjects(t)
-	store, key := proxy.NewMemory(proxy.MemoryConfig{Fleet: "f"}), proxy.Key{Namespace: "default", Name: "p"}
-	at := request("us-central1-a").Placement
-	spec := proxy.Spec{Provider: "gcp", Placement: proxy.Placement{Zone: at.Zone, MachineType: at.MachineType, Image: at.Image}}
-	if _, err := store.Put(t.Context(), key, proxy.Declaration{Spec: spec}, ""); err != nil {
-		t.Fatal(err)
+// An insert that still runs in the old project keeps its machine from counting as gone.
+func TestInsertInAnotherProject(t *testing.T) {
+	first, _, both := twoClouds(gcptest.Config{Insert: time.Hour})
+	url := serving(t, both)
+	r := named("us-central1-a", "u")
+	first.Inject(gcptest.Fault{Method: "instances.insert", Hidden: time.Hour})
+	mustCreate(t, open(t, "f", url, nil), r)
+	p := open(t, "f", url, map[string]any{"project": otherProject, "settle": "5m"})
+	here := provider.Ref{ID: "projects/" + otherProject + "/" + unnamed(ref(r).ID), UID: "u"}
+	if _, err := p.Get(t.Context(), here); provider.ClassOf(err) != provider.ErrNotFound {
+		t.Errorf("in the new project Get returned %v, want NotFound", err)
 	}
-	for _, configured := range []string{project, project, otherProject} { // the finalizer, Create, and the first Get
-		p := open(t, "f", url, map[string]any{"project": configured, "allowedClients": []string{"192.0.2.0/24"}})
-		r := &reconcile.Reconciler{Fleet: "f", Store: store, Providers: map[string]provider.Provider{"gcp": p}}
-		if _, err := r.Reconcile(t.Context(), key); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := p.Get(t.Context(), ref(r)); provider.ClassOf(err) != provider.ErrTransient {
+		t.Errorf("in the old project Get returned %v, want a transient error", err)
 	}
-	p, err := store.Get(t.Context(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := "zones/us-central1-a/instances/" + provider.Name("f", p.UID)
-	if in := p.Status.Instance; in.ID != want || in.Host == "" || count(first) != 1 || count(second) != 0 {
-		t.Errorf("the status is %+v with %d and %d machines, want %s running in the first project", p.Status, count(first), count(second), want)
+}
+
+// After an edit of the project, a proxy that has lost its annotations keeps its machine, and can be replaced and deleted.
+func TestFleetAfterAnEditOfTheProject(t *testing.T) {
+	for name, c := range map[string]struct {
+		machineType, project string // none: the proxy is deleted
+		first, second        int
+	}{
+		"kept":     {"e2-micro", project, 1, 0},
+		"replaced": {"e2-small", otherProject, 0, 1},
+		"deleted":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				must := func(p *proxy.Proxy, err error) *proxy.Proxy {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+					return p
+				}
+				first, second, both := twoClouds(gcptest.Config{})
+				store, key := proxy.NewMemory(proxy.MemoryConfig{Fleet: "f"}), proxy.Key{Namespace: "default", Name: "p"}
+				declare := func(machineType string) {
+					at := proxy.Placement{Zone: "us-central1-a", MachineType: machineType, Image: request("").Placement.Image}
+					must(store.Put(t.Context(), key, proxy.Declaration{Spec: proxy.Spec{Provider: "gcp", Placement: at}}, ""))
+				}
+				run := func(project string, passes int) {
+					p := open(t, "f", "http://127.0.0.1", map[string]any{"project": project, "allowedClients": []string{"192.0.2.0/24"}})
+					gcp.Over(p, inMemory{both})
+					r := &reconcile.Reconciler{Fleet: "f", Store: store, Providers: map[string]provider.Provider{"gcp": p}}
+					for range passes {
+						_, err := r.Reconcile(t.Context(), key)
+						must(nil, err)
+						time.Sleep(time.Minute)
+					}
+				}
+
+				declare("e2-micro")
+				run(project, 2) // the finalizer and Create, but no Get
+				p := must(store.Get(t.Context(), key))
+				p.Annotations = nil
+				must(store.UpdateMeta(t.Context(), p))
+				if c.machineType != "" {
+					declare(c.machineType)
+				} else {
+					must(nil, store.Delete(t.Context(), key))
+				}
+				run(otherProject, 10)
+
+				if count(first) != c.first || count(second) != c.second {
+					t.Errorf("the projects have %d and %d machines, want %d and %d", count(first), count(second), c.first, c.second)
+				}
+				p, err := store.Get(t.Context(), key)
+				if c.machineType == "" {
+					if err == nil {
+						t.Errorf("the deleted proxy stays: %+v", p.Status)
+					}
+					return
+				}
+				in := must(p, err).Status.Instance
+				if want := "zones/us-central1-a/instances/" + provider.Name("f", p.UID); in.ID != want || in.Account != "projects/"+c.project || in.Host == "" {
+					t.Errorf("the status is %+v, want %s running in %s", p.Status, want, c.project)
+				}
+			})
+		})
 	}
 }
 
@@ -125,6 +194,11 @@ func TestTheStateDirectoryHasTheProjectOfOldIDs(t *testing.T) {
 	}
 	if kept, err := os.ReadFile(file); err != nil || string(kept) != project+"\n" {
 		t.Errorf("the file has %q, %v now: a released version would look into another project", kept, err)
+	}
+
+	unknown := provider.Ref{ID: unnamed(ref(named("us-central1-a", "v")).ID), UID: "v"}
+	if _, err := p.Get(t.Context(), unknown); provider.ClassOf(err) != provider.ErrPermanent {
+		t.Errorf("for a machine that may be in either project Get returned %v, want a permanent error", err)
 	}
 
 	write(t, file, "no project\n")

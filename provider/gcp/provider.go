@@ -33,7 +33,7 @@ type machines struct {
 var (
 	_ provider.Provider    = (*machines)(nil)
 	_ provider.Delayer     = (*machines)(nil)
-	_ provider.Shortener   = (*machines)(nil)
+	_ provider.Accounter   = (*machines)(nil)
 	_ provider.Checker     = (*machines)(nil)
 	_ provider.Runner      = (*machines)(nil)
 	_ provider.Constructor = New
@@ -83,7 +83,7 @@ func (p *machines) Plan(r provider.Request) (string, error) {
 
 // target returns the place for the machine of r.
 func (p *machines) target(r provider.Request) place {
-	return place{p.settings.Project, r.Placement.Zone, r.Name}
+	return place{project: p.settings.Project, zone: r.Placement.Zone, name: r.Name}
 }
 
 // Create sends the insert. The returned operation may have failed already.
@@ -105,6 +105,7 @@ func (p *machines) Create(ctx context.Context, r provider.Request) (provider.Ins
 func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm *computepb.Instance) (provider.Instance, error) {
 	id, changed := p.target(r).id(), touch{}
 	defer func() { p.view.touch(id, changed) }()
+	p.deletions.reuse(id)
 	started, err := p.insertLabelled(ctx, r, vm)
 	switch {
 	case exists(err) || nameConflict(started):
@@ -161,11 +162,8 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 		return in, nil
 	}
 	vm, err := p.client.get(ctx, at)
-	if p.gone(err, at, at.name) {
-		return provider.Instance{}, p.absent(ctx, op, at, ref.UID)
-	}
 	if err != nil {
-		return provider.Instance{}, p.failure(ctx, op, at, err)
+		return provider.Instance{}, p.unread(ctx, op, at, ref, err)
 	}
 	in := p.instance(ctx, op, at, vm)
 	if in.Marks.Fleet != p.fleet || in.Marks.UID != ref.UID {
@@ -173,6 +171,19 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 	}
 	p.forgetInsert(in)
 	return p.withInsertFailure(ctx, op, at, in), nil
+}
+
+// unread returns Get's error for a machine whose read failed with err. Where reads are refused, a finished delete proves its absence.
+func (p *machines) unread(ctx context.Context, op string, at place, ref provider.Ref, err error) error {
+	if p.gone(err, at, at.name) {
+		err = p.absent(ctx, op, at, ref.UID)
+	} else {
+		err = p.failure(ctx, op, at, err)
+	}
+	if provider.ClassOf(err) == provider.ErrPermanent && p.deleted(ctx, at, ref.Incarnation) {
+		return &provider.Error{Op: op, Class: provider.ErrNotFound}
+	}
+	return err
 }
 
 // instance converts a machine to an instance. During its deletion it is Terminating, whatever its status.
