@@ -149,6 +149,9 @@ func showInstance(i proxy.Instance) *wire.Instance {
 		Retry:       i.Retry.Std(),
 		Retiring:    i.Retiring,
 	}
+	if i.FullID() != i.ID {
+		shown.Account = i.Account
+	}
 	if shown == (wire.Instance{}) {
 		return nil
 	}

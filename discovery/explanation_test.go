@@ -137,10 +137,12 @@ func TestExplainAttempts(t *testing.T) {
 	k := proxy.Key{Namespace: "other", Name: "failing"}
 	put(t, c.Proxies.(*proxy.Memory), k, proxy.Spec{Provider: "gcp"}, proxy.Status{Instance: proxy.Instance{
 		Provider: "gcp", ID: "i", Incarnation: "43", Retiring: "42", Attempt: 3, Planned: at(1), Retry: at(2), Hash: "v1-digest", Asked: "asked",
+		Account: "projects/p", AccountPlanned: at(1),
 	}})
 	c.Explain = explaining(c, discovery.Explanation{})
 	got := serve(t, handler(t, c), request(t, "GET /v1/proxies/other/failing/explain", "")).Body.String()
-	want := `"instance":{"provider":"gcp","id":"i","incarnation":"43","attempt":3,"planned":"2026-01-02T03:01:00Z","retry":"2026-01-02T03:02:00Z","retiring":"42"}`
+	want := `"instance":{"provider":"gcp","id":"i","incarnation":"43","account":"projects/p","attempt":3,` +
+		`"planned":"2026-01-02T03:01:00Z","retry":"2026-01-02T03:02:00Z","retiring":"42"}`
 	if !strings.Contains(got, want) || strings.Contains(got, "digest") || strings.Contains(got, password) {
 		t.Errorf("got %s, want %s in it", got, want)
 	}

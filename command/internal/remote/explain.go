@@ -122,6 +122,9 @@ func (e explanation) instance() []string {
 	var rows []string
 	if i := e.Instance; i != nil {
 		rows = append(rows, row("ID", cmp.Or(i.ID, "-")), row("Incarnation", cmp.Or(i.Incarnation, "-")))
+		if i.Account != "" {
+			rows = append(rows, row("Account", i.Account))
+		}
 		if e.Proxy.DeclaredProvider != "" {
 			rows = append(rows, row("Provider", i.Provider+", and not yet "+e.Proxy.DeclaredProvider))
 		}

@@ -37,6 +37,8 @@ type Instance struct {
 	Provider    string `json:"provider,omitempty"`
 	ID          string `json:"id,omitempty"`
 	Incarnation string `json:"incarnation,omitempty"`
+	// Account is where ID is valid, such as a project. It is omitted if it is not known.
+	Account string `json:"account,omitempty"`
 	// Attempt counts the creates since an instance ran long enough.
 	Attempt int32 `json:"attempt,omitempty"`
 	// Planned is when the last attempt was written down, Retry the earliest time of the next one.
