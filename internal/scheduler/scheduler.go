@@ -7,6 +7,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -39,6 +40,8 @@ type Config struct {
 // Scheduler turns events into passes. It is safe for concurrent use.
 type Scheduler struct {
 	cfg       Config
+	intervals reconcile.Intervals // copied, because the reconciler writes its defaults at its first use
+	log       *slog.Logger        // likewise
 	tracker   *tracker
 	readiness *readiness
 	queue     atomic.Pointer[queue] // nil until Run
@@ -49,14 +52,14 @@ func New(c Config) *Scheduler {
 	r := c.Reconciler
 	f := &feed{hasher: r.Hasher, engine: c.Health, leases: c.Leases, defaults: c.HealthCheck, exitURL: c.ExitURL,
 		log: r.Logger, logins: map[proxy.Key]login{}}
-	return &Scheduler{cfg: c, tracker: newTracker(r, f), readiness: &readiness{store: r.Store}}
+	return &Scheduler{cfg: c, intervals: r.Intervals, log: r.Logger, tracker: newTracker(r, f), readiness: &readiness{store: r.Store}}
 }
 
 // Run schedules passes until ctx ends or the watch of the store is lost. It waits for the last pass, and returns the error of the
 // watch. It is called once.
 func (s *Scheduler) Run(ctx context.Context) error {
 	r := s.cfg.Reconciler
-	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), r.Intervals, r.Logger)
+	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), s.intervals, s.log)
 	q.workers = map[string]int{"": s.cfg.ExternalWorkers}
 	s.queue.Store(q)
 
