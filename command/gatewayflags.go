@@ -31,6 +31,7 @@ type gatewayFlags struct {
 	maxConnections int
 	timeout        time.Duration
 	reuse          string
+	inspect        inspectFlags
 }
 
 func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault string) {
@@ -45,6 +46,7 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
 		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
+	f.inspect.addFlags(flags, prefix)
 }
 
 func (f *gatewayFlags) name(flag string) string { return "--" + f.prefix + flag }

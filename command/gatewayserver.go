@@ -49,6 +49,9 @@ func listenGateway(o runOptions, tokens func() []secret.Text, log *slog.Logger) 
 		}
 		s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket, User: user, AnyHost: true})
 	}
+	if err := f.inspect.configure(&s.config, o.caPath()); err != nil {
+		return nil, errors.Join(err, s.close())
+	}
 	return s, nil
 }
 
@@ -70,6 +73,9 @@ func (s *gatewayServer) listenForLogins(o runOptions) error {
 
 // announce logs the addresses.
 func (s *gatewayServer) announce() {
+	if hosts := s.config.Inspect; len(hosts) > 0 {
+		s.config.Logger.Info(`the gateway inspects HTTPS: clients must trust the certificate that "proxyfleet ca" prints`, "hosts", hosts)
+	}
 	for _, p := range s.config.Ports {
 		scheme, address, log := "http://", p.Listener.Addr(), s.config.Logger
 		if p.User != "" {

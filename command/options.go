@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"strings"
 	"time"
@@ -183,7 +184,7 @@ func (o *runOptions) validateServing() error {
 	case o.logLevel < slog.LevelDebug:
 		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
 	}
-	return o.gateway.validate()
+	return errors.Join(o.gateway.validate(), o.gateway.inspect.validate(o.gateway.enabled(), o.caPath()))
 }
 
 // validateSource checks the flags that name the documents and files, or the cluster.

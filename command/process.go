@@ -123,6 +123,7 @@ func constructors(types map[string]ProviderType) map[string]provider.Constructor
 func (p *process) apiConfig() discovery.Config {
 	return discovery.Config{
 		MaxRequests:    p.apiServer.MaxRequests(),
+		CA:             p.gateway.ca(),
 		Ending:         p.ending,
 		Tokens:         p.access.tokens,
 		AnyHost:        p.access.anyHost,

@@ -33,12 +33,12 @@ func TestKustomizeAndHelmAgree(t *testing.T) {
 			values: []string{"--values", "examples/kubernetes/values.yaml"},
 		},
 		{
-			name: "with TLS and for the Prometheus operator",
+			name: "with TLS, inspection and for the Prometheus operator",
 			kustomization: `
 resources: [MODULE/deploy/kubernetes]
-components: [MODULE/deploy/kubernetes/components/tls, MODULE/deploy/kubernetes/components/servicemonitor, MODULE/deploy/observability]
+components: [MODULE/deploy/kubernetes/components/tls, MODULE/deploy/kubernetes/components/inspect, MODULE/deploy/kubernetes/components/servicemonitor, MODULE/deploy/observability]
 `,
-			values: []string{"--set", "tls.secretName=proxyfleet-tls,serviceMonitor.enabled=true,prometheusRule.enabled=true,dashboard.enabled=true"},
+			values: []string{"--set", "tls.secretName=proxyfleet-tls,inspect.hosts={*},serviceMonitor.enabled=true,prometheusRule.enabled=true,dashboard.enabled=true"},
 		},
 	}
 	for _, tt := range tests {

@@ -42,6 +42,9 @@ type Config struct {
 	// Backup writes a consistent copy of the fleet's state. It may return an error from [NotOffered]. Defaults to none:
 	// /v1/backup then answers 501.
 	Backup func(io.Writer) error
+	// CA is the PEM certificate, without its key, that clients of an inspecting gateway must trust. Defaults to none: /v1/ca then
+	// answers 501.
+	CA string
 	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
 	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then

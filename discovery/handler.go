@@ -73,6 +73,7 @@ func New(c Config) (http.Handler, error) {
 		planRoute:                                          a.onLeader(sweepTimeout, withoutQuery(a.planSweep)),
 		"POST /v1/gc/sweep":                                a.onLeader(sweepTimeout, withoutQuery(a.sweep)),
 		"POST /v1/gc/allow":                                a.onLeader(0, withoutQuery(a.allowSweep)),
+		"GET /v1/ca":                                       withoutQuery(a.getCA),
 		backupRoute:                                        withoutQuery(a.backup),
 	} {
 		a.mux.HandleFunc(pattern, a.answering(serve))

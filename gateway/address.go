@@ -12,8 +12,6 @@ import (
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 )
 
-const maxHost = 254 // bytes of a name, with its final dot
-
 // address is a destination that the gateway may ask a proxy for.
 type address struct {
 	host string
@@ -43,7 +41,7 @@ func (g *Gateway) checkAddress(hostPort string) (address, error) {
 		return a, g.checkIP(destination.Embedded(ip), a.port)
 	}
 	switch {
-	case !isName(host):
+	case !destination.IsName(host):
 		return a, badRequest("the destination %.80q is neither an address nor a host name in ASCII", host)
 	case endsInNumber(host):
 		return a, prohibited("%s is an address in an unusual form: write it as four decimal numbers", host)
@@ -61,11 +59,6 @@ func (g *Gateway) checkIP(ip netip.Addr, port uint16) error {
 		return prohibited("%v is a loopback, private or reserved address, and not among the allowed destinations of the gateway", ip)
 	}
 	return nil
-}
-
-func isName(host string) bool {
-	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
-	return host != "" && len(host) <= maxHost && strings.Trim(host, allowed) == ""
 }
 
 // endsInNumber reports whether the resolver of a proxy may read a name as an IPv4 address, as it does 127.1 and 0x7f000001.

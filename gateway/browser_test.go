@@ -17,7 +17,7 @@ import (
 func TestChromium(t *testing.T) {
 	f, _ := banningShop(t)
 	f.working("c")
-	b := startBrowser(f)
+	b := startBrowser(f, "--ignore-certificate-errors")
 	alice, bob := b.newContext("session=alice,target=shop.test"), b.newContext("session=bob,target=shop.test")
 	f.equal("alice", b.visit(alice, "https://shop.test/1"), "captcha")
 	f.equal("bob", b.visit(bob, "https://shop.test/1"), "welcome")
@@ -41,9 +41,9 @@ type browser struct {
 
 type object = map[string]any
 
-func startBrowser(f *fixture) *browser {
+func startBrowser(f *fixture, trust string) *browser {
 	cmd := exec.Command(testenv.Installed(f, "chromium", "chromium"), "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
-		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--ignore-certificate-errors", "--no-startup-window",
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", trust, "--no-startup-window",
 		"--remote-debugging-pipe", "--user-data-dir="+f.TempDir(), "--proxy-server="+f.address, "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox")

@@ -52,6 +52,13 @@ type Config struct {
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProxyRoots verify proxies with the scheme https. An endpoint's own CA replaces them. Defaults to the roots of the system.
 	ProxyRoots *x509.CertPool
+	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as
+	// *.example.com, which includes example.com, or *. Defaults to none.
+	Inspect []string
+	// CA signs the certificates of inspected hosts. Clients must trust it. Required with Inspect.
+	CA tls.Certificate
+	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.
+	SiteRoots *x509.CertPool
 	// Reuse says which connections to proxies serve several plain requests. Defaults to [leasehttp.ReuseAddresses].
 	Reuse leasehttp.Reuse
 	// Logger receives refused requests at level debug, and failed calls of the store as warnings. Defaults to none.
@@ -125,6 +132,9 @@ func (c Config) routing() route.Config {
 				defer cancel()
 				return c.DialContext(ctx, network, address)
 			},
+			TLSClientConfig:        &tls.Config{RootCAs: c.SiteRoots},
+			TLSHandshakeTimeout:    c.Timeout,
+			ForceAttemptHTTP2:      true,
 			DisableCompression:     true,
 			ExpectContinueTimeout:  expectTimeout,
 			ResponseHeaderTimeout:  c.Timeout,

@@ -71,9 +71,13 @@ func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
 // client is the connection of a client. It occupies a slot of the gateway until the goroutine that serves it closes it.
 type client struct {
 	peer
-	portUser string // the user name of its port, or ""
-	control  *user  // its login, if it is a tunnel to controlHost
-	free     func()
+	portUser  string      // the user name of its port, or ""
+	control   *user       // its login, if it is a tunnel to controlHost
+	inspected *inspection // set if its TLS ends here
+	free      func()
+
+	mu     sync.Mutex
+	closed bool
 }
 
 func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
@@ -94,7 +98,21 @@ func (c *client) Write(b []byte) (int, error) {
 
 func (c *client) Close() error {
 	defer c.free()
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
 	return c.Conn.Close()
+}
+
+// join adds to a group that counts the client, and reports whether the client is still open. In HTTP/2, a request may begin after
+// its connection has ended.
+func (c *client) join(clients *sync.WaitGroup) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		clients.Add(1)
+	}
+	return !c.closed
 }
 
 func (c *client) CloseWrite() error {

@@ -14,5 +14,6 @@
 //  1. gateway.go accepts the connection and recognises its protocol.
 //  2. login.go checks the token and reads the user name; address.go checks the destination.
 //  3. tunnel.go and plain.go pass it to internal/route, which leases, dials, retries and reports, as it does for package leasehttp.
+//     inspect.go turns a tunnel to a host of [Config.Inspect] into plain requests.
 //  4. refusal.go turns any error into an answer.
 package gateway

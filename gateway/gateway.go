@@ -27,17 +27,17 @@ const (
 
 // Gateway is a forward proxy that sends all traffic through leased proxies.
 type Gateway struct {
-	cfg     Config
-	allowed destination.List
-	router  *route.Router
+	cfg       Config
+	allowed   destination.List
+	inspector *inspector
+	router    *route.Router
 
-	slots       chan struct{}  // has an element for each client
-	clients     sync.WaitGroup // counts the same
-	lastWarning atomic.Int64   // the minute in which the connection limit was last logged
+	slots   chan struct{}  // has an element for each client
+	clients sync.WaitGroup // counts the same
+	full    minutely       // the warning about the connection limit
 
-	server  *http.Server // serves the clients that send plain requests
-	handoff *handoff
-	plain   http.Handler
+	http1, http2 *server // for plain and inspected requests
+	plain        http.Handler
 
 	ctx   context.Context // ends after the drain
 	abort context.CancelFunc
@@ -46,14 +46,15 @@ type Gateway struct {
 // New makes a gateway. The error names everything that is wrong with the configuration.
 func New(c Config) (*Gateway, error) {
 	allowed, err := destination.ParseList("gateway: AllowedDestinations", c.AllowedDestinations)
-	if err := errors.Join(c.validate(), err); err != nil {
+	inspector, inspectErr := newInspector(c)
+	if err := errors.Join(c.validate(), err, inspectErr); err != nil {
 		return nil, err
 	}
 	c = c.withDefaults()
-	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), handoff: newHandoff()}
+	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
 	g.router = route.New(c.routing())
 	g.ctx, g.abort = context.WithCancel(context.Background())
-	g.server = g.newServer()
+	g.http1, g.http2 = g.newServer(g.serveHTTP), g.newHTTP2Server()
 	g.plain = forward.Handler(routeTransport{}, g.refusePlain, c.Logger)
 	return g, nil
 }
@@ -64,7 +65,8 @@ func (g *Gateway) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var running, accepting sync.WaitGroup
-	running.Go(func() { _ = forward.Serve(g.server, g.handoff) })
+	running.Go(func() { _ = forward.Serve(g.http1.Server, g.http1.handoff) })
+	running.Go(func() { _ = g.http2.Serve(g.http2.handoff) })
 	routing, stopRouting := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { g.router.Run(routing) })
 	failures := make([]error, len(g.cfg.Ports))
@@ -87,11 +89,12 @@ func (g *Gateway) Run(ctx context.Context) error {
 
 func (g *Gateway) drain() {
 	defer g.abort()
-	g.server.SetKeepAlivesEnabled(false)
+	g.http1.SetKeepAlivesEnabled(false)
 	limit := time.AfterFunc(g.cfg.Drain, g.abort)
 	defer limit.Stop()
+	_ = g.http2.Shutdown(g.ctx) // sends GOAWAY
 	g.clients.Wait()
-	_ = g.handoff.Close()
+	_ = g.http1.handoff.Close()
 }
 
 // accept serves the clients of a port until ctx ends.
@@ -128,12 +131,12 @@ func (g *Gateway) takeSlot(ctx context.Context) bool {
 			return true
 		case <-ctx.Done():
 			return false
-		case now := <-time.After(time.Second):
-			if minute := now.Unix() / 60; g.lastWarning.Swap(minute) != minute {
+		case <-time.After(time.Second):
+			if g.full.due() {
 				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait", "limit", g.cfg.MaxConnections)
 			}
-			g.server.SetKeepAlivesEnabled(false)
-			g.server.SetKeepAlivesEnabled(true)
+			g.http1.SetKeepAlivesEnabled(false)
+			g.http1.SetKeepAlivesEnabled(true)
 		}
 	}
 }
@@ -149,6 +152,14 @@ func (g *Gateway) serve(c *client) {
 	case bytes.HasPrefix(c.ahead, []byte("CONNECT ")):
 		g.readConnect(c)
 	default:
-		g.handoff.pass(c)
+		g.http1.pass(c)
 	}
+}
+
+// minutely limits a warning to one in each minute.
+type minutely struct{ last atomic.Int64 }
+
+func (m *minutely) due() bool {
+	minute := time.Now().Unix() / 60
+	return m.last.Swap(minute) != minute
 }

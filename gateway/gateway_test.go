@@ -55,7 +55,7 @@ func TestDestinations(t *testing.T) {
 			f.equal("tunnel to "+address, f.ask("", "CONNECT "+address).resp.StatusCode, want)
 			f.equal("request to "+address, f.ask("", "GET http://"+address).resp.StatusCode, want)
 		}
-		for _, request := range []string{"CONNECT shop.test", "GET /", "OPTIONS *", "GET https://shop.test/"} {
+		for _, request := range []string{"CONNECT shop.test", "GET /", "OPTIONS *", "GET ftp://shop.test/"} {
 			f.equal(request, f.ask("", request), 400)
 		}
 	}, func(c *gateway.Config) { c.AllowedDestinations = []string{"127.0.0.1:81"} })

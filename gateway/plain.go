@@ -19,26 +19,36 @@ func routeOf(r *http.Request) *route.Route {
 
 // servePlain serves a request with an absolute URL. It returns an error only if the client has had no answer.
 func (g *Gateway) servePlain(w http.ResponseWriter, req *http.Request) error {
-	if req.URL.Scheme != "http" {
-		return badRequest("this is a forward proxy: send it CONNECT, or requests with an absolute http URL")
+	port := "80"
+	if req.URL.Scheme == "https" {
+		port = "443"
+	} else if req.URL.Scheme != "http" {
+		return badRequest("this is a forward proxy: send it CONNECT, or requests with an absolute http or https URL")
 	}
 	u, err := g.loginHTTP(clientOf(req), req)
 	if err != nil {
 		return err
 	}
-	to, err := g.checkAddress(net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "80")))
+	to, err := g.checkAddress(net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)))
 	if err != nil {
 		return err
 	}
 	if to.isControl() {
 		return g.serveControl(w, req, u)
 	}
+	return g.send(w, req, u, to)
+}
+
+// send passes a request along a new route. It returns an error only if the client has had no answer.
+func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to address) error {
+	if !clientOf(req).join(&g.clients) { // a refusal or an upgrade closes the client before the route
+		return net.ErrClosed
+	}
+	defer g.clients.Done()
 	r, err := g.router.Begin(u.request(to))
 	if err != nil {
 		return err
 	}
-	g.clients.Add(1) // a refusal or an upgrade closes the client before the route
-	defer g.clients.Done()
 	defer r.Close()
 	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(req.Context(), routeKey{}, r)))
 	return nil
@@ -46,7 +56,7 @@ func (g *Gateway) servePlain(w http.ResponseWriter, req *http.Request) error {
 
 // refusePlain answers a request that has no response.
 func (g *Gateway) refusePlain(w http.ResponseWriter, req *http.Request, err error) {
-	g.refuse(hijack(w, req), httpProtocol{}, routeRefusal(routeOf(req), err))
+	g.refuseRequest(w, req, routeRefusal(routeOf(req), err))
 }
 
 // routeTransport sends a request along the route in its context.

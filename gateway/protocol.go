@@ -1,10 +1,10 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
@@ -52,17 +52,11 @@ func (httpProtocol) opened(l lease.Lease) []byte {
 
 // refused repeats the reason in the status line, which is all that Python and Java show of a refused CONNECT.
 func (httpProtocol) refused(r *refusal) []byte {
-	reason := r.Error()
-	b := fmt.Appendf(nil, "HTTP/1.1 %d %s: %s\r\nProxy-Status: %sproxyfleet; error=%s%s; details=%[3]q\r\n",
-		r.status, http.StatusText(r.status), reason, r.upstream, r.kind, r.parameters)
-	switch r.status {
-	case http.StatusProxyAuthRequired:
-		b = append(b, "Proxy-Authenticate: Basic realm=\"proxyfleet\"\r\n"...)
-	case http.StatusServiceUnavailable:
-		b = fmt.Appendf(b, "Retry-After: %.0f\r\n", max(1, math.Ceil(r.retryAfter.Seconds())))
-	}
-	return fmt.Appendf(b, "Connection: close\r\nContent-Type: text/plain\r\nX-Content-Type-Options: nosniff\r\nContent-Length: %d\r\n\r\n%s\n",
-		len(reason)+1, reason)
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "HTTP/1.1 %d %s: %v\r\nConnection: close\r\n", r.status, http.StatusText(r.status), r)
+	_ = r.header().Write(&b)
+	fmt.Fprintf(&b, "\r\n%v\n", r)
+	return b.Bytes()
 }
 
 func (g *Gateway) serveSOCKS(c *client) {

@@ -1,8 +1,11 @@
 package gateway
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -27,6 +30,22 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string { return fmt.Sprintf("%.*s", maxReason, printable(r.text)) }
+
+// header returns the header of a response whose body is the reason, as one line.
+func (r *refusal) header() http.Header {
+	reason := r.Error()
+	h := http.Header{
+		"Proxy-Status": {fmt.Sprintf("%sproxyfleet; error=%s%s; details=%q", r.upstream, r.kind, r.parameters, reason)},
+		"Content-Type": {"text/plain"}, "X-Content-Type-Options": {"nosniff"}, "Content-Length": {strconv.Itoa(len(reason) + 1)},
+	}
+	switch r.status {
+	case http.StatusProxyAuthRequired:
+		h.Set("Proxy-Authenticate", `Basic realm="proxyfleet"`)
+	case http.StatusServiceUnavailable:
+		h.Set("Retry-After", fmt.Sprintf("%.0f", max(1, math.Ceil(r.retryAfter.Seconds()))))
+	}
+	return h
+}
 
 func badRequest(format string, args ...any) *refusal {
 	return &refusal{status: http.StatusBadRequest, kind: "http_request_error", text: fmt.Sprintf(format, args...)}
@@ -57,6 +76,9 @@ func proxyFailure(e *route.Error) *refusal {
 	if members := strings.Join(e.ProxyStatus, ", "); members != "" && len(members) <= maxHead/16 {
 		r.upstream = printable(members) + ", "
 	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](e); ok {
+		r.kind = "tls_certificate_error"
+	}
 	if route.TimedOut(e) {
 		r.status, r.kind = http.StatusGatewayTimeout, "connection_timeout"
 	}
@@ -78,10 +100,26 @@ func refusalOf(err error) *refusal {
 
 // refuse answers a client with an error and closes it, because what it has sent after a refused request is no request.
 func (g *Gateway) refuse(c *client, p protocol, err error) {
+	_, _ = c.Write(p.refused(g.logRefusal(c, err)))
+	c.closeGently()
+}
+
+// refuseRequest answers a request with an error. In HTTP/2 the other requests of the client continue.
+func (g *Gateway) refuseRequest(w http.ResponseWriter, req *http.Request, err error) {
+	if req.Context().Value(http.ServerContextKey) != g.http2.Server {
+		g.refuse(hijack(w, req), httpProtocol{}, err)
+		return
+	}
+	r := g.logRefusal(clientOf(req), err)
+	maps.Copy(w.Header(), r.header())
+	w.WriteHeader(r.status)
+	fmt.Fprintln(w, r)
+}
+
+func (g *Gateway) logRefusal(c *client, err error) *refusal {
 	r := refusalOf(err)
 	g.cfg.Logger.Debug("the gateway refused a request", "client", c.RemoteAddr().String(), "status", r.status, "reason", r.Error())
-	_, _ = c.Write(p.refused(r))
-	c.closeGently()
+	return r
 }
 
 // nextHop returns the parameter of Proxy-Status that names a proxy.

@@ -17,9 +17,15 @@ func clientOf(r *http.Request) *client {
 	return c
 }
 
-func (g *Gateway) newServer() *http.Server {
-	return &http.Server{
-		Handler:           http.HandlerFunc(g.serveHTTP),
+// server is an HTTP server for clients that the gateway has accepted.
+type server struct {
+	*http.Server
+	handoff *handoff
+}
+
+func (g *Gateway) newServer(h http.HandlerFunc) *server {
+	return &server{handoff: newHandoff(), Server: &http.Server{
+		Handler:           h,
 		ReadHeaderTimeout: headTimeout,
 		IdleTimeout:       keepAlive,
 		MaxHeaderBytes:    maxHead,
@@ -28,6 +34,15 @@ func (g *Gateway) newServer() *http.Server {
 		ErrorLog:          slog.NewLogLogger(g.cfg.Logger.Handler(), slog.LevelWarn),
 
 		DisableGeneralOptionsHandler: true, // it would answer without a token
+	}}
+}
+
+// pass gives the server a client, or closes it if the server has stopped.
+func (s *server) pass(c *client) {
+	select {
+	case s.handoff.clients <- c:
+	case <-s.handoff.closed:
+		_ = c.Close()
 	}
 }
 
@@ -37,13 +52,15 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	switch c := clientOf(r); {
 	case c.control != nil:
 		err = g.serveControl(w, r, *c.control)
+	case c.inspected != nil:
+		err = g.serveInspected(w, r, c.inspected)
 	case r.Method == http.MethodConnect:
 		g.serveConnect(hijack(w, r), r)
 	default:
 		err = g.servePlain(w, r)
 	}
 	if err != nil {
-		g.refuse(hijack(w, r), httpProtocol{}, err)
+		g.refuseRequest(w, r, err)
 	}
 }
 
@@ -56,24 +73,25 @@ func hijack(w http.ResponseWriter, r *http.Request) *client {
 	return c
 }
 
-// handoff is the listener by which the HTTP server receives clients. It stays open until the last client has gone.
+// handoff is the listener by which an HTTP server receives clients.
 type handoff struct {
 	clients chan *client
+	closed  chan struct{}
 	close   func()
 }
 
 func newHandoff() *handoff {
-	clients := make(chan *client)
-	return &handoff{clients, sync.OnceFunc(func() { close(clients) })}
+	closed := make(chan struct{})
+	return &handoff{make(chan *client), closed, sync.OnceFunc(func() { close(closed) })}
 }
 
-func (h *handoff) pass(c *client) { h.clients <- c }
-
 func (h *handoff) Accept() (net.Conn, error) {
-	if c, ok := <-h.clients; ok {
+	select {
+	case c := <-h.clients:
 		return c, nil
+	case <-h.closed:
+		return nil, net.ErrClosed
 	}
-	return nil, net.ErrClosed
 }
 
 func (h *handoff) Close() error {

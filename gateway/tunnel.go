@@ -7,17 +7,23 @@ import (
 
 // serveTunnel connects a client that has logged in with its destination.
 func (g *Gateway) serveTunnel(c *client, p protocol, u user, hostPort string) {
-	to, err := g.checkAddress(hostPort)
-	if err == nil && to.isControl() {
+	switch to, err := g.checkAddress(hostPort); {
+	case err != nil:
+		g.refuse(c, p, err)
+	case to.isControl():
 		c.control = &u
 		_, _ = c.Write(p.opened(lease.Lease{}))
-		g.handoff.pass(c)
-		return
+		g.http1.pass(c)
+	case g.inspector.hosts.Has(to.host):
+		g.inspect(c, p, u, to)
+	default:
+		g.relay(c, p, u, to)
 	}
-	if err == nil {
-		err = g.tunnel(c, p, u, to)
-	}
-	if err != nil {
+}
+
+// relay serves a tunnel through a proxy, and closes the client.
+func (g *Gateway) relay(c *client, p protocol, u user, to address) {
+	if err := g.tunnel(c, p, u, to); err != nil {
 		g.refuse(c, p, err)
 		return
 	}

@@ -41,11 +41,11 @@ func (l *requestLine) mask(read []byte) {
 	}
 }
 
-// endsInPath reports whether start is the start of a request line in absolute form, up to some point in its path.
+// endsInPath reports whether start is the start of a request line, up to some point in its path.
 func endsInPath(start string) bool {
 	method, target, _ := strings.Cut(start, " ")
 	return method != "" && !strings.ContainsFunc(method, func(r rune) bool { return r < 'A' || r > 'Z' }) &&
-		strings.HasPrefix(target, "http") && !strings.ContainsAny(target, " ?") && rawPath(target) != ""
+		(strings.HasPrefix(target, "http") || strings.HasPrefix(target, "/")) && !strings.ContainsAny(target, " ?") && rawPath(target) != ""
 }
 
 // restore gives r the target that the client sent. It reports false if the masked bytes were not that target, but part of a
@@ -70,9 +70,12 @@ func (l *requestLine) restore(r *http.Request) bool {
 	return true
 }
 
-// rawPath returns the path of a target in absolute form, or "".
+// rawPath returns the path of a target in absolute or origin form, or "".
 func rawPath(target string) string {
 	target, _, _ = strings.Cut(target, "?")
+	if strings.HasPrefix(target, "/") {
+		return target
+	}
 	scheme, rest, _ := strings.Cut(target, "://")
 	if i := strings.IndexByte(rest, '/'); i >= 0 && !strings.Contains(scheme, "/") {
 		return rest[i:]

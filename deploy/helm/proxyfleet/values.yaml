@@ -23,6 +23,11 @@ token:
 tls:
   secretName: ""
 
+# The hosts whose HTTPS the gateway inspects, such as "*.example.com", and the Secret of type kubernetes.io/tls with the CA for that.
+inspect:
+  hosts: []
+  secretName: proxyfleet-ca
+
 # The namespaces that providers of type pod keep their pods in. Each gets a Role for that.
 pods:
   namespaces: []

@@ -81,6 +81,13 @@ spec:
         - --tls-cert-file=/etc/proxyfleet/tls/tls.crt
         - --tls-key-file=/etc/proxyfleet/tls/tls.key
         {{- end }}
+        {{- with (.Values.inspect).hosts }}
+        {{- range . }}
+        - {{ printf "--gateway-inspect=%s" . | quote }}
+        {{- end }}
+        - --gateway-inspect-cert-file=/etc/proxyfleet/ca/tls.crt
+        - --gateway-inspect-key-file=/etc/proxyfleet/ca/tls.key
+        {{- end }}
         {{- with .Values.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -143,6 +150,11 @@ spec:
           mountPath: /etc/proxyfleet/tls
           readOnly: true
         {{- end }}
+        {{- if (.Values.inspect).hosts }}
+        - name: inspect-ca
+          mountPath: /etc/proxyfleet/ca
+          readOnly: true
+        {{- end }}
         {{- with .Values.volumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -161,6 +173,11 @@ spec:
       - name: tls
         secret:
           secretName: {{ . }}
+      {{- end }}
+      {{- if (.Values.inspect).hosts }}
+      - name: inspect-ca
+        secret:
+          secretName: {{ .Values.inspect.secretName | default "proxyfleet-ca" }}
       {{- end }}
       {{- with .Values.volumes }}
       {{- toYaml . | nindent 6 }}
