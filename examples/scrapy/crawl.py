@@ -16,7 +16,11 @@ from scrapy.crawler import CrawlerProcess
 class Site(scrapy.Spider):
     name = "site"
 
-    def start_requests(self):
+    async def start(self):
+        for request in self.start_requests():
+            yield request
+
+    def start_requests(self):  # Scrapy before 2.13 calls this instead
         for url in self.start_urls:
             yield scrapy.Request(url, self.parse, errback=self.failed)
 

@@ -12,9 +12,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +26,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -74,10 +77,23 @@ func (f *fixture) crawl(urls ...string) string {
 	if err != nil {
 		f.Fatal(err)
 	}
+	if bytes.Contains(output, []byte("Traceback")) || regexp.MustCompile(`DeprecationWarning.*(LeaseMiddleware|Site)|proxyfleet.py.*Warning`).Match(output) {
+		f.Error("the spider has logged an exception or a warning about itself")
+	}
 	if open := f.store.Counts(); len(open) > 0 {
 		f.Errorf("leases are left open: %v", open)
 	}
 	return string(output)
+}
+
+// refuseField makes the API treat a field as a release does that does not know it.
+func (f *fixture) refuseField(name string) {
+	api := f.api
+	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(name), []byte("unknownField"))))
+		api.ServeHTTP(w, r)
+	})
 }
 
 func (f *fixture) wantCooldowns(name string, want ...string) {
@@ -133,7 +149,7 @@ func TestBlockPages(t *testing.T) {
 
 func TestReportAndReleaseSurviveRestart(t *testing.T) {
 	f := newFixture(t)
-	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	f.add("a", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, blockPage) })
 	api := f.api
 	var seen sync.Map
 	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -168,9 +184,8 @@ func TestRetryAfterAndBadGateway(t *testing.T) {
 	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 	f.add("b", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") })
 	f.crawl("http://shop/")
-	if g, err := f.store.Acquire(t.Context(), lease.Request{}); err != nil || g.Leases[0].Proxy.Name != "b" {
-		t.Errorf("the proxy that answers 502 is still offered first: %v, %v", g, err)
-	}
+	f.wantCooldowns("a", "seconds", "date", "shop")
+	f.wantCooldowns("b")
 }
 
 func TestRotatingProxyIsTriedAgain(t *testing.T) {
@@ -200,15 +215,46 @@ func TestSilentSiteSuspendsNoProxy(t *testing.T) {
 	}
 }
 
-func TestFailureClasses(t *testing.T) {
-	python := testenv.Python(t, "scrapy")
-	const script = `
-from proxyfleet import classify_failure, error
-assert classify_failure(error.TimeoutError()) == (None, True, False), "a POST that timed out may have arrived"
-assert classify_failure(error.DNSLookupError()) == ("failed", True, True), "only the names of proxies are resolved"
-`
-	if output, err := exec.CommandContext(t.Context(), python, "-B", "-c", script).CombinedOutput(); err != nil {
+func TestSameRulesAsGo(t *testing.T) {
+	args := []string{"-B", "-m", "testdata.rules", "../../internal/blame/testdata/cases.json"}
+	for host := range strings.FieldsSeq("www.example.co.uk WWW.Example.COM.:8080 a.b.shop.test a.user.github.io co.uk shop 192.0.2.1 " +
+		"www.bücher.de www.shop.公司.cn a.b.c.ck a.www.ck") {
+		url := "http://" + host + "/"
+		args = append(args, url, leasehttp.Domain(httptest.NewRequest(http.MethodGet, url, nil)))
+	}
+	if output, err := exec.CommandContext(t.Context(), testenv.Python(t, "scrapy"), args...).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, output)
+	}
+}
+
+// A page that is forbidden to all is tried once through each proxy. The spider gets the answer, and no proxy is blamed.
+func TestForbiddenPage(t *testing.T) {
+	for _, server := range []string{"current", "0.2.0"} {
+		t.Run(server, func(t *testing.T) {
+			f := newFixture(t)
+			var requests [3]atomic.Int32
+			for i := range requests {
+				f.add(fmt.Sprint(i), func(w http.ResponseWriter, _ *http.Request) {
+					requests[i].Add(1)
+					w.WriteHeader(http.StatusForbidden)
+				})
+			}
+			testenv.Check(t, f.store.SetTargets([]lease.Rule{{Name: "shop"}}))
+			if server != "current" {
+				f.refuseField("exclude")
+			}
+			if !strings.Contains(f.crawl("http://shop/private"), "403 http://shop/private") {
+				t.Error("the spider did not get the answer")
+			}
+			for i := range requests {
+				if f.wantCooldowns(fmt.Sprint(i)); requests[i].Load() != 1 {
+					t.Errorf("proxy %d got %d requests, want 1", i, requests[i].Load())
+				}
+			}
+			if grants := f.store.Targets()[0].Grants; server == "current" && grants != 3 {
+				t.Errorf("3 attempts cost %d grants", grants)
+			}
+		})
 	}
 }
 
@@ -223,8 +269,8 @@ func TestFTPDoesNotBypassProxy(t *testing.T) {
 	}
 	site.Start()
 	defer site.Close()
-	if !strings.Contains(f.crawl("ftp://"+site.Listener.Addr().String()+"/file"), "NoProxy") {
-		t.Error("the request did not fail with NoProxy")
+	if out := f.crawl("ftp://" + site.Listener.Addr().String() + "/file"); !strings.Contains(out, "NoProxy") || !strings.Contains(out, "[proxyfleet] ERROR") {
+		t.Error("the request did not fail with NoProxy and an error in the log")
 	}
 }
 
@@ -234,12 +280,7 @@ func TestReportToServerWithoutRetryAfter(t *testing.T) {
 		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	api := f.api
-	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("retryAfterSeconds"), []byte("unknownField"))))
-		api.ServeHTTP(w, r)
-	})
+	f.refuseField("retryAfterSeconds")
 	f.crawl("http://shop/")
 	f.wantCooldowns("a", "shop")
 }

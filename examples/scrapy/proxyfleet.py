@@ -13,19 +13,21 @@ import os
 import re
 import uuid
 import zlib
+from collections import OrderedDict, namedtuple
 from email.utils import mktime_tz, parsedate_tz
 from io import BytesIO
 from time import monotonic, time
 from urllib.parse import quote
 
 import tldextract
-from scrapy import signals
+from scrapy import http, signals
 from scrapy.core.downloader.handlers.http11 import TunnelError
 from scrapy.exceptions import IgnoreRequest, NotConfigured
+from scrapy.responsetypes import responsetypes
 from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
 from scrapy.utils.httpobj import urlparse_cached
-from twisted.internet import defer, error, task
-from twisted.web.client import Agent, FileBodyProducer, HTTPConnectionPool, ResponseFailed, readBody
+from twisted.internet import abstract, defer, error, task
+from twisted.web.client import Agent, FileBodyProducer, HTTPConnectionPool, ResponseFailed, ResponseNeverReceived, readBody
 from twisted.web.http_headers import Headers
 
 logger = logging.getLogger(__name__)
@@ -39,6 +41,8 @@ MAX_PAUSE = 5  # seconds between two attempts to deliver a report or a release
 CLOSE_TIMEOUT = 10  # seconds for which a closing spider waits for these
 MAX_DECODED = 1 << 20  # bytes of a body that are decompressed
 MAX_ENCODINGS = 4  # layers of compression that are removed
+MAX_EXCLUDED = 100  # proxies that one call to the API may exclude
+RECHECK_SERVER = 60  # seconds after which a server that did not know "exclude" may have been upgraded
 
 
 class NoProxy(IgnoreRequest):
@@ -46,7 +50,10 @@ class NoProxy(IgnoreRequest):
 
 
 class LeaseMiddleware:
-    """Leases a proxy for each request, tells the fleet what came back, and tries another proxy where that may help."""
+    """Leases a proxy for each request, tells the fleet what came back, and tries another proxy where that may help.
+
+    What it keeps in the meta of a request is plain data, so that Scrapy can queue retries on disk.
+    """
 
     def __init__(self, crawler, reactor):
         settings = crawler.settings
@@ -60,8 +67,10 @@ class LeaseMiddleware:
         self.wait = settings.getfloat("PROXYFLEET_WAIT", 60)
         self.retries = settings.getint("PROXYFLEET_RETRIES", 3)
         self.ban_statuses = {int(s) for s in settings.getlist("PROXYFLEET_BAN_STATUSES", [403])}
+        self.own_ban_statuses = settings.get("PROXYFLEET_BAN_STATUSES") is not None
         self.ban_texts = [t.encode() for t in settings.getlist("PROXYFLEET_BAN_TEXTS")]
-        self.domain = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None, include_psl_private_domains=True)
+        self.split_host = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None, include_psl_private_domains=True)
+        self.history = History()
         self.held = {}  # when each open lease expires, by ID
         crawler.signals.connect(self.spider_closed, signal=signals.spider_closed)
 
@@ -71,116 +80,132 @@ class LeaseMiddleware:
 
         return cls(crawler, reactor)
 
-    async def process_request(self, request, spider):
-        if urlparse_cached(request).scheme == "ftp":
-            raise NoProxy("Scrapy would send an ftp request without a proxy: use an http or https URL")
-        tried = request.meta.setdefault("proxyfleet_tried", [])
-        attempts = request.meta.get("proxyfleet_attempts", 0)
+    async def process_request(self, request, spider=None):
+        answer = request.meta.pop("proxyfleet_answer", None)
         try:
-            lease = await self._another(self._target(request), tried)
+            await self._begin(request)
         except NoProxy as e:
-            await self._conclude(request, None)
-            if attempts:
-                raise NoProxy(f"{e}; {request.meta['proxyfleet_proxy']} got {request.meta['proxyfleet_reason']}") from e
-            raise
-        proxy = lease["proxy"]
-        name = name_of(proxy)
-        if not proxy["url"].startswith(("http://", "https://")):
-            await self._end(lease["leaseID"])
-            raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
-        if not proxy.get("rotating"):
-            tried.append(name)
-        request.meta["proxyfleet_attempts"] = attempts + 1
-        request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
-        request.meta["proxyfleet_proxy"] = name
-        request.meta["proxyfleet_lease"] = lease["leaseID"]
+            attempts = await self._conclude(request)
+            if answer:  # the URL may be at fault, and there is no other proxy to compare with
+                return restore(request, answer)
+            reason = f"{e}; {request.meta['proxyfleet_proxy']} got {request.meta['proxyfleet_reason']}" if attempts else str(e)
+            logger.error("Dropped %s: %s", request, reason)  # Scrapy logs no IgnoreRequest
+            raise NoProxy(reason) from None
+        return None
 
-    async def process_response(self, request, response, spider):
-        lease = request.meta.pop("proxyfleet_lease", None)
-        if lease is None:  # an earlier middleware has answered
+    async def process_response(self, request, response, spider=None):
+        if request.meta.pop("proxyfleet_lease", None) is None:  # a middleware has answered
             return response
-        outcome, again = self._classify(response)
-        request.meta["proxyfleet_outcome"] = outcome
-        await self._end(lease, self._judge(request, lease, outcome, response))
-        if again and self._repeatable(request):
-            return self._retry(request, response.status)
-        await self._conclude(request, outcome)
-        hops = request.meta.pop("proxyfleet_hops", [])
-        if response.status in REDIRECTS:  # RedirectMiddleware copies meta to the next request
-            request.meta["proxyfleet_hops"] = [*hops, (lease, self._target(request))]
+        evidence, again = self._classify(request, response)
+        request.meta["proxyfleet_outcome"] = "failed" if response.status == 407 else OUTCOMES.get(evidence)
+        attempt = request.meta["proxyfleet_route"][-1]
+        attempt["evidence"] = attempt["classified"] = evidence
+        if evidence in ("forbidden", "banned", "limited"):
+            attempt["retry_after"] = retry_after(response)
+        if evidence == "banned" and "proxyfleet_hops" in request.meta:
+            attempt["evidence"] = "forbidden"  # after a redirect, the ban may be that of another site
+        await self._finish(request)
+        if again and request.method in IDEMPOTENT and self._may_retry(request):
+            return self._retry(request, response.status, save(response) if evidence in AMBIGUOUS else None)
+        await self._conclude(request)
         return response
 
-    async def process_exception(self, request, exception, spider):
-        lease = request.meta.pop("proxyfleet_lease", None)
-        if lease is None:
+    async def process_exception(self, request, exception, spider=None):
+        if request.meta.pop("proxyfleet_lease", None) is None:
             return None
-        outcome, again, never_left = classify_failure(exception)
-        if outcome is None and isinstance(exception, (TunnelError, error.TimeoutError)):
-            suspect(request, lease, {"result": "failed"})
-        await self._end(lease, {"result": outcome} if outcome else None)
-        if again and (never_left or self._repeatable(request)) and self._attempts_left(request):
+        evidence, never_left = classify_failure(exception)
+        request.meta["proxyfleet_route"][-1]["evidence"] = evidence
+        await self._finish(request)
+        if evidence and (never_left or request.method in IDEMPOTENT) and self._may_retry(request):
             return self._retry(request, exception)
-        await self._conclude(request, outcome)
+        await self._conclude(request)
         return None
 
     async def spider_closed(self, spider):
         for lease in list(self.held):
-            await self._end(lease)
+            await self._release(lease)
         await self.fleet.close()
 
-    def _judge(self, request, lease, outcome, response):
-        """Returns what to report of an attempt at once, and records what is true only if another proxy does better."""
-        report = {"result": outcome} if outcome else None
-        if outcome == "ok" and response.status in REDIRECTS:
-            return None  # it may lead to a block page, and must not end a series of bans
-        if outcome is None and response.status == 502:
-            suspect(request, lease, {"result": "failed"})
-        seconds = retry_after(response) if outcome in ("banned", "rate_limited") else None
-        if seconds:
-            report["retryAfterSeconds"] = seconds
-        if outcome == "banned" and "proxyfleet_hops" in request.meta:
-            suspect(request, lease, report)
-            return None
-        if seconds and request.meta["proxyfleet_proxy"] in request.meta["proxyfleet_tried"]:
-            request.meta["proxyfleet_tried"].remove(request.meta["proxyfleet_proxy"])  # usable again after that time
-        return report
+    async def _begin(self, request):
+        """Leases a proxy for another attempt."""
+        if urlparse_cached(request).scheme == "ftp":
+            raise NoProxy("Scrapy would send an ftp request without a proxy: use an http or https URL")
+        attempts, page = request.meta.get("proxyfleet_route", []), (self._target(request), request.url)
+        advice = self.history.advise(*page)
+        avoid = [*advice.avoid_later, attempts[-1]["proxy"]] if attempts else advice.avoid_first
+        lease = await self._acquire(page[0], attempts, avoid)
+        proxy = lease["proxy"]
+        name = name_of(proxy)
+        if not proxy["url"].startswith(("http://", "https://")):
+            await self._release(lease["leaseID"])
+            raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
+        attempt = {"proxy": name, "rotating": proxy.get("rotating"), "evidence": None, "lease": lease["leaseID"], "page": page, "once": advice.once}
+        request.meta["proxyfleet_route"] = [*attempts, attempt]
+        request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
+        request.meta["proxyfleet_proxy"] = name
+        request.meta["proxyfleet_lease"] = lease["leaseID"]
 
-    async def _conclude(self, request, outcome):
-        """Sends the reports that depend on the outcome of the last attempt. A page that refuses every proxy after a redirect
-        is a block page: the site that redirected has banned the proxy that it saw."""
-        request.meta.pop("proxyfleet_tried", None)
-        request.meta.pop("proxyfleet_attempts", None)
-        deadline = monotonic() + self.ttl
-        for lease, proxy, report in request.meta.pop("proxyfleet_suspicions", []):
-            if report["result"] == "failed" and proxy == request.meta["proxyfleet_proxy"]:
-                continue  # the same proxy was tried again, so there is nothing to compare it with
-            if outcome == "ok":
-                await self.fleet.deliver([report_call(lease, report)], deadline)
-            elif report["result"] == "banned":
-                await self.fleet.deliver([report_call(self._redirector(request), report)], deadline)
-                return
+    async def _finish(self, request):
+        """Sends the reports that follow from the last attempt, and releases its lease."""
+        attempts = request.meta["proxyfleet_route"]
+        await self._release(attempts[-1]["lease"], self._reports(attempts))
 
-    def _redirector(self, request):
-        """Returns the last lease for another target in the redirects that led to a request, or else the last lease."""
-        hops, own = request.meta["proxyfleet_hops"], self._target(request)
-        return next((lease for lease, target in reversed(hops) if target != own), hops[-1][0])
+    def _reports(self, attempts):
+        """Returns the calls for the faults that the last attempt has shown, and for its success. A redirect is none yet: it may
+        lead to a block page, and must not end a series of bans."""
+        last, calls = attempts[-1], []
+        last["past"] = self.history.recall(*last["page"], last["proxy"])
+        for attempt, fault in zip(attempts, judge(attempts)):
+            if fault and not attempt.get("reported"):
+                attempt["reported"] = True
+                calls.append(report_call(attempt, fault))
+        return [*calls, report_call(last, "ok")] if last["evidence"] == "served" else calls
+
+    async def _conclude(self, request):
+        """Records the attempts of a request for later ones, and returns them."""
+        attempts, hops = request.meta.pop("proxyfleet_route", []), request.meta.pop("proxyfleet_hops", [])
+        if attempts:
+            last = attempts[-1]
+            self.history.record(*last["page"], attempts)
+            if last["evidence"] == "redirected":  # RedirectMiddleware copies meta to the next request
+                request.meta["proxyfleet_hops"] = [*hops, last]
+            elif last["evidence"] == "forbidden" and hops:
+                await self._blame_redirect(hops, last)
+        return attempts
+
+    async def _blame_redirect(self, hops, last):
+        """Treats a page that refuses every proxy after a redirect as a block page. The refusal is that of the last other target
+        that redirected, or else of the last redirect, for the proxy that it saw."""
+        hop = next((hop for hop in reversed(hops) if hop["page"][0] != last["page"][0]), hops[-1])
+        refused = [{**hop, "evidence": last["classified"], "retry_after": last["retry_after"]}]
+        calls = self._reports(refused)
+        self.history.record(*hop["page"], refused)
+        await self.fleet.deliver(calls, monotonic() + self.ttl)
 
     def _target(self, request):
-        """The registrable domain of a request, or its host if it has none."""
-        host = urlparse_cached(request).hostname or ""
-        return self.domain(host).registered_domain or host
+        """The registrable domain of a request, or its host if it has none. Scrapy has encoded the host as ASCII."""
+        host = (urlparse_cached(request).hostname or "").rstrip(".")
+        if ":" in host or abstract.isIPAddress(host):
+            return host
+        labels = self.split_host(host).suffix.count(".") + 2  # an unknown suffix has one label
+        return ".".join(host.split(".")[-labels:])
 
-    def _classify(self, response):
-        """Returns the outcome of a response, or None, and whether another proxy may do better."""
-        if response.status == 407:  # https requests get a TunnelError instead
-            return "failed", True
-        if response.status == 429:
-            return "rate_limited", True
-        if response.status in self.ban_statuses or self._has_text(response):
+    def _classify(self, request, response):
+        """Returns the evidence of a response, and whether another proxy may do better."""
+        status, relayed = response.status, urlparse_cached(request).scheme == "http"  # only then can the proxy answer
+        if relayed and is_proxy_error(response):
+            return "refused", True
+        if status == 429:
+            return "limited", True
+        if self._has_text(response):
             return "banned", True
-        if response.status in (502, 503, 504):  # may come from the target or from the proxy
-            return None, True
-        return ("ok" if response.status < 500 else None), False
+        if status in self.ban_statuses:
+            return ("banned" if self.own_ban_statuses else "forbidden"), True
+        if relayed and (status == 402 or 502 <= status < 600 and status != 505):  # vendors use these, but so do sites
+            return "refused", True
+        if status >= 500:
+            return "site_error", status in (502, 503, 504)
+        return ("redirected" if status in REDIRECTS else "served"), False
 
     def _has_text(self, response):
         if not self.ban_texts:
@@ -188,73 +213,95 @@ class LeaseMiddleware:
         body = decode(response)
         return any(text in body for text in self.ban_texts)
 
-    def _attempts_left(self, request):
-        return request.meta["proxyfleet_attempts"] <= self.retries
+    def _may_retry(self, request):
+        attempts = request.meta["proxyfleet_route"]
+        last = attempts[-1]
+        explained = last["evidence"] not in AMBIGUOUS or last.get("reported") and not last["rotating"]
+        return len(attempts) <= self.retries and (explained or not attempts[0]["once"])
 
-    def _repeatable(self, request):
-        return request.method in IDEMPOTENT and self._attempts_left(request)
-
-    def _retry(self, request, reason):
+    def _retry(self, request, reason, answer=None):
         logger.debug("%s is sent again: %s through %s", request, reason, request.meta["proxyfleet_proxy"])
         again = request.replace(dont_filter=True, priority=request.priority + 1)  # before pages that were not begun
-        again.meta["proxyfleet_reason"] = str(reason)
+        again.meta.update(proxyfleet_reason=str(reason), proxyfleet_answer=answer)
         return again
 
-    async def _another(self, target, tried):
-        """Leases a proxy that was not tried yet. Where the fleet still offers one that was, it asks for two, and so on."""
+    async def _acquire(self, target, attempts, avoid):
+        """Leases a proxy that the attempts do not rule out, and one of avoid only if no other is free."""
         deadline = monotonic() + self.wait
-        for count in range(1, len(tried) + 2):
-            chosen = None
-            leases = await self._acquire(target, count, deadline)
-            if len(leases) < count:  # see _acquire
-                return leases[0]
-            for lease in leases:
-                if chosen is None and name_of(lease["proxy"]) not in tried:
-                    chosen = lease
-                else:
-                    await self._end(lease["leaseID"])
-            if chosen is not None:
-                return chosen
-        raise NoProxy(f"the fleet has no other proxy for {target}")
-
-    async def _acquire(self, target, count, deadline):
-        """Acquires count leases, and waits for them until the deadline. The first call for several does not wait, because its
-        answer shows whether waiting can help."""
-        waits = count == 1
-        body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": count}
+        tried = [a["proxy"] for a in attempts if not may_return(a)]
+        body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1}
+        probing = attempts or avoid  # such a call does not wait: its answer shows whether waiting can help
         while True:
             began = monotonic()
-            wait = max(0, min(MAX_WAIT, math.ceil(deadline - began))) if waits else 0
-            waits = True
-            status, answer = await self.fleet.call("POST", "/v1/leases", {**body, "waitSeconds": wait, "requestID": str(uuid.uuid4())}, wait)
+            wait = 0 if probing else max(0, min(MAX_WAIT, math.ceil(deadline - began)))
+            status, answer = await self.fleet.acquire(body, [*tried, *avoid], wait)
             if status == 201:
-                leases = answer.get("leases") or [answer]
-                self.held.update((lease["leaseID"], monotonic() + self.ttl) for lease in leases)
-                return leases
+                if lease := await self._choose(answer.get("leases") or [answer], tried):
+                    return lease
+                body["count"], probing = body["count"] + 1, True  # an old server; the leases of one grant are on different proxies
+                continue
             if status not in (0, 409, 503):
                 raise NoProxy(f"the fleet answers {status}: {answer.get('message')}")
-            if status == 409 and count > 1 and answer.get("atCapacity", 0) + answer.get("eligible", 0) < count:
-                raise NoProxy(f"there is no other proxy for {target}: {answer.get('message')}")
-            if answer.get("paced"):  # under a rule proxies come free one at a time, so the next one must do
-                count = body["count"] = 1
             pause = answer.get("retryAfterSeconds") or DEFAULT_PAUSE
-            if status == 409 and monotonic() - began >= wait:
-                pause = 0  # the server has waited
+            if status == 409:
+                if avoid:
+                    avoid = []
+                    continue
+                if not worth_waiting(answer, attempts, body["count"], deadline - monotonic()):
+                    raise NoProxy(f"there is no other proxy for {target}: {answer.get('message')}")
+                if body["count"] > 1 and answer.get("paced"):  # under a rule proxies come free one at a time, so the next one must do
+                    body["count"], tried = 1, []
+                if monotonic() - began >= wait:
+                    pause, probing = 0, False  # the server does the waiting
             if monotonic() + pause >= deadline:
                 raise NoProxy(f"no proxy for {target}: {answer.get('message')}")
             await maybe_deferred_to_future(task.deferLater(self.reactor, pause))
 
-    async def _end(self, lease, report=None):
-        """Sends the report, if any, and releases the lease."""
+    async def _choose(self, leases, tried):
+        """Returns the first lease of a proxy that was not tried, or None, and releases the others."""
+        self.held.update((lease["leaseID"], monotonic() + self.ttl) for lease in leases)
+        chosen = next((lease for lease in leases if name_of(lease["proxy"]) not in tried), None)
+        for lease in leases:
+            if lease is not chosen:
+                await self._release(lease["leaseID"])
+        return chosen
+
+    async def _release(self, lease, reports=()):
+        """Sends the reports, and then releases the lease."""
         expires = self.held.pop(lease, None)
         if expires is not None:
-            calls = [report_call(lease, report)] if report else []
-            await self.fleet.deliver([*calls, ("DELETE", path_of(lease), None)], expires)
+            await self.fleet.deliver([*reports, ("DELETE", path_of(lease), None)], expires)
 
 
-def suspect(request, lease, report):
-    """Postpones a report until the last attempt of the request."""
-    request.meta.setdefault("proxyfleet_suspicions", []).append((lease, request.meta["proxyfleet_proxy"], report))
+def may_return(attempt):
+    """Reports whether a retry may use the proxy of an attempt: it has another exit then, or has waited as the site asked."""
+    return attempt["rotating"] or attempt.get("reported") and attempt.get("retry_after")
+
+
+def worth_waiting(refusal, attempts, count, seconds):
+    """Reports whether to wait after a refusal. Once a working proxy has answered, a request waits only for proxies that are
+    known to come free."""
+    if refusal["considered"] < count:
+        return not attempts
+    if all(a["evidence"] == "unusable" for a in attempts) or refusal["atCapacity"] + refusal["eligible"] >= count:
+        return True
+    return attempts[-1].get("reported") and refusal["inCooldown"] > 0 and 0 < refusal.get("retryAfterSeconds", 0) < seconds
+
+
+def save(response):
+    return response.status, dict(response.headers.items()), response.body
+
+
+def restore(request, saved):
+    status, headers, body = saved
+    parts = {"url": request.url, "headers": http.Headers(headers), "body": body}
+    return responsetypes.from_args(**parts)(status=status, **parts)
+
+
+def is_proxy_error(response):
+    """Reports whether a response is marked as a proxy's own: by its status, by RFC 9209, or as Squid and tinyproxy do."""
+    squid, status, server = (b",".join(response.headers.getlist(name)) for name in ("X-Squid-Error", "Proxy-Status", "Server"))
+    return response.status == 407 or squid or b"error=" in status or response.status >= 400 and server.startswith(b"tinyproxy/")
 
 
 def retry_after(response):
@@ -272,15 +319,19 @@ def retry_after(response):
 
 
 def name_of(proxy):
-    return f"{proxy['namespace']}/{proxy['name']}"
+    """Returns the name by which the API excludes a proxy."""
+    return f"{proxy['namespace']}/{proxy['name']}" if proxy["namespace"] else proxy["name"] or f"{proxy['host']}:{proxy['port']}"
 
 
 def path_of(lease):
     return f"/v1/leases/{quote(lease, safe='')}"
 
 
-def report_call(lease, report):
-    return "POST", path_of(lease) + "/report", report
+def report_call(attempt, outcome):
+    report = {"result": outcome}
+    if attempt.get("retry_after"):
+        report["retryAfterSeconds"] = attempt["retry_after"]
+    return "POST", path_of(attempt["lease"]) + "/report", report
 
 
 def decode(response):
@@ -319,17 +370,157 @@ def decompress(encoding, body):
 
 
 def classify_failure(exception):
-    """Returns the outcome of a failure or None, whether another proxy may do better, and whether the request never left."""
+    """Returns the evidence of a failure, or None if another proxy would not help, and whether the request never left."""
     if isinstance(exception, TunnelError):
-        status = re.search(r"'status': (\d+)", str(exception))
-        may_be_target = status is not None and (status[1] == "403" or int(status[1]) >= 500)
-        return (None if may_be_target else "failed"), True, True
+        return ("refused" if re.search(r"'status': \d+", str(exception)) else "unusable"), True
     # Scrapy raises error.TimeoutError for a slow site too. It is a ConnectError, so it must come first.
-    if isinstance(exception, (ResponseFailed, error.ConnectionLost, error.ConnectionDone, error.TimeoutError, defer.TimeoutError)):
-        return None, True, False
+    if isinstance(exception, (ResponseNeverReceived, error.ConnectionLost, error.ConnectionDone, error.TimeoutError, defer.TimeoutError)):
+        return "refused", False
+    if isinstance(exception, ResponseFailed):
+        return "site_error", False
     if isinstance(exception, (error.ConnectError, error.DNSLookupError)):  # every connection is to a proxy
-        return "failed", True, True
-    return None, False, False
+        return "unusable", True
+    return None, False
+
+
+# Blame by evidence. The Go package internal/blame explains these words and rules, and its test cases hold for both.
+
+AMBIGUOUS = {"forbidden", "refused", "site_error"}  # the URL may be the cause
+FAULTS = {"unusable": "failed", "limited": "rate_limited", "banned": "banned"}  # these need no comparison
+OUTCOMES = {**FAULTS, "forbidden": "banned", "served": "ok", "redirected": "ok"}  # of a response by itself
+
+BANNED_AFTER = 5  # forbidden URLs of one target
+UNREACHABLE_AFTER = 3  # refusals for a target that the proxy has served
+FAILED_AFTER = 3  # refused targets that other proxies reach
+URL_MEMORY = 60  # seconds for which the result of a URL counts
+SERIES_MEMORY = 600  # seconds of the longest pause within a series
+MAX_SUSPECTS = 32  # for each target
+MAX_RECENT = 1 << 15  # entries of each table of a history
+
+Advice = namedtuple("Advice", "once avoid_first avoid_later")
+URLState = namedtuple("URLState", "served broken", defaults=(0, False))
+TargetState = namedtuple("TargetState", "served failing suspects", defaults=(0, False, ()))
+Failure = namedtuple("Failure", "url request shared", defaults=(None, 0, False))
+PairState = namedtuple("PairState", "served refusals last forbidden", defaults=(False, 0, Failure(), ()))
+
+
+def judge(attempts):
+    """Returns the fault to report for each attempt of one request, or None where there is none."""
+    succeeded = {a["proxy"] for a in attempts if a["evidence"] in ("served", "redirected")}
+    return [fault_of(a, bool(succeeded - {a["proxy"]})) for a in attempts]
+
+
+def fault_of(attempt, outdone):
+    """Judges one attempt, given whether another proxy has succeeded with the same request."""
+    evidence, past = attempt["evidence"], attempt.get("past")
+    if evidence not in ("forbidden", "refused"):
+        return FAULTS.get(evidence)
+    outdone = outdone or past["outdone"]
+    if evidence == "forbidden":
+        return "banned" if outdone or attempt["rotating"] or past["fetched"] or past["forbidden_urls"] + 1 >= BANNED_AFTER else None
+    if not outdone:
+        return None
+    if past["refused_targets"] + 1 >= FAILED_AFTER:
+        return "failed"
+    return None if past["served_target"] and past["refusals"] + 1 < UNREACHABLE_AFTER else "unreachable"
+
+
+class History:
+    """Remembers the evidence of recent requests, in bounded memory."""
+
+    def __init__(self, clock=monotonic):
+        self.requests = 0  # numbers the recorded requests
+        self.urls = Recent(clock, URL_MEMORY, URLState())
+        self.targets = Recent(clock, SERIES_MEMORY, TargetState())
+        self.pairs = Recent(clock, SERIES_MEMORY, PairState())  # by proxy and target
+        self.fetched = Recent(clock, URL_MEMORY, False)  # by proxy and URL
+        self.refusing = Recent(clock, SERIES_MEMORY, ())  # targets by proxy
+
+    def advise(self, target, url):
+        """Returns whether a URL gets only one attempt, and the proxies that the first attempt and the retries should avoid."""
+        once, site = self.urls[url].broken, self.targets[target]
+        return Advice(once, site.suspects if site.failing or once else (), site.suspects)
+
+    def recall(self, target, url, proxy):
+        """Returns what earlier requests have shown about a proxy."""
+        pair, page = self.pairs[proxy, target], self.urls[url]
+        return {
+            "fetched": self.fetched[proxy, url],
+            "outdone": pair.last.url == hash(url) and page.served > pair.last.request and not page.broken,
+            "served_target": pair.served,
+            "refusals": pair.refusals,
+            "forbidden_urls": len(other_forbidden(pair, self.targets[target], hash(url))),
+            "refused_targets": len(without(self.refusing[proxy], target)),
+        }
+
+    def record(self, target, url, attempts):
+        """Adds the attempts of a finished request."""
+        self.requests += 1
+        page, site, failures = self.urls[url], self.targets[target], 0
+        for a in attempts:
+            if a["evidence"] == "served":
+                page, site = URLState(self.requests), site._replace(served=self.requests, failing=False)
+            elif a["evidence"] == "redirected":
+                page, site = page._replace(broken=False), site._replace(failing=False)
+            elif a["evidence"] in AMBIGUOUS:
+                failures += 1
+                page, site = page._replace(broken=page.broken or failures > 1), site._replace(failing=True)
+        self.urls[url], self.targets[target] = page, site
+        for a, fault in zip(attempts, judge(attempts)):
+            if a["evidence"] == "served":
+                self._record_success(target, url, a["proxy"])
+            elif a["evidence"] in ("forbidden", "refused"):
+                self._record_failure(target, a, fault, Failure(hash(url), self.requests, page.broken))
+
+    def _record_success(self, target, url, proxy):
+        site = self.targets[target]
+        self.pairs[proxy, target] = PairState(served=True)
+        self.fetched[proxy, url] = True
+        self.refusing[proxy] = ()
+        self.targets[target] = site._replace(suspects=without(site.suspects, proxy))
+
+    def _record_failure(self, target, attempt, fault, failure):
+        proxy = attempt["proxy"]
+        pair, site = self.pairs[proxy, target], self.targets[target]
+        if attempt["evidence"] == "refused":
+            pair = pair._replace(refusals=pair.refusals + 1)
+        else:
+            pair = pair._replace(forbidden=with_last(other_forbidden(pair, site, failure.url), failure, BANNED_AFTER))
+        self.pairs[proxy, target] = pair._replace(last=failure)
+        if fault is None:
+            self.targets[target] = site._replace(suspects=with_last(site.suspects, proxy, MAX_SUSPECTS))
+        elif fault in ("unreachable", "failed"):
+            self.refusing[proxy] = with_last(self.refusing[proxy], target, FAILED_AFTER)
+
+
+def other_forbidden(pair, site, url):
+    """Returns the series of forbidden URLs without one. A URL that several proxies were forbidden leaves it when the site serves any."""
+    return [f for f in pair.forbidden if f.url != url and not (f.shared and site.served > f.request)]
+
+
+def without(items, item):
+    return tuple(other for other in items if other != item)
+
+
+def with_last(items, item, limit):
+    return (*without(items, item), item)[-limit:]
+
+
+class Recent:
+    """A bounded table whose entries expire. It keeps only the hashes of its keys, which may be long."""
+
+    def __init__(self, clock, ttl, default):
+        self.clock, self.ttl, self.default, self.entries = clock, ttl, default, OrderedDict()
+
+    def __getitem__(self, key):
+        value, expires = self.entries.get(hash(key), (None, -math.inf))
+        return value if self.clock() < expires else self.default
+
+    def __setitem__(self, key, value):
+        self.entries[hash(key)] = value, self.clock() + self.ttl
+        self.entries.move_to_end(hash(key))
+        if len(self.entries) > MAX_RECENT:
+            self.entries.popitem(last=False)
 
 
 class Fleet:
@@ -347,6 +538,17 @@ class Fleet:
         self.agent = Agent(reactor, connectTimeout=10, pool=self.pool)
         self.pending = set()  # deliveries that are retried in the background
         self.closes = math.inf  # when they stop
+        self.excludes_from = 0  # when to send "exclude" again
+
+    async def acquire(self, body, exclude, wait):
+        """Asks for leases. Servers up to 0.2.0 refuse the field "exclude", and are asked without it."""
+        body = {**body, "waitSeconds": wait, "requestID": str(uuid.uuid4())}
+        if exclude and monotonic() >= self.excludes_from:
+            status, answer = await self.call("POST", "/v1/leases", {**body, "exclude": exclude[:MAX_EXCLUDED]}, wait)
+            if status != 400 or not answer.get("message", "").startswith("unknown field"):
+                return status, answer
+            self.excludes_from = monotonic() + RECHECK_SERVER
+        return await self.call("POST", "/v1/leases", body, wait)
 
     async def deliver(self, calls, deadline):
         """Makes calls in order. While the server is unavailable, it retries them in the background until the deadline."""
@@ -375,7 +577,7 @@ class Fleet:
                 return False
             _, _, body = calls[0]
             if status == 400 and body and "retryAfterSeconds" in body:
-                del body["retryAfterSeconds"]  # a server of the first release does not know the field
+                del body["retryAfterSeconds"]  # a server of 0.1.0 does not know the field
             else:
                 del calls[0]
         return True
