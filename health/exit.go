@@ -52,13 +52,14 @@ func (e *Engine) observe(ctx context.Context, p *probe, probed Result) *observat
 		t.TLS = nil // its roots and name are those of another host
 	}
 	t.URL, t.URLs, t.ExpectedStatus = t.ExitURL, nil, []int{http.StatusOK}
-	switch r := e.request(ctx, t); {
+	r := e.request(ctx, t)
+	switch address, err := netip.ParseAddr(r.Exit); {
 	case !r.OK:
 		return &observation{problem: r.Message}
-	case !r.Exit.IsValid():
+	case err != nil:
 		return &observation{problem: "the body of the answer is not an IP address"}
 	default:
-		return &observation{address: exitOf(r.Exit)}
+		return &observation{address: exitOf(address)}
 	}
 }
 
@@ -104,15 +105,15 @@ func isOwn(address netip.Addr) bool {
 	return err == nil
 }
 
-// readExit returns the address that is the whole body, apart from white space, or the zero Addr.
-func readExit(body io.Reader) netip.Addr {
+// readExit returns the address that is the whole body, apart from white space, or "".
+func readExit(body io.Reader) string {
 	text, err := io.ReadAll(io.LimitReader(body, maxExitBody))
 	if err != nil || len(text) == maxExitBody { // the start of an address can be another address
-		return netip.Addr{}
+		return ""
 	}
 	address, err := netip.ParseAddr(strings.TrimSpace(string(text)))
 	if err != nil || address.Zone() != "" || address.IsUnspecified() || address.IsMulticast() { // a zone is free text
-		return netip.Addr{}
+		return ""
 	}
-	return address
+	return address.String()
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -29,8 +28,7 @@ func TestProberReadsOnlyAnAddress(t *testing.T) {
 	} {
 		one := through(t, "http", speakThenClose(t, "HTTP/1.1 200 OK\r\n"+rest), "http://exit.example/")
 		one.ExitURL, one.ExpectedStatus = one.URL, []int{http.StatusOK}
-		address, _ := netip.ParseAddr(want)
-		if r := (health.HTTPProber{}).Probe(t.Context(), one); !r.OK || r.Exit != address {
+		if r := (health.HTTPProber{}).Probe(t.Context(), one); !r.OK || r.Exit != want {
 			t.Errorf("%q: got %+v, want the exit %q", rest, r, want)
 		}
 	}
@@ -41,7 +39,7 @@ func TestProberReadsTheExitThroughTunnels(t *testing.T) {
 	for scheme, address := range map[string]string{"https": forwardProxy(t, true, "", ""), "socks5": socksProxy{}.start(t)} {
 		one := through(t, scheme, address, site.URL)
 		one.ExitURL, one.ExpectedStatus = one.URL, []int{http.StatusOK}
-		if r := (health.HTTPProber{}).Probe(t.Context(), one); r.Exit.String() != "192.0.2.7" {
+		if r := (health.HTTPProber{}).Probe(t.Context(), one); r.Exit != "192.0.2.7" {
 			t.Errorf("%s: got %+v", scheme, r)
 		}
 	}
@@ -69,7 +67,7 @@ func observing(t *testing.T, first health.Result) (*health.Engine, *fake, health
 }
 
 func seenAs(address string) health.Result {
-	return health.Result{OK: true, Exit: netip.MustParseAddr(address)}
+	return health.Result{OK: true, Exit: address}
 }
 
 func TestExitIsObservedBeforeTheVerdictAndHourly(t *testing.T) {

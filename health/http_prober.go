@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -80,12 +79,12 @@ func speaksHTTP2(ctx context.Context, t Target) bool {
 // attempt is one connection of a probe.
 type attempt struct {
 	target   Target
-	url      *url.URL   // the target's
-	port     int        // of url
-	conn     net.Conn   // to the proxy, and later through it
-	tlsParty Party      // who is blamed for an alert on conn: the innermost TLS on it, if any
-	status   int        // of the answer that decided
-	exit     netip.Addr // in its body
+	url      *url.URL // the target's
+	port     int      // of url
+	conn     net.Conn // to the proxy, and later through it
+	tlsParty Party    // who is blamed for an alert on conn: the innermost TLS on it, if any
+	status   int      // of the answer that decided
+	exit     string   // in its body
 
 	protocol      string // offered to the URL's server; with HTTP/2 the attempt ends after the handshake
 	negotiated    string // in the last handshake

@@ -1,9 +1,6 @@
 package health
 
-import (
-	"net/netip"
-	"time"
-)
+import "time"
 
 // Result is what one probe found.
 type Result struct {
@@ -20,8 +17,8 @@ type Result struct {
 	At time.Time
 	// StatusCode is the status of the answer that decided, or 0 if none did.
 	StatusCode int
-	// Exit is the address in the answer of [Target.ExitURL], if there is one. The engine keeps it only as [Snapshot.Exit].
-	Exit netip.Addr
+	// Exit is the IP address in the answer of [Target.ExitURL], if there is one. The engine keeps it only as [Snapshot.Exit].
+	Exit string
 }
 
 // Party is who failed in a probe. The set is closed, so that it can be a metric label and a condition's reason.
