@@ -214,12 +214,28 @@ func (c *client) putBudget(ctx context.Context, want *policyv1.PodDisruptionBudg
 	if err := errors.Join(wholeErr, patchErr); err != nil {
 		return err
 	}
-	path := "/apis/policy/v1/namespaces/" + want.Namespace + "/poddisruptionbudgets"
+	path := budgetsPath(want.Namespace)
 	return c.doOrCreate(ctx, func(r rest.Interface) *rest.Request {
 		return r.Patch(types.MergePatchType).AbsPath(path, want.Name).Body(patch)
 	}, func(r rest.Interface) *rest.Request {
 		return r.Post().AbsPath(path).SetHeader("Content-Type", runtime.ContentTypeJSON).Body(whole)
 	}, nil)
+}
+
+// disableBudget makes a PodDisruptionBudget select no pod, which needs no right to delete. A fleet that may not patch budgets has
+// never written one.
+func (c *client) disableBudget(ctx context.Context, namespace, name string) error {
+	err := c.do(ctx, func(r rest.Interface) *rest.Request {
+		return r.Patch(types.MergePatchType).AbsPath(budgetsPath(namespace), name).Body([]byte(`{"spec":{"selector":null,"minAvailable":0}}`))
+	}, nil)
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil
+	}
+	return err
+}
+
+func budgetsPath(namespace string) string {
+	return "/apis/policy/v1/namespaces/" + namespace + "/poddisruptionbudgets"
 }
 
 // doOrCreate sends a request, and create if its object is missing. If another writer created it first, it repeats the request.

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -43,6 +44,9 @@ type Config struct {
 	// TopologySpreadConstraints spread the pods. One without a label selector counts the pods of this fleet. Defaults to a
 	// preference for different nodes, which an empty list turns off.
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitzero"`
+	// DisruptionBudget is how many ready pods may be evicted at once: a number, or a share, which is rounded down but allows at least one.
+	// With "none" the provider keeps no budget. Defaults to "20%".
+	DisruptionBudget *intstr.IntOrString `json:"disruptionBudget,omitempty"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
 	// proxies without one.
@@ -94,7 +98,7 @@ func decode(raw json.RawMessage) (settings, error) {
 		return settings{}, err
 	}
 	s := settings{Config: c, delays: delaysOf(defaultSettle), revision: revision}
-	problems := slices.Concat(c.placeProblems(), c.podProblems(), c.schedulingProblems())
+	problems := slices.Concat(c.placeProblems(), c.podProblems(), c.schedulingProblems(), c.budgetProblems())
 	if c.Settle != "" {
 		settle, err := time.ParseDuration(c.Settle)
 		if err != nil || settle < 3*time.Second || settle > time.Hour {

@@ -24,6 +24,11 @@ func TestConfig(t *testing.T) {
 			want: []string{"namespace: ", "image: ", "imagePullSecrets[0]: ", "nodeSelector.a b: ", "resources.requests.memory: 1Gi is more than the limit, 256Mi", "settle: "}},
 		"scheduling": {config: `{"namespace":"p","priorityClassName":"No","topologySpreadConstraints":[{}]}`,
 			want: []string{"priorityClassName: ", "[0].maxSkew: ", "[0].topologyKey: ", "[0].whenUnsatisfiable: "}},
+		"a negative budget":             {config: `{"namespace":"p","disruptionBudget":-1}`, want: []string{"disruptionBudget"}},
+		"a budget above 100%":           {config: `{"namespace":"p","disruptionBudget":"101%"}`, want: []string{"disruptionBudget"}},
+		"a budget of 0%":                {config: `{"namespace":"p","disruptionBudget":"0%"}`, want: []string{"disruptionBudget"}},
+		"a budget in words":             {config: `{"namespace":"p","disruptionBudget":"off"}`, want: []string{"disruptionBudget"}},
+		"a budget that is false":        {config: `{"namespace":"p","disruptionBudget":false}`, want: []string{"disruptionBudget"}},
 		"no quantity":                   {config: `{"namespace":"p","resources":{"limits":{"cpu":"much"}}}`, want: []string{"quantit"}},
 		"a fleet that fits in no label": {config: `{"namespace":"p"}`, fleet: "-x", want: []string{"fleetID: "}},
 	}

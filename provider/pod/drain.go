@@ -7,10 +7,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/proxyfleet/fleet/internal/pause"
 )
@@ -22,6 +20,7 @@ const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 // that paces the evictions. It begins when Watch has listed the pods, and works at most once a second.
 func (p *pods) Run(ctx context.Context) error {
 	warning := warning{log: p.log, effect: "pods get no controller and no disruption budget: kubectl drain may refuse their nodes"}
+	defer p.setCoverage(nil)
 	var resync <-chan time.Time
 	for {
 		select {
@@ -35,6 +34,7 @@ func (p *pods) Run(ctx context.Context) error {
 		err := p.prepareDrains(ctx)
 		if err != nil {
 			p.owner.Store(nil)
+			p.setCoverage(nil)
 			delay = p.settings.period()
 		}
 		warning.update(ctx, "prepare drains", err)
@@ -46,13 +46,11 @@ func (p *pods) Run(ctx context.Context) error {
 
 // prepareDrains writes the budget before it adopts pods, so that no drain evicts all of them at once.
 func (p *pods) prepareDrains(ctx context.Context) error {
-	// An evicted pod counts until its successor is overdue. Otherwise each eviction would lower the budget and allow the next.
-	expected := p.inventory.expected(2 * p.settings.delays.Settle)
 	owner, err := p.ensureOwner(ctx)
 	if err != nil {
 		return err
 	}
-	if err := p.client.putBudget(ctx, p.budget(owner, expected)); err != nil {
+	if err := p.writeBudget(ctx, owner); err != nil {
 		return err
 	}
 	p.owner.Store(owner)
@@ -85,18 +83,6 @@ func (p *pods) ensureOwner(ctx context.Context) (*metav1.OwnerReference, error) 
 			fmt.Errorf("it is being deleted, or does not have the label %s=%s", fleetLabel, p.fleet))
 	}
 	return &metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, Controller: new(true)}, nil
-}
-
-// budget allows as many evictions as a rollout replaces at once: a fifth of the pods, and at least one. For a controller without
-// a scale subresource, Kubernetes supports only an integer minAvailable.
-func (p *pods) budget(owner *metav1.OwnerReference, expected int) *policyv1.PodDisruptionBudget {
-	meta := p.sharedMeta()
-	meta.OwnerReferences = []metav1.OwnerReference{*owner}
-	return &policyv1.PodDisruptionBudget{ObjectMeta: meta, Spec: policyv1.PodDisruptionBudgetSpec{
-		Selector:                   &metav1.LabelSelector{MatchLabels: fleetLabels(p.fleet)},
-		MinAvailable:               new(intstr.FromInt(max(0, expected-max(1, expected/5)))),
-		UnhealthyPodEvictionPolicy: new(policyv1.AlwaysAllow),
-	}}
 }
 
 // adopt makes owner the controller of a pod, unless the pod has changed since it was seen.

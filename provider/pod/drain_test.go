@@ -43,7 +43,11 @@ func (c *place) start(t *testing.T, settle string) *background {
 	t.Helper()
 	b := &background{}
 	env := provider.Environment{Fleet: "fleet-one", Kubeconfig: kubeconfig(t, c.URL), Logger: slog.New(slog.NewTextHandler(b, nil))}
-	p, err := pod.New(env, json.RawMessage(fmt.Sprintf(`{"namespace": %q, "settle": %q}`, c.namespace, settle)))
+	config, err := json.Marshal(map[string]any{"namespace": c.namespace, "settle": settle, "disruptionBudget": c.fields["disruptionBudget"]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := pod.New(env, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,10 +83,10 @@ func (c *place) create(t *testing.T, uid string) provider.Ref {
 	return c.ref(r)
 }
 
-// minAvailable returns that of the budget, or -1.
+// minAvailable returns that of the budget, or -1 if none selects the pods.
 func (s *server) minAvailable(t *testing.T, namespace string) int {
 	budget, err := s.api.PolicyV1().PodDisruptionBudgets(namespace).Get(t.Context(), sharedName, metav1.GetOptions{})
-	if err != nil {
+	if err != nil || budget.Spec.Selector == nil {
 		return -1
 	}
 	return int(budget.Spec.MinAvailable.IntVal)
@@ -103,6 +107,7 @@ func testBudget(t *testing.T, s *server) {
 	t.Parallel()
 	c := s.place(t, nil)
 	c.grant(t, documentedRules(t))
+	kubelet(t, s.api, c.namespace)
 	first := c.create(t, "first")
 	b := c.start(t, "3s")
 	eventually(t, func() bool { return c.evictable(t) == 1 && c.minAvailable(t, c.namespace) == 0 })
@@ -114,11 +119,65 @@ func testBudget(t *testing.T, s *server) {
 	}
 	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 9 })
 
-	c.deleted(t, first)
+	if err := c.p.Delete(t.Context(), first); err != nil {
+		t.Fatal(err)
+	}
 	b.await(t, "first", provider.Terminating)
 	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 8 })
 	if n := b.warnings.Load(); n != 0 {
 		t.Errorf("%d warnings", n)
+	}
+}
+
+// ready creates pods, and returns when the provider reports them as Running.
+func (c *place) ready(t *testing.T, n int) {
+	t.Run("start pods", func(t *testing.T) { // the kubelet ends with it
+		kubelet(t, c.api, c.namespace)
+		var refs []provider.Ref
+		for i := range n {
+			refs = append(refs, c.create(t, fmt.Sprint("uid-", i)))
+		}
+		for _, ref := range refs {
+			eventually(t, func() bool { in, _ := c.p.Get(t.Context(), ref); return in.State == provider.Running })
+		}
+	})
+}
+
+// testBudgetCountsReadyPods checks that the budget counts a pod before it is Running, and never one that is Pending.
+func testBudgetCountsReadyPods(t *testing.T, s *server) {
+	t.Parallel()
+	c := s.place(t, nil)
+	c.start(t, "90s")
+	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 0 })
+	c.ready(t, 8)
+	if n := c.minAvailable(t, c.namespace); n != 7 {
+		t.Errorf("minAvailable is %d when 8 pods are Running, want 7", n)
+	}
+	writes := func() int { return len(c.requests("PATCH /apis/policy/")) }
+	for before, i := writes(), 0; i < 2; i++ { // the second write follows a complete one
+		c.create(t, fmt.Sprint("pending-", i))
+		eventually(t, func() bool { return writes() > before+i })
+	}
+	if n := c.minAvailable(t, c.namespace); n != 7 {
+		t.Errorf("minAvailable is %d beside Pending pods, want 7", n)
+	}
+}
+
+// testBudgetSetting checks, with the documented rights, that each setting replaces the one before.
+func testBudgetSetting(t *testing.T, s *server) {
+	t.Parallel()
+	c := s.place(t, nil)
+	c.grant(t, documentedRules(t))
+	c.ready(t, 5)
+	for _, step := range []struct {
+		budget       any
+		minAvailable int
+	}{{"none", -1}, {0, 5}, {"50%", 3}, {"none", -1}, {"1%", 4}, {3, 2}, {9, 0}} {
+		t.Run(fmt.Sprint(step.budget), func(t *testing.T) {
+			c.fields["disruptionBudget"] = step.budget
+			c.start(t, "90s")
+			eventually(t, func() bool { return c.evictable(t) == 5 && c.minAvailable(t, c.namespace) == step.minAvailable })
+		})
 	}
 }
 

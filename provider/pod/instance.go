@@ -15,7 +15,7 @@ import (
 // The reasons of states, beside those that Kubernetes gives.
 const (
 	unfinished      = "Unfinished"      // its Secret has not been created
-	starting        = "Starting"        // Squid does not listen yet
+	starting        = "Starting"        // Squid does not listen yet, or is not reported as ready
 	noAddress       = "NoAddress"       // it runs and has no address yet
 	nodeLost        = "NodeLost"        // the node does not confirm that the pod has ended
 	heldByFinalizer = "HeldByFinalizer" // a finalizer blocks the deletion
@@ -192,7 +192,7 @@ func running(pod *corev1.Pod) condition {
 		return waiting(pod, squid.State.Waiting)
 	case squid.State.Terminated != nil:
 		return condition{provider.Provisioning, squid.State.Terminated.Reason, exit(squid.State.Terminated)}
-	case squid.State.Running == nil || squid.Started == nil || !*squid.Started:
+	case squid.State.Running == nil || squid.Started == nil || !*squid.Started || !squid.Ready: // no budget protects an unready pod
 		return condition{provider.Provisioning, starting, ""}
 	case pod.Status.PodIP == "":
 		return condition{provider.Provisioning, noAddress, ""}

@@ -40,6 +40,7 @@ func disrupted(reason string) []corev1.PodCondition {
 // TestStates checks the instance for each state of a pod.
 func TestStates(t *testing.T) {
 	runs := corev1.ContainerStatus{Started: new(true), Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
+	listens := corev1.ContainerStatus{Started: new(true), State: runs.State}
 	boots := corev1.ContainerStatus{Started: new(false), State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
 	died := &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", Message: "FATAL: Bungled squid.conf line 3\n"}
 	crashes := waits("CrashLoopBackOff", "back-off 40s restarting failed container=squid pod=proxy-x")
@@ -93,6 +94,7 @@ func TestStates(t *testing.T) {
 
 		"runs":                 {status: status(corev1.PodRunning, runs), want: provider.Instance{State: provider.Running, Host: "10.0.0.7"}},
 		"runs, says nothing":   {status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.7"}, want: provider.Instance{State: provider.Provisioning, Reason: "Starting"}},
+		"listens, not ready":   {status: status(corev1.PodRunning, listens), want: provider.Instance{State: provider.Provisioning, Reason: "Starting"}},
 		"does not listen yet":  {status: status(corev1.PodRunning, boots), want: provider.Instance{State: provider.Provisioning, Reason: "Starting"}},
 		"has no address yet":   {status: away, want: provider.Instance{State: provider.Provisioning, Reason: "NoAddress"}},
 		"ended a moment ago":   {status: status(corev1.PodRunning, ends), want: provider.Instance{State: provider.Provisioning, Reason: "OOMKilled", Message: "exit code 137, OOMKilled"}},

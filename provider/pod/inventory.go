@@ -18,27 +18,29 @@ type inventory struct {
 
 	mu      sync.Mutex
 	present map[string]entry     // by name
-	gone    map[string]time.Time // by name: when a pod without a successor disappeared
+	missed  map[string]time.Time // by name: when a pod ceased to be ready, unless it or its successor is ready again
+	listed  bool                 // whether a complete list has been stored
 }
 
 // entry is what the inventory keeps of a pod.
 type entry struct {
 	name, version string
 	instance      provider.Instance
+	ready         bool // a disruption budget counts it as healthy
 	adoptable     bool // it has no controller, and neither Create nor a deletion is under way
 	annotated     bool // it has a value for safeToEvict
 }
 
 func (s settings) entry(pod *corev1.Pod) entry {
 	return entry{
-		name: pod.Name, version: pod.ResourceVersion, instance: s.instance(pod, time.Now()),
+		name: pod.Name, version: pod.ResourceVersion, instance: s.instance(pod, time.Now()), ready: ready(pod),
 		adoptable: metav1.GetControllerOf(pod) == nil && !gated(pod) && pod.DeletionTimestamp == nil,
 		annotated: metav1.HasAnnotation(pod.ObjectMeta, safeToEvict),
 	}
 }
 
 func newInventory() *inventory {
-	return &inventory{updated: make(chan struct{}, 1), present: map[string]entry{}, gone: map[string]time.Time{}}
+	return &inventory{updated: make(chan struct{}, 1), present: map[string]entry{}, missed: map[string]time.Time{}}
 }
 
 // put stores a pod, and reports whether its state or address changed. A new pod that is Provisioning counts as unchanged, because
@@ -52,7 +54,14 @@ func (v *inventory) put(e entry) bool {
 func (v *inventory) putLocked(e entry) bool {
 	last, known := v.present[e.name]
 	v.present[e.name] = e
-	delete(v.gone, e.name)
+	switch {
+	case e.ready:
+		delete(v.missed, e.name)
+	case last.ready:
+		v.missed[e.name] = time.Now()
+	case !v.listed: // it may succeed a pod that was evicted before this process began
+		v.missed[e.name] = e.instance.Created
+	}
 	v.notify()
 	if !known {
 		return e.instance.State != provider.Provisioning
@@ -68,8 +77,10 @@ func (v *inventory) remove(e entry) provider.Instance {
 }
 
 func (v *inventory) removeLocked(e entry) provider.Instance {
+	if v.present[e.name].ready {
+		v.missed[e.name] = time.Now()
+	}
 	delete(v.present, e.name)
-	v.gone[e.name] = time.Now()
 	v.notify()
 	e.instance.State, e.instance.Host = provider.Terminating, ""
 	return e.instance
@@ -93,6 +104,7 @@ func (v *inventory) replace(listed []entry) (changed []provider.Instance) {
 			changed = append(changed, e.instance)
 		}
 	}
+	v.listed = true
 	v.notify()
 	return changed
 }
@@ -104,12 +116,21 @@ func (v *inventory) notify() {
 	}
 }
 
-// expected returns the number of pods, including those that disappeared less than grace ago. It forgets the older ones.
-func (v *inventory) expected(grace time.Duration) int {
+// expected returns the names of the pods that are ready, or were less than grace ago. It forgets the older ones.
+func (v *inventory) expected(grace time.Duration) map[string]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	maps.DeleteFunc(v.gone, func(_ string, since time.Time) bool { return time.Since(since) >= grace })
-	return len(v.present) + len(v.gone)
+	maps.DeleteFunc(v.missed, func(_ string, since time.Time) bool { return time.Since(since) >= grace })
+	names := make(map[string]bool, len(v.present))
+	for name := range v.missed {
+		names[name] = true
+	}
+	for name, e := range v.present {
+		if e.ready {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // adoptable returns the pods that need a controller.

@@ -27,6 +27,7 @@ type pods struct {
 
 	inventory *inventory
 	owner     atomic.Pointer[metav1.OwnerReference] // the controller for new pods; nil while Run has none
+	coverage  atomic.Pointer[coverage]              // nil while Run keeps no budget
 }
 
 var (
@@ -91,6 +92,7 @@ func (p *pods) Create(ctx context.Context, r provider.Request) (provider.Instanc
 			return provider.Instance{}, err
 		}
 	}
+	p.awaitCoverage(ctx, pod)
 	return p.settings.instance(pod, time.Now()), nil
 }
 
@@ -163,6 +165,7 @@ func (p *pods) Get(ctx context.Context, ref provider.Ref) (provider.Instance, er
 	if pod == nil {
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrNotFound}
 	}
+	p.awaitCoverage(ctx, pod)
 	in := p.settings.instance(pod, time.Now())
 	if gated(pod) && in.State == provider.Provisioning {
 		return provider.Instance{}, &provider.Error{Op: op, Class: provider.ErrNotFound, Reason: in.Reason, Err: errors.New(in.Message)}

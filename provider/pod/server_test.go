@@ -37,6 +37,8 @@ func TestAPIServer(t *testing.T) {
 	t.Run("scheduling", func(t *testing.T) { testScheduling(t, s) })
 	t.Run("reconfigured", func(t *testing.T) { testReconfigured(t, s) })
 	t.Run("budget", func(t *testing.T) { testBudget(t, s) })
+	t.Run("budget counts ready pods", func(t *testing.T) { testBudgetCountsReadyPods(t, s) })
+	t.Run("budget setting", func(t *testing.T) { testBudgetSetting(t, s) })
 	t.Run("foreign ConfigMap", func(t *testing.T) { testForeignConfigMap(t, s) })
 	t.Run("released rights", func(t *testing.T) { testReleasedRights(t, s) })
 	t.Run("stuck", func(t *testing.T) { testStuck(t, s) })
