@@ -13,6 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/pod"
 )
@@ -35,7 +36,7 @@ func (b *background) Write(line []byte) (int, error) {
 
 func (b *background) await(t *testing.T, uid string, want provider.State) {
 	t.Helper()
-	eventually(t, func() bool { got, _ := b.states.Load(uid); return got == want })
+	poll.Until(t, "the watch reports the state", func() bool { got, _ := b.states.Load(uid); return got == want })
 }
 
 // start opens the provider with the kubeconfig in its environment, and runs it until the test ends.
@@ -110,20 +111,20 @@ func testBudget(t *testing.T, s *server) {
 	kubelet(t, s.api, c.namespace)
 	first := c.create(t, "first")
 	b := c.start(t, "3s")
-	eventually(t, func() bool { return c.evictable(t) == 1 && c.minAvailable(t, c.namespace) == 0 })
+	poll.Until(t, "the pod is adopted", func() bool { return c.evictable(t) == 1 && c.minAvailable(t, c.namespace) == 0 })
 	for i := range 10 {
 		c.create(t, fmt.Sprint("uid-", i))
 	}
 	if n := c.evictable(t); n != 11 {
 		t.Errorf("%d of 11 pods can be evicted", n)
 	}
-	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 9 })
+	poll.Until(t, "the budget grows", func() bool { return c.minAvailable(t, c.namespace) == 9 })
 
 	if err := c.p.Delete(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}
 	b.await(t, "first", provider.Terminating)
-	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 8 })
+	poll.Until(t, "the budget shrinks", func() bool { return c.minAvailable(t, c.namespace) == 8 })
 	if n := b.warnings.Load(); n != 0 {
 		t.Errorf("%d warnings", n)
 	}
@@ -138,7 +139,7 @@ func (c *place) ready(t *testing.T, n int) {
 			refs = append(refs, c.create(t, fmt.Sprint("uid-", i)))
 		}
 		for _, ref := range refs {
-			eventually(t, func() bool { in, _ := c.p.Get(t.Context(), ref); return in.State == provider.Running })
+			poll.Until(t, "the pod is Running", func() bool { in, _ := c.p.Get(t.Context(), ref); return in.State == provider.Running })
 		}
 	})
 }
@@ -148,7 +149,7 @@ func testBudgetCountsReadyPods(t *testing.T, s *server) {
 	t.Parallel()
 	c := s.place(t, nil)
 	c.start(t, "90s")
-	eventually(t, func() bool { return c.minAvailable(t, c.namespace) == 0 })
+	poll.Until(t, "a budget exists", func() bool { return c.minAvailable(t, c.namespace) == 0 })
 	c.ready(t, 8)
 	if n := c.minAvailable(t, c.namespace); n != 7 {
 		t.Errorf("minAvailable is %d when 8 pods are Running, want 7", n)
@@ -156,7 +157,7 @@ func testBudgetCountsReadyPods(t *testing.T, s *server) {
 	writes := func() int { return len(c.requests("PATCH /apis/policy/")) }
 	for before, i := writes(), 0; i < 2; i++ { // the second write follows a complete one
 		c.create(t, fmt.Sprint("pending-", i))
-		eventually(t, func() bool { return writes() > before+i })
+		poll.Until(t, "the budget is written", func() bool { return writes() > before+i })
 	}
 	if n := c.minAvailable(t, c.namespace); n != 7 {
 		t.Errorf("minAvailable is %d beside Pending pods, want 7", n)
@@ -176,7 +177,7 @@ func testBudgetSetting(t *testing.T, s *server) {
 		t.Run(fmt.Sprint(step.budget), func(t *testing.T) {
 			c.fields["disruptionBudget"] = step.budget
 			c.start(t, "90s")
-			eventually(t, func() bool { return c.evictable(t) == 5 && c.minAvailable(t, c.namespace) == step.minAvailable })
+			poll.Until(t, "the setting applies", func() bool { return c.evictable(t) == 5 && c.minAvailable(t, c.namespace) == step.minAvailable })
 		})
 	}
 }
@@ -191,7 +192,7 @@ func testForeignConfigMap(t *testing.T, s *server) {
 	}
 	c.create(t, "before")
 	b := c.start(t, "3s")
-	eventually(t, func() bool { return b.warnings.Load() == 1 })
+	poll.Until(t, "a warning is logged", func() bool { return b.warnings.Load() == 1 })
 	c.create(t, "after")
 	if n := c.evictable(t); n != 0 {
 		t.Errorf("it owns %d pods", n)
@@ -214,7 +215,7 @@ func testReleasedRights(t *testing.T, s *server) {
 		t.Fatal(err)
 	}
 	b.await(t, "uid-1", provider.Terminating)
-	eventually(t, func() bool { return len(c.requests("GET /api/v1/namespaces/"+c.namespace+"/configmaps")) > 2 })
+	poll.Until(t, "the provider has retried", func() bool { return len(c.requests("GET /api/v1/namespaces/"+c.namespace+"/configmaps")) > 2 })
 	if n := b.warnings.Load(); n != 2 {
 		t.Errorf("%d warnings, want 2", n)
 	}

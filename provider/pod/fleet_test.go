@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -69,7 +70,7 @@ func (f *podFleet) offered(name string) bool { return f.Leases().Offered("defaul
 // awaitSuccessor waits until a proxy is offered with another incarnation than last, and returns it.
 func (f *podFleet) awaitSuccessor(name, last string) (incarnation string) {
 	f.t.Helper()
-	eventually(f.t, func() bool {
+	poll.Until(f.t, "a successor is offered", func() bool {
 		s := f.status(name)
 		incarnation = s.Instance.Incarnation
 		return s.Phase == proxy.Ready && incarnation != last && f.offered(name)
@@ -93,7 +94,7 @@ func testDeletedUnderFleet(t *testing.T, n *onNode) {
 			t.Fatal(err)
 		}
 		deleted := time.Now()
-		eventually(t, func() bool { return !f.offered("one") })
+		poll.Until(t, "the proxy is closed", func() bool { return !f.offered("one") })
 		closed := time.Since(deleted)
 		incarnation = f.awaitSuccessor("one", incarnation)
 		t.Logf("grace period %ds: closed after %v, Ready again after %v", grace, closed, time.Since(deleted))
@@ -108,9 +109,9 @@ func testCorrectedImage(t *testing.T, n *onNode) {
 
 	f.restart("Not an image", "9s")
 	f.declare("broken")
-	eventually(t, func() bool { return f.says("broken", "InvalidImageName") })
+	poll.Until(t, "the image is refused", func() bool { return f.says("broken", "InvalidImageName") })
 	f.restart("localhost/pause:test", "9s") // has no Squid
-	eventually(t, func() bool { return f.says("broken", "RunContainerError") || f.says("broken", "CrashLoopBackOff") })
+	poll.Until(t, "the container fails", func() bool { return f.says("broken", "RunContainerError") || f.says("broken", "CrashLoopBackOff") })
 	f.restart(n.image, "9s")
 	f.awaitSuccessor("broken", "")
 	if f.awaitSuccessor("works", "") != works {
@@ -129,7 +130,7 @@ func testDrain(t *testing.T, n *onNode) {
 	if _, err := f.store.Put(t.Context(), proxy.Key{Namespace: "default", Name: "pending"}, pending, "test"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return f.says("pending", "Unschedulable") })
+	poll.Until(t, "the pod finds no node", func() bool { return f.says("pending", "Unschedulable") })
 	if _, err := n.Kubectl(t.Context(), "label", "pods", "--all", "--namespace="+n.namespace, "test=drain"); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func testDrain(t *testing.T, n *onNode) {
 		_, err := n.Kubectl(t.Context(), "drain", "node1", "--pod-selector=test=drain", "--timeout=3m") // other cases left pods
 		drained <- err
 	}()
-	eventually(t, func() bool {
+	poll.Until(t, "a pod is evicted", func() bool {
 		if !f.offered("one") && !f.offered("two") || n.minAvailable(t, n.namespace) == 0 {
 			state, _ := n.Kubectl(t.Context(), "get", "pods,poddisruptionbudgets", "--namespace="+n.namespace)
 			t.Fatalf("the budget does not keep one proxy:\n%s", state)

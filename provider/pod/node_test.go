@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
@@ -67,7 +68,7 @@ func (n *onNode) open(t *testing.T, fields map[string]any) provider.Provider {
 func (n *onNode) made(t *testing.T, p provider.Provider, r provider.Request, wanted func(provider.Instance) bool) provider.Instance {
 	t.Helper()
 	var in provider.Instance
-	eventually(t, func() bool {
+	poll.Until(t, "Create succeeds", func() bool {
 		var err error
 		in, err = p.Create(t.Context(), r)
 		return err == nil
@@ -78,7 +79,7 @@ func (n *onNode) made(t *testing.T, p provider.Provider, r provider.Request, wan
 func (n *onNode) becomes(t *testing.T, p provider.Provider, ref provider.Ref, wanted func(provider.Instance) bool) (in provider.Instance) {
 	t.Helper()
 	defer func() { t.Logf("%s %s %s: %s", in.State, in.Host, in.Reason, in.Message) }()
-	eventually(t, func() bool {
+	poll.Until(t, "the pod has the state", func() bool {
 		now, err := p.Get(t.Context(), ref)
 		if err != nil {
 			return false
@@ -97,11 +98,11 @@ func runs(in provider.Instance) bool { return in.State == provider.Running }
 // gone waits until an instance and everything that was made for it is gone.
 func (n *onNode) gone(t *testing.T, p provider.Provider, ref provider.Ref) {
 	t.Helper()
-	eventually(t, func() bool {
+	poll.Until(t, "the pod is gone", func() bool {
 		_, err := p.Get(t.Context(), ref)
 		return provider.ClassOf(err) == provider.ErrNotFound
 	})
-	eventually(t, func() bool { // the controllers collect it
+	poll.Until(t, "the Secret is gone", func() bool { // the controllers collect it
 		list, err := n.api.CoreV1().Secrets(n.namespace).List(t.Context(), metav1.ListOptions{})
 		return err == nil && len(list.Items) == 0
 	})
@@ -227,7 +228,7 @@ func testRestarts(t *testing.T, n *onNode) {
 	if out, err := n.Kubectl(t.Context(), "exec", "--namespace="+n.namespace, r.Name, "--", "/bin/sh", "-c", "kill 1"); err != nil {
 		t.Fatal(out, err)
 	}
-	eventually(t, func() bool {
+	poll.Until(t, "Squid has restarted", func() bool {
 		now, err := n.api.CoreV1().Pods(n.namespace).Get(t.Context(), r.Name, metav1.GetOptions{})
 		return err == nil && now.Status.ContainerStatuses[0].RestartCount == 1
 	})

@@ -7,6 +7,7 @@ import (
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/pod"
 )
@@ -20,7 +21,7 @@ func testScheduling(t *testing.T, s *server) {
 	c := s.place(t, map[string]any{"priorityClassName": "crawl", "topologySpreadConstraints": []map[string]any{
 		{"maxSkew": 2, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule"},
 	}})
-	eventually(t, func() bool { // admission reads classes from a cache
+	poll.Until(t, "Create succeeds", func() bool { // admission reads classes from a cache
 		_, err := c.p.Create(t.Context(), asked("fleet-one", "uid-1"))
 		return err == nil
 	})

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
 )
@@ -221,7 +221,7 @@ func testDeaths(t *testing.T, s *server) {
 		r := asked("fleet-one", "uid-1")
 		die(t, c, r, points["before the Secret"])
 		var in provider.Instance
-		eventually(t, func() (done bool) {
+		poll.Until(t, "Get finds the pod", func() (done bool) {
 			var err error
 			if in, err = c.get(t, r); err != nil && provider.ClassOf(err) != provider.ErrNotFound {
 				t.Fatal(err)
@@ -269,17 +269,6 @@ func (c *place) deleted(t *testing.T, ref provider.Ref) {
 	}
 	if in, err := c.p.Get(t.Context(), ref); provider.ClassOf(err) != provider.ErrNotFound {
 		t.Fatalf("after Delete there is %+v and %v", in, err)
-	}
-}
-
-func eventually(t *testing.T, done func() bool) {
-	t.Helper()
-	for deadline := time.After(2 * time.Minute); !done(); {
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-deadline:
-			t.Fatal("it did not come true within two minutes")
-		}
 	}
 }
 
@@ -399,7 +388,7 @@ func (c *place) limitRange(t *testing.T) {
 // refused waits until the API server enforces a new admission rule.
 func (c *place) refused(t *testing.T, why string) {
 	t.Helper()
-	eventually(t, func() bool {
+	poll.Until(t, "admission applies", func() bool {
 		dry := open(t, "fleet-one", c.fields)
 		_, err := dry.Create(t.Context(), asked("fleet-one", "uid-of-a-test"))
 		for _, left := range c.pods(t) {
@@ -486,7 +475,7 @@ func (c *place) grant(t *testing.T, rules []rbacv1.PolicyRule) {
 		t.Fatal(err)
 	}
 	c.as(t, user)
-	eventually(t, func() bool { // the API server's authorizer reads roles from a cache
+	poll.Until(t, "the rights apply", func() bool { // the API server's authorizer reads roles from a cache
 		_, getErr := c.get(t, asked("fleet-one", "uid-of-no-proxy"))
 		_, listErr := c.p.List(t.Context())
 		return provider.ClassOf(getErr) != provider.ErrPermanent || listErr == nil
@@ -706,7 +695,7 @@ func testUnknownPhase(t *testing.T, s *server) {
 	if _, err := c.p.Create(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { in, err := c.get(t, r); return err == nil && in.State == provider.Running })
+	poll.Until(t, "the pod is Running", func() bool { in, err := c.get(t, r); return err == nil && in.State == provider.Running })
 	inject(c.gateway, providertest.UnknownStatus)
 	if in, err := c.get(t, r); err != nil || in.State != provider.Running || in.Host == "" || in.Reason != "Hibernated" {
 		t.Errorf("Get returned %+v and %v, want that it runs", in, err)
