@@ -25,8 +25,9 @@ type runOptions struct {
 	clusterFlags []string // the names of the flags that need --kubernetes
 
 	documents
-	leases        string
-	documentsPoll time.Duration
+	leases          string
+	documentsPoll   time.Duration
+	invalidExitCode uint8
 
 	listen            string
 	tokenFile         string
@@ -48,6 +49,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
 	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns, or the URL of an engine (default: the state file's name with the extension .leases.db)")
 	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
+	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the documents or lists are invalid, so that a supervisor need not restart")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
 	}
@@ -164,6 +166,8 @@ func (o *runOptions) validate() error {
 	}
 	checks, intervals := o.service.Checks, o.service.Intervals
 	switch {
+	case o.invalidExitCode == 0:
+		return cli.Usagef("--invalid-exit-code must be 1 to 255")
 	case o.service.Health.Workers < 1:
 		return cli.Usagef("--health-workers must be at least 1")
 	case checks.Interval > 0 && checks.Interval < minCheckInterval:

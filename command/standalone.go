@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"syscall"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
 )
@@ -47,8 +49,10 @@ func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*pr
 	done := logIfSlow(log, "reading the documents and lists")
 	set, _, err := o.load(o.program.Providers)
 	done()
-	if err != nil {
+	if _, unreadable := errors.AsType[syscall.Errno](err); unreadable { // the file may be there at the next start
 		return nil, nil, err
+	} else if err != nil {
+		return nil, nil, &cli.ExitError{Code: int(o.invalidExitCode), Err: err}
 	}
 	p, err := openProcess(ctx, o, a, configuration(set), log)
 	return p, set, err
