@@ -9,7 +9,7 @@ import (
 
 // Patience is how long a test waits for something that must happen. Only a failing test waits that long, so it is generous:
 // a slow machine must not fail a test.
-const Patience = 2 * time.Minute
+const Patience = 4 * time.Minute
 
 // Until waits until holds returns true. The text what describes that state, as in "the proxy is Ready".
 func Until(t testing.TB, what string, holds func() bool) {
@@ -41,8 +41,9 @@ func Within(t testing.TB, limit time.Duration, missing func() string) {
 		if waited >= limit {
 			t.Fatalf("after %v: %s", limit, what)
 		}
-		// A long wait asks seldom, and ends at most a twentieth late.
-		pause := min(max(waited/20, 2*time.Millisecond), 500*time.Millisecond)
+		// Short pauses catch a state that passes. A costly question gets a longer one, to leave CPU for what it waits for.
+		asking := time.Since(began) - waited
+		pause := max(2*time.Millisecond, min(waited/10, 50*time.Millisecond), min(asking, time.Second))
 		<-time.After(min(pause, limit-waited))
 	}
 }
