@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -75,7 +76,7 @@ func (o *observed) take() map[proxy.Key]int {
 // sees waits until a key was delivered.
 func (o *observed) sees(t testing.TB, k proxy.Key) {
 	t.Helper()
-	until(t, "Watch delivered "+k.String(), func() bool {
+	poll.Until(t, "Watch delivered "+k.String(), func() bool {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		return o.keys[k] > 0
@@ -128,11 +129,11 @@ func TestReadsBeforeTheCacheCatchesUp(t *testing.T) {
 	gone(t, s, p.Key) // the new object is unknown yet, but the old one is gone
 
 	way.thaw()
-	until(t, "the cache shows the next life", func() bool {
+	poll.Until(t, "the cache shows the next life", func() bool {
 		got, err := s.Get(t.Context(), again.Key)
 		return err == nil && got.UID == again.UID
 	})
-	until(t, "nothing is remembered any more", func() bool {
+	poll.Until(t, "nothing is remembered any more", func() bool {
 		_, _ = s.List(t.Context())
 		s.recent.mu.Lock()
 		defer s.recent.mu.Unlock()
@@ -227,7 +228,7 @@ func TestMetadataOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var p *proxy.Proxy
-	until(t, "the store shows it", func() (ok bool) {
+	poll.Until(t, "the store shows it", func() (ok bool) {
 		var err error
 		p, err = s.Get(t.Context(), key("a"))
 		return err == nil
@@ -246,7 +247,7 @@ func TestMetadataOfOthers(t *testing.T) {
 	if err := remove(t.Context(), s, p.Key); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the store shows that it is being deleted", func() (ok bool) {
+	poll.Until(t, "the store shows that it is being deleted", func() (ok bool) {
 		p, err = s.Get(t.Context(), key("a"))
 		return err == nil && p.Deleting
 	})
@@ -295,7 +296,7 @@ func TestSecrets(t *testing.T) {
 	}
 	login.Labels = map[string]string{proxy.CredentialsLabel: "true"}
 	w.Set("crawl", "login", login)
-	until(t, "the references are resolved", func() bool {
+	poll.Until(t, "the references are resolved", func() bool {
 		in, err := s.Inputs(t.Context(), p)
 		return err == nil && in.Password.Reveal() == "hunter2"
 	})
@@ -328,7 +329,7 @@ func TestSpecThatOnlyGoRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	var p *proxy.Proxy
-	until(t, "the store shows it", func() (ok bool) {
+	poll.Until(t, "the store shows it", func() (ok bool) {
 		var err error
 		p, err = s.Get(t.Context(), key("a"))
 		return err == nil
@@ -384,7 +385,7 @@ func TestWatchIsCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.declare(t, key("goes"), external())
-		until(t, "the store is as before", func() bool {
+		poll.Until(t, "the store is as before", func() bool {
 			_, comes := s.Get(t.Context(), key("comes"))
 			_, goes := s.Get(t.Context(), key("goes"))
 			return errors.Is(comes, proxy.ErrNotFound) && goes == nil
@@ -423,7 +424,7 @@ func TestAPIServerIsDown(t *testing.T) {
 	o.sees(t, key("a"))
 
 	c.StopAPI()
-	until(t, "it is said that it is down", func() bool { return strings.Contains(log.String(), "server fail") })
+	poll.Until(t, "it is said that it is down", func() bool { return strings.Contains(log.String(), "server fail") })
 	if live, err := s.Live(t.Context()); err == nil {
 		t.Errorf("Live: %v, which may be wrong", live)
 	}
@@ -434,10 +435,10 @@ func TestAPIServerIsDown(t *testing.T) {
 	if err := s.Ready(); err != nil {
 		t.Errorf("Ready: %v", err)
 	}
-	before := way.requests.Load()
-	<-time.After(5 * time.Second)
-	if n := way.requests.Load() - before; n > 60 {
-		t.Errorf("%d requests in 5s", n)
+	before, began := way.requests.Load(), time.Now()
+	<-time.After(5 * time.Second) // the window of a rate
+	if n, window := way.requests.Load()-before, time.Since(began); float64(n) > 12*window.Seconds() {
+		t.Errorf("%d requests in %v", n, window)
 	}
 	if n := strings.Count(log.String(), "server fail"); n != 1 {
 		t.Errorf("the log says %d times that it is down:\n%s", n, log)
@@ -453,7 +454,7 @@ func TestAPIServerIsDown(t *testing.T) {
 	if live, err := s.Live(t.Context()); err != nil || len(live) != 2 {
 		t.Errorf("Live: %v, %v", live, err)
 	}
-	until(t, "it is said that it is back", func() bool { return strings.Count(log.String(), "succeed again") == 1 })
+	poll.Until(t, "it is said that it is back", func() bool { return strings.Count(log.String(), "succeed again") == 1 })
 }
 
 // Without permissions the store is not ready, and logs the missing ones once. It recovers when they are granted.
@@ -481,7 +482,7 @@ func TestRightsAreMissing(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	var why error
-	until(t, "Ready names what is forbidden", func() bool {
+	poll.Until(t, "Ready names what is forbidden", func() bool {
 		why = s.Ready()
 		return why != nil && strings.Count(why.Error(), "forbidden") == 2
 	})
@@ -506,7 +507,7 @@ func TestRightsAreMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(t, "it is ready", func() bool { return s.Ready() == nil })
+	poll.Until(t, "it is ready", func() bool { return s.Ready() == nil })
 	if err := s.Run(t.Context()); err == nil {
 		t.Error("it runs twice")
 	}
@@ -593,7 +594,7 @@ func TestLiveIsComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "those with a finalizer are left", func() bool {
+	poll.Until(t, "those with a finalizer are left", func() bool {
 		all, err := s.List(t.Context())
 		return err == nil && len(all) == many/10 && !slices.ContainsFunc(all, func(p *proxy.Proxy) bool { return !p.Deleting })
 	})

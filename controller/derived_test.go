@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -133,7 +134,7 @@ func TestRepair(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { s.Repair(ctx) })
-	until(t, "both objects are repaired", func() bool {
+	poll.Until(t, "both objects are repaired", func() bool {
 		a, b := s.recent.get(key("a")), s.recent.get(key("b"))
 		ready, _ := a.status.Condition(v1alpha1.Ready)
 		return ready.Status == proxy.False && a.Labels["region"] == "eu" && b.Labels["region"] == "eu"

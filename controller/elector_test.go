@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 func TestElectorConfig(t *testing.T) {
@@ -106,18 +108,18 @@ func newLease(t *testing.T) string { return strings.ToLower(strings.ReplaceAll(t
 func TestElectorHandsOver(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "10.0.0.1:8090")
-	a.LeaseDuration, a.RenewDeadline = 60*time.Second, 40*time.Second // the test must not wait for it to expire
+	a.LeaseDuration, a.RenewDeadline = 2*time.Hour, time.Hour // only a release ends it
 	first := standWith(t, a, make(chan struct{}))
 	finish := sync.OnceFunc(func() { close(first.linger) })
 	t.Cleanup(finish)
-	until(t, "the first one leads", first.leads.Load)
+	poll.Until(t, "the first one leads", first.leads.Load)
 	a.Address = "10.0.0.2:8090"
 	second := stand(t, a)
 	knows(t, first, "10.0.0.1:8090", true)
 	knows(t, second, "10.0.0.1:8090", false)
 
 	first.stop()
-	until(t, "the term of the first one ends", func() bool { return first.lost.Load() != nil })
+	poll.Until(t, "the term of the first one ends", func() bool { return first.lost.Load() != nil })
 	knows(t, first, "", false)
 	select {
 	case err := <-first.ended:
@@ -127,15 +129,11 @@ func TestElectorHandsOver(t *testing.T) {
 	if second.leads.Load() {
 		t.Fatal("the second one leads while the first one still works")
 	}
-	began := time.Now()
 	finish()
 	if err := first.end(); err != nil {
 		t.Errorf("Run: %v", err)
 	}
-	until(t, "the second one leads", second.leads.Load)
-	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("the second one leads after %v", took)
-	}
+	poll.Until(t, "the second one leads", second.leads.Load)
 	knows(t, second, "10.0.0.2:8090", true)
 	if n := first.terms.Load() + second.terms.Load(); n != 2 {
 		t.Errorf("%d terms, want 2", n)
@@ -144,7 +142,7 @@ func TestElectorHandsOver(t *testing.T) {
 
 func knows(t *testing.T, c *candidate, address string, self bool) {
 	t.Helper()
-	until(t, fmt.Sprintf("%s knows that %q leads (itself: %v)", c.cfg.Address, address, self), func() bool {
+	poll.Until(t, fmt.Sprintf("%s knows that %q leads (itself: %v)", c.cfg.Address, address, self), func() bool {
 		gotAddress, gotSelf := c.Leader()
 		return gotAddress == address && gotSelf == self
 	})
@@ -164,13 +162,13 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way := newLink(t, cfg)
 	cutOff := stand(t, short(way.rest, newLease(t), "10.0.0.1:8090"))
-	until(t, "the first one leads", cutOff.leads.Load)
+	poll.Until(t, "the first one leads", cutOff.leads.Load)
 	other := stand(t, short(cfg, newLease(t), "10.0.0.2:8090"))
 	knows(t, other, "10.0.0.1:8090", false)
 
 	terms := cutOff.terms.Load()
 	cut(way)
-	until(t, "the other one leads", other.leads.Load)
+	poll.Until(t, "the other one leads", other.leads.Load)
 	began := time.Now()
 	lost := cutOff.lost.Load()
 	if lost == nil {
@@ -185,7 +183,7 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	mend(way)
 	knows(t, cutOff, "10.0.0.2:8090", false)
 	other.stop()
-	until(t, "the first one leads again", cutOff.leads.Load)
+	poll.Until(t, "the first one leads again", cutOff.leads.Load)
 	if n := cutOff.terms.Load(); n != terms+1 {
 		t.Errorf("the first one had %d terms, and %d before it was cut off", n, terms)
 	}
@@ -198,7 +196,7 @@ func TestElectorEndsWithItsLead(t *testing.T) {
 	a.LeaseDuration, a.RenewDeadline = 60*time.Second, 40*time.Second
 	c := stand(t, a)
 	c.fail <- nil
-	until(t, "there is another term", func() bool { return c.terms.Load() == 2 && c.leads.Load() })
+	poll.Until(t, "there is another term", func() bool { return c.terms.Load() == 2 && c.leads.Load() })
 	broken := errors.New("broken")
 	c.fail <- broken
 	if err := <-c.ended; !errors.Is(err, broken) {
@@ -218,10 +216,10 @@ func TestElectorSlept(t *testing.T) {
 	a := short(cfg, newLease(t), "a:1")
 	a.LeaseDuration, a.RenewDeadline, a.RetryPeriod = 60*time.Second, 40*time.Second, 20*time.Second // it does not look in between
 	c := stand(t, a)
-	until(t, "it leads", c.leads.Load)
+	poll.Until(t, "it leads", c.leads.Load)
 	leases := c.leases()
 	other := "b:1_other"
-	until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile, once
+	poll.Until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile, once
 		lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -243,11 +241,11 @@ func TestElectorSlept(t *testing.T) {
 func TestElectorSeesAnother(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	a := short(cfg, newLease(t), "a:1")
-	a.LeaseDuration, a.RenewDeadline = 60*time.Second, 40*time.Second
+	a.LeaseDuration, a.RenewDeadline = 2*time.Hour, time.Hour // no deadline ends the term
 	c := stand(t, a)
-	until(t, "it leads", c.leads.Load)
+	poll.Until(t, "it leads", c.leads.Load)
 	other, minutes := "b:1_other", int32(600)
-	until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile
+	poll.Until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile
 		lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -256,11 +254,7 @@ func TestElectorSeesAnother(t *testing.T) {
 		_, err = c.leases().Update(t.Context(), lease, metav1.UpdateOptions{})
 		return err == nil
 	})
-	taken := time.Now()
-	until(t, "its term ends", func() bool { return !c.leads.Load() })
-	if took := c.lost.Load().Sub(taken); took > a.RenewDeadline/2 {
-		t.Errorf("it led for %v more", took)
-	}
+	poll.Until(t, "its term ends", func() bool { return !c.leads.Load() })
 	knows(t, c, "b:1", false)
 }
 
@@ -272,7 +266,7 @@ func TestElectorWorksOn(t *testing.T) {
 		c.stop()
 		close(c.linger)
 	})
-	until(t, "it leads", c.leads.Load)
+	poll.Until(t, "it leads", c.leads.Load)
 	var asked atomic.Int64 // the time of the last request
 	way.answers(func(w http.ResponseWriter, r *http.Request) bool {
 		asked.Store(time.Now().UnixNano())
@@ -291,8 +285,8 @@ func TestElectorWorksOn(t *testing.T) {
 		refuse(w, http.StatusInternalServerError, "InternalError")
 		return true
 	})
-	until(t, "its term ends", func() bool { return c.lost.Load() != nil })
-	until(t, "the requests have stopped", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
+	poll.Until(t, "its term ends", func() bool { return c.lost.Load() != nil })
+	poll.Until(t, "the requests have stopped", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
 	lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil || *lease.Spec.HolderIdentity != c.lock.identity {
 		t.Errorf("the Lease is held by %q, %v", *lease.Spec.HolderIdentity, err)
@@ -303,14 +297,14 @@ func TestElectorWorksOn(t *testing.T) {
 func TestElectorSucceedsItself(t *testing.T) {
 	way := newLink(t, restOf(t, sharedCluster(t).Kubeconfig()))
 	c := stand(t, short(way.rest, newLease(t), "a:1"))
-	until(t, "it leads", c.leads.Load)
+	poll.Until(t, "it leads", c.leads.Load)
 	if c.Succeeds() || c.Resumes() {
 		t.Error("the first term of all comes after another one")
 	}
 	way.sever()
-	until(t, "its term ends", func() bool { return !c.leads.Load() })
+	poll.Until(t, "its term ends", func() bool { return !c.leads.Load() })
 	way.mend()
-	until(t, "it leads again", c.leads.Load)
+	poll.Until(t, "it leads again", c.leads.Load)
 	if !c.Succeeds() {
 		t.Error("its second term comes after none")
 	}
@@ -321,7 +315,7 @@ func TestElectorSucceedsItself(t *testing.T) {
 	// Another replica leads, and releases the Lease again.
 	way.sever()
 	leases := coordinationv1.NewForConfigOrDie(restOf(t, sharedCluster(t).Kubeconfig())).Leases("crawl")
-	until(t, "its term ends", func() bool { return !c.leads.Load() })
+	poll.Until(t, "its term ends", func() bool { return !c.leads.Load() })
 	lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -332,7 +326,7 @@ func TestElectorSucceedsItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	way.mend()
-	until(t, "it leads again", c.leads.Load)
+	poll.Until(t, "it leads again", c.leads.Load)
 	if c.Resumes() {
 		t.Error("its third term resumes the second, although another replica has led")
 	}
@@ -354,7 +348,7 @@ func TestElectorHasItsOwnConnection(t *testing.T) {
 	runStore(t, Config{REST: cfg})
 	before := relay.Open()
 	candidate := stand(t, short(cfg, newLease(t), "a:1"))
-	until(t, "it leads", candidate.leads.Load)
+	poll.Until(t, "it leads", candidate.leads.Load)
 	if n := relay.Open(); n <= before {
 		t.Errorf("there are %d connections, and were %d before the elector came", n, before)
 	}
@@ -365,7 +359,7 @@ func TestElectorBesideClientGo(t *testing.T) {
 	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
 	cfg.LeaseDuration, cfg.RenewDeadline = 10*time.Minute, 5*time.Minute // only a release lets the test go on
 	first := stand(t, cfg)
-	until(t, "the first one leads", first.leads.Load)
+	poll.Until(t, "the first one leads", first.leads.Load)
 	old, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{LeaseMeta: metav1.ObjectMeta{Namespace: cfg.Namespace, Name: cfg.Name},
 			Client: coordinationv1.NewForConfigOrDie(cfg.REST), LockConfig: resourcelock.ResourceLockConfig{Identity: "old:1_x"}},
@@ -380,26 +374,26 @@ func TestElectorBesideClientGo(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() { old.Run(ctx) })
-	until(t, "client-go knows the leader", func() bool { return old.GetLeader() == first.lock.identity })
+	poll.Until(t, "client-go knows the leader", func() bool { return old.GetLeader() == first.lock.identity })
 	first.stop()
-	until(t, "client-go leads", old.IsLeader)
+	poll.Until(t, "client-go leads", old.IsLeader)
 
 	second := stand(t, cfg)
-	until(t, "the second one has published its key", func() bool { return len(second.lock.last().keys()) == 1 })
+	poll.Until(t, "the second one has published its key", func() bool { return len(second.lock.last().keys()) == 1 })
 	before := second.lock.last().renewed
-	until(t, "client-go renews", func() bool { return second.lock.last().renewed.After(before) })
+	poll.Until(t, "client-go renews", func() bool { return second.lock.last().renewed.After(before) })
 	knows(t, second, "old:1", false)
 	stop()
-	until(t, "the second one leads", second.leads.Load)
+	poll.Until(t, "the second one leads", second.leads.Load)
 }
 
 // The leader accepts the credentials of its followers, as long as they see its heartbeat.
 func TestCredentials(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	leader := stand(t, short(cfg, newLease(t), "a:1"))
-	until(t, "it leads", leader.leads.Load)
+	poll.Until(t, "it leads", leader.leads.Load)
 	follower := stand(t, short(cfg, newLease(t), "b:1"))
-	until(t, "the leader knows the follower", func() bool { return leader.Verify(follower.Credential()) })
+	poll.Until(t, "the leader knows the follower", func() bool { return leader.Verify(follower.Credential()) })
 	reader, err := NewElector(follower.cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -421,6 +415,6 @@ func TestCredentials(t *testing.T) {
 	if reader.Verify(valid) {
 		t.Error("a credential is valid at another replica than the leader")
 	}
-	until(t, "the credential expires", func() bool { return !leader.Verify(valid) })
-	until(t, "a new one is valid", func() bool { return leader.Verify(follower.Credential()) })
+	poll.Until(t, "the credential expires", func() bool { return !leader.Verify(valid) })
+	poll.Until(t, "a new one is valid", func() bool { return leader.Verify(follower.Credential()) })
 }

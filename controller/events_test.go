@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -83,7 +84,7 @@ func TestEvents(t *testing.T) {
 	d := people(t, cfg)
 	p := d.declare(t, key("a"), external())
 	s, _ := runStore(t, Config{REST: cfg})
-	until(t, "events are written", func() bool {
+	poll.Until(t, "events are written", func() bool {
 		s.events.mu.Lock()
 		defer s.events.mu.Unlock()
 		return s.events.recorder != nil
@@ -94,7 +95,7 @@ func TestEvents(t *testing.T) {
 	}
 	s.Warn(p, "UnknownProvider")
 	var reasons []string
-	until(t, "all events are there", func() bool {
+	poll.Until(t, "all events are there", func() bool {
 		reasons = nil
 		list, err := typedcorev1.New(s.core).Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
 		if err != nil {

@@ -15,6 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // A failure is logged briefly when it begins. An unreachable API server is one line for all requests.
@@ -90,7 +92,7 @@ func TestWithoutCRDs(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	const advice = "proxyfleet crds | kubectl apply --server-side -f -"
-	until(t, "Ready says it", func() bool { return s.Ready() != nil && strings.Contains(s.Ready().Error(), advice) })
+	poll.Until(t, "Ready says it", func() bool { return s.Ready() != nil && strings.Contains(s.Ready().Error(), advice) })
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)

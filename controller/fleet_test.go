@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -36,10 +37,10 @@ func TestTwoFleets(t *testing.T) {
 		t.Errorf("Live: %v, %v", live, err)
 	}
 	way.thaw()
-	until(t, "it is said who keeps it", func() bool { return strings.Contains(log.String(), "keeper=ours") })
+	poll.Until(t, "it is said who keeps it", func() bool { return strings.Contains(log.String(), "keeper=ours") })
 	p.Status.LatencyMillis = 1
 	p, _ = must(t)(ours.UpdateStatus(t.Context(), p))
-	until(t, "the other one has heard of that", func() bool {
+	poll.Until(t, "the other one has heard of that", func() bool {
 		o := theirs.recent.get(key("a"))
 		return o != nil && o.ResourceVersion == p.Version
 	})
@@ -58,7 +59,7 @@ func TestTwoFleets(t *testing.T) {
 	if o := theirs.recent.get(key("a")); !p.Finalizer || o.owner() != "theirs" || !cmp.Equal(o.Finalizers, []string{proxy.FinalizerName}) {
 		t.Errorf("its keeper is %q, its finalizers are %v", o.owner(), o.Finalizers)
 	}
-	until(t, "the earlier one does not see it", func() bool {
+	poll.Until(t, "the earlier one does not see it", func() bool {
 		_, err := ours.Get(t.Context(), key("a"))
 		return errors.Is(err, proxy.ErrNotFound)
 	})
@@ -68,7 +69,7 @@ func TestTwoFleets(t *testing.T) {
 	if err := d.Delete(t.Context(), key("a")); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the deletion is seen", func() bool {
+	poll.Until(t, "the deletion is seen", func() bool {
 		p, _ = must(t)(ours.Get(t.Context(), key("a")))
 		return p.Deleting
 	})
@@ -88,7 +89,7 @@ func giveAway(t *testing.T, from, to *Store, p *proxy.Proxy) *proxy.Proxy {
 	delete(p.Annotations, FleetAnnotation)
 	must(t)(from.UpdateMeta(t.Context(), p))
 	var seen *proxy.Proxy
-	until(t, "the next fleet sees it", func() bool {
+	poll.Until(t, "the next fleet sees it", func() bool {
 		var err error
 		seen, err = to.Get(t.Context(), p.Key)
 		return err == nil

@@ -159,19 +159,6 @@ func runStore(t testing.TB, cfg Config) (s *Store, stop func()) {
 	return s, stop
 }
 
-// until waits for a condition.
-func until(t testing.TB, what string, so func() bool) {
-	t.Helper()
-	deadline := time.After(2 * time.Minute) // the waits of a reflector grow to one minute
-	for wait := time.Millisecond; !so(); wait = min(2*wait, 50*time.Millisecond) {
-		select {
-		case <-deadline:
-			t.Fatalf("it never was so that %s", what)
-		case <-time.After(wait):
-		}
-	}
-}
-
 // declarer declares proxies through the API server, as kubectl does. It keeps their sources itself, because the objects have no
 // field for them.
 type declarer struct {

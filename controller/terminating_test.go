@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -24,7 +25,7 @@ func TestTerminatingNamespace(t *testing.T) {
 	if _, err := c.Kubectl(t.Context(), "delete", "namespace", "ending", "--wait=false"); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the proxy without a finalizer is hidden", func() bool {
+	poll.Until(t, "the proxy without a finalizer is hidden", func() bool {
 		s.Warn(held, "Any")
 		_, err := s.Get(t.Context(), plain.Key)
 		return errors.Is(err, proxy.ErrNotFound)

@@ -18,6 +18,7 @@ import (
 
 	fleet "github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -107,7 +108,7 @@ func (h *history) walk() {
 	for _, k := range h.keys {
 		h.declare(k)
 	}
-	until(h.t, "everything is as it is declared", func() bool {
+	poll.Until(h.t, "everything is as it is declared", func() bool {
 		for _, k := range h.keys {
 			h.pass(h.replicas[0], k)
 		}
