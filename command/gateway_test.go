@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // vendor is a proxy that answers for every site itself. Its pages are "begin end".
@@ -83,7 +84,7 @@ func startCommand(t *testing.T, args ...string) *background {
 // address waits for the URL that the log has after a value, and returns its host and port.
 func (b *background) address(value string) string {
 	pattern := regexp.MustCompile(`"` + value + `","url":"https?://([^"]+)`)
-	pollUntil(b.t, value, func() bool { return pattern.MatchString(b.log.String()) })
+	poll.Until(b.t, value, func() bool { return pattern.MatchString(b.log.String()) })
 	return pattern.FindStringSubmatch(b.log.String())[1]
 }
 
@@ -163,7 +164,7 @@ func TestGatewayCommandFollowsTokens(t *testing.T) {
 	wantDownload(t, gateway, "x:two", "begin end")
 	wantDownload(t, gateway, "x:three", "407")
 	replaceFile(t, tokens, "three\n")
-	pollUntil(t, "the new token", func() bool { return download(gateway, "x:three", "shop.test:443") == "begin end" })
+	poll.Until(t, "the new token", func() bool { return download(gateway, "x:three", "shop.test:443") == "begin end" })
 	wantDownload(t, gateway, "x:two", "407")
 }
 
@@ -192,7 +193,7 @@ func TestGatewayCommandRetriesReleasesAtExit(t *testing.T) {
 	defer front.Close()
 	gateway := startCommand(t, "gateway", "--listen", "127.0.0.1:0", "--server", front.URL)
 	address := gateway.address("serving the gateway")
-	pollUntil(t, "a page", func() bool { return download(address, "session=s:", "shop.test:443") == "begin end" })
+	poll.Until(t, "a page", func() bool { return download(address, "session=s:", "shop.test:443") == "begin end" })
 	if gateway.stop(); releases.Load() != 2 {
 		t.Errorf("the release was sent %d times before the exit, want 2", releases.Load())
 	}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"unsafe"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // openTerminal returns both ends of a new pseudo-terminal.
@@ -61,7 +63,7 @@ func TestHangup(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			awaitLog := func(text string) { pollUntil(t, text, func() bool { return strings.Contains(log.String(), text) }) }
+			awaitLog := func(text string) { poll.Until(t, text, func() bool { return strings.Contains(log.String(), text) }) }
 			awaitLog(`"serving"`)
 			replaceFile(t, file, fleetDocuments("home", 2))
 			if c.terminal {

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -23,17 +23,6 @@ func replaceFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func pollUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.After(90 * time.Second); !done(); {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-deadline:
-			t.Fatal("timed out waiting for", what)
-		}
 	}
 }
 
@@ -94,7 +83,7 @@ func TestListKeepsLeasesAndCooldowns(t *testing.T) {
 	s, path, address := startList(t)
 	leases := s.service.Fleet().Leases()
 	var held lease.Grant
-	pollUntil(t, "a lease", func() bool {
+	poll.Until(t, "a lease", func() bool {
 		var err error
 		held, err = leases.Acquire(t.Context(), lease.Request{Target: "shop.example"})
 		return err == nil
@@ -104,7 +93,7 @@ func TestListKeepsLeasesAndCooldowns(t *testing.T) {
 	}
 
 	replaceFile(t, path, fmt.Sprintf("%s:b:pass:new\n%[1]s:a:pass:new\n", address))
-	pollUntil(t, "the new password on the banned proxy", func() bool {
+	poll.Until(t, "the new password on the banned proxy", func() bool {
 		// Leases of the other proxy stay open, so that this one gets its turn.
 		g, err := leases.Acquire(t.Context(), lease.Request{})
 		if err != nil {
@@ -145,7 +134,7 @@ func TestRefusedEditIsVisible(t *testing.T) {
 	const warning = "is not applied"
 	for _, step := range []struct{ list, metric string }{{"", "1"}, {address + "\n", "0"}} {
 		replaceFile(t, path, step.list)
-		pollUntil(t, "the metric "+step.metric, func() bool {
+		poll.Until(t, "the metric "+step.metric, func() bool {
 			return strings.Contains(get(s.service.MetricsHandler(), "/metrics"), "\nproxyfleet_documents_unapplied "+step.metric)
 		})
 		refused := step.list == ""

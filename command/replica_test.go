@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
@@ -165,14 +166,14 @@ func (r *testReplica) ask(target, body string) *httptest.ResponseRecorder {
 // until asks until the answer is as wanted.
 func (r *testReplica) until(target, body string, code int) *httptest.ResponseRecorder {
 	r.t.Helper()
-	for range 600 {
-		if w := r.ask(target, body); w.Code == code {
-			return w
+	var w *httptest.ResponseRecorder
+	poll.Within(r.t, time.Minute, func() string {
+		if w = r.ask(target, body); w.Code != code {
+			return fmt.Sprintf("%s is answered with %d, want %d; the log:\n%s", target, w.Code, code, r.journal)
 		}
-		time.Sleep(100 * time.Millisecond) // of the bubble
-	}
-	r.t.Fatalf("%s is never answered with %d; the log:\n%s", target, code, r.journal)
-	return nil
+		return ""
+	})
+	return w
 }
 
 func (r *testReplica) logs(line string) bool { return strings.Contains(r.journal.String(), line) }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -82,14 +83,7 @@ func TestReplicasSpeakTLS(t *testing.T) {
 		}
 		return answer.Status + " " + string(body)
 	}
-	deadline := time.After(time.Minute)
-	for !strings.Contains(ask(leader, "sesame"), "no_match") {
-		select {
-		case <-deadline:
-			t.Fatalf("the leader grants no leases: %s", leader.journal)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+	poll.Until(t, "the leader grants leases", func() bool { return strings.Contains(ask(leader, "sesame"), "no_match") })
 	if got := ask(follower, "sesame"); !strings.HasPrefix(got, "409 ") || !strings.Contains(got, "no_match") {
 		t.Errorf("through another replica: %s", got)
 	}

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -61,20 +63,12 @@ func readiness(s *standalone) (status int, answer string) {
 
 func awaitReadiness(t *testing.T, s *standalone) {
 	t.Helper()
-	deadline := time.After(90 * time.Second)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		status, answer := readiness(s)
-		if status == http.StatusOK {
-			return
+	poll.For(t, func() string {
+		if status, answer := readiness(s); status != http.StatusOK {
+			return fmt.Sprintf("readiness is %d: %s", status, answer)
 		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("readiness is %d: %s", status, answer)
-		}
-	}
+		return ""
+	})
 }
 
 // A server whose state file fails reports that and exits, because it would otherwise lease from stale records. The next start
