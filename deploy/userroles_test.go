@@ -3,9 +3,9 @@ package deploy
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -33,13 +33,8 @@ func TestUserRoles(t *testing.T) {
 // awaitRight waits until a user may apply a verb to proxies.
 func (b *testbed) awaitRight(user, verb string) {
 	b.Helper()
-	for ctx := withTimeout(b.T); ; <-time.After(100 * time.Millisecond) {
-		_, err := b.Kubectl(ctx, "auth", "can-i", verb, "proxies.crawl.example.com", "--as="+user)
-		if err == nil {
-			return
-		}
-		if ctx.Err() != nil {
-			b.Fatalf("%s may not %s proxies: %v", user, verb, err)
-		}
-	}
+	poll.Until(b, user+" may "+verb+" proxies", func() bool {
+		_, err := b.Kubectl(withTimeout(b.T), "auth", "can-i", verb, "proxies.crawl.example.com", "--as="+user)
+		return err == nil
+	})
 }

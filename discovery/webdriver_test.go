@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -166,13 +167,7 @@ func (b *browser) eval(expression string, value any) {
 // await waits until an expression of the page is true. It polls, because a script that waits ends with its document.
 func (b *browser) await(expression string) {
 	b.t.Helper()
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
-		var ok bool
-		if b.eval(expression, &ok); ok {
-			return
-		}
-	}
-	b.t.Fatalf("still not true: %s", expression)
+	poll.Until(b.t, expression, func() (ok bool) { b.eval(expression, &ok); return ok })
 }
 
 // devtools sends a command of the Chrome DevTools protocol.

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // The engine reports probes with its lock held, so waiting for a scrape would stop all probes.
@@ -29,7 +30,7 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 	}()
 	select {
 	case <-recorded:
-	case <-time.After(10 * time.Second):
+	case <-time.After(poll.Patience):
 		t.Fatal("a probe waits for a scrape")
 	}
 	rest := 0
