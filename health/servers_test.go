@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -72,28 +72,11 @@ func daemon(t *testing.T, ready, config, path string, args ...string) string {
 		if !strings.Contains(text, ready) {
 			t.Fatalf("%s ended: %s", path, text)
 		}
-	case <-time.After(patience):
-		t.Fatalf("%s did not say %q within %v", path, ready, patience)
+	case <-time.After(poll.Patience):
+		t.Fatalf("%s did not say %q within %v", path, ready, poll.Patience)
 	}
-	reach(t, address)
+	poll.Listening(t, address)
 	return address
-}
-
-// reach waits until a server accepts connections. Squid says so just before it does.
-func reach(t *testing.T, address string) {
-	t.Helper()
-	for deadline := time.After(patience); ; {
-		conn, err := net.Dial("tcp", address)
-		if err == nil {
-			_ = conn.Close()
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("the server does not listen: %v", err)
-		case <-time.After(time.Millisecond):
-		}
-	}
 }
 
 // listen passes on a server's output up to its ready line or its end, and drains the rest.
@@ -203,7 +186,7 @@ func TestSquid(t *testing.T) {
 	t.Run("no answer from its cache", func(t *testing.T) {
 		o := newOrigin(t, false)
 		proxyURL := &url.URL{Scheme: "http", Host: address, User: url.UserPassword(realUser, realPassword)}
-		client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxyURL), DisableKeepAlives: true}, Timeout: patience}
+		client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxyURL), DisableKeepAlives: true}, Timeout: poll.Patience}
 		for range 2 {
 			response, err := client.Get(o.URL + "/page")
 			if err != nil {

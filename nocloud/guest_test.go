@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/nocloud"
 	"github.com/proxyfleet/fleet/secret"
@@ -48,7 +49,12 @@ func TestKernelReadsSeedUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	console := b.boot(t, guest{name: "tiny", image: image, mebibytes: 256, firmware: bios}, seed)
-	until(t, 5*time.Minute, console.read, func(said string) bool { return strings.Contains(said, "all summed") })
+	poll.Within(t, 5*time.Minute, func() string {
+		if said := console.read(); !strings.Contains(said, "all summed") {
+			return "the console shows: " + said
+		}
+		return ""
+	})
 	got := map[string]string{}
 	for _, line := range regexp.MustCompile(`sum ([0-9a-f]{64})  - (\S+)`).FindAllStringSubmatch(console.read(), -1) {
 		got[line[2]] = line[1]
@@ -101,10 +107,12 @@ func TestDebianBecomesProxy(t *testing.T) {
 	t.Run("proxy after a reset", func(t *testing.T) {
 		debian.run(t, "sync")
 		b.virsh(t, "reset", "debian")
-		until(t, 10*time.Minute, func() int {
-			status, _ := get(t, net.JoinHostPort(debian.address, "3128"), owner, target)
-			return status
-		}, func(status int) bool { return status == http.StatusOK })
+		poll.Within(t, 10*time.Minute, func() string {
+			if status, body := get(t, net.JoinHostPort(debian.address, "3128"), owner, target); status != http.StatusOK {
+				return fmt.Sprint("the proxy answers ", status, ": ", body)
+			}
+			return ""
+		})
 		if got := debian.run(t, "cloud-init status --wait >/dev/null; cat /root/ran"); got != "ran once" {
 			t.Errorf("the user's command left %q, want it to have run at the first boot only", got)
 		}
@@ -191,22 +199,6 @@ func (b bed) serve(t *testing.T, handler http.Handler) string {
 	return server.URL
 }
 
-// until polls until the result is acceptable, and returns it.
-func until[T any](t *testing.T, patience time.Duration, look func() T, enough func(T) bool) T {
-	t.Helper()
-	for deadline, again := time.After(patience), time.Tick(200*time.Millisecond); ; {
-		seen := look()
-		if enough(seen) {
-			return seen
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("after %v there is only: %v", patience, seen)
-		case <-again:
-		}
-	}
-}
-
 // guest is a virtual machine.
 type guest struct {
 	name      string
@@ -291,16 +283,18 @@ var ipv4 = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`)
 func (b bed) start(t *testing.T, g guest, seed nocloud.Seed) login {
 	t.Helper()
 	b.boot(t, g, seed)
-	address := until(t, 10*time.Minute, func() string {
-		return ipv4.FindString(b.virsh(t, "domifaddr", g.name, "--source", "lease"))
-	}, func(address string) bool { return address != "" })
-	until(t, 10*time.Minute, func() error {
-		conn, err := net.DialTimeout("tcp", net.JoinHostPort(address, "22"), 10*time.Second)
-		if err == nil {
-			_ = conn.Close()
+	var address string
+	poll.Within(t, 20*time.Minute, func() string {
+		if address = ipv4.FindString(b.virsh(t, "domifaddr", g.name, "--source", "lease")); address == "" {
+			return "the guest has no address"
 		}
-		return err
-	}, func(err error) bool { return err == nil })
+		conn, err := net.DialTimeout("tcp", net.JoinHostPort(address, "22"), 10*time.Second)
+		if err != nil {
+			return err.Error()
+		}
+		_ = conn.Close()
+		return ""
+	})
 	return login{address: address, key: b.KeyFile()}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/nocloud"
 	"github.com/proxyfleet/fleet/secret"
@@ -92,25 +93,8 @@ func setUp(t *testing.T, p nocloud.Proxy, more ...string) (address, said string)
 		t.Fatalf("the set-up failed:\n%s", said)
 	}
 	address = net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Port))
-	reach(t, address)
+	poll.Listening(t, address)
 	return address, said
-}
-
-// reach waits until a server accepts connections. Squid says so just before it does.
-func reach(t *testing.T, address string) {
-	t.Helper()
-	for deadline := time.After(10 * time.Second); ; {
-		conn, err := net.Dial("tcp", address)
-		if err == nil {
-			_ = conn.Close()
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("nothing listens: %v", err)
-		case <-time.After(time.Millisecond):
-		}
-	}
 }
 
 // get requests a URL through a proxy and returns the status and the body, or 0 and the error.

@@ -3,6 +3,7 @@
 package poll
 
 import (
+	"net"
 	"testing"
 	"time"
 )
@@ -46,4 +47,17 @@ func Within(t testing.TB, limit time.Duration, missing func() string) {
 		pause := max(2*time.Millisecond, min(waited/10, 50*time.Millisecond), min(asking, time.Second))
 		<-time.After(min(pause, limit-waited))
 	}
+}
+
+// Listening waits until a server accepts TCP connections.
+func Listening(t testing.TB, address string) {
+	t.Helper()
+	For(t, func() string {
+		conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(t.Context(), "tcp", address)
+		if err != nil {
+			return err.Error()
+		}
+		_ = conn.Close()
+		return ""
+	})
 }
