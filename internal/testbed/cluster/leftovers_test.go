@@ -7,22 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // nothingLeft makes sure that a cluster has left nothing but what is about to end.
 func nothingLeft(t *testing.T, s *slot) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); ; <-time.After(50 * time.Millisecond) {
-		left := leftovers(t, s)
-		if len(left) == 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Errorf("left: %q", left)
-			return
-		}
-	}
+	poll.For(t, func() string { return strings.Join(leftovers(t, s), "\n") })
 }
 
 // leftovers returns the remains of a cluster besides files: processes, mounts, network, control groups.

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // childVariable makes the test binary start a cluster with a node and a pod, report that, and wait to be killed.
@@ -149,13 +151,12 @@ func podIsProxy(t *testing.T, c *Cluster) {
 		body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
 		return string(body), err
 	}
-	var got string
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(got, "squid"); got, err = get(server.URL) { // it runs, and may not listen yet
-		if time.Now().After(deadline) {
-			t.Fatalf("this process: %q, %v", got, err)
+	poll.For(t, func() string { // it runs, and may not listen yet
+		if got, err := get(server.URL); !strings.Contains(got, "squid") {
+			return fmt.Sprintf("this process: %q, %v", got, err)
 		}
-		<-time.After(50 * time.Millisecond)
-	}
+		return ""
+	})
 	if got, err := get("https://10.96.0.1/version"); !strings.Contains(got, "gitVersion") {
 		t.Errorf("the API server: %q, %v", got, err)
 	}
@@ -201,14 +202,13 @@ func TestKilled(t *testing.T) {
 	}
 
 	s := newSlot(slots + 1)
-	deadline := time.Now().Add(time.Minute)
-	ticks := time.NewTicker(50 * time.Millisecond)
-	defer ticks.Stop()
-	for free := false; !free; <-ticks.C {
-		if free, err = s.take(); err != nil || time.Now().After(deadline) {
-			t.Fatalf("the slot is not free again: %v, left: %q", err, leftovers(t, s))
+	poll.Until(t, "the slot is free again", func() bool {
+		free, err := s.take()
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		return free
+	})
 	s.release()
 	if _, err := os.Stat(s.dir); err == nil {
 		t.Errorf("%s is still there", s.dir)

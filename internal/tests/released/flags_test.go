@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // tryFlags checks the immediately visible effects of the flags in testdata/run.txt. The running server shows that the others are
@@ -45,7 +47,7 @@ func (f *fleet) cooldown(t *testing.T) time.Duration {
 
 // tryEnvironment waits until the collector has got what the variables of testdata/environment.txt say.
 func (f *fleet) tryEnvironment(t *testing.T) {
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		missing := ""
 		for what, text := range map[string]string{
 			"OTEL_EXPORTER_OTLP_HEADERS": "released-value",

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // fleet is a process that runs with the settings of testdata/run.txt and testdata/environment.txt.
@@ -36,7 +38,7 @@ func startFleet(t *testing.T) *fleet {
 	t.Cleanup(f.client.CloseIdleConnections)
 	f.start(t)
 
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		select {
 		case <-f.ended:
 			t.Fatal("the program ends instead of serving: a flag of testdata/run.txt, a variable of testdata/environment.txt or a field " +
@@ -50,7 +52,7 @@ func startFleet(t *testing.T) *fleet {
 	})
 	f.variables["SERVER"] = f.url
 	f.variables["FLEET"] = fmt.Sprintf("--server %s --token-file %s/token --ca-file %s/cert.pem", f.url, f.dir, f.dir)
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		want := map[string]string{"one": "Ready", "office": "Ready", "single": "Ready", "sick": "Unhealthy", "lost": "Failed", "keyless": "Pending"}
 		if diff := cmp.Diff(want, f.phases(t)); diff != "" {
 			return "the proxies are not in the phases that they had in a release (-want +got):\n" + diff
@@ -158,23 +160,4 @@ func (f *fleet) with(t *testing.T, row string) string {
 		f.variables["LEASE"] = f.lease(t)
 	}
 	return f.expand(t, row)
-}
-
-// eventually polls until nothing is missing.
-func eventually(t *testing.T, missing func() string) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		what := missing()
-		if what == "" {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited for %v, and still: %s", patience, what)
-		}
-	}
 }

@@ -7,11 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // tryMetrics looks for each series, with its type, its labels and those of their values that dashboards ask for.
 func (f *fleet) tryMetrics(t *testing.T) {
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		scrape, missing := f.scrape(t), ""
 		for _, row := range rows(t, "metrics.txt") {
 			if lacking := missingIn(scrape, row); lacking != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -18,7 +19,7 @@ import (
 // tryWords looks for each word in the answers of the fleet, or among the constants of the packages that programs import.
 func (f *fleet) tryWords(t *testing.T) {
 	f.cooldown(t)
-	eventually(t, func() string { // the first check of a provider takes a moment
+	poll.For(t, func() string { // the first check of a provider takes a moment
 		sources, missing := map[string]map[string][]string{"answer": f.shown(t), "constant": constants()}, ""
 		for _, row := range rows(t, "words.txt") {
 			place, rest := column(row)
