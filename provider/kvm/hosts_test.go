@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"
 )
@@ -78,7 +79,7 @@ func TestCheckOfASilentHost(t *testing.T) {
 		defer cancel()
 		return checker.Check(ctx)[0]
 	}
-	if v := check(10 * time.Second); !v.Ready || v.Details["pool"] != "default-pool" || v.Details["libvirtVersion"] == "" {
+	if v := check(poll.Patience); !v.Ready || v.Details["pool"] != "default-pool" || v.Details["libvirtVersion"] == "" {
 		t.Fatalf("the host is %+v", v)
 	}
 	before := d.Relay.Open()
@@ -87,7 +88,7 @@ func TestCheckOfASilentHost(t *testing.T) {
 		t.Errorf("a silent host is %+v", v)
 	}
 	began := time.Now()
-	if v := check(10 * time.Second); v.Reason != provider.Timeout || time.Since(began) > 5*time.Second {
+	if v := check(poll.Patience); v.Reason != provider.Timeout || time.Since(began) >= poll.Patience {
 		t.Errorf("the check after an abandoned one is %+v, after %v", v, time.Since(began))
 	}
 	if _, err := p.List(t.Context()); err != nil {

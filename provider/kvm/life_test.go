@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"
@@ -31,7 +30,7 @@ func TestDiskFull(t *testing.T) {
 	defer func() {
 		_, _ = bed.Exec(context.WithoutCancel(t.Context()), "rm", "-f", "/var/lib/libvirt/images/fleet/ballast")
 	}()
-	libvirttest.Await(t, 5*time.Minute, "the machine is paused", func() (_ bool, err error) {
+	libvirttest.Await(t, "the machine is paused", func() (_ bool, err error) {
 		in, err = p.Get(t.Context(), libvirttest.RefOf(in))
 		return in.State == provider.Stopped, fmt.Errorf("%s %s: %w", in.State, in.Reason, err)
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 	"github.com/proxyfleet/fleet/provider/internal/libvirt/libvirttest"
@@ -115,11 +116,12 @@ func TestFrozenLibvirtd(t *testing.T) {
 	wantFailure(t, silent, provider.ErrTransient, libvirt.LibvirtSilent)
 	signal(t, "CONT")
 	d.Calm()
-	got, err := p.Get(t.Context(), ref)
-	for tries := 0; errors.Is(err, provider.ErrTransient) && tries < 100; tries++ { // a dial that failed is not repeated for a while
-		<-time.After(100 * time.Millisecond)
+	var got provider.Instance
+	var err error
+	poll.Until(t, "the provider dials again", func() bool {
 		got, err = p.Get(t.Context(), ref)
-	}
+		return !errors.Is(err, provider.ErrTransient)
+	})
 	if err != nil || got.Incarnation != in.Incarnation {
 		t.Errorf("Get when libvirtd goes on: %+v, %v", got, err)
 	}
@@ -170,7 +172,7 @@ func TestImageBesideCalls(t *testing.T) {
 		b.Image = 10 * time.Second
 		p := opened(t, config, b)
 		asked(p)
-		libvirttest.Await(t, time.Minute, "the transfer is given up", func() (bool, error) {
+		libvirttest.Await(t, "the transfer is given up", func() (bool, error) {
 			_, err := p.Create(t.Context(), driverRequest("uid-1"))
 			if err != nil {
 				wantFailure(t, err, provider.ErrTransient, libvirt.ImageStalled)
@@ -210,7 +212,7 @@ func TestCheck(t *testing.T) {
 		defer cancel()
 		return p.Check(ctx)[0]
 	}
-	v := check(20 * time.Second)
+	v := check(poll.Patience)
 	for _, detail := range []string{"user", "pool", "hostname", "libvirtVersion", "poolState", "poolCapacityGiB", "poolAvailableGiB"} {
 		if v.Details[detail] == "" {
 			t.Errorf("the check does not say %s: %+v", detail, v)
@@ -221,7 +223,7 @@ func TestCheck(t *testing.T) {
 	if v := check(5 * time.Second); v.Ready || v.Reason != provider.Timeout || time.Since(began) > 20*time.Second {
 		t.Errorf("the check of a silent host is %+v, after %v", v, time.Since(began))
 	}
-	if v := check(20 * time.Second); !v.Ready {
+	if v := check(poll.Patience); !v.Ready {
 		t.Errorf("the check after that is %+v", v)
 	}
 	if _, err := p.List(t.Context()); err != nil {
@@ -230,7 +232,7 @@ func TestCheck(t *testing.T) {
 	if now := d.Relay.Calls()[hypervisor.ConnectOpen]; now != dials+3 {
 		t.Errorf("three checks made %d dials", now-dials)
 	}
-	libvirttest.Await(t, 10*time.Second, "the checks' connections are closed", func() (bool, error) {
+	libvirttest.Await(t, "the checks' connections are closed", func() (bool, error) {
 		return d.Relay.Open() == open, fmt.Errorf("%d, before %d", d.Relay.Open(), open)
 	})
 }

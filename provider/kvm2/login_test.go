@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -96,14 +95,10 @@ func TestLogin(t *testing.T) {
 			}
 
 			put(goodKey, goodKnown)
-			_, err = p.List(t.Context())
-			for tries := 0; err != nil && tries < 100; tries++ { // a dial that failed is not repeated for as long as it took
-				<-time.After(100 * time.Millisecond)
-				_, err = p.List(t.Context())
-			}
-			if err != nil {
-				t.Fatalf("List when the files are right: %v", err)
-			}
+			libvirttest.Await(t, "List works with the right files", func() (bool, error) { // a failed dial is not repeated at once
+				_, err := p.List(t.Context())
+				return err == nil, err
+			})
 			put(c.key, c.known)
 			if _, err := p.List(t.Context()); err != nil {
 				t.Errorf("List over the connection that is there: %v", err)

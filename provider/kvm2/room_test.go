@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -59,7 +58,7 @@ func TestRoomBeforeTheImageIsThere(t *testing.T) {
 			}
 			r := driverRequest("uid-1")
 			r.Placement.DiskSizeGb = c.disk
-			libvirttest.Await(t, 20*time.Second, "the transfer has begun, or was refused", func() (bool, error) {
+			libvirttest.Await(t, "the transfer has begun, or was refused", func() (bool, error) {
 				in, err := p.Create(t.Context(), r)
 				volumes, listErr := d.Conn.Volumes(t.Context(), pool)
 				if listErr != nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -80,7 +79,7 @@ func TestSpans(t *testing.T) {
 	s := newSeen(t)
 	r := driverRequest("uid-first")
 	libvirttest.Made(t, s.provider, r)
-	libvirttest.Await(t, 10*time.Second, "the transfer's span has ended", func() (bool, error) {
+	libvirttest.Await(t, "the transfer's span has ended", func() (bool, error) {
 		return len(named(s.Ended(), "kvm2.download")) == 1, fmt.Errorf("%d spans", len(s.Ended()))
 	})
 	download := named(s.Ended(), "kvm2.download")[0]

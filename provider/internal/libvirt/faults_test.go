@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -153,7 +154,7 @@ func settled(t *testing.T, p *Provider, r provider.Request) (provider.Instance, 
 	t.Helper()
 	var in provider.Instance
 	var err error
-	eventually(t, 30*time.Second, "the transfer has ended", func() bool {
+	poll.Until(t, "the transfer has ended", func() bool {
 		in, err = p.Create(t.Context(), r)
 		return err != nil || in.Incarnation != ""
 	})
@@ -189,7 +190,7 @@ func TestImagesThatDoNotArrive(t *testing.T) {
 			p := open(t, configOf(host, imageServer(t, c.handler), c.sum), policy())
 			_, err := settled(t, p, requestFor("uid-"+c.reason))
 			wantFailure(t, err, c.class, c.reason)
-			eventually(t, time.Minute, "nothing of the image is left", func() bool {
+			poll.Until(t, "nothing of the image is left", func() bool {
 				return on(t, host, "ls", "/var/lib/libvirt/images/fleet") == ""
 			})
 		})
@@ -227,14 +228,14 @@ func TestTransferThatIsCutOff(t *testing.T) {
 	}
 	p := open(t, configOf(host, imageServer(t, slow), sumOf(disk)), policy())
 	r := requestFor("uid-cut")
-	eventually(t, time.Minute, "a volume is being written", func() bool {
+	poll.Until(t, "a volume is being written", func() bool {
 		in, err := p.Create(t.Context(), r)
 		return err == nil && in.Reason == ImageTransfer && strings.Contains(in.Message, "of 1 MiB") &&
 			on(t, host, "ls", "/var/lib/libvirt/images/fleet") != ""
 	})
 	// All connections of the SSH server are cut.
 	shell(t, host, strings.ReplaceAll(cutConnections, "DIR", host.Dir))
-	eventually(t, time.Minute, "the failure is told", func() bool {
+	poll.Until(t, "the failure is told", func() bool {
 		_, err := p.Create(t.Context(), r)
 		e, ok := errors.AsType[*provider.Error](err)
 		return ok && e.Class == provider.ErrTransient && e.Reason == ConnectionLost && strings.Contains(e.Error(), "StorageVolUpload")
@@ -242,7 +243,7 @@ func TestTransferThatIsCutOff(t *testing.T) {
 	close(release)
 	var in provider.Instance
 	var err error
-	eventually(t, time.Minute, "another transfer has ended, once the failure is told no more", func() bool {
+	poll.Until(t, "another transfer has ended, once the failure is told no more", func() bool {
 		in, err = p.Create(t.Context(), r)
 		if err != nil {
 			wantFailure(t, err, provider.ErrTransient, ConnectionLost)
@@ -306,7 +307,7 @@ func TestTransfersAtOnce(t *testing.T) {
 		}
 		return in
 	}
-	eventually(t, time.Minute, "the slow image is being written", func() bool {
+	poll.Until(t, "the slow image is being written", func() bool {
 		return strings.Contains(ask(slow).Message, "of 1 MiB") && on(t, host, "ls", "/var/lib/libvirt/images/fleet") != ""
 	})
 	if _, err := settled(t, p, quick); err != nil {
@@ -369,7 +370,7 @@ func TestFrozenLibvirtd(t *testing.T) {
 			if took := time.Since(began); took > 5*time.Second {
 				t.Errorf("two calls of half a second took %v", took)
 			}
-			eventually(t, time.Minute, "the calls have let go of their connections while libvirtd is still frozen", func() bool {
+			poll.Until(t, "the calls have let go of their connections while libvirtd is still frozen", func() bool {
 				return connections(t, host) == 0
 			})
 			shell(t, host, "kill -CONT "+pid)
@@ -402,8 +403,8 @@ func TestConnectionsThatBreak(t *testing.T) {
 				t.Fatal(err)
 			}
 			shell(t, host, strings.ReplaceAll(line, "DIR", host.Dir))
-			eventually(t, time.Minute, "the connection is broken", func() bool { return connections(t, host) == 0 })
-			eventually(t, time.Minute, "Get works again", func() bool {
+			poll.Until(t, "the connection is broken", func() bool { return connections(t, host) == 0 })
+			poll.Until(t, "Get works again", func() bool {
 				got, err := p.Get(t.Context(), ref)
 				if err != nil && provider.ClassOf(err) != provider.ErrTransient {
 					t.Errorf("Get: %v", err)
@@ -539,7 +540,7 @@ func TestHalfACreate(t *testing.T) {
 	// As after a kill between define and start.
 	on(t, host, "virsh", "--quiet", "destroy", r.Name)
 	shell(t, host, strings.ReplaceAll(restartLibvirtd, "DIR", host.Dir))
-	eventually(t, time.Minute, "the machine is seen", func() bool {
+	poll.Until(t, "the machine is seen", func() bool {
 		got, err := p.Get(t.Context(), provider.Ref{ID: in.ID, UID: r.Marks.UID})
 		return err == nil && got.State == provider.Stopped && got.Reason == NotStarted
 	})
@@ -575,7 +576,7 @@ func TestPoolThatIsEdited(t *testing.T) {
 	on(t, host, "virsh", "--quiet", "destroy", half.Name) // as after a kill between define and start
 	shell(t, host, strings.ReplaceAll(restartLibvirtd, "DIR", host.Dir))
 	after := withImage(t, host, func(c *Config) { c.Hosts[0].Pool = "second" })
-	eventually(t, time.Minute, "libvirtd is there again", func() bool {
+	poll.Until(t, "libvirtd is there again", func() bool {
 		_, err := after.List(t.Context())
 		return err == nil
 	})
@@ -660,7 +661,7 @@ func TestPoolThatFillsUp(t *testing.T) {
 		w.Header().Set("Content-Length", fmt.Sprint(len(disk)))
 		_, _ = w.Write(disk[:len(disk)/2])
 		w.(http.Flusher).Flush()
-		eventually(t, time.Minute, "the image has a volume", func() bool { return on(t, host, "ls", pool) != "" })
+		poll.Until(t, "the image has a volume", func() bool { return on(t, host, "ls", pool) != "" })
 		shell(t, host, fillPool)
 		_, _ = w.Write(disk[len(disk)/2:])
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -153,7 +154,7 @@ func TestLeaderThatWakesUp(t *testing.T) {
 // removeBegun deletes what a request made, or is about to make: libvirtd may not be done with it yet.
 func removeBegun(t testing.TB, p *Provider, r provider.Request) {
 	t.Helper()
-	eventually(t, time.Minute, "the machine is deleted", func() bool {
+	poll.Until(t, "the machine is deleted", func() bool {
 		err := p.Delete(t.Context(), refOf(t, p, r))
 		if err != nil && provider.ClassOf(err) != provider.ErrTransient {
 			t.Fatal(err)

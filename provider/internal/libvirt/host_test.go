@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
@@ -44,8 +45,8 @@ func realHost(t *testing.T) *hypervisor.Host {
 	}
 	before := runtime.NumGoroutine()
 	t.Cleanup(func() {
-		eventually(t, 15*time.Second, "there are as many goroutines as before", func() bool { return runtime.NumGoroutine() <= before })
-		eventually(t, 15*time.Second, "no connection is left on the host", func() bool { return connections(t, host) == 0 })
+		poll.Until(t, "there are as many goroutines as before", func() bool { return runtime.NumGoroutine() <= before })
+		poll.Until(t, "no connection is left on the host", func() bool { return connections(t, host) == 0 })
 		if volumes := on(t, host, "ls", "/var/lib/libvirt/images/fleet"); volumes != "" {
 			t.Errorf("volumes are left:\n%s", volumes)
 		}
@@ -96,21 +97,6 @@ func on(t testing.TB, host *hypervisor.Host, command ...string) string {
 func shell(t testing.TB, host *hypervisor.Host, line string) string {
 	t.Helper()
 	return on(t, host, "sh", "-c", line)
-}
-
-func eventually(t testing.TB, atMost time.Duration, what string, done func() bool) {
-	t.Helper()
-	deadline := time.After(atMost)
-	ticks := time.NewTicker(50 * time.Millisecond)
-	defer ticks.Stop()
-	for !done() {
-		select {
-		case <-ticks.C:
-		case <-deadline:
-			t.Errorf("after %v it was not true that %s", atMost, what)
-			return
-		}
-	}
 }
 
 // configOf is a configuration for a host whose image is served at url.

@@ -42,14 +42,14 @@ func TestLinkToASilentHost(t *testing.T) {
 		calls.Wait()
 		wantDials(1, takes, began)
 
-		<-time.After(takes)
+		time.Sleep(takes)
 		brief, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		get(brief, context.DeadlineExceeded)
 		get(t.Context(), silent)
 		wantDials(3, 3*takes+time.Second, began)
 
-		<-time.After(takes)
+		time.Sleep(takes)
 		takes, began = 0, time.Now()
 		for range 3 {
 			get(t.Context(), silent)

@@ -201,7 +201,7 @@ func TestStalledImage(t *testing.T) {
 				body, server := io.Pipe()
 				go func() {
 					for _, pause := range c.pauses {
-						<-time.After(pause)
+						time.Sleep(pause)
 						_, _ = server.Write([]byte{1})
 					}
 					_ = server.Close()
@@ -211,7 +211,7 @@ func TestStalledImage(t *testing.T) {
 				if n, err := io.Copy(io.Discard, source); int(n) != len(c.pauses) || err != nil {
 					t.Errorf("%d bytes came, %v", n, err)
 				}
-				<-time.After(c.takes)
+				time.Sleep(c.takes)
 				if c.stalled {
 					wantFailure(t, context.Cause(ctx), provider.ErrTransient, ImageStalled)
 				} else if ctx.Err() != nil {
@@ -267,13 +267,13 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 				begun := 0
 				all := newTransfers(slog.New(slog.DiscardHandler), func(_ HostConfig, _ Image, room uint64) *transfer {
 					begun++
-					return &transfer{room: room, most: time.Hour, dial: func(context.Context) (*Conn, error) { <-time.After(c.takes); return nil, full }}
+					return &transfer{room: room, most: time.Hour, dial: func(context.Context) (*Conn, error) { time.Sleep(c.takes); return nil, full }}
 				})
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				go all.run(ctx)
 				for i, a := range c.asked {
-					<-time.After(a.after)
+					time.Sleep(a.after)
 					synctest.Wait()
 					_, err := all.request(HostConfig{}, Image{}, a.room)
 					if reported := errors.Is(err, full); reported != a.reported || begun != a.begun {
@@ -281,7 +281,7 @@ func TestTransferFailsForWhoNeedsAsMuch(t *testing.T) {
 					}
 					synctest.Wait()
 				}
-				<-time.After(c.takes)
+				time.Sleep(c.takes)
 			})
 		})
 	}

@@ -155,11 +155,11 @@ func (b *Bed) WantNothingLeft(t testing.TB) {
 	b.Start(t)
 	before := runtime.NumGoroutine()
 	t.Cleanup(func() {
-		Await(t, 15*time.Second, "no goroutine is left", func() (bool, error) {
+		Await(t, "no goroutine is left", func() (bool, error) {
 			now := runtime.NumGoroutine()
 			return now <= before, fmt.Errorf("%d, and before %d", now, before)
 		})
-		Await(t, 15*time.Second, "no connection is left", func() (bool, error) {
+		Await(t, "no connection is left", func() (bool, error) {
 			left := b.Shell(t, "ss --no-header --tcp state established sport = :22")
 			return left == "", errors.New(left)
 		})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -48,28 +49,20 @@ func RefOf(in provider.Instance) provider.Ref {
 func Made(t testing.TB, p provider.Provider, r provider.Request) provider.Instance {
 	t.Helper()
 	var in provider.Instance
-	Await(t, 5*time.Minute, "the instance is made", func() (_ bool, err error) {
+	Await(t, "the instance is made", func() (_ bool, err error) {
 		in, err = p.Create(t.Context(), r)
 		return err == nil && in.Incarnation != "", fmt.Errorf("%s %s: %w", in.Reason, in.Message, err)
 	})
 	return in
 }
 
-// Await calls until it returns true, or ends the test with the error.
-func Await(t testing.TB, atMost time.Duration, what string, done func() (bool, error)) {
+// Await polls long enough for an emulated machine to boot, and otherwise ends the test with the last error.
+func Await(t testing.TB, what string, done func() (bool, error)) {
 	t.Helper()
-	deadline := time.After(atMost)
-	ticks := time.NewTicker(100 * time.Millisecond)
-	defer ticks.Stop()
-	for {
-		ok, err := done()
-		if ok {
-			return
+	poll.Within(t, 5*time.Minute, func() string {
+		if ok, err := done(); !ok {
+			return fmt.Sprintf("it is not true that %s: %v", what, err)
 		}
-		select {
-		case <-ticks.C:
-		case <-deadline:
-			t.Fatalf("after %v it was not true that %s: %v", atMost, what, err)
-		}
-	}
+		return ""
+	})
 }

@@ -86,14 +86,14 @@ func (b *Bed) Life(t *testing.T) {
 	target := Serve(t, b.Gateway, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello") }))
 
 	in := Made(t, p, Request("fleet-life", "uid-1"))
-	Await(t, 5*time.Minute, "the machine has an address", func() (_ bool, err error) {
+	Await(t, "the machine has an address", func() (_ bool, err error) {
 		in, err = p.Get(t.Context(), RefOf(in))
 		return in.State == provider.Running, fmt.Errorf("%s %s %w", in.State, in.Message, err)
 	})
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: in.Host + ":3128"}), DisableKeepAlives: true,
 	}}
-	Await(t, 5*time.Minute, "its proxy answers", func() (bool, error) {
+	Await(t, "its proxy answers", func() (bool, error) {
 		response, err := client.Get(target) //nolint:noctx // the client has a timeout
 		if err != nil {
 			return false, err
