@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -20,10 +21,9 @@ const (
 	ours   = "fleet-one"
 	theirs = "fleet-two"
 
-	// callTimeout bounds a normal call, and promptly bounds how long a call may outlive its context.
+	// callTimeout bounds a normal call, and briefly is time enough for one to begin.
 	callTimeout = 2 * time.Minute
-	promptly    = 3 * time.Second
-	pollEvery   = 10 * time.Millisecond
+	briefly     = 10 * time.Millisecond
 )
 
 // bench is the fixture of a case: a backend, an open provider, and wrappers that check every result.
@@ -58,8 +58,8 @@ func (b *bench) open(fleet string) {
 			if err != nil && !errors.Is(err, context.Canceled) {
 				b.Errorf("Run returned %v after its context ended, want nil or the context's error", err)
 			}
-		case <-time.After(b.Settle + promptly):
-			b.Errorf("Run did not return within %v after its context ended", b.Settle+promptly)
+		case <-time.After(b.Settle + b.promptly()):
+			b.Errorf("Run did not return within %v after its context ended", b.Settle+b.promptly())
 		}
 	}
 	b.Cleanup(b.close)
@@ -357,22 +357,17 @@ func (b *bench) mustList() map[string]provider.Instance {
 // eventually polls until done returns nil, or ends the case with its last error.
 func (b *bench) eventually(what string, done func() error) {
 	b.Helper()
-	start := time.Now()
-	for {
-		err := done()
-		if err == nil {
-			return
+	poll.Within(b, b.Settle, func() string {
+		if err := done(); err != nil {
+			return fmt.Sprintf("it is still not true that %s: %v", what, err)
 		}
-		if time.Since(start) > b.Settle {
-			b.Fatalf("After %v it was still not true that %s: %v", b.Settle, what, err)
-		}
-		select {
-		case <-time.After(pollEvery):
-		case <-b.Context().Done():
-			b.Fatalf("the test ended before it was true that %s: %v", what, err)
-		}
-	}
+		return ""
+	})
 }
+
+// promptly returns how long a call may outlive its context. It grows with Settle, which allows for a slow machine, but stays
+// below the usual timeouts of clients, which would hide a call that ignores its context.
+func (b *bench) promptly() time.Duration { return min(max(b.Settle, 3*time.Second), 20*time.Second) }
 
 // ends runs a call whose context ends soon and returns its error, or ends the case if the call outlasts the context.
 func (b *bench) ends(op string, call func() error) error {
@@ -383,8 +378,8 @@ func (b *bench) ends(op string, call func() error) error {
 	case err := <-ended:
 		b.checkError(op, err)
 		return err
-	case <-time.After(promptly):
-		b.Fatalf("%s was still under way %v after its context had ended", op, promptly)
+	case <-time.After(b.promptly()):
+		b.Fatalf("%s was still under way %v after its context had ended", op, b.promptly())
 		return nil
 	}
 }

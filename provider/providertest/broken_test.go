@@ -439,7 +439,7 @@ var brokenProviders = []struct {
 				return trouble("delete")
 			}
 			defer busy.Unlock()
-			<-time.After(pollEvery)
+			time.Sleep(briefly)
 			return p.Provider.Delete(ctx, ref)
 		}
 	}},
@@ -671,7 +671,7 @@ var brokenChecks = []struct {
 				return []provider.TargetStatus{{Target: "memory", Reason: "Busy"}}
 			}
 			defer busy.Unlock()
-			<-time.After(pollEvery)
+			time.Sleep(briefly)
 			return check(ctx)
 		}
 	}},
@@ -679,7 +679,7 @@ var brokenChecks = []struct {
 		var checks atomic.Int64
 		p.create = func(ctx context.Context, r provider.Request) (provider.Instance, error) {
 			for checks.Load() == 0 {
-				<-time.After(time.Millisecond)
+				time.Sleep(time.Millisecond)
 			}
 			return provider.Instance{}, trouble("create")
 		}

@@ -36,13 +36,13 @@ func (b *bench) check(ctx context.Context) map[string]provider.TargetStatus {
 	answer := make(chan []provider.TargetStatus, 1)
 	go func() { answer <- checker.Check(ctx) }()
 	late := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(promptly, func() { close(late) }) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(b.promptly(), func() { close(late) }) })
 	defer stop()
 	select {
 	case verdicts := <-answer:
 		return b.checkVerdicts(verdicts)
 	case <-late:
-		b.Errorf("Check was still under way %v after its context had ended", promptly)
+		b.Errorf("Check was still under way %v after its context had ended", b.promptly())
 		return nil
 	}
 }
@@ -207,7 +207,7 @@ func checkEnds(b *bench) {
 	}
 	checkBriefly := func(when string) {
 		b.Logf("Check %s", when)
-		ctx, cancel := context.WithTimeout(b.Context(), 2*pollEvery)
+		ctx, cancel := context.WithTimeout(b.Context(), 2*briefly)
 		defer cancel()
 		b.wantTargets(before, b.check(ctx))
 	}
@@ -220,7 +220,7 @@ func checkEnds(b *bench) {
 func checkHangs(b *bench) {
 	before := b.checkNow()
 	b.inject(Hangs)
-	ctx, cancel := context.WithTimeout(b.Context(), 10*pollEvery)
+	ctx, cancel := context.WithTimeout(b.Context(), 10*briefly)
 	defer cancel()
 	now := b.check(ctx)
 	b.wantTargets(before, now)

@@ -57,7 +57,7 @@ func canceledUnderWay(b *bench) {
 	b.inject(Hangs)
 	for _, c := range b.calls(r, in) {
 		ctx, cancel := context.WithCancel(b.Context())
-		time.AfterFunc(2*pollEvery, cancel)
+		time.AfterFunc(2*briefly, cancel)
 		err := b.ends(c.op, func() error { return c.do(ctx) })
 		if err == nil && c.op == "get" {
 			continue // it was answered from what the provider had seen a moment ago
@@ -86,7 +86,7 @@ func (b *bench) endByContext(in provider.Instance, when string) {
 	r := b.request()
 	b.note(func(c expected) { c.allow(r.Name); c.mayVanish(refOf(in)) })
 	for _, c := range b.calls(r, in) {
-		ctx, cancel := context.WithTimeout(b.Context(), 2*pollEvery)
+		ctx, cancel := context.WithTimeout(b.Context(), 2*briefly)
 		_ = b.ends(c.op, func() error { return c.do(ctx) })
 		cancel()
 	}

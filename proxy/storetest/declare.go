@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -19,7 +20,7 @@ var declareCases = []testCase{
 		run: func(f *fixture) {
 			d := declaration()
 			p := f.put(key("a"), d)
-			if off := time.Since(p.Created.Std()).Abs(); off > patience {
+			if off := time.Since(p.Created.Std()).Abs(); off > poll.Patience {
 				f.Errorf("Put: created %v, which is off by %v", p.Created, off)
 			}
 			if p.UID == "" || p.Version == "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -32,7 +33,7 @@ var deleteCases = []testCase{
 			p = f.shown(f.updateStatus(p, func(s *proxy.Status) { *s = status() }))
 			f.delete(key("a"))
 			var now *proxy.Proxy
-			f.await("Get shows the record as being deleted", func() bool {
+			poll.Until(f, "Get shows the record as being deleted", func() bool {
 				got, err := f.Store.Get(f.Context(), key("a"))
 				if err != nil {
 					f.Fatalf("Get of a record with a finalizer that was deleted: %v", err)

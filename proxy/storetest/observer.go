@@ -7,6 +7,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -70,7 +71,7 @@ func (o *observer) wakes(what string, do func(), keys ...proxy.Key) {
 	before := o.counts()
 	do()
 	for _, k := range keys {
-		o.f.await(fmt.Sprintf("Watch delivered %v after %s", k, what), func() bool { return o.counts()[k] > before[k] })
+		poll.Until(o.f, fmt.Sprintf("Watch delivered %v after %s", k, what), func() bool { return o.counts()[k] > before[k] })
 	}
 }
 
@@ -130,5 +131,5 @@ func (o *observer) awaitSentinel(what string, do func()) {
 	o.f.Helper()
 	before := o.counts()[sentinel]
 	do()
-	o.f.await(fmt.Sprintf("Watch delivered %v after %s", sentinel, what), func() bool { return o.counts()[sentinel] > before })
+	poll.Until(o.f, fmt.Sprintf("Watch delivered %v after %s", sentinel, what), func() bool { return o.counts()[sentinel] > before })
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -159,7 +160,7 @@ func scribble(p *proxy.Proxy) {
 // unresolved waits until the references of p fail for a reason.
 func (f *fixture) unresolved(p *proxy.Proxy, reason string) {
 	f.Helper()
-	f.await("Inputs fail with "+reason, func() bool {
+	poll.Until(f, "Inputs fail with "+reason, func() bool {
 		_, err := f.Store.Inputs(f.Context(), p)
 		e, ok := errors.AsType[*proxy.InputError](err)
 		return ok && e.Reason == reason
@@ -169,7 +170,7 @@ func (f *fixture) unresolved(p *proxy.Proxy, reason string) {
 // resolved waits until the references of p lead to what is wanted.
 func (f *fixture) resolved(p *proxy.Proxy, want proxy.Inputs) {
 	f.Helper()
-	f.await("Inputs show the Secrets as they are", func() bool {
+	poll.Until(f, "Inputs show the Secrets as they are", func() bool {
 		got, err := f.Store.Inputs(f.Context(), p)
 		return err == nil && got.CloudInit.Equal(want.CloudInit) && got.Username.Equal(want.Username) && got.Password.Equal(want.Password)
 	})

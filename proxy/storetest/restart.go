@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -54,7 +55,7 @@ var restartCases = []testCase{
 			f.annotations("one left out after a restart", f.put(key("a"), d), map[string]string{"kept": "by API"})
 
 			o := f.watch(nil)
-			f.await("Watch delivered crawl/a at its beginning", func() bool { return o.counts()[key("a")] > 0 })
+			poll.Until(f, "Watch delivered crawl/a at its beginning", func() bool { return o.counts()[key("a")] > 0 })
 			o.wakesOnly("a Secret changed after the restart", func() { f.Secrets.Set("crawl", "login", loginSecret("x")) }, key("a"), key("deleting"))
 			deleting := f.stateOf(key("deleting"))
 			o.wakesOnly("the last finalizer went", func() { f.updateMeta(deleting, func(p *proxy.Proxy) { p.Finalizer = false }) }, key("deleting"))
@@ -108,7 +109,7 @@ func (f *fixture) restart() {
 func (f *fixture) stateOf(k proxy.Key) *proxy.Proxy {
 	f.Helper()
 	var p *proxy.Proxy
-	f.await("Get shows "+k.String(), func() bool {
+	poll.Until(f, "Get shows "+k.String(), func() bool {
 		got, err := f.Store.Get(f.Context(), k)
 		p = got
 		return err == nil

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -82,9 +83,6 @@ func cases() []testCase {
 	return all
 }
 
-// patience is how long a test waits for what a cache may show late.
-const patience = 10 * time.Second
-
 // fixture is a store under test with the steps that the cases are made of. A step that fails ends its case.
 type fixture struct {
 	testing.TB
@@ -144,7 +142,7 @@ func (f *fixture) put(k proxy.Key, d proxy.Declaration) *proxy.Proxy {
 // shown waits until Get returns p in the version at hand.
 func (f *fixture) shown(p *proxy.Proxy) *proxy.Proxy {
 	f.Helper()
-	f.await(fmt.Sprintf("Get shows %v in version %s", p.Key, p.Version), func() bool {
+	poll.Until(f, fmt.Sprintf("Get shows %v in version %s", p.Key, p.Version), func() bool {
 		got, err := f.Store.Get(f.Context(), p.Key)
 		return err == nil && got.Version == p.Version
 	})
@@ -154,7 +152,7 @@ func (f *fixture) shown(p *proxy.Proxy) *proxy.Proxy {
 // gone waits until the store shows no record of a key.
 func (f *fixture) gone(k proxy.Key) {
 	f.Helper()
-	f.await(fmt.Sprintf("%v is gone", k), func() bool {
+	poll.Until(f, fmt.Sprintf("%v is gone", k), func() bool {
 		_, err := f.Store.Get(f.Context(), k)
 		return errors.Is(err, proxy.ErrNotFound)
 	})
@@ -194,7 +192,7 @@ func (f *fixture) terminating(k proxy.Key) *proxy.Proxy {
 	f.Helper()
 	p := f.updateMeta(f.put(k, declaration()), func(p *proxy.Proxy) { p.Finalizer = true })
 	f.delete(k)
-	f.await(fmt.Sprintf("Get shows %v as being deleted", k), func() bool {
+	poll.Until(f, fmt.Sprintf("Get shows %v as being deleted", k), func() bool {
 		got, err := f.Store.Get(f.Context(), k)
 		if err == nil {
 			p = got
@@ -234,18 +232,5 @@ func (f *fixture) same(what string, want, got *proxy.Proxy) {
 	f.Helper()
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
 		f.Fatalf("%s: -want +got:\n%s", what, diff)
-	}
-}
-
-// await waits for a condition.
-func (f *fixture) await(what string, so func() bool) {
-	f.Helper()
-	deadline := time.After(patience)
-	for wait := 50 * time.Microsecond; !so(); wait = min(2*wait, 50*time.Millisecond) {
-		select {
-		case <-deadline:
-			f.Fatalf("after %v it is not so that %s", patience, what)
-		case <-time.After(wait):
-		}
 	}
 }

@@ -3,6 +3,7 @@ package storetest
 import (
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -17,7 +18,7 @@ var watchCases = []testCase{
 			for range 2 {
 				o := f.watch(nil)
 				for _, k := range []proxy.Key{key("a"), key("deleting"), {Namespace: "other", Name: "a"}} {
-					f.await("Watch delivered "+k.String()+" at its beginning", func() bool { return o.counts()[k] > 0 })
+					poll.Until(f, "Watch delivered "+k.String()+" at its beginning", func() bool { return o.counts()[k] > 0 })
 				}
 			}
 		},
@@ -34,7 +35,7 @@ var watchCases = []testCase{
 				all[1].settle()
 				before := all[1].counts()[key("a")]
 				all[0].wakesOnly(what, do, key("a"))
-				f.await("a second Watch delivered the key after "+what, func() bool { return all[1].counts()[key("a")] > before })
+				poll.Until(f, "a second Watch delivered the key after "+what, func() bool { return all[1].counts()[key("a")] > before })
 			}
 			var p *proxy.Proxy
 			step("the first declaration", func() { p = f.put(key("a"), declaration()) })
@@ -126,7 +127,7 @@ var watchCases = []testCase{
 				}
 			}
 			for k := range records {
-				f.await("who reads on delivery read the last state of "+k.String(), func() bool {
+				poll.Until(f, "who reads on delivery read the last state of "+k.String(), func() bool {
 					mu.Lock()
 					defer mu.Unlock()
 					return seen[k] == writes
@@ -142,7 +143,7 @@ var watchCases = []testCase{
 			o := f.watch(nil)
 			o.wakes("a declaration", func() { f.put(key("a"), declaration()) }, key("a"))
 			o.stop()
-			f.await("Watch returned after its context ended", func() bool { return len(o.ended) > 0 })
+			poll.Until(f, "Watch returned after its context ended", func() bool { return len(o.ended) > 0 })
 			if err := <-o.ended; err != nil {
 				f.Errorf("Watch returned %v after its context ended, want nil", err)
 			}

@@ -49,9 +49,9 @@ var house = rules{
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
 
-		{"./proxy/storetest", "./secret ./proxy github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
+		{"./proxy/storetest", "./internal/testbed/poll ./secret ./proxy github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
 			"a suite knows the contract that it judges and no implementation"},
-		{"./provider/providertest", "./secret ./provider github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
+		{"./provider/providertest", "./internal/testbed/poll ./secret ./provider github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
 			"a suite knows the contract that it judges and no implementation"},
 
 		{"./internal/follow", "",
