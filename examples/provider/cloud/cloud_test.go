@@ -21,10 +21,11 @@ import (
 
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // patience bounds every wait.
-const patience = 20 * time.Second
+const patience = poll.Patience
 
 // caller calls a cloud for a test.
 type caller struct {
@@ -110,18 +111,14 @@ const one = `{"name": "one", "requestID": "r1", "labels": {"owner": "me"}}`
 // await polls until it gets the expected answer.
 func (c caller) await(path string, is func(answer) bool) answer {
 	c.Helper()
-	deadline := time.After(patience)
-	for {
-		a := c.call(http.MethodGet, path, "")
-		if is(a) {
-			return a
+	var a answer
+	poll.For(c, func() string {
+		if a = c.call(http.MethodGet, path, ""); !is(a) {
+			return fmt.Sprintf("GET %s answers %+v", path, a)
 		}
-		select {
-		case <-deadline:
-			c.Fatalf("GET %s still answers %+v", path, a)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+		return ""
+	})
+	return a
 }
 
 func gone(a answer) bool { return a.Code == "instance_not_found" }
@@ -132,14 +129,7 @@ func in(s cloud.State) func(answer) bool { return func(a answer) bool { return a
 func (c caller) running(path string) answer {
 	c.Helper()
 	a := c.await(path, in(cloud.Running))
-	deadline := time.After(patience)
-	for !listens(a) {
-		select {
-		case <-deadline:
-			c.Fatalf("nothing listens on %s", a.address())
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	poll.Listening(c, a.address())
 	return a
 }
 
@@ -156,13 +146,7 @@ func listens(a answer) bool {
 // deaf waits until nothing listens where an instance was.
 func (c caller) deaf(a answer) {
 	c.Helper()
-	for deadline := time.After(patience); listens(a); {
-		select {
-		case <-deadline:
-			c.Fatalf("something still listens on %s", a.address())
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	poll.Until(c, "nothing listens on "+a.address(), func() bool { return !listens(a) })
 }
 
 func TestLifecycle(t *testing.T) {
