@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // writeCertificate makes a certificate for loopback, which is its own CA, in cert.pem and key.pem.
@@ -85,7 +87,7 @@ func TestTokenAndTLS(t *testing.T) {
 func TestInsecureNoToken(t *testing.T) {
 	s := startEmpty(t, "--listen", "0.0.0.0:0", "--insecure-no-token")
 	var r result
-	eventually(t, func() string { // the server listens before its fleet runs
+	poll.For(t, func() string { // the server listens before its fleet runs
 		if r = s.cli("lease", "acquire"); strings.Contains(r.stderr, "not_ready") {
 			return r.stderr
 		}
@@ -136,7 +138,7 @@ func TestAddressOfMetrics(t *testing.T) {
 	}
 	s := p.launch("--token-file", p.path("token"), "--metrics-listen", "127.0.0.1:0").servingWith("a-token")
 	base := strings.TrimSuffix(s.log.find("serving metrics", "url"), "/metrics")
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if answer := s.get(base + "/readyz"); !strings.HasPrefix(answer, "ok") {
 			return answer
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // The leader of two replicas is killed, suspended or disconnected in the middle of an operation, and the other takes over. No
@@ -202,7 +203,7 @@ func (m *clusterWorld) atStart() string {
 	m.free()
 	m.launch(leader.way)
 	m.join(leader.way)
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		if !next.leads() && !leader.way.replica.leads() {
 			return "there is no leader"
 		}
@@ -268,7 +269,7 @@ func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) stri
 	}
 	<-time.After(m.moment(2 * time.Second))
 	back(gone)
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		if !strings.Contains(gone.lastOfTerms(), "leads no more") {
 			return "a leader that was away leads on"
 		}
@@ -277,7 +278,7 @@ func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) stri
 	if over, began := gone.log.find("this replica leads no more", "time"), m.other(gone).log.find("this replica leads", "time"); !gone.dying.Load() && over >= began {
 		m.t.Errorf("a term began at %s, and the one before ended at %s", began, over)
 	}
-	eventually(m.t, gone.ready)
+	poll.For(m.t, gone.ready)
 	m.leases(gone)
 	if gone.dying.CompareAndSwap(true, false) {
 		m.readers.Go(func() { m.read(gone) })

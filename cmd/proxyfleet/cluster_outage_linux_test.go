@@ -19,6 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // sweeps is the interval of garbage collection in these tests.
@@ -196,7 +197,7 @@ func (m *clusterWorld) contended() {
 	}
 	leader, _ = m.leader()
 	m.calm(leader)
-	within(m.t, patience, time.Second, m.outdatedLabel) // a write of labels that had a conflict is repeated within a minute
+	poll.For(m.t, m.outdatedLabel) // a write of labels that had a conflict is repeated within a minute
 }
 
 // outdatedLabel describes a label that differs from its attribute, or returns "".
@@ -285,7 +286,7 @@ func (m *clusterWorld) crowd() {
 		return declared{name: fmt.Sprintf("crowd-m%d", n), provider: "toy", more: "placement: {zone: a}"}.String()
 	})
 	leader, follower := m.leader()
-	within(m.t, 5*time.Minute, 500*time.Millisecond, func() string {
+	poll.Within(m.t, 5*time.Minute, func() string {
 		ready, seen := 0, 0
 		for name, p := range m.crowdOf(leader) {
 			if p.Phase == "Ready" && strings.HasPrefix(name, "crowd-m") {
@@ -307,7 +308,7 @@ func (m *clusterWorld) crowd() {
 		m.t.Fatal(err)
 	}
 	for _, r := range []*replica{leader, follower} {
-		within(m.t, 5*time.Minute, 500*time.Millisecond, func() string {
+		poll.Within(m.t, 5*time.Minute, func() string {
 			if left := len(m.crowdOf(r)); left > 0 {
 				return fmt.Sprintf("%d are left", left)
 			}
@@ -325,7 +326,7 @@ func (m *clusterWorld) crowd() {
 	if most := externals + 10*managed; all > most {
 		m.t.Errorf("%d requests about proxies for the end of %d that need none and %d that need some", all, externals, managed)
 	}
-	eventually(m.t, m.unowned)
+	poll.For(m.t, m.unowned)
 }
 
 // declareMany applies the documents, ten at a time, with a common label.
@@ -391,7 +392,7 @@ func (m *clusterWorld) otherUIDs() {
 	if r := follower.cli("gc", "--allow", "toy", "--max", fmt.Sprint(count)); r.code != 0 {
 		m.t.Errorf("as many are allowed as would go: %+v", r)
 	}
-	eventually(m.t, m.unowned)
+	poll.For(m.t, m.unowned)
 	if n := strings.Count(leader.log.String(), "deleting an instance that no record holds"); n != count { // by this sweep or the next periodic one
 		m.t.Errorf("%d instances were deleted, want %d", n, count)
 	}

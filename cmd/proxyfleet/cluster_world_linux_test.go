@@ -25,6 +25,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -129,7 +130,7 @@ func (m *clusterWorld) begin() {
 			m.still[name] = m.instance(p.UID).ID
 		}
 	}
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		for name := range m.still {
 			if i := m.instance(m.uids[name]); time.Since(i.Running) < lag {
 				return name + " has only just started"
@@ -164,7 +165,7 @@ func (m *clusterWorld) launch(w *way) {
 func (m *clusterWorld) serves(r *replica) {
 	m.t.Helper()
 	r.serving()
-	eventually(m.t, r.ready)
+	poll.For(m.t, r.ready)
 }
 
 // read lists the proxies of a replica for as long as it should answer. Untouched proxies are Ready all the time.
@@ -297,7 +298,7 @@ func (m *clusterWorld) wanted() {
 	if m.count() == len(m.proxies) {
 		m.undeclare(m.pick(true))
 	}
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		if m.pick(false) == "" {
 			return "what is undeclared does not go"
 		}
@@ -369,7 +370,7 @@ func (m *clusterWorld) hear(written func(name string)) {
 func (m *clusterWorld) leader() (leads, follows *replica) {
 	m.t.Helper()
 	a, b := m.ways[0].replica, m.ways[1].replica
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		switch {
 		case a.grantsLeases():
 			leads, follows = a, b
@@ -425,7 +426,7 @@ func (m *clusterWorld) free() {
 func (m *clusterWorld) leases(r *replica) {
 	m.t.Helper()
 	l := r.grants(lease.Request{Target: "example.com", Wait: 45 * time.Second})
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Patience)
 	defer cancel()
 	_ = r.client.Release(ctx, l.ID) // the next leader does not know it
 }
@@ -436,7 +437,7 @@ func (m *clusterWorld) succeeded(gone *replica) {
 	m.t.Helper()
 	begun := time.Now()
 	var leader *replica
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		if leader, _ = m.leader(); leader == gone {
 			return "the leader that was leads on"
 		}
@@ -466,7 +467,7 @@ func (m *clusterWorld) succeeded(gone *replica) {
 func (m *clusterWorld) calm(s *replica) {
 	m.t.Helper()
 	m.cloud.Heal()
-	eventually(m.t, func() string {
+	poll.For(m.t, func() string {
 		all := s.list()
 		for name, p := range m.proxies {
 			if uid := all[name].UID; uid != "" {
@@ -487,13 +488,13 @@ func (m *clusterWorld) audit() {
 	leader, follower := m.leader()
 	m.calm(follower)
 	<-time.After(2 * minAge)
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Patience)
 	defer cancel()
 	plan, err := leader.client.Sweep(ctx)
 	if err != nil || len(plan.Providers) != 1 || plan.Providers[0].Braked || plan.Providers[0].Error != "" {
 		m.t.Fatalf("the sweep: %+v, %v", plan, err)
 	}
-	eventually(m.t, m.unowned)
+	poll.For(m.t, m.unowned)
 	m.judge()
 	for name, id := range m.still {
 		if i := m.instance(m.uids[name]); i == nil || i.ID != id || i.State(time.Now()) != cloud.Running {

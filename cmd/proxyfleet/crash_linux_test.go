@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // A fleet is killed in the middle of each operation: around a create, each write of its records, a delete, the removal of a
@@ -421,13 +422,13 @@ func (m *matrix) audit() {
 	m.t.Helper()
 	m.calm(m.s)
 	<-time.After(2 * minAge)
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Patience)
 	defer cancel()
 	plan, err := m.s.client.Sweep(ctx)
 	if err != nil || len(plan.Providers) != 1 || plan.Providers[0].Braked || plan.Providers[0].Error != "" {
 		m.t.Fatalf("the sweep: %+v, %v", plan, err)
 	}
-	eventually(m.t, func() string { return m.unowned() })
+	poll.For(m.t, func() string { return m.unowned() })
 	m.judge()
 	for name, id := range m.still {
 		if i := m.instance(m.uids[name]); i == nil || i.ID != id || i.State(time.Now()) != cloud.Running {

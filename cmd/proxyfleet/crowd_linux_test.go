@@ -26,6 +26,7 @@ import (
 	"github.com/proxyfleet/fleet/api/v1alpha1"
 	"github.com/proxyfleet/fleet/controller"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -107,7 +108,7 @@ func answering(t *testing.T, after time.Duration) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := &http.Server{ReadHeaderTimeout: poll.Patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-time.After(after):
 			w.WriteHeader(http.StatusNoContent)
@@ -123,7 +124,7 @@ func answering(t *testing.T, after time.Duration) string {
 func (c *crowd) enlist(user int) *server {
 	c.t.Helper()
 	s := launch(c.t, "--kubernetes", "--kubeconfig", c.kubeconfigs[user], "-f", c.path("fleet.yaml"), "--health-workers=64", "--log-level=info").serving()
-	within(c.t, 5*patience, 20*time.Millisecond, s.ready)
+	poll.Within(c.t, 5*poll.Patience, s.ready)
 	return s
 }
 
@@ -144,7 +145,7 @@ func (c *crowd) follow() {
 		close(ended)
 	}()
 	c.t.Cleanup(func() { <-ended })
-	eventually(c.t, func() string {
+	poll.For(c.t, func() string {
 		if !informer.HasSynced() {
 			return "the proxies are not followed"
 		}
@@ -201,10 +202,10 @@ func (c *crowd) declare() {
 		return c.objects.Post().Namespace("default").Resource("proxies").Body(p).Do(c.t.Context()).Error()
 	})
 	applied := time.Since(c.began)
-	within(c.t, 20*patience, 20*time.Millisecond, c.unready)
+	poll.Within(c.t, 20*poll.Patience, c.unready)
 	c.t.Logf("%d proxies: declared in %.1fs, all Ready after %.1fs", c.size, applied.Seconds(), time.Since(c.began).Seconds())
 	last := -1
-	within(c.t, 20*patience, 2*time.Second, func() string { // Events come behind
+	poll.Within(c.t, 20*poll.Patience, func() string { // Events come behind
 		n := c.asked(c.began, time.Now()).sum("events")
 		if n == last && n >= 2*c.size {
 			return ""
@@ -229,7 +230,7 @@ func (c *crowd) declare() {
 // nothing. All writes have ended. The outcome of a request that the end of a replica interrupted is unknown.
 func (c *crowd) account() {
 	c.t.Helper()
-	eventually(c.t, func() string {
+	poll.For(c.t, func() string {
 		turns, moves := c.changes()
 		all := c.asked(c.began, time.Now())
 		writes, cut := all.sum("patch proxies")-all.sum("patch proxies/status (")-all.sum("patch proxies ("), all.sum("patch proxies/status (5")
@@ -340,7 +341,7 @@ func (c *crowd) again(leader, follower *server) {
 // lease waits until a replica leads, and has it grant a lease.
 func (c *crowd) lease(s *server) {
 	c.t.Helper()
-	within(c.t, 5*patience, 10*time.Millisecond, func() string {
+	poll.Within(c.t, 5*poll.Patience, func() string {
 		if !s.leads() {
 			return "it does not lead"
 		}

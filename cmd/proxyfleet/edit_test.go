@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -24,7 +25,7 @@ func TestEdits(t *testing.T) {
 		made := p.incarnations()
 		two.more = "attributes: {region: eu}\n  maxLeases: 2\n  healthCheck: {interval: 2s}"
 		write()
-		eventually(t, func() string {
+		poll.For(t, func() string {
 			if two := s.list()["two"]; two.MaxLeases != 2 || two.ObservedGeneration != 2 {
 				return fmt.Sprintf("the edit is not seen: %+v", two)
 			}
@@ -42,7 +43,7 @@ func TestEdits(t *testing.T) {
 		made := p.incarnations()
 		one.port = 3129
 		write()
-		eventually(t, func() string {
+		poll.For(t, func() string {
 			if one := s.list()["one"]; one.Phase != "Ready" || one.Port != 3129 {
 				return fmt.Sprintf("it is not replaced: %+v", one)
 			}
@@ -61,7 +62,7 @@ func TestEdits(t *testing.T) {
 	t.Run("a slip in a proxy that runs deletes nothing", func(t *testing.T) {
 		two.provider = "hear"
 		write()
-		eventually(t, func() string {
+		poll.For(t, func() string {
 			if list := s.cli("get", "proxies").stdout; !strings.Contains(list, unknown) {
 				return "the mistake is not reported:\n" + list
 			}
@@ -79,7 +80,7 @@ func TestEdits(t *testing.T) {
 	t.Run("an unknown provider fails until it is mended", func(t *testing.T) {
 		four := declared{name: "four", provider: "hear"}
 		p.write("fleet.yaml", p.configuration(), login("a"), one.String(), two.String(), three.String(), four.String())
-		eventually(t, func() string {
+		poll.For(t, func() string {
 			if list := s.cli("get", "proxies").stdout; !strings.Contains(list, unknown) || !strings.Contains(list, "Failed") {
 				return "it does not fail:\n" + list
 			}
@@ -129,7 +130,7 @@ func TestRefusedEdits(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			p.write("fleet.yaml", test.documents...)
-			eventually(t, func() string {
+			poll.For(t, func() string {
 				if said := s.log.find(refused, "problems"); !strings.Contains(said, test.want) {
 					return fmt.Sprintf("the log does not say %q but %q", test.want, said)
 				}

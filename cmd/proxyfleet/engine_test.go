@@ -48,7 +48,7 @@ func (s *server) awaitOutage(leaseID string) {
 
 func (s *server) awaitSeries(line string) {
 	s.t.Helper()
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		answer, err := http.Get(s.log.find("serving metrics", "url"))
 		if err != nil {
 			return err.Error()

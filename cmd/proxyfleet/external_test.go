@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -41,7 +42,7 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 		external("anna", "http", plain, "anna", ""), external("bert", "http", plain, "bert", ""), external("eve", "http", plain, "eve", ""),
 		external("secure", "https", terminator(t, p.target.secure.TLS, plain), "anna", secure), external("socks", "socks5h", socks, "", ""))
 	s := p.start()
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		all := s.list()
 		if len(all) != 5 {
 			return fmt.Sprintf("there are %+v", all)
@@ -117,7 +118,7 @@ func daemon(t *testing.T, debianPackage, path string, args []string, config stri
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			return debianPackage + " does not listen: " + err.Error()

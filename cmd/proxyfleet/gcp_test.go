@@ -19,6 +19,7 @@ import (
 	"github.com/elazarl/goproxy"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -146,7 +147,7 @@ func (g *gcpEnv) judge() {
 func (g *gcpEnv) settled(s *server, zones map[string]string) map[string]client.Proxy {
 	g.t.Helper()
 	var all map[string]client.Proxy
-	eventually(g.t, func() string {
+	poll.For(g.t, func() string {
 		all = s.list()
 		alive := g.alive()
 		if len(all) != len(zones) || len(alive) != len(zones) {
@@ -179,7 +180,7 @@ func TestComputeEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.target.crawl(t, granted.Leases[0].Proxy.RevealURL())
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if list := s.cli("get", "providers").stdout; !strings.Contains(list, "google") || !strings.Contains(list, "1/1") {
 			return "the provider is not ready:\n" + list
 		}
@@ -196,7 +197,7 @@ func TestComputeEngine(t *testing.T) {
 
 	taken := g.alive()[before["p0"].UID][0]
 	g.cloud.Preempt(taken.Zone, taken.Name)
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if machines := g.alive()[before["p0"].UID]; len(machines) == 1 && machines[0].ID != taken.ID && s.list()["p0"].Phase == "Ready" {
 			return ""
 		}
@@ -233,10 +234,10 @@ func TestComputeEngineHasNoRoom(t *testing.T) {
 		}
 		return ""
 	}
-	eventually(t, told)
+	poll.For(t, told)
 	s.kill()
 	s = g.place.launch("--quota-retry", "1m").serving()
-	eventually(t, told)
+	poll.For(t, told)
 	g.cloud.Heal()
 	zones["p0"] = "us-central1-b" // as the message advises
 	g.document(zones)
@@ -287,7 +288,7 @@ func TestComputeEngineCrashes(t *testing.T) {
 				g.cloud.Inject(f)
 			}
 			s := g.run().serving()
-			eventually(t, func() string {
+			poll.For(t, func() string {
 				if tt.wait(g) {
 					return ""
 				}
@@ -304,7 +305,7 @@ func TestComputeEngineCrashes(t *testing.T) {
 			g.document(nil) // nothing is left behind
 			s.kill()
 			s = g.place.launch("--allow-delete", "1").serving()
-			eventually(t, func() string {
+			poll.For(t, func() string {
 				if n := len(g.alive()); n > 0 || len(s.list()) > 0 {
 					return fmt.Sprintf("%d machines are left of a proxy that is gone", n)
 				}

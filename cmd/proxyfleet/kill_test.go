@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // A fleet on a cloud that fails, lags and loses answers is killed at random moments while its documents are edited and its
@@ -204,7 +205,7 @@ func (w *world) checkUndeclared(s *server) {
 
 // known are the names of the proxies that a fleet has.
 func (w *world) known(s *server) map[string]bool {
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), poll.Patience)
 	defer cancel()
 	all, err := s.client.ListProxies(ctx, client.Filter{})
 	if err != nil {
@@ -237,7 +238,7 @@ func (w *world) judge() {
 func (w *world) calm(s *server) {
 	w.t.Helper()
 	w.cloud.Heal()
-	eventually(w.t, func() string {
+	poll.For(w.t, func() string {
 		all := s.list()
 		for name, p := range w.proxies {
 			if problem := w.compare(p, all[name], w.instance(w.uids[name])); problem != "" {

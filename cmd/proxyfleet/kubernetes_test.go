@@ -17,6 +17,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -45,7 +46,7 @@ func (r *clusterEnv) kubectl(args ...string) string {
 
 func (r *clusterEnv) input(text string, args ...string) string {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), poll.Patience)
 	defer cancel()
 	out, err := r.cluster.KubectlInput(ctx, text, args...)
 	if err != nil {
@@ -73,7 +74,7 @@ func (r *clusterEnv) replica(args ...string) *server {
 	quick := []string{"--kubernetes", "--kubeconfig", r.cluster.Kubeconfig(), "-f", r.path("fleet.yaml"), "--requeue-interval", "50ms",
 		"--deletion-poll", "50ms", "--provisioning-poll", "50ms", "--drift-poll", "500ms", "--first-retry", "100ms", "--drain-timeout", "5s"}
 	s := launch(r.t, append(quick, args...)...).serving()
-	eventually(r.t, func() string { return s.ready() })
+	poll.For(r.t, func() string { return s.ready() })
 	return s
 }
 
@@ -95,8 +96,8 @@ func (s *server) ready() string {
 func (s *server) grants(r lease.Request) lease.Lease {
 	s.t.Helper()
 	var granted lease.Grant
-	eventually(s.t, func() string {
-		ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	poll.For(s.t, func() string {
+		ctx, cancel := context.WithTimeout(s.t.Context(), poll.Patience)
 		defer cancel()
 		var err error
 		if granted, err = s.client.Acquire(ctx, r); err != nil {
@@ -115,7 +116,7 @@ func (s *server) leads() bool {
 // leaderOf waits until one of two replicas leads, and returns it and the other one.
 func (r *clusterEnv) leaderOf(a, b *server) (leader, follower *server) {
 	r.t.Helper()
-	eventually(r.t, func() string {
+	poll.For(r.t, func() string {
 		switch {
 		case a.leads():
 			leader, follower = a, b
@@ -133,7 +134,7 @@ func (r *clusterEnv) leaderOf(a, b *server) (leader, follower *server) {
 func use(t *testing.T, l lease.Lease, target string) {
 	t.Helper()
 	transport := &http.Transport{Proxy: func(*http.Request) (*url.URL, error) { return l.Proxy.RevealURL(), nil }, DisableKeepAlives: true}
-	answer, err := (&http.Client{Transport: transport, Timeout: patience}).Get(target)
+	answer, err := (&http.Client{Transport: transport, Timeout: poll.Patience}).Get(target)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +178,7 @@ func (r *clusterEnv) watch() *phaseLog {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	eventually(r.t, func() string {
+	poll.For(r.t, func() string {
 		if v.phases() == "" {
 			return "the phaseLog has not begun"
 		}
@@ -216,7 +217,7 @@ func (r *clusterEnv) bothAnswer(leader, follower *server) {
 	t := r.t
 	l := follower.grants(lease.Request{Target: "example.com", Selector: nil})
 	use(t, l, r.target.plain.URL+"/")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	if shown := leader.list()[l.Proxy.Name].ActiveLeases; shown == nil || *shown != 1 {
 		t.Errorf("the leader shows %v open leases", shown)
@@ -253,7 +254,7 @@ func (r *clusterEnv) bothAnswer(leader, follower *server) {
 func (r *clusterEnv) edits(leader, follower *server, plain string) {
 	t := r.t
 	r.kubectl("patch", "proxy", "anna", "--type=merge", "-p", `{"spec":{"attributes":{"region":"eu"}}}`)
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		for _, s := range []*server{leader, follower} {
 			if got := s.list()["anna"].Attributes["region"]; got != "eu" {
 				return "the edit is not seen"
@@ -273,7 +274,7 @@ func (r *clusterEnv) edits(leader, follower *server, plain string) {
 
 	// A proxy that cannot be created has a finalizer, which either replica removes on request.
 	r.apply(declared{name: "cloud", provider: "nowhere"}.String(), login("x"))
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if p := follower.list()["cloud"]; len(p.Conditions) == 0 {
 			return "no pass has seen the proxy of an unknown provider"
 		}

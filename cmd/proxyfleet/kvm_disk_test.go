@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // Machines write to their disks while another process fills the host's. They are paused, and their proxies say why. Each is
@@ -63,7 +65,7 @@ func vmsOnAFullDisk(t *testing.T) {
 // say waits until the condition Provisioned of each proxy contains a text.
 func (v *vms) say(s *server, what string) {
 	v.t.Helper()
-	within(v.t, 8*time.Minute, 50*time.Millisecond, func() string { // it may not say so for long
+	poll.Within(v.t, 8*time.Minute, func() string { // it may not say so for long
 		for name, p := range s.list() {
 			if said := provisioned(p); !strings.Contains(said, what) {
 				return fmt.Sprintf("%s is told to be %q, and not %s", name, said, what)

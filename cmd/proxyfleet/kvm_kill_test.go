@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // killPoint is a call at which a fleet is killed, and what becomes of the call.
@@ -145,7 +146,7 @@ func (v *vms) killAt(relay *hypervisor.Relay, point killPoint) {
 	s := v.start()
 	select {
 	case <-made:
-	case <-time.After(patience):
+	case <-time.After(poll.Patience):
 		v.t.Fatalf("it does not come to be killed %s", point.what)
 	}
 	s.kill()

@@ -21,6 +21,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -226,11 +227,10 @@ func (v *vms) crawl(s *server, name string) {
 	}
 }
 
-// eventually polls long enough for emulated machines on a loaded host, and for an absence to settle. It polls rarely, to save
-// CPU.
+// eventually polls long enough for emulated machines on a loaded host, and for an absence to settle.
 func (v *vms) eventually(missing func() string) {
 	v.t.Helper()
-	within(v.t, 8*time.Minute, 500*time.Millisecond, missing)
+	poll.Within(v.t, 8*time.Minute, missing)
 }
 
 // start runs the fleet with intervals that leave the processor to the machines.

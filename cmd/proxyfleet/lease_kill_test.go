@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -63,7 +64,7 @@ const (
 // ready waits until a fleet says that it is ready.
 func ready(s *server) {
 	s.t.Helper()
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		r, err := http.Get(s.url + "/readyz")
 		if err != nil {
 			return err.Error()
@@ -114,7 +115,7 @@ func (w *crawl) crawl(s *server, random *rand.Rand) {
 
 // step makes one call, and reports whether the fleet has answered.
 func (w *crawl) step(fleet *client.Client, random *rand.Rand, name string) bool {
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), poll.Patience)
 	defer cancel()
 	l := w.pick(random)
 	if l == nil || random.IntN(3) == 0 {

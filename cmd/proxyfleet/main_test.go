@@ -22,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/discovery/client"
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -47,36 +48,8 @@ func TestMain(m *testing.M) {
 	command.Main(p)
 }
 
-// patience bounds every wait. It is long enough for a loaded machine.
-const patience = 4 * time.Minute
-
 // leaseWait is the wait of a request for a proxy that has just become Ready: the lease store is updated after the record.
 const leaseWait = 30 * time.Second
-
-// eventually polls a function that describes what is missing until it returns "". It fails the test after patience.
-func eventually(t *testing.T, missing func() string) {
-	t.Helper()
-	within(t, patience, 20*time.Millisecond, missing)
-}
-
-// within is eventually with a given timeout and interval.
-func within(t *testing.T, patience, every time.Duration, missing func() string) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		what := missing()
-		if what == "" {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited for %v, and still: %s", patience, what)
-		}
-	}
-}
 
 // newProcess returns the program, ready to be started.
 func newProcess(ctx context.Context, args ...string) *exec.Cmd {
@@ -94,7 +67,7 @@ type result struct {
 // call runs the program to its end.
 func call(t *testing.T, args ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	cmd := newProcess(ctx, args...)
@@ -149,7 +122,7 @@ func (s *server) serving() *server {
 // servingWith is serving for a server that requires a token.
 func (s *server) servingWith(token string) *server {
 	s.t.Helper()
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		if s.url = s.log.find("serving", "url"); s.url == "" {
 			return "it does not serve: " + s.log.String()
 		}
@@ -179,7 +152,7 @@ func (s *server) signal(which syscall.Signal) {
 // wait returns how the process ended.
 func (s *server) wait() *os.ProcessState {
 	s.t.Helper()
-	overdue := time.AfterFunc(patience, func() { _ = s.cmd.Process.Signal(syscall.SIGQUIT) })
+	overdue := time.AfterFunc(poll.Patience, func() { _ = s.cmd.Process.Signal(syscall.SIGQUIT) })
 	defer overdue.Stop()
 	s.reap()
 	return s.cmd.ProcessState
@@ -188,7 +161,7 @@ func (s *server) wait() *os.ProcessState {
 // list returns the proxies by name.
 func (s *server) list() map[string]client.Proxy {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), poll.Patience)
 	defer cancel()
 	all, err := s.client.ListProxies(ctx, client.Filter{})
 	if err != nil {
@@ -205,7 +178,7 @@ func (s *server) list() map[string]client.Proxy {
 func (s *server) await(count int, phase string) map[string]client.Proxy {
 	s.t.Helper()
 	var all map[string]client.Proxy
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		all = s.list()
 		ready := 0
 		for _, p := range all {
@@ -224,7 +197,7 @@ func (s *server) await(count int, phase string) map[string]client.Proxy {
 // awaitPhases waits until there are these proxies, each in its phase.
 func (s *server) awaitPhases(want map[string]string) {
 	s.t.Helper()
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		got := map[string]string{}
 		for name, p := range s.list() {
 			got[name] = p.Phase

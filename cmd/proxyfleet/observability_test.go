@@ -24,6 +24,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // Prometheus scrapes a fleet: each panel of the dashboard has data, and the alerts for the deletion limit and for a dead provider
@@ -38,7 +39,7 @@ func TestPrometheus(t *testing.T) {
 	prom.await("proxyfleet_build_info")
 
 	w.declare("early", "late") // so that Prometheus sees events, and not only their sum
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if all := s.list(); all["early"].Phase != "Ready" || all["late"].Phase != "Ready" || all["dead"].Phase != "Unhealthy" {
 			return fmt.Sprintf("not all proxies are as they should be: %+v", all)
 		}
@@ -109,7 +110,7 @@ providers:
 // crawl leases a proxy and is banned. The third time it waits a second and gets none, because both proxies are in cooldown.
 func (w *watched) crawl(s *server) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), poll.Patience)
 	defer cancel()
 	grant, err := s.client.Acquire(ctx, lease.Request{Target: crawled, Wait: time.Second})
 	if _, refused := errors.AsType[*lease.NoMatch](err); refused {
@@ -237,7 +238,7 @@ func freeAddress() string {
 // await waits until a query returns something.
 func (p *prometheus) await(query string) {
 	p.t.Helper()
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		if n, err := p.ask(query); err != nil || n == 0 {
 			return fmt.Sprintf("%s returns nothing: %v", query, err)
 		}
@@ -248,7 +249,7 @@ func (p *prometheus) await(query string) {
 // awaitNone waits until it returns nothing.
 func (p *prometheus) awaitNone(query string) {
 	p.t.Helper()
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		if n, err := p.ask(query); err != nil || n != 0 {
 			return fmt.Sprintf("%s returns %d values: %v", query, n, err)
 		}
@@ -267,7 +268,7 @@ func (p *prometheus) calm(alerts ...string) {
 
 // ask returns the number of numeric results of a query.
 func (p *prometheus) ask(query string) (int, error) {
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), poll.Patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+"/api/v1/query?query="+url.QueryEscape(query), nil)
 	if err != nil {
@@ -302,7 +303,7 @@ func (p *prometheus) ask(query string) (int, error) {
 // get returns a page.
 func get(t *testing.T, url string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

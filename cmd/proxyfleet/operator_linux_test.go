@@ -15,6 +15,7 @@ import (
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -88,7 +89,7 @@ spec:
 // prints waits until the output of kubectl contains a text.
 func (c *crowd) prints(want string, args ...string) {
 	c.t.Helper()
-	eventually(c.t, func() string {
+	poll.For(c.t, func() string {
 		if out := c.kubectl(args...); !strings.Contains(out, want) {
 			return fmt.Sprintf("no %q in:\n%s", want, out)
 		}
@@ -100,7 +101,7 @@ func (c *crowd) prints(want string, args ...string) {
 func (c *crowd) rotateToken() {
 	answers := func(s *server, token string, want int) {
 		c.t.Helper()
-		eventually(c.t, func() string {
+		poll.For(c.t, func() string {
 			r, _ := http.NewRequestWithContext(c.t.Context(), http.MethodGet, s.url+"/v1/providers", nil)
 			r.Header.Set("Authorization", "Bearer "+token)
 			answer, err := http.DefaultClient.Do(r)
@@ -145,7 +146,7 @@ func (c *crowd) uninstall() {
 	c.lead(c.enlist(0))
 	heartbeat := func() string { return c.kubectl("get", "leases", "--output=jsonpath={.items[*].spec.renewTime}") }
 	first := heartbeat()
-	eventually(c.t, func() string {
+	poll.For(c.t, func() string {
 		if heartbeat() == first {
 			return "the heartbeat stands at " + first
 		}
@@ -153,7 +154,7 @@ func (c *crowd) uninstall() {
 	})
 	c.kubectl("delete", "clusterrolebinding/one", "serviceaccount/one")
 	began := time.Now()
-	eventually(c.t, heartbeat)
+	poll.For(c.t, heartbeat)
 	c.lead(c.enlist(1))
 	c.t.Logf("a new installation leads %v after the uninstall", time.Since(began).Round(10*time.Millisecond))
 }
@@ -177,13 +178,13 @@ func (c *crowd) deleteNamespace() {
 		p.Spec.Credentials.SecretRef.Name = "login"
 		return c.objects.Post().Namespace("team").Resource("proxies").Body(p).Do(t.Context()).Error()
 	})
-	within(t, 5*patience, 100*time.Millisecond, c.unready)
+	poll.Within(t, 5*poll.Patience, c.unready)
 	t.Logf("until %d proxies are Ready, in %v: %v", c.size, time.Since(began).Round(time.Second), c.afterEvents(began))
 
 	began = time.Now()
 	c.kubectl("delete", "namespace", "team", "--wait=false")
 	c.kubectl("delete", "secret", "login", "--namespace=team", "--ignore-not-found") // Kubernetes deletes kinds in any order; this is the worst
-	within(t, 5*patience, 2*time.Second, func() string { return c.kubectl("get", "namespace", "team", "--ignore-not-found") })
+	poll.Within(t, 5*poll.Patience, func() string { return c.kubectl("get", "namespace", "team", "--ignore-not-found") })
 	took, asked := time.Since(began), c.afterEvents(began)
 	t.Logf("until the namespace is gone, in %v: %v", took.Round(time.Second), asked)
 	if refused := asked.sum("(4"); refused > 10+c.size/50 {
@@ -202,7 +203,7 @@ stringData: {username: crawler, password: sesame}
 // afterEvents waits until the replicas have sent their Events, and returns their requests since a time.
 func (c *crowd) afterEvents(since time.Time) (asked requests) {
 	last := -1
-	within(c.t, 5*patience, time.Second+time.Duration(c.size)*3*time.Millisecond, func() string {
+	poll.Within(c.t, 5*poll.Patience, func() string {
 		asked = c.asked(since, time.Now())
 		if n := asked.sum("events"); n != last {
 			last = n

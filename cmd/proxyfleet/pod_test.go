@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -74,7 +75,7 @@ func (p *podEnv) pods() map[string]string {
 // tidy waits until the namespace holds only the given number of pods, each with its Secret.
 func (p *podEnv) tidy(count int) {
 	p.t.Helper()
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		owners := strings.Fields(p.kubectl("get", "secrets", "--namespace=proxies", "--output=jsonpath={.items[*].metadata.ownerReferences[0].uid}"))
 		slices.Sort(owners)
 		pods := slices.Sorted(maps.Values(p.pods()))
@@ -88,7 +89,7 @@ func (p *podEnv) tidy(count int) {
 // says waits until the output of kubectl contains a text.
 func (p *podEnv) says(text string, args ...string) {
 	p.t.Helper()
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		if said := p.kubectl(args...); !strings.Contains(said, text) {
 			return fmt.Sprintf("want %q, kubectl says %q", text, said)
 		}
@@ -99,7 +100,7 @@ func (p *podEnv) says(text string, args ...string) {
 // serve waits until the proxies whose pods can run are Ready, with the pods and Secrets that they have, and nothing else.
 func (p *podEnv) serve(s *server, count int) {
 	p.t.Helper()
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		ready := 0
 		for name, shown := range s.list() {
 			if strings.HasPrefix(name, "pod-") && shown.Phase == "Ready" {
@@ -131,7 +132,7 @@ func TestPods(t *testing.T) {
 		documents = append(documents, declared{name: unwell, provider: unwell}.String())
 	}
 	p.apply(documents...)
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if len(p.pods()) == 0 {
 			return "no pod is being made"
 		}
@@ -150,8 +151,8 @@ func TestPods(t *testing.T) {
 
 	p.kubectl("delete", "proxies", "--all", "--wait=false")
 	p.tidy(0)
-	eventually(t, func() string { return p.kubectl("get", "proxies,pods,secrets", "--namespace=unwell", "--output=name") })
-	eventually(t, func() string { return p.kubectl("get", "proxies", "--output=name") })
+	poll.For(t, func() string { return p.kubectl("get", "proxies,pods,secrets", "--namespace=unwell", "--output=name") })
+	poll.For(t, func() string { return p.kubectl("get", "proxies", "--output=name") })
 }
 
 // used leases a proxy of the fleet and uses it.
@@ -159,7 +160,7 @@ func (p *podEnv) used(s *server) {
 	p.t.Helper()
 	l := s.grants(lease.Request{Target: "example.com"})
 	use(p.t, l, p.site+"/")
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), poll.Patience)
 	defer cancel()
 	if err := s.client.Release(ctx, l.ID); err != nil {
 		p.t.Error(err)
@@ -171,7 +172,7 @@ func (p *podEnv) replaced(s *server, count int) {
 	p.t.Helper()
 	made, victim := p.pods(), s.list()["pod-0"].UID
 	p.kubectl("delete", "pod", "--namespace=proxies", "--selector=crawl.example.com/uid="+victim)
-	eventually(p.t, func() string {
+	poll.For(p.t, func() string {
 		if now := p.pods()[victim]; now == "" || now == made[victim] {
 			return "the killed pod is not replaced"
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -46,7 +47,7 @@ func TestReleasedData(t *testing.T) {
 
 	s := p.start("--cooldown-window", "87600h", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h")
 	began := time.Now()
-	eventually(t, func() string { return s.notGoneOn(began, 9) })
+	poll.For(t, func() string { return s.notGoneOn(began, 9) })
 
 	if diff := cmp.Diff(incarnations, p.incarnations()); diff != "" {
 		t.Errorf("listeners are others than before (-before +after):\n%s", diff)

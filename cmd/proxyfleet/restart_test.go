@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -34,7 +35,7 @@ func TestKilledFleetGoesOn(t *testing.T) {
 			probes[q.Host] = p.target.probed(q.Host)
 		}
 		s = p.start()
-		eventually(t, func() string {
+		poll.For(t, func() string {
 			now := s.list()
 			// Only the time and latency of the last probe change, and leases end with their process.
 			if diff := cmp.Diff(before, now, cmpopts.IgnoreFields(client.Proxy{}, "LatencyMillis", "LastHealthCheckTime", "ActiveLeases")); diff != "" {

@@ -13,6 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -160,7 +161,7 @@ func (i *installation) without(l loss, replica func(*testing.T) *server) {
 		l.do(i)
 	}
 	s := replica(i.T)
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		i.collect()
 		if what := l.seen(i, s); what != "" {
 			return what
@@ -176,7 +177,7 @@ func (i *installation) without(l loss, replica func(*testing.T) *server) {
 func (i *installation) clear() {
 	i.Helper()
 	i.kubectl("delete", "proxies,secrets,events", "--all", "--wait=false")
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		i.collect()
 		return i.kubectl("get", "proxies,secrets", "--output=name")
 	})
@@ -254,7 +255,7 @@ func (i *installation) await(r right, granted bool) {
 	}
 	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{ResourceAttributes: attributes,
 		User: serviceAccount}}
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		answer, err := i.admin.AuthorizationV1().SubjectAccessReviews().Create(i.Context(), review, metav1.CreateOptions{})
 		if err != nil {
 			i.Fatal(err)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/proxyfleet/fleet/controller"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -77,7 +78,7 @@ func (i *installation) kubectl(args ...string) string {
 
 func (i *installation) kubectlInput(stdin string, args ...string) string {
 	i.Helper()
-	ctx, cancel := context.WithTimeout(i.Context(), patience)
+	ctx, cancel := context.WithTimeout(i.Context(), poll.Patience)
 	defer cancel()
 	out, err := i.cluster.KubectlInput(ctx, stdin, args...)
 	if err != nil {
@@ -217,7 +218,7 @@ func (i *installation) life() {
 	i.awaitField("Provisioning", "{.status.phase}", "proxy", "one")
 	i.awaitMade("one")
 	i.complain(2)
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		if n := i.complaints(); n != "2" {
 			return "the same Event was counted " + n + " times"
 		}
@@ -226,10 +227,10 @@ func (i *installation) life() {
 	i.kubectl("delete", "proxy", "one")
 	i.forgotten(i.kubeconfig)
 	awaitGone := func(kind, name string) {
-		eventually(i.T, func() string { return i.field("{.metadata.name}", kind, name) })
+		poll.For(i.T, func() string { return i.field("{.metadata.name}", kind, name) })
 	}
 	awaitGone("providerhealth", "leftover")
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		used, denied := i.requests(begun)
 		if len(denied) > 0 {
 			return fmt.Sprintf("denied: %v", slices.Sorted(maps.Keys(denied)))
@@ -247,7 +248,7 @@ func (i *installation) declare(name string) {
 // awaitMade waits until a proxy has a pod that may be scheduled.
 func (i *installation) awaitMade(name string) {
 	i.Helper()
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		names := i.kubectl("get", "pods,secrets", "--namespace=proxies", "--output=name") // first: a missing pod has no gates either
 		gates := i.kubectl("get", "pods", "--namespace=proxies", "--output=jsonpath={.items[*].spec.schedulingGates}")
 		if gates != "" || strings.Count(names, "pod/") != 1 || !strings.Contains(names, "secret/") {
@@ -259,7 +260,7 @@ func (i *installation) awaitMade(name string) {
 
 func (i *installation) awaitField(want, path, kind, name string) {
 	i.Helper()
-	eventually(i.T, func() string { return cmp.Diff(want, i.field(path, kind, name)) })
+	poll.For(i.T, func() string { return cmp.Diff(want, i.field(path, kind, name)) })
 }
 
 // leftover makes the result of a check of a provider that is not configured any more.
@@ -303,7 +304,7 @@ func (i *installation) forgotten(kubeconfig string) error {
 	if err != nil {
 		i.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(i.Context(), patience)
+	ctx, cancel := context.WithTimeout(i.Context(), poll.Patience)
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- store.Run(ctx) }()
@@ -314,14 +315,14 @@ func (i *installation) forgotten(kubeconfig string) error {
 	i.kubectlInput(external("brief", "http", "192.0.2.1:3128", "", ""), "apply", "-f", "-")
 	key := proxy.Key{Namespace: "default", Name: "brief"}
 	var p *proxy.Proxy
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		if p, err = store.Get(ctx, key); err != nil {
 			return err.Error()
 		}
 		return ""
 	})
 	i.kubectl("delete", "proxy", "brief")
-	eventually(i.T, func() string {
+	poll.For(i.T, func() string {
 		if _, err := store.Get(ctx, key); !errors.Is(err, proxy.ErrNotFound) {
 			return "it is still there"
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -25,7 +26,7 @@ func TestRotatedSecret(t *testing.T) {
 
 	documents[1] = login("after")
 	p.write("fleet.yaml", documents...)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	for leases := 0; ; leases++ {
 		granted, err := s.client.Acquire(ctx, lease.Request{})

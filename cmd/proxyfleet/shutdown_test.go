@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // halfRequest is a request whose body has not come yet.
@@ -26,7 +28,7 @@ func newHalfRequest(t *testing.T, s *server) halfRequest {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(poll.Patience))
 	head := "POST /v1/leases HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n"
 	if _, err := io.WriteString(conn, head); err != nil {
 		t.Fatal(err)
@@ -67,7 +69,7 @@ func startEmpty(t *testing.T, args ...string) *server {
 
 func awaitEnding(s *server) {
 	s.t.Helper()
-	eventually(s.t, func() string {
+	poll.For(s.t, func() string {
 		if s.log.find("ending", "timeout") == "" {
 			return "the signal is not noticed"
 		}

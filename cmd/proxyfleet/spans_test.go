@@ -15,6 +15,8 @@ import (
 
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // span is a span that the collector received.
@@ -94,7 +96,7 @@ func (c *spans) chain(s span) string {
 // await waits for a span with this chain, and returns it.
 func (c *spans) await(t *testing.T, chain string) (found span) {
 	t.Helper()
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		var names []string
 		for _, s := range c.received() {
 			name := c.chain(s)
@@ -139,7 +141,7 @@ func TestSpans(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer.Body.Close()
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		for _, s := range c.received() {
 			if s.name == "GET /v1/proxies" && s.trace == trace && s.parent == parent {
 				return ""
@@ -147,7 +149,7 @@ func TestSpans(t *testing.T) {
 		}
 		return "the request is not below the span of its caller"
 	})
-	eventually(t, func() string { // the log arrives through a pipe
+	poll.For(t, func() string { // the log arrives through a pipe
 		if !strings.Contains(s.log.String(), `"traceID":"`+trace+`"`) {
 			return "the line of the request does not say to which trace it belongs"
 		}

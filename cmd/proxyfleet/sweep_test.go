@@ -15,6 +15,7 @@ import (
 
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // minAge is how old an instance must be in these tests for the sweeper to delete it.
@@ -139,7 +140,7 @@ func TestTwoFleets(t *testing.T) {
 	if r := red.sweep(reds, "--allow", "toy", "--max", "3"); r.code != 0 || !strings.Contains(r.stdout, "6 listed, 3 deleted") {
 		t.Errorf("the sweep: %+v", r)
 	}
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if left := red.instances(); len(left) != 3 {
 			return fmt.Sprintf("red has %v", left)
 		}
@@ -195,7 +196,7 @@ func TestDeletionLimit(t *testing.T) {
 		t.Errorf("as many are allowed as would go: %+v", r)
 	}
 	s.await(6, "Ready")
-	eventually(t, func() string {
+	poll.For(t, func() string {
 		if now := o.instances(); len(now) != 6 || slices.ContainsFunc(now, func(id int64) bool { return slices.Contains(before, id) }) {
 			return fmt.Sprintf("there were %v and are %v", before, now)
 		}
