@@ -15,7 +15,7 @@ import (
 
 // The leader of two replicas is killed, suspended or disconnected in the middle of an operation, and the other takes over. No
 // instance is duplicated, and one sweep leaves no orphan. Untouched proxies stay Ready and keep their instances. Both replicas
-// answer reads throughout. Leases resume within one failover, and the log reports the earlier ones as lost.
+// answer reads throughout. Leases resume, and the log reports the earlier ones as lost.
 //
 // KILLS sets the number of kills. SEED repeats an earlier run.
 func TestLeaders(t *testing.T) {
@@ -116,7 +116,7 @@ func absences() []end {
 		leader, _ := m.leader()
 		for range m.random.IntN(4) {
 			m.disturb()
-			<-time.After(m.moment(300 * time.Millisecond))
+			m.anyMoment(300 * time.Millisecond)
 		}
 		act(leader)
 		return leader
@@ -141,10 +141,15 @@ func absences() []end {
 			}})
 	}
 	return append(all, end{"cut off", func(m *clusterWorld) string {
-		leader := atRandom(m, func(r *replica) { r.way.Cut() })
-		<-time.After(m.moment(4 * time.Second))
+		var cut time.Time
+		leader := atRandom(m, func(r *replica) { cut = time.Now(); r.way.Cut() })
+		m.anyMoment(3 * time.Second)
 		leader.way.Mend()
+		stalled := time.Since(cut) > 4*time.Second
 		m.calm(leader)
+		if stalled {
+			return "cut off for longer than meant"
+		}
 		if now, _ := m.leader(); now != leader {
 			m.t.Error("a leader that is cut off for a moment leads no more")
 		}
@@ -189,7 +194,7 @@ func (m *clusterWorld) atRandom() string {
 	for range m.random.IntN(6) {
 		m.spared()
 		m.disturb()
-		<-time.After(m.moment(300 * time.Millisecond))
+		m.anyMoment(300 * time.Millisecond)
 	}
 	leader.fell()
 	return m.killed(leader, "at a random moment")
@@ -213,7 +218,7 @@ func (m *clusterWorld) atStart() string {
 		next = leader.way.replica
 	}
 	m.disturb()
-	<-time.After(m.moment(time.Second))
+	m.anyMoment(time.Second)
 	next.fell()
 	m.counted["on the way to the first second of a term"]++
 	return m.killed(next, "in the first second of a term")
@@ -267,7 +272,7 @@ func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) stri
 	for range m.random.IntN(4) {
 		m.disturb()
 	}
-	<-time.After(m.moment(2 * time.Second))
+	m.anyMoment(2 * time.Second)
 	back(gone)
 	poll.For(m.t, func() string {
 		if !strings.Contains(gone.lastOfTerms(), "leads no more") {

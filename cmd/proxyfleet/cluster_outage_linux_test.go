@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // sweeps is the interval of garbage collection in these tests.
@@ -30,7 +32,7 @@ const sweeps = 2 * time.Second
 func TestOutages(t *testing.T) {
 	t.Parallel()
 	r := newClusterEnv(t, cluster.Config{})
-	m := newClusterWorld(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s")
+	m := newClusterWorld(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s", "--metrics-listen", "127.0.0.1:0")
 	m.begin()
 	m.withoutAPI()
 	m.expired()
@@ -73,16 +75,23 @@ func (m *clusterWorld) withoutAPI() {
 		tries[r], lines[r] = r.way.Tries(), r.log.lines()
 	}
 	m.leases(follower) // by then it knows who leads
+	stopped := time.Now()
 	m.cluster.StopAPI()
-	m.leases(follower) // the leader goes on for what is left of its term
-	<-time.After(long)
+	ctx, cancel := context.WithTimeout(m.t.Context(), long)
+	defer cancel()
+	// The leader goes on for what is left of its term, which a slow machine may use up.
+	if _, err := follower.client.Acquire(ctx, lease.Request{TTL: time.Second}); err != nil && !leader.endedTermAfter(stopped.Add(2*time.Second)) {
+		m.t.Errorf("at the start of the outage: %v", err)
+	}
+	poll.Until(m.t, "the term has ended in a long outage", func() bool { return time.Since(stopped) > long && !leader.leads() })
 	for _, r := range []*replica{leader, follower} {
 		if err := m.refused(r); err != nil {
 			m.t.Errorf("without a leader: %v", err)
 		}
 		asked, said := r.way.Tries()-tries[r], r.log.lines()-lines[r]
-		m.t.Logf("%v without an API server: %d connections, %d lines of the log", long, asked, said)
-		if asked > 250 || said > 60 {
+		seconds := int(time.Since(stopped).Seconds())
+		m.t.Logf("%ds without an API server: %d connections, %d lines of the log", seconds, asked, said)
+		if asked > 10*seconds || said > 35+seconds {
 			m.t.Errorf("that is too many: %s", r.log.brief())
 		}
 	}
@@ -95,6 +104,12 @@ func (m *clusterWorld) withoutAPI() {
 	m.leases(follower)
 	m.t.Logf("leases %v after it is back", time.Since(begun).Round(100*time.Millisecond))
 	m.audited(before, made, "after an outage")
+}
+
+// endedTermAfter reports whether the replica's last term has ended, and lasted until a time.
+func (r *replica) endedTermAfter(t time.Time) bool {
+	ended, err := time.Parse(time.RFC3339, r.log.find("this replica leads no more", "time"))
+	return err == nil && ended.After(t)
 }
 
 // refused checks that a replica refuses leases with Retry-After.
@@ -110,12 +125,23 @@ func (m *clusterWorld) refused(r *replica) error {
 	return nil
 }
 
+// awaitSweeps waits until a leader has finished n further sweeps.
+func (r *replica) awaitSweeps(n int) {
+	r.t.Helper()
+	count := func() int {
+		n, _ := strconv.Atoi(r.metric(`proxyfleet_gc_sweep_duration_seconds_count{provider="toy"}`)) // absent before the first
+		return n
+	}
+	want := count() + n
+	poll.Until(r.t, "the sweeps are done", func() bool { return count() >= want })
+}
+
 // audited checks that the fleet stays as declared, with the same instances, for several sweeps.
 func (m *clusterWorld) audited(ids []int64, made int, when string) {
 	m.t.Helper()
 	leader, _ := m.leader()
 	m.calm(leader)
-	<-time.After(2 * sweeps)
+	leader.awaitSweeps(2)
 	m.same(ids, made, when)
 	if problem := m.unowned(); problem != "" {
 		m.t.Errorf("%s: %s", when, problem)
@@ -225,10 +251,27 @@ func (m *clusterWorld) steady() {
 	}
 	leader, _ := m.leader()
 	m.calm(leader)
-	<-time.After(2 * time.Second) // Events are written in the background
+	calm := time.Now()
+	poll.Until(m.t, "the queue of Events is empty", func() bool {
+		since := time.Now().Add(-2 * time.Second)
+		recent := m.requests(since)
+		return since.After(calm) && recent["update leases"] > 0 && recent["create events"]+recent["patch events"] == 0
+	})
+	periodic := []string{
+		"get leases", "update leases", // of the election
+		"get providerhealths", "patch providerhealths/status", // a check
+		"list proxies", // a sweep
+	}
 	begun, before := time.Now(), m.statuses()
-	<-time.After(long)
-	counts := m.requests(begun)
+	var counts map[string]int
+	poll.Until(m.t, fmt.Sprintf("each of %q is requested", periodic), func() bool {
+		if time.Since(begun) < long {
+			return false
+		}
+		counts = m.requests(begun)
+		return !slices.ContainsFunc(periodic, func(what string) bool { return counts[what] == 0 })
+	})
+	long = time.Since(begun)
 	m.t.Logf("%v without a change, two replicas: %v", long, counts)
 	if diff := cmp.Diff(before, m.statuses()); diff != "" {
 		m.t.Errorf("what should not change did (-before +now):\n%s", diff)
@@ -237,14 +280,7 @@ func (m *clusterWorld) steady() {
 	if moved := "patch proxies/status"; counts[moved] <= len(before)*int(1+long/time.Minute) {
 		delete(counts, moved)
 	}
-	for _, expected := range []string{
-		"get leases", "update leases", // of the election
-		"get providerhealths", "patch providerhealths/status", // a check
-		"list proxies", // a sweep
-	} {
-		if counts[expected] == 0 {
-			m.t.Errorf("there is no %s", expected)
-		}
+	for _, expected := range periodic {
 		delete(counts, expected)
 	}
 	for what := range counts {
@@ -379,7 +415,7 @@ func (m *clusterWorld) otherUIDs() {
 	}
 	leader, follower := m.leader()
 	leader.await(count, "Ready")
-	<-time.After(3 * sweeps)
+	leader.awaitSweeps(3)
 	if r := follower.cli("gc"); r.code != 1 || !strings.Contains(r.stdout, fmt.Sprintf("%d listed, 0 deleted, %d held back", 2*count, count)) {
 		m.t.Errorf("a sweep that would delete half of what there is: %+v", r)
 	}

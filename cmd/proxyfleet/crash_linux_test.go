@@ -250,12 +250,12 @@ func (m *matrix) atRandom() string {
 	for range m.random.IntN(6) {
 		m.spared()
 		[]func(){m.undeclare, m.move, m.declare, m.dies}[m.random.IntN(4)]()
-		<-time.After(m.moment(400 * time.Millisecond))
+		m.anyMoment(400 * time.Millisecond)
 		m.checkUndeclared(m.s)
 	}
 	m.s.kill()
 	m.start() // it may be killed before it serves
-	<-time.After(m.moment(500 * time.Millisecond))
+	m.anyMoment(500 * time.Millisecond)
 	m.s.kill()
 	m.counted["at a random moment of a start"]++
 	return "at a random moment"
@@ -347,7 +347,7 @@ func (m *matrix) atSweep(when moment, method string, hits func(*http.Request, cl
 	for range 2 {
 		m.plant("kills", fmt.Sprintf("orphan%d", m.orphans), "a")
 	}
-	<-time.After(2 * minAge) // they are old enough now
+	awaitAge(m.t, m.cloud, minAge)
 	t := newTrap(when, method, m.kill)
 	t.hits = hits
 	m.gate.arm(t)
@@ -421,7 +421,7 @@ func (m *matrix) late(back func()) string {
 func (m *matrix) audit() {
 	m.t.Helper()
 	m.calm(m.s)
-	<-time.After(2 * minAge)
+	awaitAge(m.t, m.cloud, minAge)
 	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Patience)
 	defer cancel()
 	plan, err := m.s.client.Sweep(ctx)

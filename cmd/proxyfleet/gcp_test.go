@@ -330,6 +330,7 @@ func TestComputeEngineRandomKills(t *testing.T) {
 	t.Logf("SEED=%d", seed)
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	g := newGCPEnv(t)
+	g.settle = 10 * time.Second // a late insert must take effect within it, also on a loaded machine
 	zones := map[string]string{}
 	for n := range 4 {
 		zones["p"+strconv.Itoa(n)] = "us-central1-a"

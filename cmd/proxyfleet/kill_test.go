@@ -36,7 +36,7 @@ func TestRandomKills(t *testing.T) {
 		w.live(s, w.moment(2*time.Second))
 		s.kill()
 		unborn := w.launch() // it may be killed before it serves
-		<-time.After(w.moment(500 * time.Millisecond))
+		w.anyMoment(500 * time.Millisecond)
 		unborn.kill()
 		w.judge()
 		s = w.launch().serving()
@@ -137,6 +137,9 @@ func (w *world) stormy() {
 func (w *world) moment(most time.Duration) time.Duration {
 	return time.Duration(w.random.Int64N(int64(most)))
 }
+
+// anyMoment delays the next fault by a random time. The fleet must survive it at any moment, so no check depends on the delay.
+func (w *world) anyMoment(most time.Duration) { <-time.After(w.moment(most)) }
 
 // live runs the fleet for a while, with random events.
 func (w *world) live(s *server, left time.Duration) {

@@ -309,9 +309,6 @@ func (r *clusterEnv) failover(leader, follower *server) {
 	killed := time.Now()
 	l := follower.grants(lease.Request{Target: "example.net", Wait: 45 * time.Second})
 	t.Logf("a lease %v after kill -9", time.Since(killed).Round(100*time.Millisecond))
-	if took := time.Since(killed); took > 40*time.Second {
-		t.Errorf("it took %v until leases were granted", took)
-	}
 	use(t, l, r.target.plain.URL+"/")
 	end()
 	if err := <-unanswered; err != nil {

@@ -147,7 +147,7 @@ func (w *watched) leaveOrphans(n int) {
 			w.t.Fatal(err)
 		}
 	}
-	<-time.After(3 * time.Second) // longer than --gc-min-age; there is no event to wait for
+	awaitAge(w.t, w.cloud, time.Second)
 }
 
 // dashboardQueries are those of all panels, with Grafana's variables filled in.

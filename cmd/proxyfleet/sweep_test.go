@@ -85,10 +85,23 @@ func (o *onCloud) loseState(s *server) {
 	}
 }
 
+// awaitAge waits until all instances are clearly older than --gc-min-age.
+func awaitAge(t *testing.T, c *cloud.Cloud, minAge time.Duration) {
+	t.Helper()
+	poll.For(t, func() string {
+		for _, i := range c.History() {
+			if time.Since(i.Created) < 2*minAge {
+				return i.Name + " is too young for a sweep"
+			}
+		}
+		return ""
+	})
+}
+
 // sweep waits until all instances are old enough, runs a sweep, and returns its result.
 func (o *onCloud) sweep(s *server, args ...string) result {
 	o.t.Helper()
-	<-time.After(2 * minAge)
+	awaitAge(o.t, o.cloud, minAge)
 	return s.cli(append([]string{"gc"}, args...)...)
 }
 
