@@ -1,7 +1,6 @@
 package gcp_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -273,26 +273,11 @@ func tellsFailure(t *testing.T, p provider.Provider, r provider.Request, want pr
 func awaitError(t *testing.T, p provider.Provider, r provider.Request) error {
 	t.Helper()
 	var err error
-	eventually(t, "Get fails", func() bool {
+	poll.Until(t, "Get fails", func() bool {
 		_, err = p.Get(t.Context(), ref(r))
 		return err != nil
 	})
 	return err
-}
-
-func eventually(t *testing.T, what string, true func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !true() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
 }
 
 // A 404 proves that a machine is gone only if its message names the machine.

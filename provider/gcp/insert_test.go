@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -76,7 +77,7 @@ func TestALookUpThatFailsMeansUnknown(t *testing.T) {
 func awaitCreateFailed(t *testing.T, p provider.Provider, r provider.Request) error {
 	t.Helper()
 	var err error
-	eventually(t, "the failure is told", func() bool {
+	poll.Until(t, "the failure is told", func() bool {
 		_, err = p.Get(t.Context(), ref(r))
 		e, ok := errors.AsType[*provider.Error](err)
 		return ok && e.CreateFailed
@@ -328,7 +329,7 @@ func TestATakenNameThatIsToldLater(t *testing.T) {
 	cloud.Inject(gcptest.Fault{Method: "instances.insert", Vanishes: true, FailStatus: 409,
 		Fails: failed("RESOURCE_ALREADY_EXISTS", "The resource already exists", "")})
 	mustCreate(t, p, r)
-	eventually(t, "the operation has ended", func() bool {
+	poll.Until(t, "the operation has ended", func() bool {
 		_, err := p.Get(t.Context(), ref(r))
 		if e, ok := errors.AsType[*provider.Error](err); ok && e.CreateFailed {
 			t.Fatalf("Get returned %v, and the create met what is there", err)

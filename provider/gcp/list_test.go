@@ -11,6 +11,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -132,7 +133,7 @@ func TestListThatLags(t *testing.T) {
 	if err := p.Delete(t.Context(), ref(r)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is gone", func() bool {
+	poll.Until(t, "it is gone", func() bool {
 		in, err := p.Get(t.Context(), ref(r))
 		if err == nil && in.State == provider.Running {
 			t.Fatalf("after the delete it is %s again", in.State)
@@ -142,13 +143,13 @@ func TestListThatLags(t *testing.T) {
 	r.Token = "another"
 	second := mustCreate(t, p, r)
 	until := time.Now().Add(400 * time.Millisecond)
-	for time.Now().Before(until) {
+	poll.Until(t, "the stale lists have passed", func() bool {
 		in, err := p.Get(t.Context(), ref(r))
 		if err != nil || in.Incarnation != second.Incarnation || in.Incarnation == first.Incarnation {
 			t.Fatalf("Get returned %+v, %v, want the incarnation %s", in, err, second.Incarnation)
 		}
-		<-time.After(5 * time.Millisecond)
-	}
+		return time.Now().After(until)
+	})
 	if len(cloud.History()) != 2 {
 		t.Errorf("%d machines were made, want 2", len(cloud.History()))
 	}
