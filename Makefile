@@ -77,6 +77,10 @@ programs: ## Build Kubernetes, etcd, Helm and kustomize into bin/programs, for t
 compat: ## Check that programs written for the released Go API still compile.
 	hack/compat.sh
 
+.PHONY: test-short
+test-short: ## Run the quick tests, which need no server and no C compiler.
+	CGO_ENABLED=0 go test -short -trimpath -vet=off -p $(JOBS) $(TESTFLAGS) ./...
+
 .PHONY: test
 test: ## Run every test under the race detector.
 	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...

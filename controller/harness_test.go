@@ -63,6 +63,7 @@ func TestMain(m *testing.M) {
 // sharedCluster returns the cluster of most tests, emptied.
 func sharedCluster(t testing.TB) *cluster.Cluster {
 	t.Helper()
+	testenv.Long(t)
 	c, err := testCluster()
 	testenv.Check(t, err)
 	empty(t, restOf(t, c.Kubeconfig()))

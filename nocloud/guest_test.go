@@ -176,6 +176,7 @@ type bed struct{ *hypervisor.Host }
 
 func newBed(t *testing.T) bed {
 	t.Helper()
+	testenv.Long(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	host, err := hypervisor.Start(ctx)

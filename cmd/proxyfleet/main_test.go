@@ -38,6 +38,10 @@ func TestMain(m *testing.M) {
 			}
 		}
 		flag.Parse()
+		if testing.Short() {
+			fmt.Fprintln(os.Stderr, "-short: skipped, because these tests start the program")
+			return
+		}
 		if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue { // most tests wait most of the time
 			_ = parallel.Value.Set(strconv.Itoa(max(4, runtime.GOMAXPROCS(0))))
 		}

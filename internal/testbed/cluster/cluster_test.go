@@ -15,6 +15,7 @@ import (
 // start starts a cluster, or skips the test where there can be none.
 func start(t *testing.T, config Config) *Cluster {
 	t.Helper()
+	long(t)
 	c, err := Start(t.Context(), config)
 	if err != nil {
 		unavailable(t, err)
@@ -155,6 +156,7 @@ func watchOf(revision string) string {
 }
 
 func TestTwoAtOnce(t *testing.T) {
+	long(t)
 	var both [2]*Cluster
 	var errs [2]error
 	var group sync.WaitGroup
@@ -196,4 +198,12 @@ func TestTwoAtOnce(t *testing.T) {
 	nothingLeft(t, one.slot)
 	one.Close()
 	kubectl(t, other, "get", "namespaces")
+}
+
+// long is testenv.Long, which this package cannot import.
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: the test starts a cluster")
+	}
 }

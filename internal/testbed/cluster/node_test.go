@@ -67,6 +67,7 @@ func runPod(ctx context.Context, c *Cluster, name, ref string) error {
 }
 
 func TestNode(t *testing.T) {
+	long(t)
 	c := start(t, Config{Controllers: true})
 	archive, ref, err := SquidImage(t.Context())
 	if err != nil {
@@ -181,6 +182,7 @@ func kernelSettings(t *testing.T) string {
 
 // TestKilled checks that a cluster ends when its process is killed, and that the next cluster in its slot removes the files.
 func TestKilled(t *testing.T) {
+	long(t)
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -62,6 +62,7 @@ func serveSite(certificate string) error {
 
 func needSandbox(t *testing.T) {
 	t.Helper()
+	testenv.Long(t)
 	if os.Geteuid() != 0 {
 		testenv.Unavailable(t, errors.New("network namespaces need root"))
 	}

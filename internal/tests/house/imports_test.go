@@ -116,7 +116,7 @@ var house = rules{
 			"a provider knows its contract and its backend; what both libvirt providers need alike is shared, neither knows the other"},
 		{"./provider/internal/libvirt", "./secret ./internal/pause ./provider ./nocloud golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/... libvirt.org/go/libvirtxml",
 			"a provider knows its contract and its backend; libvirt's own types of its XML spare us ours"},
-		{"./provider/internal/libvirt/libvirttest", "./internal/testbed/poll ./secret ./provider ./provider/providertest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
+		{"./provider/internal/libvirt/libvirttest", "./internal/testbed/poll ./internal/testbed/testenv ./secret ./provider ./provider/providertest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
 			"both libvirt providers pass the same tests, over the same hypervisor; it knows neither"},
 
 		{"./api/v1alpha1", "./secret ./proxy ./provider/monitor k8s.io/apimachinery/...",

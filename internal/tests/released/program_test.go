@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 const (
@@ -28,6 +30,7 @@ type program string
 // build builds the program, with the race detector if this test has it, so that the packages that go test has compiled are used again.
 func build(t *testing.T) program {
 	t.Helper()
+	testenv.Long(t)
 	watchSource(t)
 	path, err := filepath.Abs(filepath.Join(t.TempDir(), "proxyfleet"))
 	if err != nil {

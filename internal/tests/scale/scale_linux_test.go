@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 var (
@@ -25,6 +27,7 @@ var (
 
 // TestScale prints a table of figures. It fails only on wrong answers, because times depend on the machine.
 func TestScale(t *testing.T) {
+	testenv.Long(t)
 	table := &table{cells: map[string][]string{}}
 	for size := range strings.SplitSeq(*sizes, ",") {
 		n, err := strconv.Atoi(size)

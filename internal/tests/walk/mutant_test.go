@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // mutant is a package with one protection removed: an expression in a function is replaced. Files, lines, layout and
@@ -99,6 +101,7 @@ func TestSweepMutants(t *testing.T) { testMutants(t, "../../../gc", sweepMutants
 // testMutants checks that each mutation of a package still applies. With MUTANTS=all it builds each mutant, and expects its
 // detector to fail.
 func testMutants(t *testing.T, pkg string, mutants []mutant, histories int) {
+	testenv.Long(t)
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			overlay := m.overlay(t, pkg)

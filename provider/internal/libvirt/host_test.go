@@ -39,6 +39,7 @@ func TestMain(m *testing.M) {
 // the test nothing of it is left: no goroutine here, no connection and no volume there.
 func realHost(t *testing.T) *hypervisor.Host {
 	t.Helper()
+	testenv.Long(t)
 	host, err := startHost()
 	if err != nil {
 		testenv.Unavailable(t, err)

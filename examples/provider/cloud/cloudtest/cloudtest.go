@@ -52,6 +52,9 @@ func Purge(t testing.TB, dir string) {
 // NeedTinyproxy skips a test on a machine without tinyproxy. Where CI is true, it fails it.
 func NeedTinyproxy(t testing.TB) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: the test starts tinyproxy")
+	}
 	if _, err := exec.LookPath("tinyproxy"); err == nil {
 		return
 	}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/hypervisor"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -40,12 +41,10 @@ type Bed struct {
 // Start starts the hypervisor unless it runs, or skips the test where there can be none.
 func (b *Bed) Start(t testing.TB) {
 	t.Helper()
+	testenv.Long(t)
 	b.once.Do(func() { b.err = b.start() })
-	switch {
-	case b.err != nil && os.Getenv("CI") != "":
-		t.Fatal(b.err)
-	case b.err != nil:
-		t.Skip(b.err)
+	if b.err != nil {
+		testenv.Unavailable(t, b.err)
 	}
 }
 
