@@ -22,6 +22,7 @@ func TestDefaults(t *testing.T) {
 		"scrapy":   python("scrapy", pages(2*world.Hosts, world.Hosts)),
 		"sessions": testShortSessions,
 		"rotation": testRotation,
+		"reuse":    testReuse,
 		"kill":     testKillUnderLoad,
 		"proxy CA": testProxyWithOwnCA,
 	} {
@@ -124,6 +125,23 @@ func testRotation(t *testing.T, w *world.World, program world.Program) {
 		exit(t, w, "http://"+f.Gateway, "https")
 	}
 	checkCrawl(t, w, f, proxies, tunnels)
+}
+
+// Plain requests rotate too, over connections that the gateway keeps.
+func testReuse(t *testing.T, w *world.World, program world.Program) {
+	const requests = 200
+	f, proxies := w.StartTen(program)
+	for range requests {
+		exit(t, w, "http://"+f.Gateway, "http")
+	}
+	checkCrawl(t, w, f, proxies, requests)
+	var connections int64
+	for _, p := range proxies {
+		connections += p.Usage().Connections
+	}
+	if connections > requests/2 {
+		t.Errorf("%d requests and the probes have opened %d connections to proxies", requests, connections)
+	}
 }
 
 // The leases of a killed gateway take no capacity from its successor.

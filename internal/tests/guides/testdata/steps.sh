@@ -6,6 +6,8 @@ start() {
 	echo "\$ $1"
 	eval "$1" &>>"$output.background" &
 	started=$!
+	# Like a reader, it lets the quickstart show its pages first.
+	[[ $1 != 'make quickstart'* ]] || step 'grep Ctrl-C "$output.background"' 0 .
 }
 
 # step COMMAND STATUS PATTERN checks a command's exit status, and its output with single spaces between the words. Like a reader, it
