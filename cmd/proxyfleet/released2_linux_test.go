@@ -17,7 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
-	"github.com/proxyfleet/fleet/internal/testbed/world"
+	testworld "github.com/proxyfleet/fleet/internal/testbed/world"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -51,9 +51,9 @@ type storedCooldown struct {
 // TestDataOfSecondRelease checks that data of 0.2.0 keeps its instances, names, leases, sessions and cooldowns.
 func TestDataOfSecondRelease(t *testing.T) {
 	t.Parallel()
-	w := world.New(t)
+	w := testworld.New(t)
 	for host, scheme := range map[string]string{"127.62.0.1": "http", "127.62.0.2": "http", "127.62.0.3": "http", "127.62.0.4": "socks5h"} {
-		w.StartProxy(world.ProxyConfig{Scheme: scheme, Address: host + ":19428"})
+		w.StartProxy(testworld.ProxyConfig{Scheme: scheme, Address: host + ":19428"})
 	}
 	site, err := net.Listen("tcp", secondReleaseSite)
 	testenv.Check(t, err)
@@ -89,7 +89,7 @@ func (was stored) check(t *testing.T, flags ...string) {
 		"--proxies-probe-url", "http://"+secondReleaseSite+"/", "--gateway-listen", "off",
 		"--cooldown-window", "87600h", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h")...)
 	poll.Until(t, "the server is ready", func() bool {
-		_, err := world.Get(t.Context(), http.DefaultClient, s.url+"/readyz")
+		_, err := testworld.Get(t.Context(), http.DefaultClient, s.url+"/readyz")
 		return err == nil
 	})
 	began := time.Now()
