@@ -87,18 +87,11 @@ test: ## Run every test under the race detector.
 	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/tests/walk # the race detector is slow
 	cd examples/colly && go test -race $(TESTFLAGS) ./...
 
+include hack/slow.mk
+
 .PHONY: test-slow
-test-slow: export KILLS ?= 500
-test-slow: export CONFORMANCE ?= all
-test-slow: export GUESTS ?= 1
-test-slow: export MUTANTS ?= all
-test-slow: export OUTAGES ?= all
-test-slow: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-test-slow: WALK ?= 20000
-test-slow: ## The same with full counts: WALK histories of each kind, KILLS crashes, all MUTANTS, all OUTAGES of Valkey, all of CONFORMANCE on machines that boot, the GUESTS that take minutes, and a release for all PLATFORMS.
-	go test -race -timeout 4h -count=1 $(TESTFLAGS) ./...
-	WALK=$(WALK) go test -timeout 6h -count=1 $(TESTFLAGS) ./internal/tests/walk ./lease ./controller # the race detector needs memory for each history
-	OPERATOR=1 hack/testenv/k8s/newest.sh go test -timeout 2h -count=1 $(TESTFLAGS) ./deploy ./api/... ./controller ./provider/pod
+test-slow: ## Run the tests with full counts, for many hours. CONTRIBUTING.md lists its parts, the targets slow-*.
+	$(MAKE) -j1 --keep-going $(SLOW)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (1m).

@@ -19,6 +19,7 @@ import (
 	fleet "github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -30,8 +31,8 @@ func TestWalk(t *testing.T) {
 	if err != nil {
 		histories = 4
 	}
-	for seed := range histories {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { newHistory(t, uint64(seed)).walk() })
+	for _, seed := range testenv.Seeds(t, histories) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { newHistory(t, seed).walk() })
 	}
 }
 

@@ -22,7 +22,7 @@ const releasedCommit = "e0f43a5"
 // TestOperatorsDay runs hack/testenv/k8s/day.sh on a real node, where the replicas and the proxies are pods.
 func TestOperatorsDay(t *testing.T) {
 	if os.Getenv("OPERATOR") == "" {
-		t.Skip("takes minutes: set OPERATOR=1, as make test-slow does")
+		t.Skip("takes minutes: set OPERATOR=1, as make slow-operator does")
 	}
 	for _, name := range []string{"git", "curl", "jq", "openssl"} {
 		testenv.Installed(t, name, name)

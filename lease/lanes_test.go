@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -43,13 +44,14 @@ func TestWalkOverLanes(t *testing.T) {
 		{"room for none", 0, 0, 5},
 	} {
 		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
 			made, dropped := 0, 0
-			for n := range times(t, "WALK", 3) / 3 {
+			for _, n := range testenv.Seeds(t, times(t, "WALK", 3)/3) {
 				policy := []lease.Policy{leastBusy{}, fastest{}, lease.Spread{}, lease.Fastest{}}[n%4]
 				synctest.Test(t, func(t *testing.T) {
 					m := newMemory(t, lease.Config{Policy: policy})
 					m.Bound(kind.perProxy, kind.fewest, kind.idle)
-					w := &walker{large(), t, rand.New(rand.NewPCG(3, uint64(n))), walked{Memory: m}, newModel(policy), []string{"never granted"}, map[string]int{}}
+					w := &walker{large(), t, rand.New(rand.NewPCG(3, n)), walked{Memory: m}, newModel(policy), []string{"never granted"}, map[string]int{}}
 					more, fewer := w.overLanes(1000)
 					made, dropped = made+more, dropped+fewer
 					w.forgetsAll()

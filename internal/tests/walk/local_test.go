@@ -13,6 +13,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/proxy"
@@ -42,7 +43,7 @@ const localAddresses = "127.77.0.1-127.77.0.8"
 
 func TestLocalOverRestarts(t *testing.T) {
 	hasher := reconcile.NewHasher(fleetID)
-	for seed := range uint64(max(histories()/20, 10)) {
+	for _, seed := range testenv.Seeds(t, max(histories()/20, 10)) {
 		w := &restarts{t: t, rng: rand.New(rand.NewPCG(seed, 11)), dir: t.TempDir(), store: newRecords(secrets{}, true), hasher: hasher}
 		for i := range 3 {
 			w.keys = append(w.keys, proxy.Key{Namespace: "d", Name: fmt.Sprint("p", i)})

@@ -106,7 +106,7 @@ func testMutants(t *testing.T, pkg string, mutants []mutant, histories int) {
 		t.Run(m.name, func(t *testing.T) {
 			overlay := m.overlay(t, pkg)
 			if os.Getenv("MUTANTS") != "all" {
-				t.Skip("compiles the package once for each mutant: set MUTANTS=all, or run make test-slow")
+				t.Skip("compiles the package once for each mutant: set MUTANTS=all, or run make slow-mutants")
 			}
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-vet=off", "-overlay", overlay, "-run", m.detector.run, m.detector.dir)
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "WALK="+strconv.Itoa(histories))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
@@ -53,8 +54,8 @@ func TestSwept(t *testing.T) {
 	for name, s := range swept {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum, n := tally{}, histories()/3
-			for seed := range uint64(n) {
+			sum, seeds := tally{}, testenv.Seeds(t, histories()/3)
+			for _, seed := range seeds {
 				one := runSwept(t, seed, s.setting, hasher, nil)
 				sum.add(one)
 				maps.DeleteFunc(one, func(kind string, _ int) bool { return s.sound[kind] || kind == collected || kind == met })
@@ -64,7 +65,7 @@ func TestSwept(t *testing.T) {
 					return
 				}
 			}
-			t.Logf("%d histories, %v", n, sum)
+			t.Logf("%d histories, %v", len(seeds), sum)
 			if s.sound != nil && sum[collected] == 0 {
 				t.Error("nothing was ever collected")
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
@@ -64,8 +65,8 @@ func TestInnocent(t *testing.T) {
 	for name, s := range innocent {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum := tally{}
-			for seed := range uint64(histories()) {
+			sum, seeds := tally{}, testenv.Seeds(t, histories())
+			for _, seed := range seeds {
 				one := run(t, seed, s, hasher, nil)
 				sum.add(one)
 				if one.flaws() > 0 {
@@ -74,7 +75,7 @@ func TestInnocent(t *testing.T) {
 					return
 				}
 			}
-			t.Logf("%d histories, %v", histories(), sum)
+			t.Logf("%d histories, %v", len(seeds), sum)
 		})
 	}
 }

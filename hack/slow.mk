@@ -1,0 +1,78 @@
+# The parts of "make test-slow". Each is sized for at most 30 minutes on two idle cores, and runs only tests that its variables
+# extend beyond "make test". The timeout leaves room for slower machines.
+SLOWTEST = go test -count=1 -vet=off -timeout 2h $(TESTFLAGS)
+KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
+# The race detector would keep memory for each history.
+WALKTEST = WALK=$(or $(WALK),20000) CGO_ENABLED=0 $(SLOWTEST) -trimpath
+
+# The long walks divide their seeds among numbered targets.
+numbered = $(addprefix $(1)-,$(shell seq $(2)))
+SLOW_WALK := $(call numbered,slow-walk,4)
+SLOW_LANES := $(call numbered,slow-lanes,6)
+SLOW_CONTROLLER := $(call numbered,slow-controller,40)
+
+SLOW = slow-mutants slow-leases slow-files slow-crashes slow-kills slow-gcp slow-lease-kills slow-valkey slow-leaders slow-outages \
+	slow-vms slow-kvm slow-kvm2 slow-guest slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
+.PHONY: $(SLOW)
+
+$(SLOW_WALK): slow-walk-%:
+	PART=$*/$(words $(SLOW_WALK)) $(WALKTEST) -run '^Test(Innocent|Swept|LocalOverRestarts)$$' ./internal/tests/walk
+
+$(SLOW_LANES): slow-lanes-%:
+	PART=$*/$(words $(SLOW_LANES)) $(WALKTEST) -run '^Test(WalkOverLanes)$$' ./lease
+
+$(SLOW_CONTROLLER): slow-controller-%:
+	PART=$*/$(words $(SLOW_CONTROLLER)) $(WALKTEST) -run '^Test(Walk)$$' ./controller
+
+slow-mutants:
+	MUTANTS=all CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Mutants|SweepMutants)$$' ./internal/tests/walk
+
+slow-leases:
+	$(WALKTEST) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
+
+slow-files:
+	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog
+
+slow-crashes:
+	$(KILLTEST) -run '^Test(CrashMatrix)$$' ./cmd/proxyfleet
+
+slow-kills:
+	$(KILLTEST) -run '^Test(RandomKills)$$' ./cmd/proxyfleet
+
+slow-gcp:
+	$(KILLTEST) -run '^Test(ComputeEngineRandomKills)$$' ./cmd/proxyfleet
+
+slow-lease-kills:
+	$(KILLTEST) -run '^Test(KilledWhileItLeases|KilledWhileItLeasesFromEngine)$$' ./cmd/proxyfleet
+
+slow-valkey:
+	OUTAGES=all $(SLOWTEST) -race -run '^Test(RestartsOverEngine|Faults|ReplicasWithEngine)$$' ./lease ./lease/share ./cmd/proxyfleet
+
+# Its six fleets mostly wait for elections, so they run at once.
+slow-leaders:
+	$(KILLTEST) -parallel 6 -run '^Test(Leaders)$$' ./cmd/proxyfleet
+
+slow-outages:
+	$(KILLTEST) -run '^Test(Outages)$$' ./cmd/proxyfleet
+
+slow-vms:
+	$(KILLTEST) -skip '^TestKVM$$/^Life$$' -run '^Test(KVM)$$' ./cmd/proxyfleet
+
+slow-kvm:
+	CONFORMANCE=all $(SLOWTEST) -race -run '^Test(ConformanceOverQEMU)$$' ./provider/kvm
+
+slow-kvm2:
+	CONFORMANCE=all $(SLOWTEST) -race -run '^Test(ConformanceOverQEMU)$$' ./provider/kvm2
+
+slow-guest:
+	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBecomesProxy)$$' ./nocloud
+
+slow-release: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+slow-release: $(NFPM)
+	$(SLOWTEST) -race -skip '^TestRelease$$/^(deb|rpm)$$' -run '^Test(Release)$$' ./internal/tests/guides
+
+slow-operator:
+	OPERATOR=1 CGO_ENABLED=0 hack/testenv/k8s/newest.sh $(SLOWTEST) -trimpath -run '^Test(OperatorsDay)$$' ./deploy
+
+slow-newest:
+	CGO_ENABLED=0 hack/testenv/k8s/newest.sh $(SLOWTEST) -trimpath ./deploy ./api/... ./controller ./provider/pod

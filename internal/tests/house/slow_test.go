@@ -1,0 +1,40 @@
+package house
+
+import (
+	"go/ast"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The parts of make test-slow select tests by name, and go test passes if a name matches nothing.
+func TestSlowTargetsNameTests(t *testing.T) {
+	declared := map[string]bool{} // by package and name
+	for _, folder := range loadSource(t).folders {
+		for _, file := range folder.files {
+			for _, decl := range file.Decls {
+				if fn, ok := decl.(*ast.FuncDecl); ok {
+					declared["./"+folder.path+" "+fn.Name.Name] = true
+				}
+			}
+		}
+	}
+	text, err := os.ReadFile(filepath.Join(root, "hack", "slow.mk"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := regexp.MustCompile(`-run '\^Test\((.*)\)\$\$' (.*)`).FindAllStringSubmatch(string(text), -1)
+	if len(runs) != strings.Count(string(text), " -run ") {
+		t.Error("hack/slow.mk: want each selection in the form -run '^Test(A|B)$$' PACKAGES")
+	}
+	for _, run := range runs {
+		for name := range strings.SplitSeq(run[1], "|") {
+			if !slices.ContainsFunc(strings.Fields(run[2]), func(pkg string) bool { return declared[pkg+" Test"+name] }) {
+				t.Errorf("hack/slow.mk: there is no Test%s in %s", name, run[2])
+			}
+		}
+	}
+}
