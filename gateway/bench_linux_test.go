@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
@@ -123,15 +124,8 @@ func startSubject(b *testing.B, kind, origin string) subject {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
-	for range 600 {
-		if c, err := net.Dial("tcp", address); err == nil {
-			c.Close()
-			return subject{address, origin, cmd.Process.Pid}
-		}
-		<-time.After(100 * time.Millisecond)
-	}
-	b.Fatal(kind, "does not listen")
-	return subject{}
+	poll.Listening(b, address)
+	return subject{address, origin, cmd.Process.Pid}
 }
 
 // usage returns the seconds of CPU time and the bytes of resident memory.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -57,7 +57,7 @@ func daemon(t *testing.T, ready, config, path string, args ...string) int {
 		_ = cmd.Wait()
 		_ = output.Close()
 	})
-	_ = output.SetReadDeadline(time.Now().Add(patience))
+	_ = output.SetReadDeadline(time.Now().Add(poll.Patience))
 	lines := bufio.NewScanner(output)
 	var said strings.Builder
 	for !strings.Contains(said.String(), ready) {
@@ -68,20 +68,8 @@ func daemon(t *testing.T, ready, config, path string, args ...string) int {
 	}
 	_ = output.SetReadDeadline(time.Time{})
 	go func() { _, _ = io.Copy(io.Discard, output) }()
-	reach(t, "127.0.0.1:"+text)
+	poll.Listening(t, "127.0.0.1:"+text)
 	return port
-}
-
-// reach waits until a server accepts connections. Squid says so just before it does.
-func reach(t *testing.T, address string) {
-	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
-		if c, err := net.Dial("tcp", address); err == nil {
-			_ = c.Close()
-			return
-		}
-	}
-	t.Fatalf("nothing listens on %s", address)
 }
 
 func squid(t *testing.T) lease.Endpoint {

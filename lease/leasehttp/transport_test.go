@@ -22,13 +22,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
 )
-
-// patience bounds waits that should end at once.
-const patience = 10 * time.Second
 
 // newTransport makes a transport with short timeouts.
 func newTransport(t *testing.T, c leasehttp.Config) *leasehttp.Transport {
@@ -377,7 +375,7 @@ func TestBodiesAreClosed(t *testing.T) {
 			_, _, _ = send(t, newTransport(t, leasehttp.Config{Store: newStore(t, test.proxies)}), r)
 			select {
 			case <-body.closed:
-			case <-time.After(patience):
+			case <-time.After(poll.Patience):
 				t.Error("the body is open")
 			}
 		})
@@ -664,7 +662,7 @@ func TestRedirects(t *testing.T) {
 	second = strings.Replace(target.URL, "127.0.0.1", "localhost", 1) + "/there"
 	f := newForward(t, "http", "127.0.0.1")
 	store := newStore(t, map[string]lease.Endpoint{"berlin": f.endpoint("berlin")})
-	client := &http.Client{Transport: newTransport(t, leasehttp.Config{Store: store}), Timeout: patience}
+	client := &http.Client{Transport: newTransport(t, leasehttp.Config{Store: store}), Timeout: poll.Patience}
 	resp, err := client.Get(target.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -795,12 +793,13 @@ func TestNothingIsLeft(t *testing.T) {
 	all.Wait()
 	store.empty(t)
 	rt.CloseIdleConnections()
-	for end := time.Now().Add(patience); goroutines() > before; runtime.Gosched() {
-		if time.Now().After(end) {
-			stacks := make([]byte, 1<<20)
-			t.Fatalf("goroutines are left:\n%s", stacks[:runtime.Stack(stacks, true)])
+	poll.Within(t, 20*time.Second, func() string { // less than the time after which idle connections close
+		if goroutines() <= before {
+			return ""
 		}
-	}
+		stacks := make([]byte, 1<<20)
+		return "goroutines are left:\n" + string(stacks[:runtime.Stack(stacks, true)])
+	})
 }
 
 // goroutines counts those that have to do with a client's connections.
