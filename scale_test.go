@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -26,6 +27,7 @@ func (passingProber) Probe(context.Context, health.Target) health.Result {
 }
 
 func TestManyProxiesOnSlowDisk(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		records := make([]proxy.Record, 2048) // more than the scheduler keeps snapshots of
 		for i := range records {

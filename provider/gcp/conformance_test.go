@@ -9,6 +9,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
@@ -55,6 +56,7 @@ func opened(t testing.TB, env provider.Environment, url string, fields map[strin
 }
 
 func TestConformance(t *testing.T) {
+	testenv.Long(t)
 	providertest.Run(t, func(t testing.TB) providertest.Harness {
 		cloud, url := start(t, gcptest.Config{
 			Boot: 50 * time.Millisecond, Insert: 30 * time.Millisecond, Stop: 50 * time.Millisecond, PageSize: 2,

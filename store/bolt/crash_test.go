@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -127,6 +128,7 @@ func content(t *testing.T, s *Store) string {
 // A process is killed at any moment, also while it makes the file; the next one finds all that was acknowledged, and at
 // most the write that was under way besides.
 func TestKilled(t *testing.T) {
+	testenv.Long(t)
 	path := filepath.Join(t.TempDir(), "state.db")
 	model := openTest(t, Config{Path: filepath.Join(t.TempDir(), "model.db"), Fleet: "test"})
 	random := rand.New(rand.NewPCG(3, 4))
@@ -175,6 +177,7 @@ func TestKilled(t *testing.T) {
 
 // A process that is killed while it makes the file leaves none, or a whole one.
 func TestKilledWhileItMakesTheFile(t *testing.T) {
+	testenv.Long(t)
 	random := rand.New(rand.NewPCG(5, 6))
 	start := time.Now()
 	first, lines := startChild(t, "hold", filepath.Join(t.TempDir(), "state.db"))
@@ -280,6 +283,7 @@ func childStarves(path string, _ []string) error {
 }
 
 func TestDiskFull(t *testing.T) {
+	testenv.Long(t)
 	path := filepath.Join(t.TempDir(), "state.db")
 	child, lines := startChild(t, "starve", path)
 	var said []string
@@ -312,6 +316,7 @@ func childHolds(path string, _ []string) error {
 }
 
 func TestSecondProcess(t *testing.T) {
+	testenv.Long(t)
 	path := filepath.Join(t.TempDir(), "state.db")
 	self, err := os.Executable()
 	if err != nil {
@@ -347,6 +352,7 @@ func TestSecondProcess(t *testing.T) {
 
 // If several processes create the file at once, each gets exclusive access or an error, and all see the same fleet.
 func TestMadeByManyAtOnce(t *testing.T) {
+	testenv.Long(t)
 	path := filepath.Join(t.TempDir(), "state.db")
 	type result struct {
 		fleet string

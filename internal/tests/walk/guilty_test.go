@@ -3,6 +3,7 @@ package walk
 import (
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/reconcile"
 )
@@ -26,6 +27,7 @@ func unversioned(h *history, c *cache, providers map[string]provider.Provider) p
 const enough = 3000
 
 func TestGuilty(t *testing.T) {
+	testenv.Long(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range guilty {
 		t.Run(name, func(t *testing.T) {

@@ -42,6 +42,7 @@ var localPorts = [...]int32{34181, 34182}
 const localAddresses = "127.77.0.1-127.77.0.8"
 
 func TestLocalOverRestarts(t *testing.T) {
+	testenv.Long(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for _, seed := range testenv.Seeds(t, max(histories()/20, 10)) {
 		w := &restarts{t: t, rng: rand.New(rand.NewPCG(seed, 11)), dir: t.TempDir(), store: newRecords(secrets{}, true), hasher: hasher}

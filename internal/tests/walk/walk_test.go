@@ -61,6 +61,7 @@ func run(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, trace f
 }
 
 func TestInnocent(t *testing.T) {
+	testenv.Long(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range innocent {
 		t.Run(name, func(t *testing.T) {
