@@ -1,11 +1,15 @@
 package lease_test
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/handover"
 )
 
 func behind(exit, name string) lease.Candidate {
@@ -48,4 +52,35 @@ func TestUnreachableIsNoBan(t *testing.T) {
 			t.Errorf("statistics: %+v", s)
 		}
 	})
+}
+
+// A ban in the lease file of a release passes to the exit of its proxy, and stays there through a restart and a handover.
+func TestReleasedBansPassToExits(t *testing.T) {
+	for _, release := range []string{"released", "released-0.2.0"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, path := crawler{T: t}, filepath.Join(t.TempDir(), "leases.db")
+			data, err := os.ReadFile("../cmd/proxyfleet/testdata/" + release + "/fleet.leases.db")
+			c.failsWith(nil, err)
+			c.failsWith(nil, os.WriteFile(path, data, 0o600))
+			file, handed := reopener(t, path, true), &handover.Log{}
+			records := remembered(t, file())
+			handed.Append(records...)
+			handOver := func() lease.Log {
+				message, _ := handed.Seal(1 << 20)
+				if message[0] != 2 {
+					t.Errorf("a replica of 0.2.0 refuses format %d", message[0])
+				}
+				handed, err = handover.Parse(message)
+				c.failsWith(nil, err)
+				return handed
+			}
+			ban := records[slices.IndexFunc(records, func(r lease.Record) bool { return r.Steps > 0 && r.Change.Equal(r.Until) })]
+			time.Sleep(time.Until(ban.Until) - time.Second)
+			for _, next := range []func() lease.Log{file, handOver} {
+				newMemory(t, lease.Config{Log: next()}, lease.Candidate{Key: ban.Key, Incarnation: ban.Incarnation, PresumedExit: "192.0.2.1"})
+				c.store = newMemory(t, lease.Config{Log: next()}, behind("192.0.2.1", "successor"))
+				c.getsNone(lease.Request{Target: ban.Target}, lease.NoMatch{Considered: 1, InCooldown: 1, RetryAfter: time.Second})
+			}
+		})
+	}
 }
