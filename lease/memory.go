@@ -243,7 +243,7 @@ func (m *Memory) leased(t *slot) *member {
 	if p != nil && t.restored {
 		name := t.granted.exitName()
 		t.granted, t.restored = p.candidate, false
-		if name != "" && name != p.candidate.exitName() {
+		if name != p.candidate.exitName() {
 			t.granted = new(*p.candidate)
 			t.granted.Exit, t.granted.PresumedExit = "", name
 		}

@@ -283,8 +283,8 @@ func (m *model) knows(l *modelLease) bool {
 		l.Proxy, l.bare = m.proxies[l.key].Endpoint, false
 		l.Proxy.Attributes = m.proxies[l.key].Attributes
 		l.Exit = ""
-		if p := m.proxies[l.key]; l.exit == "" || l.exit == p.exit() {
-			l.Exit, l.exit = p.Exit, p.exit()
+		if p := m.proxies[l.key]; l.exit == p.exit() {
+			l.Exit = p.Exit
 		}
 	}
 	return !l.bare
