@@ -127,3 +127,12 @@ func TestOneTargetTakesNoCapacityFromAnother(t *testing.T) {
 		})
 	}
 }
+
+func TestForbiddenBodyBansNoProxy(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.behind(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(int(r.ContentLength)) }, "a")
+		for _, n := range []int{200, 403, 403, 200} {
+			f.equal("status", f.open().send(head("", "POST http://shop.test/", fmt.Sprint("Content-Length: ", n))+strings.Repeat("x", n)).resp.StatusCode, n)
+		}
+	})
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // narrow adds working proxies with room for one lease each.
@@ -58,5 +60,28 @@ func TestTunnelsThatMakeNoRoom(t *testing.T) {
 		f.equal("beside a client that waits for its answer", f.ask("name=a", connect), 503)
 		f.equal("beside a client that reads slowly", f.ask("name=b", connect), 503)
 		f.equal("an idle tunnel on a proxy that was not selected", other.send(head("", "GET /")).body, "c")
+	})
+}
+
+func TestIdleTrialMakesRoom(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		f.store.Report(t.Context(), f.ask("", get).leaseID(), lease.Report{Outcome: lease.Banned})
+		advance(10 * time.Minute)
+		f.ask("", connect).send(head("", "GET /"))
+		f.equal("wait", took(func() { f.equal("answer", f.ask("", connect), "200 a") }).Round(time.Second), "10s")
+	})
+}
+
+func TestUselessRoomIsBounded(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		f.store.Report(t.Context(), f.ask("", get).leaseID(), lease.Report{Outcome: lease.Banned})
+		for range 30 {
+			f.ask("target=other", connect)
+		}
+		f.proxy("b", nil, func(c *lease.Candidate) { c.MaxLeases = 0 })
+		f.equal("answer", f.ask("", connect), 503)
+		f.equal("tunnels that remain", f.openLeases(), 22)
 	})
 }

@@ -86,8 +86,9 @@ func TestSessionLeavesBrokenProxy(t *testing.T) {
 			f.working("b")
 			c := f.ask("session=s", connect)
 			f.equal("answer", c, "200 b")
-			f.equal("lease", f.ask("session=s", get).leaseID(), c.leaseID())
+			id := c.leaseID()
 			f.equal("page", c.send(head("", "GET /")).body, "b")
+			f.equal("lease", f.ask("session=s", get).leaseID(), id)
 			f.equal("reports", &f.store.reports, "a unreachable shop.test")
 		})
 	}
@@ -192,7 +193,8 @@ func TestPlainSessionOutlastsDeadDestination(t *testing.T) {
 
 func TestForbiddenPageMovesNoSession(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		f.behind(private, "a", "b", "c")
+		f.proxy("a", f.relayTo(private), oneLease)
+		f.behind(private, "b", "c")
 		f.equal("private page", f.ask("session=s", get+"private").resp.StatusCode, 403)
 		f.equal("next page", f.ask("session=s", get), "200 a")
 		f.ask("session=s", get+"private/2")
@@ -216,5 +218,38 @@ func TestConnectionsOfASessionMoveTogether(t *testing.T) {
 		all.Wait()
 		advance(20 * time.Minute)
 		f.equal("after a pause", f.ask("session=s", get), "200 b")
+	})
+}
+
+// Some proxies confirm a tunnel before they have connected.
+func TestDeadTunnelsMoveNoSession(t *testing.T) {
+	for _, own := range []http.HandlerFunc{status(502), raw("HTTP/1.1 200 OK\r\n\r\n")} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodConnect {
+					own(w, r)
+				}
+			})
+			f.proxy("b", raw("HTTP/1.1 200 OK\r\n\r\n"))
+			for range 7 {
+				f.fetch("session=s", "CONNECT dead.test:80")
+			}
+			f.equal("answer", f.ask("session=s", get), "200 a")
+		})
+	}
+}
+
+func TestMovedSessionKeepsItsTarget(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodConnect {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		})
+		f.working("b")
+		f.ask("session=s", get)
+		f.fetch("session=s", "CONNECT images.test:80")
+		f.ask("session=s", report+"banned")
+		f.equal("reports", &f.store.reports, "a unreachable images.test, b banned shop.test")
 	})
 }

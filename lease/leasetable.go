@@ -12,12 +12,19 @@ import (
 // leaseTable finds leases by ID without hashing: an ID is the number of a slot followed by random letters. A slot is reused
 // once its lease is forgotten.
 type leaseTable struct {
-	blocks      []*[slotsPerBlock]slot // nil where none was needed yet
-	free        *slot                  // list of unused slots, linked by after
-	first, last *slot                  // list of ended leases, oldest first
-	spare       []*held                // for reuse
-	entropy     *bufio.Reader          // random bytes
-	random      [16]byte               // buffer of newID
+	blocks    []*[slotsPerBlock]slot // nil where none was needed yet
+	free      *slot                  // list of unused slots, linked by after
+	ended     slotList               // the ended leases that the log has
+	transient slotList               // the other ended ones
+	spare     []*held                // for reuse
+	entropy   *bufio.Reader          // random bytes
+	random    [16]byte               // buffer of newID
+}
+
+// slotList is a list of ended leases, oldest first.
+type slotList struct {
+	first, last *slot
+	len         int
 }
 
 // slot holds a lease while it is open, and for one cooldown window more, because a report may come late. Most slots hold ended
@@ -40,6 +47,7 @@ type slot struct {
 const (
 	slotsPerBlock = 1 << 10
 	maxSpare      = 1 << 10
+	maxTransient  = 1 << 18 // ended ones; no disk limits their rate
 
 	letters       = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // five bits each
 	numberLetters = 6
@@ -141,24 +149,36 @@ func (s *leaseTable) end(h *held, forget time.Time) {
 // keep appends a slot to the list of ended leases.
 func (s *leaseTable) keep(t *slot, forget time.Time) {
 	t.forget = forget
-	if s.first == nil {
-		s.first = t
-	} else {
-		s.last.after = t
+	list := &s.ended
+	if t.transient {
+		list = &s.transient
 	}
-	s.last = t
+	if list.len++; list.first == nil {
+		list.first = t
+	} else {
+		list.last.after = t
+	}
+	list.last = t
 }
 
 // forget frees the slots of the ended leases whose time is over.
 func (s *leaseTable) forget(now time.Time, log *logBuffer) {
-	for t := s.first; t != nil && !t.forget.After(now); t = s.first {
-		if !t.transient {
-			log.add(Record{Lease: t.id, Gone: true})
-		}
-		s.first = t.after
-		*t = slot{number: t.number, after: s.free}
-		s.free = t
+	for s.ended.isDue(now) {
+		log.add(Record{Lease: s.ended.first.id, Gone: true})
+		s.freeFirst(&s.ended)
 	}
+	for s.transient.isDue(now) || s.transient.len > maxTransient {
+		s.freeFirst(&s.transient)
+	}
+}
+
+func (l *slotList) isDue(now time.Time) bool { return l.first != nil && !l.first.forget.After(now) }
+
+func (s *leaseTable) freeFirst(list *slotList) {
+	t := list.first
+	list.first, list.len = t.after, list.len-1
+	*t = slot{number: t.number, after: s.free}
+	s.free = t
 }
 
 // isTransient reports whether an ID is that of a transient lease, open or ended.

@@ -88,5 +88,5 @@ func (r *Request) detours(p *member, now time.Time) bool {
 		return false
 	}
 	o, _ := p.obstacle(r.Target, now)
-	return o == none || o == paced
+	return o == none || o == paced || o == atCapacity // the session's own lease may fill the proxy
 }

@@ -140,6 +140,7 @@ class LeaseMiddleware:
             await self._release(lease["leaseID"])
             raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
         attempt = {"proxy": name, "rotating": proxy.get("rotating"), "evidence": None, "lease": lease["leaseID"], "page": page, "once": advice.once}
+        attempt["has_body"] = bool(request.body)
         request.meta["proxyfleet_route"] = [*attempts, attempt]
         request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
         request.meta["proxyfleet_proxy"] = name
@@ -155,6 +156,8 @@ class LeaseMiddleware:
         lead to a block page, and must not end a series of bans."""
         last, calls = attempts[-1], []
         last["past"] = self.history.recall(*last["page"], last["proxy"])
+        if last.get("has_body") and last["evidence"] == "forbidden":  # the site may have judged the body
+            last["past"].update(fetched=False, outdone=False)
         for attempt, fault in zip(attempts, judge(attempts)):
             if fault and not attempt.get("reported"):
                 attempt["reported"] = True
@@ -391,6 +394,7 @@ OUTCOMES = {**FAULTS, "forbidden": "banned", "served": "ok", "redirected": "ok"}
 
 BANNED_AFTER = 5  # forbidden URLs of one target
 UNREACHABLE_AFTER = 3  # refusals for a target that the proxy has served
+OUTDONE_AFTER = 5  # refusals for any URLs of a target that other proxies serve
 FAILED_AFTER = 3  # refused targets that other proxies reach
 URL_MEMORY = 60  # seconds for which the result of a URL counts
 SERIES_MEMORY = 600  # seconds of the longest pause within a series
@@ -444,9 +448,11 @@ class History:
     def recall(self, target, url, proxy):
         """Returns what earlier requests have shown about a proxy."""
         pair, page = self.pairs[proxy, target], self.urls[url]
+        same_url = pair.last.url == hash(url) and page.served > pair.last.request
+        any_url = pair.refusals + 1 >= OUTDONE_AFTER and self.targets[target].served > pair.last.request
         return {
             "fetched": self.fetched[proxy, url],
-            "outdone": pair.last.url == hash(url) and page.served > pair.last.request and not page.broken,
+            "outdone": (same_url or any_url) and not page.broken,
             "served_target": pair.served,
             "refusals": pair.refusals,
             "forbidden_urls": len(other_forbidden(pair, self.targets[target], hash(url))),
@@ -465,7 +471,9 @@ class History:
             elif a["evidence"] in AMBIGUOUS:
                 failures += 1
                 page, site = page._replace(broken=page.broken or failures > 1), site._replace(failing=True)
-        self.urls[url], self.targets[target] = page, site
+        self.targets[target] = site
+        if not page.broken or failures > 1:  # single attempts do not postpone the next comparison
+            self.urls[url] = page
         for a, fault in zip(attempts, judge(attempts)):
             if a["evidence"] == "served":
                 self._record_success(target, url, a["proxy"])
@@ -483,7 +491,7 @@ class History:
         proxy = attempt["proxy"]
         pair, site = self.pairs[proxy, target], self.targets[target]
         if attempt["evidence"] == "refused":
-            pair = pair._replace(refusals=pair.refusals + 1)
+            pair = pair._replace(refusals=pair.refusals + (not failure.shared))
         else:
             pair = pair._replace(forbidden=with_last(other_forbidden(pair, site, failure.url), failure, BANNED_AFTER))
         self.pairs[proxy, target] = pair._replace(last=failure)

@@ -33,6 +33,8 @@ const (
 	Limited Evidence = "limited"
 	// Banned means that the caller has recognised a ban.
 	Banned Evidence = "banned"
+	// Unreachable means that the caller knows that this proxy does not get through to the target.
+	Unreachable Evidence = "unreachable"
 )
 
 // Succeeded reports whether the site has accepted the request.
@@ -45,6 +47,7 @@ func (e Evidence) Ambiguous() bool { return e == Forbidden || e == Refused || e 
 const (
 	bannedAfter      = 5 // forbidden URLs of one target
 	unreachableAfter = 3 // refusals for a target that the proxy has served, so that an unsteady site keeps its proxies
+	outdoneAfter     = 5 // refusals for any URLs of a target that other proxies serve
 	failedAfter      = 3 // refused targets that other proxies reach
 )
 
@@ -61,10 +64,11 @@ type Past struct {
 	// Fetched reports whether the proxy has fetched this URL a moment ago.
 	Fetched bool
 	// Outdone reports whether the last attempt of the proxy at the target failed on this URL, which another one has fetched since.
+	// After a long series of refusals, any URL of the target counts.
 	Outdone bool
 	// ServedTarget reports whether the proxy has served the target lately.
 	ServedTarget bool
-	// Refusals counts its refusals for the target in a row.
+	// Refusals counts its refusals for the target in a row, without URLs that failed everywhere.
 	Refusals int
 	// ForbiddenURLs counts the other URLs of the target that it was forbidden in a row.
 	ForbiddenURLs int
@@ -94,8 +98,17 @@ func (a Attempt) fault(outdone bool) lease.Outcome {
 		return lease.RateLimited
 	case e == Banned, e == Forbidden && (outdone || a.showsBan()):
 		return lease.Banned
-	case e != Refused, !outdone:
-		return ""
+	case e == Unreachable:
+		return lease.Unreachable
+	case e == Refused && outdone:
+		return a.refusalFault()
+	}
+	return ""
+}
+
+// refusalFault judges a refusal of what another proxy has fetched.
+func (a Attempt) refusalFault() lease.Outcome {
+	switch {
 	case a.Past.RefusedTargets+1 >= failedAfter:
 		return lease.Failed
 	case a.Past.ServedTarget && a.Past.Refusals+1 < unreachableAfter:

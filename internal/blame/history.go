@@ -108,13 +108,15 @@ func (p Page) Recall(proxy string) Past {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	pair := h.pairs.get(through{proxy, p.target}, now)
-	url := h.urls.get(p.url, now)
+	url, t := h.urls.get(p.url, now), h.targets.get(p.target, now)
+	sameURL := pair.last.url == p.url && url.served > pair.last.request
+	anyURL := pair.refusals+1 >= outdoneAfter && t.served > pair.last.request
 	return Past{
 		Fetched:        h.fetched.get(through{proxy, p.url}, now),
-		Outdone:        pair.last.url == p.url && url.served > pair.last.request && !url.broken,
+		Outdone:        (sameURL || anyURL) && !url.broken,
 		ServedTarget:   pair.served,
 		Refusals:       pair.refusals,
-		ForbiddenURLs:  len(p.otherForbidden(pair, h.targets.get(p.target, now))),
+		ForbiddenURLs:  len(p.otherForbidden(pair, t)),
 		RefusedTargets: len(without(h.refusing.get(proxy, now), p.target)),
 	}
 }
@@ -154,7 +156,9 @@ func (p Page) Record(attempts []Attempt) {
 			p.recordFailure(a, fault, failure{p.url, h.requests, url.broken}, &t, now)
 		}
 	}
-	h.urls.put(p.url, url, now)
+	if !url.broken || failures > 1 { // single attempts do not postpone the next comparison
+		h.urls.put(p.url, url, now)
+	}
 	h.targets.put(p.target, t, now)
 }
 
@@ -168,10 +172,10 @@ func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *targetState, now time.Time) {
 	h, key := p.h, through{a.Proxy, p.target}
 	pair := h.pairs.get(key, now)
-	if pair.last = f; a.Evidence == Refused {
-		pair.refusals++
-	} else {
+	if pair.last = f; a.Evidence == Forbidden {
 		pair.forbidden = withLast(p.otherForbidden(pair, *t), f, bannedAfter)
+	} else if !f.shared {
+		pair.refusals++
 	}
 	h.pairs.put(key, pair, now)
 	switch fault {

@@ -155,6 +155,9 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 		t.Answered()
 	}
 	_, err := to.Conn.Write(message)
+	if err != nil {
+		t.endedBy.CompareAndSwap(nil, to)
+	}
 	for t.touch(); err == nil && len(message) >= shortMessage; t.touch() {
 		n := int64(min(pending(from.Conn), maxChunk))
 		if n == 0 {

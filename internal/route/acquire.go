@@ -27,10 +27,15 @@ var errOnlyExcluded = errors.New("the store grants only proxies that were tried"
 
 // nextLease returns the lease for another attempt.
 func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
-	if r.session != nil {
+	if r.session == nil {
+		return r.acquire(ctx, r.request.Target, r.avoided())
+	}
+	l, err := r.session.leaseFor(ctx, r)
+	if err != nil && len(r.attempts) == 0 && len(r.excluded) > 0 { // a doubted proxy is better than none
+		r.excluded = nil
 		return r.session.leaseFor(ctx, r)
 	}
-	return r.acquire(ctx, r.request.Target, r.avoided())
+	return l, err
 }
 
 // avoided returns the proxies that the next attempt uses only if no other is free.
@@ -137,7 +142,7 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 	if s.left() == 0 || !s.worthWaiting(none) {
 		return 0, false
 	}
-	if r := s.route; r.rt.cfg.Gateway && none.AtCapacity > 0 && !none.OverRate && s.waiter == nil {
+	if r := s.route; r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
 		s.waiter = r.rt.room.enter(s.request, none, r.session)
 	}
 	if s.probing = false; waited {

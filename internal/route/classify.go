@@ -85,7 +85,7 @@ func declared(o lease.Outcome) blame.Evidence {
 	case lease.Failed:
 		return blame.Unusable
 	case lease.Unreachable:
-		return blame.Refused
+		return blame.Unreachable
 	}
 	return blame.None
 }

@@ -19,6 +19,8 @@ const (
 	minIdle = 10 * time.Second
 	// roomInterval is how long a request waits for the room that was made for it, and how often tunnels are examined meanwhile.
 	roomInterval = 250 * time.Millisecond
+	// paceGrace delays making room for a request that may only have to wait for its turn under a rule.
+	paceGrace = time.Second
 	// restPerEntry is the pause after a pass, for each holder and waiter. It bounds the share of a core that passes take.
 	restPerEntry = 10 * time.Microsecond
 )
@@ -44,10 +46,12 @@ type room struct {
 type waiter struct {
 	selector map[string]string
 	excluded []string
-	target   string    // set if only the rule of the target is the limit
+	target   string
+	full     bool      // proxies are at capacity; otherwise only a lease for the target can be the obstacle, by a rule or as a trial
 	kind     string    // equal for waiters that can use the same leases
 	prefers  string    // the proxy of its session
-	served   time.Time // when a holder last yielded for it
+	yielded  []string  // the proxies on which holders have yielded for it
+	due      time.Time // when the next one may
 }
 
 // offer is an idle holder.
@@ -77,14 +81,14 @@ func (r *room) remove(h holder) {
 
 // enter adds a request that the store has refused. Its session may be nil.
 func (r *room) enter(request lease.Request, refusal *lease.NoMatch, s *Session) *waiter {
-	w := &waiter{selector: request.Selector, excluded: request.Exclude}
-	if refusal.Paced == refusal.AtCapacity {
-		w.target = request.Target
+	w := &waiter{selector: request.Selector, excluded: request.Exclude, target: request.Target}
+	if w.full = refusal.AtCapacity > refusal.Paced && refusal.Eligible == 0; !w.full {
+		w.due = time.Now().Add(paceGrace)
 	}
 	if s != nil {
 		w.prefers = s.lastProxy()
 	}
-	w.kind = fmt.Sprintf("%q%q%q", w.selector, w.excluded, w.target)
+	w.kind = fmt.Sprintf("%q%q%q%t", w.selector, w.excluded, w.target, w.full)
 	r.mu.Lock()
 	r.waiters[w] = struct{}{}
 	r.mu.Unlock()
@@ -160,26 +164,34 @@ func offersOf(holders []holder) (offers []*offer) {
 	return offers
 }
 
-// match returns a holder for each waiter that is due and can use one.
+// match returns a holder for each waiter that is due and can use one. The room may be useless, as on a proxy that the target has
+// banned, so each time a waiter is due again after twice as long.
 func match(waiters []*waiter, offers []*offer) (chosen []holder) {
 	now, hopeless := time.Now(), map[string]bool{}
 	for _, w := range waiters {
-		if now.Sub(w.served) < roomInterval || hopeless[w.kind] {
+		if now.Before(w.due) || hopeless[w.kind] {
 			continue
 		}
 		i := w.choose(offers)
 		if hopeless[w.kind] = i < 0; i >= 0 {
-			chosen, w.served = append(chosen, offers[i].holder), now
+			w.due = now.Add(roomInterval << len(w.yielded))
+			chosen, w.yielded = append(chosen, offers[i].holder), append(w.yielded, offers[i].proxy)
 			offers = slices.Delete(offers, i, i+1)
 		}
 	}
 	return chosen
 }
 
-// choose returns the index of the best offer, or -1.
+// choose returns the index of the best offer, or -1. After a useless one it prefers another proxy, and one that has served the target.
 func (w *waiter) choose(offers []*offer) int {
-	if w.prefers != "" {
-		if i := slices.IndexFunc(offers, func(o *offer) bool { return o.proxy == w.prefers && w.canUse(o) }); i >= 0 {
+	for _, better := range []func(*offer) bool{
+		func(o *offer) bool { return len(w.yielded) == 0 && (w.prefers == "" || o.proxy == w.prefers) },
+		func(o *offer) bool {
+			return len(w.yielded) > 0 && o.lease.Target == w.target && !slices.Contains(w.yielded, o.proxy)
+		},
+		func(o *offer) bool { return !slices.Contains(w.yielded, o.proxy) },
+	} {
+		if i := slices.IndexFunc(offers, func(o *offer) bool { return better(o) && w.canUse(o) }); i >= 0 {
 			return i
 		}
 	}
@@ -192,5 +204,5 @@ func (w *waiter) canUse(o *offer) bool {
 			return false
 		}
 	}
-	return (w.target == "" || w.target == o.lease.Target) && !slices.Contains(w.excluded, o.proxy)
+	return (w.full || w.target == o.lease.Target) && !slices.Contains(w.excluded, o.proxy)
 }

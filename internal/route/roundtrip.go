@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/lease"
@@ -12,8 +13,9 @@ import (
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	var x *exchange
+	r.hasBody = hasBody(req)
 	ctx, unsent := req.Context(), req.Body
-	err := r.run(ctx, cmp.Or(req.Method, http.MethodGet)+" "+req.URL.Host+" "+req.URL.String(), func(a *attempt) (retry bool) {
+	err := r.run(ctx, pageOf(req), func(a *attempt) (retry bool) {
 		if x != nil {
 			x.abort()
 		}
@@ -45,14 +47,18 @@ func (r *Route) concludeHTTP(x *exchange) {
 	}
 	switch e := x.attempt.Evidence; {
 	case r.session == nil, e == blame.None:
-	case e == blame.Refused, x.failure != nil:
-		r.session.countUnanswered(r.attempts[0].lease)
 	case e.Succeeded():
-		r.session.adopt(r)
-		fallthrough
+		if r.session.adopt(r); r.session.confirm(x.attempt.lease) && e == blame.Redirected {
+			r.report(x.attempt, lease.OK) // the store needs a success to move the session
+		}
 	default:
-		r.session.confirm(x.attempt.lease)
+		r.session.countFailure(r.attempts[0].lease, e != blame.Refused && x.failure == nil)
 	}
+}
+
+// pageOf returns what requests have in common that a site should answer alike.
+func pageOf(r *http.Request) string {
+	return strings.Join([]string{cmp.Or(r.Method, http.MethodGet), r.URL.Host, r.URL.String(), r.Header.Get("Authorization")}, " ")
 }
 
 // idempotent reports whether a site may see a request twice.

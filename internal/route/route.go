@@ -26,6 +26,7 @@ type Route struct {
 	request  Request  // with the remaining Wait
 	session  *Session // or nil
 	page     blame.Page
+	hasBody  bool
 	advice   blame.Advice
 	attempts []*attempt
 	excluded []string // proxies that further attempts do not use
@@ -114,6 +115,9 @@ func (r *Route) judge() {
 	last := r.last()
 	if last.Evidence.Ambiguous() {
 		last.Past = r.page.Recall(last.Proxy)
+	}
+	if r.hasBody && last.Evidence == blame.Forbidden { // the site may have judged the body
+		last.Past.Fetched, last.Past.Outdone = false, false
 	}
 	for i, fault := range blame.Judge(r.evidence()) {
 		if a := r.attempts[i]; fault != "" && !a.reported {

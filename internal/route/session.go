@@ -34,10 +34,11 @@ type Session struct {
 	trial      *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
 	banned     *keeper.Lease // the last lease that it has left after a ban
 	proxy      string        // of the latest current
-	target     string        // of the last cooldown, which the next lease must respect
+	target     string        // of the last ban, or else of the first lease; further leases are for it
 	failed     []string      // the proxy that the next lease avoids, if any
 	moved      bool          // the store does not know yet that current works
 	unanswered int           // requests in a row on current
+	dead       []string      // the destinations of the last tunnels in a row that ended on current without an answer
 	used       time.Time
 	tunnels    map[*Tunnel]struct{}
 	failure    string
@@ -82,6 +83,7 @@ func (s *Session) update(change func()) {
 		s.rt.room.remove(s)
 	} else if replaced {
 		s.proxy, s.unanswered, s.failed = s.current.Proxy.FullName(), 0, nil
+		s.target, s.dead = cmp.Or(s.target, s.current.Target), nil
 		s.rt.room.add(s)
 	}
 	s.mu.Unlock()
@@ -165,7 +167,7 @@ func (s *Session) adopt(r *Route) {
 func (s *Session) confirm(l *keeper.Lease) (first bool) {
 	s.update(func() {
 		if s.current == l {
-			first, s.moved, s.unanswered = s.moved, false, 0
+			first, s.moved, s.unanswered, s.dead = s.moved, false, 0, nil
 		}
 	})
 	return first
@@ -181,10 +183,8 @@ func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
 			return
 		}
 		switch s.current = nil; r.Outcome {
-		case lease.Failed:
+		case lease.Failed, lease.Unreachable:
 			s.failed = []string{s.proxy}
-		case lease.Unreachable:
-			s.target = r.Target
 		default:
 			s.target, s.banned = r.Target, l
 			s.stopTunnels()
@@ -200,28 +200,37 @@ func (s *Session) insistsOn(l *keeper.Lease) bool {
 	return s.current == l && s.unanswered < maxUnanswered-1
 }
 
-// countUnanswered records a request that has not reached its site. The fault may be the site's, so a series of them only ends the
+// countFailure records a failed request. The fault may be the site's, so a series of unanswered ones only ends the
 // lease. The store then grants the same proxy again, unless it knows that the proxy is dead.
-func (s *Session) countUnanswered(l *keeper.Lease) {
+func (s *Session) countFailure(l *keeper.Lease, answered bool) {
 	s.update(func() {
 		if s.current != l {
 			return
 		}
-		if s.unanswered++; s.unanswered >= maxUnanswered && len(s.tunnels) == 0 {
+		if s.unanswered++; answered {
+			s.unanswered = 0
+		} else if s.unanswered >= maxUnanswered && len(s.tunnels) == 0 {
 			s.current = nil
 		}
 	})
 }
 
-// countDeadTunnel records a tunnel that has ended without an answer. It cannot be repeated, so after a series of them the next
-// connection tries another proxy. The store keeps the session with the old one until a site has answered.
-func (s *Session) countDeadTunnel(l *keeper.Lease) {
+// countDeadTunnel records a tunnel that has ended without an answer.
+func (s *Session) countDeadTunnel(l *keeper.Lease, to string) {
 	s.update(func() {
-		if s.current != l {
-			return
-		}
-		if s.unanswered++; s.unanswered >= maxUnanswered && len(s.tunnels) == 1 {
-			s.current, s.failed = nil, []string{s.proxy}
+		if s.current == l {
+			s.dead = append(s.dead[max(0, len(s.dead)+1-maxUnanswered):], to)
 		}
 	})
+}
+
+// doubtedFor returns the proxy that a tunnel should not use, if any. A dead tunnel cannot be repeated, so after a series of them
+// the next one to such a destination is the comparison.
+func (s *Session) doubtedFor(to string) (proxies []string) {
+	s.update(func() {
+		if s.current != nil && len(s.dead) == maxUnanswered && slices.Contains(s.dead, to) {
+			proxies, s.dead = []string{s.proxy}, nil
+		}
+	})
+	return proxies
 }

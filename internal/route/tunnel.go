@@ -13,12 +13,14 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// promptHangUp separates a site that turns a connection away from one that closes an unused connection.
-const promptHangUp = 2 * time.Second
+// promptEnd separates a site that turns a connection away from one that closes an unused connection, and a client that
+// cancels from one that has waited in vain.
+const promptEnd = 2 * time.Second
 
 // Tunnel is a connection through a proxy to a destination.
 type Tunnel struct {
 	route   *Route
+	to      string
 	far     forward.End
 	relay   *forward.Tunnel
 	stopped atomic.Bool
@@ -26,7 +28,10 @@ type Tunnel struct {
 
 // Tunnel tries proxies until a tunnel to hostPort stands. The error is an [*Error].
 func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
-	t := &Tunnel{route: r}
+	t := &Tunnel{route: r, to: hostPort}
+	if r.session != nil {
+		r.excluded = r.session.doubtedFor(hostPort)
+	}
 	var failure *Error
 	err := r.run(ctx, hostPort, func(a *attempt) (retry bool) {
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
@@ -40,9 +45,6 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	if t.far.Conn == nil {
 		r.conclude()
 		return nil, cmp.Or(failure, r.unleased(ctx, err))
-	}
-	if r.session != nil {
-		r.session.adopt(r)
 	}
 	return t, nil
 }
@@ -76,22 +78,35 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 		defer r.rt.room.remove(t)
 	}
 	t.relay.Relay()
-	sent, received := t.relay.Bytes()
-	if received == 0 && !t.stopped.Load() && (sent > 0 || t.relay.HungUp() && time.Since(began) < promptHangUp) {
+	if t.unanswered(time.Since(began)) {
 		t.conclude(blame.Refused)
+	}
+}
+
+// unanswered reports whether a tunnel has ended without a byte that the site owed.
+func (t *Tunnel) unanswered(lasted time.Duration) bool {
+	switch sent, received := t.relay.Bytes(); {
+	case received > 0, t.stopped.Load():
+		return false
+	case lasted < promptEnd:
+		return t.relay.HungUp()
+	default:
+		return sent > 0
 	}
 }
 
 // conclude reports no success as a rule, because the answer inside may be a ban. The store needs one to move a session.
 func (t *Tunnel) conclude(e blame.Evidence) {
 	r := t.route
-	r.last().Evidence = e
+	if r.last().Evidence = e; r.session != nil && e == blame.Served {
+		r.session.adopt(r)
+	}
 	r.judge()
 	r.conclude()
 	switch s := r.session; {
 	case s == nil:
 	case e == blame.Refused:
-		s.countDeadTunnel(r.last().lease)
+		s.countDeadTunnel(r.last().lease, t.to)
 	case s.confirm(r.last().lease):
 		r.report(r.last(), lease.OK)
 	}
