@@ -43,6 +43,8 @@ type runOptions struct {
 
 	service service.Config // the fields that flags set directly
 	policy  policy
+
+	ruleWarnings []string
 }
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
@@ -96,9 +98,10 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	l := &o.service.Lease
 	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "TTL of a lease whose request names none")
 	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "longest TTL that may be asked for")
-	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban")
+	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban; if given, also after a 429")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
+	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
 		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
 }

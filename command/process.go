@@ -135,6 +135,9 @@ func (p *process) apiConfig() discovery.Config {
 
 // announce logs the addresses, with further attributes.
 func (p *process) announce(args ...any) {
+	for _, warning := range p.options.ruleWarnings {
+		p.log.Warn("a --rule may have no effect", "reason", warning)
+	}
 	if p.access.tokens == nil {
 		p.log.Warn("the API has no token: any client that reaches it may lease proxies and change the fleet", "url", p.apiServer.URL())
 	}

@@ -72,6 +72,9 @@ func newRun(p Program) *cobra.Command {
 			if err := o.validate(); err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("cooldown-window") {
+				o.service.Lease.CooldownWindow = 0 // the same length, but the store then learns paces
+			}
 			return runServer(cmd.Context(), o, logging.New(cmd.ErrOrStderr(), o.logFormat, o.logLevel))
 		},
 	}

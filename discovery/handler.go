@@ -67,6 +67,8 @@ func New(c Config) (http.Handler, error) {
 		renewRoute:                                         a.onLeader(0, withoutQuery(a.renew)),
 		reportRoute:                                        a.onLeader(0, withoutQuery(a.report)),
 		releaseRoute:                                       a.onLeader(0, withoutQuery(a.release)),
+		"POST /v1/leases/{id}/admit":                       a.onLeader(0, withoutQuery(a.admit)),
+		"GET /v1/targets":                                  a.onLeader(0, withoutQuery(a.listTargets)),
 		"GET /v1/cooldowns":                                a.onLeader(0, a.listCooldowns),
 		"DELETE /v1/cooldowns":                             a.onLeader(0, a.clearCooldowns),
 		"GET /v1/providers":                                a.onLeader(0, withoutQuery(a.listProviders)),

@@ -28,13 +28,17 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Selector: body.Selector,
 		Target:   body.Target,
 		TTL:      wire.Duration(body.TTLSeconds),
-		Wait:     wire.Duration(body.WaitSeconds),
 		Session:  body.Session,
 		Count:    body.Count,
 		Exclude:  body.Exclude,
 		Spread:   body.Spread,
 	}
-	grant, err := a.grant(w, r, request)
+	var grant lease.Grant
+	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
+		request.Wait = wait
+		grant, err = a.Leases.Acquire(ctx, request)
+		return err
+	})
 	if errors.Is(err, lease.ErrNotSupported) {
 		return notSupported(body, err)
 	}
@@ -49,32 +53,24 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// grant asks the lease store. If too many requests are waiting, a further one only gets a proxy that is free now.
-func (a *api) grant(w http.ResponseWriter, r *http.Request, request lease.Request) (lease.Grant, error) {
-	if request.Wait == 0 {
-		return a.Leases.Acquire(r.Context(), request)
+// await makes a call of the lease store that may wait. A shutdown ends the wait at once. If too many requests are waiting, a
+// further one only gets what is free now.
+func (a *api) await(w http.ResponseWriter, r *http.Request, wait time.Duration, call func(context.Context, time.Duration) error) error {
+	if wait == 0 || !a.admission.mayWait() {
+		err := call(r.Context(), 0)
+		if _, ok := errors.AsType[*lease.NoMatch](err); ok && wait > 0 {
+			return a.admission.refuse(w)
+		}
+		return err
 	}
-	if a.admission.mayWait() {
-		return a.await(w, r, request)
-	}
-	request.Wait = 0
-	grant, err := a.Leases.Acquire(r.Context(), request)
-	if _, ok := errors.AsType[*lease.NoMatch](err); ok {
-		err = a.admission.refuse(w)
-	}
-	return grant, err
-}
-
-// await waits for a grant. A shutdown ends the wait at once.
-func (a *api) await(w http.ResponseWriter, r *http.Request, request lease.Request) (lease.Grant, error) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(request.Wait + answerTimeout))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + answerTimeout))
 	running, stop := a.whileRunning(r.Context())
 	defer stop()
-	grant, err := a.Leases.Acquire(running, request)
+	err := call(running, wait)
 	if err != nil && errors.Is(context.Cause(running), errEnding) {
-		return lease.Grant{}, errEnding
+		return errEnding
 	}
-	return grant, err
+	return err
 }
 
 // The limits of a lease request. Those of a selector equal those of a proxy's attributes.
@@ -99,13 +95,20 @@ func checkLeaseRequest(r wire.LeaseRequest) error {
 	if r.Count < 0 {
 		return invalid("count must be at least 1, not %d", r.Count)
 	}
-	if r.WaitSeconds < 0 || r.WaitSeconds > maxWait {
-		return invalid("waitSeconds must be 0 to %d, not %d", maxWait, r.WaitSeconds)
+	if err := checkWait(r.WaitSeconds); err != nil {
+		return err
 	}
 	if len(r.Exclude) > maxExcluded {
 		return invalid("exclude must have at most %d names, not %d", maxExcluded, len(r.Exclude))
 	}
 	return checkSelector(r.Selector)
+}
+
+func checkWait(seconds int64) error {
+	if seconds < 0 || seconds > maxWait {
+		return invalid("waitSeconds must be 0 to %d, not %d", maxWait, seconds)
+	}
+	return nil
 }
 
 func checkText(field, s string) error {
@@ -175,7 +178,9 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	if err := a.ready(w, r); err != nil {
 		return err
 	}
-	report := lease.Report{Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds)}
+	report := lease.Report{
+		Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds), Detected: body.Detected,
+	}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)
 	if errors.Is(err, lease.ErrInvalidResult) {
 		return &problem{http.StatusBadRequest, wire.InvalidResult, "result must be ok, rate_limited, banned, failed or unreachable"}
@@ -233,5 +238,6 @@ func showLease(l lease.Lease) wire.Lease {
 		TTLSeconds:  int64(l.TTL / time.Second),
 		Incarnation: l.Incarnation,
 		Exit:        l.Exit,
+		Paced:       l.Paced,
 	}
 }

@@ -59,13 +59,16 @@ func fromPage(h http.Header) bool {
 func takeReport(r *http.Request, u user, s *route.Session) error {
 	outcome := lease.Outcome(strings.TrimPrefix(r.URL.Path, "/"))
 	target := strings.ToLower(r.URL.Query().Get("target"))
+	retryAfter := route.RetryAfter(r.Header)
 	switch {
 	case r.Method != http.MethodPost || !slices.Contains([]lease.Outcome{lease.Banned, lease.RateLimited, lease.Failed, lease.OK}, outcome):
 		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /banned, /rate_limited, /failed or /ok"}
+	case retryAfter == 0 && r.Header.Get("Retry-After") != "":
+		return badRequest("Retry-After must be whole seconds or an HTTP date")
 	case len(target) > maxValue:
 		return badRequest("target must have at most %d bytes", maxValue)
 	}
-	switch err := s.Report(lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target)}); {
+	switch err := s.Report(lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target), RetryAfter: retryAfter}); {
 	case errors.Is(err, route.ErrNoLease):
 		return &refusal{status: http.StatusConflict, kind: "http_request_error", text: err.Error()}
 	case err != nil:

@@ -63,6 +63,7 @@ type recordingStore struct {
 	down            atomic.Bool
 	proxies         sync.Map // by lease
 	grants, reports events
+	admits          events
 }
 
 func (s *recordingStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {

@@ -52,7 +52,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
-		w := m.waiting.add(*r, rule.limitsProxies(), now)
+		w := m.waiting.add(*r, rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
 		m.setAlarm(now)
 		m.watchOutage(refusal, now)
 		return answer{}, w
@@ -85,6 +85,7 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 		if h.restored && m.leased(h.slot) == nil {
 			return answer{err: ErrNotReady} // the proxy has not been set since the start
 		}
+		h.paced = m.isPaced(h.proxy, h.target)
 	}
 	first.receivers++
 	return answer{grant: first.grant()}

@@ -45,7 +45,33 @@ func BenchmarkRules(b *testing.B) {
 	}
 }
 
-// BenchmarkHalfCooling does the same while half of the fleet cools for the target. No lease is forgotten meanwhile.
+// BenchmarkAdmit admits a request on one lease, while a request for the same target waits on every other proxy.
+func BenchmarkAdmit(b *testing.B) {
+	eachSize(b, func(b *testing.B, n int) {
+		m := benchMemory(b, lease.Config{Targets: []lease.Rule{{Name: "shop", Interval: 1}}}, n, func(*lease.Candidate, int) {})
+		var started sync.WaitGroup
+		for range n - 1 {
+			id := acquire(b, m, forTarget(0)).Leases[0].ID
+			if err := m.Report(b.Context(), id, lease.Report{Outcome: lease.Banned}); err != nil {
+				b.Fatal(err)
+			}
+			started.Add(1)
+			go func() {
+				started.Done()
+				_, _ = m.Admit(b.Context(), id, "", time.Hour)
+			}()
+		}
+		started.Wait()
+		id := acquire(b, m, forTarget(0)).Leases[0].ID
+		compare(b, func() {
+			if _, err := m.Admit(b.Context(), id, "", 0); err != nil {
+				b.Fatal(err)
+			}
+		}, floorStep(n))
+	})
+}
+
+// BenchmarkHalfCooling acquires and releases while half of the fleet cools for the target. No lease is forgotten meanwhile.
 func BenchmarkHalfCooling(b *testing.B) {
 	eachSize(b, func(b *testing.B, n int) {
 		m := benchMemory(b, lease.Config{CooldownWindow: hours}, n, func(*lease.Candidate, int) {})

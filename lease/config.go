@@ -14,7 +14,7 @@ type Config struct {
 	// MaxTTL is the longest TTL that a request or a renewal may ask for. Defaults to 1 hour.
 	MaxTTL time.Duration
 	// CooldownWindow is the length of the cooldown after a first ban. It is also how long an ended lease accepts reports, which
-	// takes less than 200 bytes per lease. Defaults to 10 minutes.
+	// takes less than 200 bytes per lease. Setting it makes [PaceFixed] the default. Defaults to 10 minutes.
 	CooldownWindow time.Duration
 	// CooldownFactor multiplies the window with each further ban without a success in between. Defaults to 2.
 	CooldownFactor float64

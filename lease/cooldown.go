@@ -33,6 +33,7 @@ type cooldown struct {
 	since      time.Time
 	outcome    Outcome
 	retryAfter time.Duration // length of the window, if the report has set it
+	memory     time.Duration // the cooldown stays at least this long after its window; not logged
 
 	change   time.Time // when the window ends or, after that, when the cooldown is deleted
 	position int
@@ -64,7 +65,7 @@ func (c *cooldown) blockedUntil(now time.Time) time.Time {
 }
 
 // idleFrom schedules the deletion of the cooldown for one window after a time.
-func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(max(c.window, c.retryAfter)) }
+func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(max(c.window, c.retryAfter, c.memory)) }
 
 // start begins a window for a report of a lease, or extends the running one to the report's RetryAfter. It reports whether
 // anything has changed.
@@ -72,7 +73,7 @@ func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool 
 	if report.Outcome == Unreachable {
 		return c.startUnreachable(by+unreachableMark, r, now)
 	}
-	retryAfter := r.retryAfter(report.RetryAfter)
+	retryAfter := report.RetryAfter
 	banned := now.Before(c.until) && c.outcome != Unreachable
 	if banned && now.Add(retryAfter).Before(c.until) || slices.Contains(c.bans, by) {
 		return false
@@ -85,6 +86,20 @@ func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool 
 	}
 	c.begin(by, report.Outcome, retryAfter, now)
 	return true
+}
+
+// stillLimited reports whether no request has got through since a rate limit.
+func (c *cooldown) stillLimited() bool { return c.outcome == RateLimited && !c.opened }
+
+// nextRest returns the length of the window after a rate limit under [PaceAuto], or 0 if the last window covers the request.
+func (c *cooldown) nextRest(sent time.Time) time.Duration {
+	switch {
+	case sent.Before(c.until):
+		return 0
+	case c.stillLimited():
+		return max(2*c.retryAfter, firstRest)
+	}
+	return firstRest
 }
 
 // startUnreachable begins a short window unless one is running. It leaves the series of bans as it is.
@@ -131,8 +146,17 @@ func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
 	c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
 		return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
 	})
+	r := m.rules.of(report.Target)
+	report.RetryAfter = r.retryAfter(report.RetryAfter)
+	if m.learnsFrom(by, report) {
+		m.slowDown(c, by, now)
+		if report.RetryAfter = cmp.Or(report.RetryAfter, min(c.nextRest(m.lastRequest(by)), r.MaxCooldown)); report.RetryAfter == 0 {
+			return
+		}
+		c.memory = restMemory
+	}
 	wasOpen := c.opened
-	if !c.start(by.id, report, m.rules.of(report.Target), now) {
+	if !c.start(by.id, report, r, now) {
 		return
 	}
 	if wasOpen {

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -41,6 +42,12 @@ func (s *leaseTable) kept() (n int) {
 
 // NoJitter makes intervals exact.
 func (m *Memory) NoJitter() { m.jitter = func(d time.Duration) time.Duration { return d } }
+
+// SeedJitter makes intervals repeatable.
+func (m *Memory) SeedJitter(seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	m.jitter = func(d time.Duration) time.Duration { return d + time.Duration(random.Int64N(int64(d/10+1))) }
+}
 
 // Bound bounds the lanes more than usual.
 func (m *Memory) Bound(perProxy, fewest, idle int) { m.index.bounds = bounds{perProxy, fewest, idle} }

@@ -19,6 +19,9 @@ type held struct {
 	trials  []*cooldown // the half-open pairs that it tries
 	detour  bool        // the session has another proxy until this lease reports OK
 
+	paced    bool      // see Lease.Paced
+	admitted time.Time // of its last turn, if any
+
 	position      int      // in proxy.open
 	usagePosition int      // in usage.open
 	list          *ttlList // the leases with the same TTL
@@ -34,7 +37,7 @@ func (h *held) lease() Lease {
 		session = h.vendor.name
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl,
-		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit}
+		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced}
 }
 
 // open opens a lease on a proxy.
@@ -46,8 +49,9 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	m.beginTrial(h, now)
 	p.open.put(h)
 	rule := m.rules.of(r.Target)
-	m.beginUsage(h, rule, now)
-	m.rates.charge(r.Target, rule.Rate, now)
+	m.countUsage(h, rule)
+	m.charge(p, r.Target, rule, now)
+	h.paced = m.isPaced(p, r.Target)
 	rule.stats.Grants++
 	m.grants++
 	m.uses++
@@ -85,18 +89,27 @@ func (m *Memory) withLease(id string, operation func(now time.Time)) (transient 
 	return m.config.Log != nil && m.leases.isTransient(id)
 }
 
-func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, error) {
+// usable returns an open lease whose proxy exists.
+func (m *Memory) usable(id string) (*held, error) {
 	h := m.leases.findOpen(id)
 	switch {
 	case m.stopped != nil:
-		return Lease{}, m.stopped
+		return nil, m.stopped
 	case h == nil:
-		return Lease{}, ErrUnknown
+		return nil, ErrUnknown
+	case m.leased(h.slot) == nil:
+		return nil, ErrProxyGone
 	}
-	p := m.leased(h.slot)
-	if p == nil {
-		return Lease{}, ErrProxyGone
+	return h, nil
+}
+
+func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, error) {
+	h, err := m.usable(id)
+	if err != nil {
+		return Lease{}, err
 	}
+	p := h.proxy
+	h.paced = m.isPaced(p, h.target)
 	m.expiry.drop(h)
 	h.ttl = cmp.Or(ttl, h.ttl)
 	h.expires = now.Add(h.ttl)

@@ -20,9 +20,10 @@ import (
 // take longer. A proxy that comes free may be offered to one waiting request of each selector and target. A change of a
 // cooldown updates each proxy with that exit.
 type Memory struct {
-	config Config
-	spread *order // for Request.Spread; nil if the configuration names a policy
-	jitter func(interval time.Duration) time.Duration
+	config    Config
+	spread    *order // for Request.Spread; nil if the configuration names a policy
+	ownWindow bool   // the configuration has set CooldownWindow
+	jitter    func(interval time.Duration) time.Duration
 
 	mu       sync.Mutex
 	stopped  error              // set when the log has failed
@@ -33,6 +34,8 @@ type Memory struct {
 	expiry   expiry             // open leases, by expiry time
 	rules    ruleSet
 	rates    rateLimiter
+	paces    paceTable
+	turns    turnTable
 	requests requestTable
 	sessions sessionTable
 	timers   timeline[timer]
@@ -64,24 +67,28 @@ func NewMemory(c Config) (*Memory, error) {
 	if c.Policy == nil {
 		spread = &order{Spread{}, -1} // rules number theirs from 0
 	}
+	ownWindow := c.CooldownWindow != 0
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
 	m := &Memory{
-		config:   c,
-		spread:   spread,
-		jitter:   withJitter,
-		rules:    newRuleSet(c.Targets, c),
-		rates:    rateLimiter{byTarget: map[string]*nextGrant{}},
-		members:  map[string]*member{},
-		exits:    map[string]*exit{},
-		index:    newIndex(),
-		leases:   newLeaseTable(),
-		expiry:   expiry{lists: map[time.Duration]*ttlList{}},
-		requests: requestTable{},
-		log:      logBuffer{log: c.Log},
+		config:    c,
+		spread:    spread,
+		jitter:    withJitter,
+		ownWindow: ownWindow,
+		paces:     paceTable{byTarget: map[string]*pace{}},
+		turns:     turnTable{lines: map[pair]*line{}, ready: map[string]*timeline[*line]{}},
+		rates:     rateLimiter{byTarget: map[string]*nextGrant{}},
+		members:   map[string]*member{},
+		exits:     map[string]*exit{},
+		index:     newIndex(),
+		leases:    newLeaseTable(),
+		expiry:    expiry{lists: map[time.Duration]*ttlList{}},
+		requests:  requestTable{},
+		log:       logBuffer{log: c.Log},
 	}
+	m.rules = m.newRuleSet(c.Targets)
 	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, log: &m.log}
 	m.waiting = newWaitQueue(&m.index)
 	m.alarm.ring = m.onAlarm
@@ -183,6 +190,7 @@ func (m *Memory) advance() time.Time {
 		t.fire(m, now)
 	}
 	m.sessions.expire(now)
+	m.paces.trim(now)
 	m.serve(now)
 	return now
 }

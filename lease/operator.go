@@ -49,7 +49,7 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 }
 
 // ClearCooldowns deletes the selected cooldowns, so that the next ban counts as a first one. It returns how many of them
-// ListCooldowns would have listed. The error is [ErrNotReady] or that of ctx.
+// ListCooldowns would have listed. Without a Key it also forgets the learned paces. The error is [ErrNotReady] or that of ctx.
 func (m *Memory) ClearCooldowns(ctx context.Context, f CooldownFilter) (int, error) {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return 0, err
@@ -62,7 +62,7 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	before := m.activeCooldowns
+	before, paces := m.activeCooldowns, len(m.paces.byTarget)
 	changed := map[*exit]bool{}
 	for c := range m.selectCooldowns(f) {
 		m.dropCooldown(c)
@@ -71,6 +71,11 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 	for e := range changed {
 		m.exitChanged(e, now)
 	}
+	m.forgetPaces(func(target string) bool { return f.Key == "" && cmp.Or(f.Target, target) == target })
+	if len(m.paces.byTarget) < paces {
+		m.adjustLimits(now)
+	}
+	m.wakeLines(now)
 	m.serve(now)
 	return before - m.activeCooldowns
 }

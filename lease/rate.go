@@ -37,9 +37,10 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 	}
 	n := l.byTarget[target]
 	if n == nil {
-		n = &nextGrant{target: target, rate: rate, at: now}
+		n = &nextGrant{target: target, at: now}
 		l.byTarget[target] = n
 	}
+	n.rate = rate
 	n.at = later(n.at, now.Add(-maxCatchUp)).Add(time.Duration(float64(time.Second) / rate))
 	l.order.put(n)
 }
@@ -53,9 +54,12 @@ func (l *rateLimiter) expire(now time.Time, serve func(target string)) {
 	}
 }
 
-// adjust scales the remaining delays to new rules.
-func (l *rateLimiter) adjust(rules *ruleSet, now time.Time) {
+// adjust scales the remaining delays to new rules, except those of learned paces.
+func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
 	for _, n := range l.byTarget {
+		if paces.byTarget[n.target] != nil {
+			continue
+		}
 		rate := rules.of(n.target).Rate
 		if rate == 0 {
 			l.remove(n)

@@ -62,6 +62,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	}
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
+		m.speedUp(t, r.Target, now)
 		m.succeed(p, t, r.Target, now)
 		if p != nil {
 			m.follow(t.open, now)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -36,7 +37,23 @@ type Rule struct {
 	IgnoreRetryAfter bool
 	// Policy is the order in which proxies are offered for the target. Defaults to Config.Policy.
 	Policy Policy
+	// CountLeases applies interval and rate only to grants, and not to the requests within a lease; see [Pacer]. Defaults to false.
+	CountLeases bool
+	// Pace is how the store answers a rate limit. Defaults to [PaceAuto] for reports with Detected, unless Cooldown or
+	// Config.CooldownWindow is set, and otherwise to [PaceFixed].
+	Pace Pace
 }
+
+// Pace is how a store answers reports of [RateLimited].
+type Pace string
+
+const (
+	// PaceAuto lengthens the target's interval, which reports of [OK] shorten again, down to Rule.Interval. The cooldown is
+	// Report.RetryAfter, or else 2 seconds, doubling with each rate limit in a row.
+	PaceAuto Pace = "auto"
+	// PaceFixed starts the same cooldown as a ban.
+	PaceFixed Pace = "fixed"
+)
 
 // The limits of a rule. They keep computed times from overflowing.
 const (
@@ -58,6 +75,7 @@ func ValidateRules(rules []Rule) error {
 		check(validRuleName(r.Name), "name: must be a target, a suffix such as *.example.com, or *, of at most %d bytes, not %.64q", maxRuleName, r.Name)
 		check(!seen[r.Name], "name: %.64q has a rule already: merge the two", r.Name)
 		seen[r.Name] = true
+		check(slices.Contains([]Pace{"", PaceAuto, PaceFixed}, r.Pace), "pace: must be auto or fixed, not %.64q", r.Pace)
 		check(r.MaxPerProxy >= 0, "maxPerProxy: must not be negative")
 		check(unsetOrWithin(r.Interval, 0, maxRuleTime), "interval: must be between 0 and a year, not %v", r.Interval)
 		check(unsetOrWithin(r.Rate, minRate, maxRate), "rate: must be %v to %v per second, not %v", minRate, maxRate, r.Rate)
@@ -113,11 +131,11 @@ type ruleSet struct {
 	fallback *rule            // for targets without a rule
 }
 
-func newRuleSet(rules []Rule, c Config) ruleSet {
-	s := ruleSet{byName: map[string]*rule{}, bySuffix: map[string]*rule{}, fallback: newRule(Rule{}, c)}
+func (m *Memory) newRuleSet(rules []Rule) ruleSet {
+	s := ruleSet{byName: map[string]*rule{}, bySuffix: map[string]*rule{}, fallback: m.newRule(Rule{})}
 	var orders []*order
 	for _, given := range rules {
-		r := newRule(given, c)
+		r := m.newRule(given)
 		s.byName[r.Name] = r
 		if suffix, ok := strings.CutPrefix(r.Name, "*."); ok {
 			s.bySuffix[suffix] = r
@@ -135,7 +153,11 @@ func newRuleSet(rules []Rule, c Config) ruleSet {
 	return s
 }
 
-func newRule(r Rule, c Config) *rule {
+func (m *Memory) newRule(r Rule) *rule {
+	c := &m.config
+	if r.Pace == "" && (r.Cooldown > 0 || m.ownWindow) {
+		r.Pace = PaceFixed
+	}
 	r.MaxCooldown = cmp.Or(r.MaxCooldown, max(c.MaxCooldown, r.Cooldown))
 	r.Cooldown = cmp.Or(r.Cooldown, min(c.CooldownWindow, r.MaxCooldown))
 	r.CooldownFactor = cmp.Or(r.CooldownFactor, c.CooldownFactor)
@@ -164,7 +186,7 @@ func (m *Memory) SetTargets(rules []Rule) error {
 	if err := ValidateRules(rules); err != nil {
 		return err
 	}
-	next := newRuleSet(rules, m.config)
+	next := m.newRuleSet(rules)
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
@@ -175,11 +197,29 @@ func (m *Memory) SetTargets(rules []Rule) error {
 	}
 	m.rules = next
 	m.index.dropOrdered()
-	m.rates.adjust(&m.rules, now)
-	m.adjustUsage(now)
+	m.forgetPaces(func(target string) bool { return m.rules.of(target).Pace == PaceFixed })
+	m.adjustLimits(now)
 	for target := range m.waiting.byTarget {
 		m.waiting.freedTarget(target)
 	}
 	m.serve(now)
 	return nil
+}
+
+// adjustLimits applies changed rules and paces to what is running. The caller serves the waiting requests.
+func (m *Memory) adjustLimits(now time.Time) {
+	m.rates.adjust(&m.rules, &m.paces, now)
+	m.adjustUsage(now)
+	m.wakeLines(now)
+}
+
+// Rules returns the rules in force, with the lengths of their cooldowns filled in, sorted by name.
+func (m *Memory) Rules() []Rule {
+	m.mu.Lock()
+	defer m.unlock()
+	var all []Rule
+	for _, name := range slices.Sorted(maps.Keys(m.rules.byName)) {
+		all = append(all, m.rules.byName[name].Rule)
+	}
+	return all
 }

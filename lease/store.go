@@ -131,6 +131,8 @@ type Lease struct {
 	Incarnation string
 	// Exit is the address that sites saw of the proxy at the time of the grant. It is empty if the store does not know it.
 	Exit string
+	// Paced reports whether each request after the first needs [Pacer.Admit], as of the grant or the last renewal.
+	Paced bool
 }
 
 // Outcome is how the use of a lease went.
@@ -160,6 +162,9 @@ type Report struct {
 	// RetryAfter is how long the target has asked to wait, for [RateLimited] and [Banned]. It sets the length of the cooldown,
 	// between 1 second and the maximum, and does not lengthen later ones. Defaults to the store's own lengths.
 	RetryAfter time.Duration
+	// Detected marks a [RateLimited] from a client that sees every response, and also reports each success. [Memory] then learns
+	// the target's [Pace], and starts a short cooldown. A store may ignore it. Defaults to false.
+	Detected bool
 }
 
 // The errors of a [Store], besides [*NoMatch] and those of the context.

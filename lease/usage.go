@@ -44,30 +44,37 @@ func (u *usage) fire(m *Memory, now time.Time) {
 	m.forgetIfUnused(u.proxy)
 }
 
-// beginUsage counts a new lease and starts the interval, if the rule has such limits.
-func (m *Memory) beginUsage(h *held, r *rule, now time.Time) {
-	m.countUsage(h, r)
-	if r.Interval > 0 {
-		h.usage.next = now.Add(m.jitter(r.Interval))
-		m.timers.put(h.usage)
+// charge counts one request against the interval and the rate of its target. The caller updates the index.
+func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
+	l := m.limitsFor(p, target, r)
+	if l.interval > 0 {
+		u := m.usageOf(p, target, r)
+		u.next = now.Add(m.jitter(l.interval))
+		m.timers.put(u)
 	}
+	m.rates.charge(target, l.rate, now)
 }
 
 // countUsage adds an open lease to the usage of its pair, if the rule needs one.
 func (m *Memory) countUsage(h *held, r *rule) {
-	if !r.limitsProxies() {
-		return
+	if r.limitsProxies() {
+		h.usage = m.usageOf(h.proxy, h.target, r)
+		h.usage.open.put(counted{h})
 	}
-	p := h.proxy
+}
+
+// usageOf returns the usage of a pair, and creates it if there is none. The caller adds a lease or starts the interval.
+func (m *Memory) usageOf(p *member, target string, r *rule) *usage {
 	if p.usage == nil {
 		p.usage = map[string]*usage{}
 	}
-	if h.usage = p.usage[h.target]; h.usage == nil {
-		h.usage = &usage{proxy: p, target: h.target, rule: r}
-		p.usage[h.target] = h.usage
-		m.index.restrict(h.target, 1)
+	u := p.usage[target]
+	if u == nil {
+		u = &usage{proxy: p, target: target, rule: r}
+		p.usage[target] = u
+		m.index.restrict(target, 1)
 	}
-	h.usage.open.put(counted{h})
+	return u
 }
 
 // usageFell wakes the requests for the target, and deletes the usage if it is empty. The caller updates the index.
@@ -87,9 +94,9 @@ func (m *Memory) adjustUsage(now time.Time) {
 		}
 		for _, u := range p.usage {
 			u.rule = m.rules.of(u.target)
-			if u.rule.Interval == 0 {
+			if interval := m.limitsFor(p, u.target, u.rule).interval; interval == 0 {
 				u.fire(m, now)
-			} else if limit := now.Add(u.rule.Interval); u.next.After(limit) {
+			} else if limit := now.Add(interval); u.next.After(limit) {
 				u.next = limit
 				m.timers.put(u)
 			}

@@ -54,6 +54,7 @@ func (m *Memory) dequeue(w *waiter, now time.Time) {
 // serve grants what has come free to the waiting requests. Every operation that can free a proxy calls it last.
 func (m *Memory) serve(now time.Time) {
 	try := func(w *waiter) bool {
+		m.serveTurns(w.request.Target, w.since, now)
 		answered := m.tryWaiter(w, now)
 		if answered {
 			m.answerRepetitions(w.request.ID, now)
@@ -61,7 +62,14 @@ func (m *Memory) serve(now time.Time) {
 		return answered
 	}
 	m.waiting.serve(now, try)
-	m.rates.expire(now, func(target string) { m.waiting.serveTarget(target, try) })
+	m.rates.expire(now, func(target string) {
+		m.waiting.serveTarget(target, try)
+		m.serveTurns(target, m.waiting.latest, now)
+	})
+	for _, target := range m.turns.woken {
+		m.serveTurns(target, m.waiting.latest, now)
+	}
+	m.turns.woken = m.turns.woken[:0]
 	m.setAlarm(now)
 }
 
@@ -87,7 +95,7 @@ func (m *Memory) answerRepetitions(id string, now time.Time) {
 // setAlarm schedules a call of advance for the next change, if a request waits.
 func (m *Memory) setAlarm(now time.Time) {
 	var next time.Time
-	if m.waiting.count > 0 {
+	if m.waiting.count+len(m.turns.lines) > 0 {
 		next = earlier(m.expiry.order.next(), earlier(m.timers.next(), m.rates.order.next()))
 	}
 	m.alarm.set(next, now)

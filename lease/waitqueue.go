@@ -94,8 +94,7 @@ func (wq *waitQueue) add(r Request, bySession bool, now time.Time) *waiter {
 		kind.Session = ""
 	}
 	q := wq.queueFor(kind, now)
-	wq.latest = later(now, wq.latest.Add(1)) // arrival times are unique
-	w := &waiter{request: r, since: wq.latest, queue: q, answer: make(chan answer, 1)}
+	w := &waiter{request: r, since: wq.arrival(now), queue: q, answer: make(chan answer, 1)}
 	w.request.Selector = q.selector // the caller may change its map
 	w.element = q.waiters.PushBack(w)
 	wq.attach(q)
@@ -104,6 +103,12 @@ func (wq *waitQueue) add(r Request, bySession bool, now time.Time) *waiter {
 		wq.byID[r.ID] = append(wq.byID[r.ID], w)
 	}
 	return w
+}
+
+// arrival returns the time of a new request. Each is later than the previous one.
+func (wq *waitQueue) arrival(now time.Time) time.Time {
+	wq.latest = later(now, wq.latest.Add(1))
+	return wq.latest
 }
 
 func (wq *waitQueue) remove(w *waiter) {

@@ -45,6 +45,12 @@ func (m *model) paced(key, target string) time.Duration {
 	return wait
 }
 
+func (m *model) shown(l lease.Lease) lease.Lease {
+	rule := m.rule(l.Target)
+	l.Paced = rule.Interval > 0 || rule.Rate > 0
+	return l
+}
+
 func (m *model) charge(key, target string) {
 	r := m.rule(target)
 	m.intervals[pair{key, target}] = time.Now().Add(r.Interval)

@@ -261,7 +261,7 @@ func (m *model) retried(r lease.Request) (*modelLease, lease.Grant) {
 		g := lease.Grant{Moved: l.moved}
 		for _, id := range l.siblings {
 			if sibling := m.leases[id]; sibling != nil && sibling.ended.IsZero() {
-				g.Leases = append(g.Leases, sibling.Lease)
+				g.Leases = append(g.Leases, m.shown(sibling.Lease))
 			}
 		}
 		if len(g.Leases) == len(l.siblings) {
@@ -517,7 +517,7 @@ func (w *walker) acquire() {
 	}
 	want := lease.Grant{Moved: w.model.moved(r, best[0]) && !w.model.detours(r, now)}
 	for i, p := range best {
-		l := lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL, Incarnation: p.Incarnation, Exit: p.Exit}
+		l := w.model.shown(lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL, Incarnation: p.Incarnation, Exit: p.Exit})
 		l.Proxy.Attributes = p.Attributes
 		if i < len(g.Leases) {
 			l.ID = g.Leases[i].ID
@@ -606,7 +606,7 @@ func (w *walker) renew() {
 		if s := l.session; s != nil && w.model.sessions[l.request.Session] == s {
 			s.last = now
 		}
-		if diff := gocmp.Diff(l.Lease, got); diff != "" {
+		if diff := gocmp.Diff(w.model.shown(l.Lease), got); diff != "" {
 			w.Fatalf("the renewed lease differs (-model +store):\n%s", diff)
 		}
 		w.seen["renewed"]++

@@ -28,6 +28,10 @@ type Target struct {
 	RetryAfter string `json:"retryAfter,omitempty"`
 	// Policy is a name that [lease.ParsePolicy] accepts. Defaults to the policy of the fleet.
 	Policy string `json:"policy,omitempty"`
+	// Count is what Interval and Rate count: requests, also within tunnels and sessions, or leases. Defaults to requests.
+	Count string `json:"count,omitempty"`
+	// Pace is auto or fixed.
+	Pace string `json:"pace,omitempty"`
 }
 
 // Rules returns the targets as rules for a lease store.
@@ -38,7 +42,7 @@ func (c *Configuration) Rules() []lease.Rule {
 		rules = append(rules, lease.Rule{
 			Name: t.Name, MaxPerProxy: t.MaxPerProxy, Interval: time.Duration(t.Interval), Rate: t.Rate,
 			Cooldown: time.Duration(t.Cooldown), CooldownFactor: t.CooldownFactor, MaxCooldown: time.Duration(t.MaxCooldown),
-			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy,
+			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy, CountLeases: t.Count == "leases", Pace: lease.Pace(t.Pace),
 		})
 	}
 	return rules
@@ -51,6 +55,9 @@ func (c *Configuration) validateTargets() (problems []error) {
 	for i, t := range c.Targets {
 		if !slices.Contains([]string{"", "honour", "honor", "ignore"}, t.RetryAfter) {
 			problems = append(problems, fmt.Errorf("targets[%d].retryAfter: must be honour or ignore, not %.64q", i, t.RetryAfter))
+		}
+		if !slices.Contains([]string{"", "requests", "leases"}, t.Count) {
+			problems = append(problems, fmt.Errorf("targets[%d].count: must be requests or leases, not %.64q", i, t.Count))
 		}
 		if _, err := lease.ParsePolicy(t.Policy); err != nil && t.Policy != "" {
 			problems = append(problems, fmt.Errorf("targets[%d].policy: %w", i, err))

@@ -24,12 +24,13 @@ func loadTarget(t *testing.T, fields string) (*manifest.Set, error) {
 }
 
 func TestTargetBecomesRule(t *testing.T) {
-	set, err := loadTarget(t, "name: a, maxPerProxy: 2, interval: 100ms, rate: 0.5, cooldown: 1m, cooldownFactor: 3, maxCooldown: 24h, retryAfter: ignore, policy: spread")
+	set, err := loadTarget(t, "name: a, maxPerProxy: 2, interval: 100ms, rate: 0.5, cooldown: 1m, cooldownFactor: 3, maxCooldown: 24h, retryAfter: ignore, policy: spread, "+
+		"count: leases, pace: auto")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []lease.Rule{{Name: "a", MaxPerProxy: 2, Interval: 100 * time.Millisecond, Rate: 0.5, Cooldown: time.Minute,
-		CooldownFactor: 3, MaxCooldown: 24 * time.Hour, IgnoreRetryAfter: true, Policy: lease.Spread{}}}
+		CooldownFactor: 3, MaxCooldown: 24 * time.Hour, IgnoreRetryAfter: true, Policy: lease.Spread{}, CountLeases: true, Pace: lease.PaceAuto}}
 	if diff := cmp.Diff(want, set.Configuration.Rules()); diff != "" {
 		t.Errorf("rules (-want +got):\n%s", diff)
 	}

@@ -32,14 +32,21 @@ func (n notice) call() call {
 	return call{method: http.MethodPost, path: path + "/report", body: n.report}
 }
 
-// deliver sends the notice. A server of the first release refuses retryAfterSeconds, and gets the report again without it.
+// deliver sends the notice. An older server refuses the newer fields of a report, and gets it again without them.
 func (n notice) deliver(send func(call) error) error {
-	err := send(n.call())
-	if refused, ok := errors.AsType[*APIError](err); ok && refused.Code == wire.InvalidRequest && n.report.RetryAfterSeconds > 0 {
-		n.report.RetryAfterSeconds = 0
-		return send(n.call())
+	for {
+		err := send(n.call())
+		switch refused, ok := errors.AsType[*APIError](err); {
+		case !ok || refused.Code != wire.InvalidRequest:
+			return err
+		case n.report.Detected:
+			n.report.Detected = false
+		case n.report.RetryAfterSeconds > 0:
+			n.report.RetryAfterSeconds = 0
+		default:
+			return err
+		}
 	}
-	return err
 }
 
 // notify sends a notice, and adds it to the backlog if the server is unavailable.

@@ -142,7 +142,9 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
-	report := wire.ReportRequest{Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0))}
+	report := wire.ReportRequest{
+		Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0)), Detected: r.Detected,
+	}
 	return c.notify(ctx, notice{leaseID: id, report: report})
 }
 
@@ -170,6 +172,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		TTL:         wire.Duration(w.TTLSeconds),
 		Incarnation: w.Incarnation,
 		Exit:        w.Exit,
+		Paced:       w.Paced,
 	}
 	if u.User != nil {
 		password, _ := u.User.Password()

@@ -274,6 +274,20 @@ func TestFTPDoesNotBypassProxy(t *testing.T) {
 	}
 }
 
+func TestRateLimitTeachesThePace(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })
+	f.crawl("http://shop/")
+	f.refuseField("detected")
+	f.crawl("http://news/")
+	if paces := f.store.Paces(); len(paces) != 1 || paces[0].Target != "shop" {
+		t.Errorf("got the paces %v, want that of shop", paces)
+	}
+	if len(f.store.ListCooldowns(lease.CooldownFilter{Target: "news"})) != 1 {
+		t.Error("a released server has not got the report")
+	}
+}
+
 func TestReportToServerWithoutRetryAfter(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", func(w http.ResponseWriter, _ *http.Request) {

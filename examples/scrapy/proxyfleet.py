@@ -332,6 +332,8 @@ def path_of(lease):
 
 def report_call(attempt, outcome):
     report = {"result": outcome}
+    if outcome == "rate_limited":
+        report["detected"] = True  # the fleet then learns the pace of the target
     if attempt.get("retry_after"):
         report["retryAfterSeconds"] = attempt["retry_after"]
     return "POST", path_of(attempt["lease"]) + "/report", report
@@ -584,7 +586,9 @@ class Fleet:
             if status >= 500:
                 return False
             _, _, body = calls[0]
-            if status == 400 and body and "retryAfterSeconds" in body:
+            if status == 400 and body and "detected" in body:
+                del body["detected"]  # servers up to 0.2.0 do not know the field
+            elif status == 400 and body and "retryAfterSeconds" in body:
                 del body["retryAfterSeconds"]  # a server of 0.1.0 does not know the field
             else:
                 del calls[0]

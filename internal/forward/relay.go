@@ -33,6 +33,9 @@ type End struct {
 type Tunnel struct {
 	// Answered, if set before Relay, is called before the first byte of the destination is passed on.
 	Answered func()
+	// Sending, if set before Relay, is called before bytes of the client are passed on, and may block. answered reports whether
+	// the destination has sent the previous ones. An error ends the tunnel. It does not see the rest of a long message.
+	Sending func(message []byte, answered bool) error
 
 	client, destination side
 	buffers             *sync.Pool
@@ -150,7 +153,9 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 	from.passing.Store(true)
 	defer from.passing.Store(false)
 	t.touch()
-	t.asked.Store(from == &t.client)
+	if err := t.turnTo(from, message); err != nil {
+		return err
+	}
 	if n := int64(len(message)); from.bytes.Add(n) == n && from == &t.destination && t.Answered != nil {
 		t.Answered()
 	}
@@ -160,11 +165,23 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 	}
 	for t.touch(); err == nil && len(message) >= shortMessage; t.touch() {
 		n := int64(min(pending(from.Conn), maxChunk))
-		if n == 0 {
+		if n == 0 || t.asked.Load() != (from == &t.client) { // a change of direction must pass turnTo
 			break
 		}
 		n, err = io.CopyN(to.Conn, from.Conn, n)
 		from.bytes.Add(n)
 	}
 	return err
+}
+
+// turnTo records the direction of a message, once that may pass.
+func (t *Tunnel) turnTo(from *side, message []byte) error {
+	if from == &t.client && t.Sending != nil {
+		if err := t.Sending(message, !t.asked.Load()); err != nil {
+			t.Stop()
+			return err
+		}
+	}
+	t.asked.Store(from == &t.client)
+	return nil
 }

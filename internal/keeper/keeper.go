@@ -44,6 +44,7 @@ type Lease struct {
 	mu            sync.Mutex
 	users         int
 	lost, failing bool
+	pacing        pacing
 	idleSince     time.Time // zero while in use
 	timer         *time.Timer
 	cancelRenewal context.CancelFunc
@@ -51,7 +52,7 @@ type Lease struct {
 
 // Keep takes charge of a lease, with the caller as its one user. Calls of the store carry the values of ctx.
 func (k *Keeper) Keep(ctx context.Context, granted lease.Lease) *Lease {
-	l := &Lease{Lease: granted, keeper: k, values: context.WithoutCancel(ctx), users: 1, cancelRenewal: func() {}}
+	l := &Lease{Lease: granted, keeper: k, values: context.WithoutCancel(ctx), users: 1, pacing: pacing{own: granted.Paced}, cancelRenewal: func() {}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.timer = time.AfterFunc(l.interval(), l.renew)
@@ -128,7 +129,7 @@ func (l *Lease) renew() {
 		return
 	}
 	defer l.renewal.Done()
-	if _, err := l.keeper.Store.Renew(ctx, l.ID, 0); l.endRenewal(err) {
+	if renewed, err := l.keeper.Store.Renew(ctx, l.ID, 0); l.endRenewal(renewed, err) {
 		l.keeper.Failed(l.Lease, "renew", err)
 	}
 }
@@ -150,7 +151,7 @@ func (l *Lease) beginRenewal(cancel context.CancelFunc) bool {
 }
 
 // endRenewal schedules the next renewal, and reports whether err is news.
-func (l *Lease) endRenewal(err error) bool {
+func (l *Lease) endRenewal(renewed lease.Lease, err error) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wasFailing := l.failing
@@ -164,6 +165,7 @@ func (l *Lease) endRenewal(err error) bool {
 		l.timer.Reset(min(l.interval(), retryInterval))
 		return !wasFailing
 	}
+	l.pacing = pacing{own: renewed.Paced}
 	l.timer.Reset(l.interval())
 	return false
 }

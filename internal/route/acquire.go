@@ -30,10 +30,10 @@ func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
 	if r.session == nil {
 		return r.acquire(ctx, r.request.Target, r.avoided())
 	}
-	l, err := r.session.leaseFor(ctx, r)
+	l, err := r.session.admittedLease(ctx, r)
 	if err != nil && len(r.attempts) == 0 && len(r.excluded) > 0 { // a doubted proxy is better than none
 		r.excluded = nil
-		return r.session.leaseFor(ctx, r)
+		return r.session.admittedLease(ctx, r)
 	}
 	return l, err
 }

@@ -106,8 +106,8 @@ func redirects(resp *http.Response) bool {
 	return resp.StatusCode/100 == 3 && resp.Header.Get("Location") != ""
 }
 
-// retryAfter returns the time in the Retry-After header, at least a second, or 0 if there is no valid one.
-func retryAfter(h http.Header) time.Duration {
+// RetryAfter returns the time in the Retry-After header, at least a second, or 0 if there is no valid one.
+func RetryAfter(h http.Header) time.Duration {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil || errors.Is(err, strconv.ErrRange) {
 		return time.Duration(max(seconds, 1)) * time.Second

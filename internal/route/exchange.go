@@ -86,7 +86,7 @@ func (x *exchange) run(body io.ReadCloser) {
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
 	if o := x.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
-		a.retryAfter = retryAfter(x.resp.Header)
+		a.retryAfter = RetryAfter(x.resp.Header)
 	}
 }
 

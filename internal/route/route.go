@@ -140,7 +140,9 @@ func (r *Route) evidence() []blame.Attempt {
 
 // report names the target, because the lease of a session may be for another one.
 func (r *Route) report(a *attempt, outcome lease.Outcome) {
-	_ = r.rt.report(a.lease, r.session, lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter})
+	_ = r.rt.report(a.lease, r.session, lease.Report{
+		Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter, Detected: outcome == lease.RateLimited,
+	})
 }
 
 func (r *Route) excludes(l lease.Lease) bool {

@@ -58,6 +58,7 @@ type Router struct {
 	sessions sessionTable
 	room     *room
 	tunnels  forward.Tunnels
+	unpaced  warned // targets with tunnels of HTTP/2
 }
 
 // New returns a router.

@@ -92,24 +92,25 @@ func (s *Session) update(change func()) {
 	}
 }
 
-// leaseFor returns a lease for the next attempt of a route: that of the session, or else one to compare it with.
-func (s *Session) leaseFor(ctx context.Context, r *Route) (*keeper.Lease, error) {
+// leaseFor returns a lease for the next attempt of a route: that of the session, or else one to compare it with. It reports
+// whether the store has granted it for this route.
+func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, granted bool, _ error) {
 	if l := s.share(r); l != nil {
-		return l, nil
+		return l, false, nil
 	}
 	if err := s.takeTurn(ctx, r); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer func() { <-s.turn }()
 	if l := s.share(r); l != nil {
-		return l, nil
+		return l, false, nil
 	}
 	s.mu.Lock()
 	target, avoid := cmp.Or(s.target, r.request.Target), slices.Concat(s.failed, r.avoided())
 	s.mu.Unlock()
 	l, err := r.acquire(ctx, target, avoid)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	s.update(func() {
 		if s.current != nil {
@@ -118,7 +119,7 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (*keeper.Lease, error)
 			s.current, s.moved = l, len(avoid) > 0
 		}
 	})
-	return l, nil
+	return l, true, nil
 }
 
 // share adds the route to the users of a lease that it has not tried, or returns nil.

@@ -24,6 +24,9 @@ type Tunnel struct {
 	far     forward.End
 	relay   *forward.Tunnel
 	stopped atomic.Bool
+
+	requests forward.Requests
+	unhold   context.CancelFunc
 }
 
 // Tunnel tries proxies until a tunnel to hostPort stands. The error is an [*Error].
@@ -69,6 +72,9 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	r, began := t.route, time.Now()
 	t.relay = r.rt.tunnels.New(client, t.far)
 	t.relay.Answered = func() { t.conclude(blame.Served) }
+	holding, unhold := context.WithCancel(context.WithoutCancel(ctx))
+	defer unhold()
+	t.unhold, t.relay.Sending = unhold, func(message []byte, answered bool) error { return t.hold(holding, message, answered) }
 	defer context.AfterFunc(ctx, t.stop)()
 	if r.session != nil {
 		r.session.addTunnel(t)
@@ -122,6 +128,7 @@ func (t *Tunnel) close() {
 func (t *Tunnel) stop() {
 	t.stopped.Store(true)
 	t.relay.Stop()
+	t.unhold()
 }
 
 func (t *Tunnel) idleness() (l *keeper.Lease, idle time.Duration, connected bool) {

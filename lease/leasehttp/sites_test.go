@@ -172,7 +172,7 @@ func TestSimulatedSites(t *testing.T) {
 
 func TestRetryAfterHeader(t *testing.T) {
 	for header, want := range map[string]time.Duration{
-		"7": 7 * time.Second, "0": time.Second, "99999999999999999999999": 6 * time.Hour, "soon": 10 * time.Minute, "-1": 10 * time.Minute,
+		"7": 7 * time.Second, "0": time.Second, "99999999999999999999999": 6 * time.Hour, "soon": 2 * time.Second, "-1": 2 * time.Second,
 		"Mon, 02 Jan 2006 15:05:00 GMT": time.Minute, "Mon, 02 Jan 2006 15:00:00 GMT": time.Second,
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -136,6 +136,12 @@ func (t *tenure) dispatch(ctx context.Context, c call) (lease.Grant, error) {
 			return lease.Grant{}, err
 		}
 		return lease.Grant{Leases: []lease.Lease{l}}, nil
+	case admit:
+		paced, err := t.store.Admit(ctx, c.Lease, c.Request.Target, c.Request.Wait)
+		if err != nil || !paced {
+			return lease.Grant{}, err
+		}
+		return lease.Grant{Leases: []lease.Lease{{Paced: true}}}, nil
 	case release:
 		return lease.Grant{}, t.store.Release(ctx, c.Lease)
 	case report:

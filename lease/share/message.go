@@ -14,6 +14,7 @@ const (
 	renew    = "renew"
 	release  = "release"
 	report   = "report"
+	admit    = "admit"    // with Target and Wait of the Request; the reply has an empty lease if the target is paced
 	withdraw = "withdraw" // cancels the call with the same ID
 )
 
@@ -53,6 +54,7 @@ type sentLease struct {
 	Proxy     sentEndpoint
 
 	Incarnation, Exit string `json:",omitzero"`
+	Paced             bool   `json:",omitzero"`
 }
 
 func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []byte) reply {
@@ -63,7 +65,7 @@ func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []by
 			return errorReply(err)
 		}
 		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced})
 	}
 	return r
 }
@@ -96,7 +98,7 @@ func (r reply) result(sent time.Time, keys *keyring) (lease.Grant, error) {
 			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}
 		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced})
 	}
 	return g, nil
 }

@@ -127,6 +127,12 @@ func (s *Store) Report(ctx context.Context, id string, r lease.Report) error {
 	return err
 }
 
+// Admit implements [lease.Pacer].
+func (s *Store) Admit(ctx context.Context, id, target string, wait time.Duration) (paced bool, err error) {
+	g, err := s.do(ctx, call{Method: admit, Lease: id, Request: lease.Request{Target: target, Wait: wait}})
+	return len(g.Leases) > 0, err
+}
+
 // do repeats a call until a holder answers it. The contract of lease.Store makes every repetition safe.
 func (s *Store) do(ctx context.Context, c call) (g lease.Grant, err error) {
 	waitEnd := time.Now().Add(max(c.Request.Wait, 0))

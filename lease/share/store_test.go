@@ -103,6 +103,21 @@ func TestCalls(t *testing.T) {
 	})
 }
 
+func TestPaceIsShared(t *testing.T) {
+	t.Parallel()
+	_, other, _ := pair(t, valkeytest.Start(t, valkeytest.Valkey).Released().URL(valkeytest.LongTerm))
+	id, ctx := acquire(t, other, lease.Request{Target: "shop"}).ID, t.Context()
+	want(t, nil, other.Report(ctx, id, lease.Report{Outcome: lease.RateLimited, RetryAfter: time.Second, Detected: true}))
+	for _, target := range []string{"shop", "news"} {
+		if paced, err := other.Admit(ctx, id, target, time.Minute); err != nil || paced != (target == "shop") {
+			t.Errorf("%s: %v, %v", target, paced, err)
+		}
+	}
+	if l, err := other.Renew(ctx, id, 0); !l.Paced {
+		t.Errorf("renewed %+v, %v", l, err)
+	}
+}
+
 func TestWaitOutlastsHolder(t *testing.T) {
 	t.Parallel()
 	engine := valkeytest.Start(t, valkeytest.Valkey)

@@ -121,6 +121,8 @@ type Lease struct {
 	Incarnation string `json:"incarnation,omitempty"`
 	// Exit is the address that sites see, if it is known.
 	Exit string `json:"exit,omitempty"`
+	// Paced reports whether each request after the first needs to be admitted.
+	Paced bool `json:"paced,omitempty"`
 }
 
 // Endpoint is the proxy of a lease.
@@ -165,6 +167,8 @@ type ReportRequest struct {
 	Target string `json:"target,omitempty"`
 	// RetryAfterSeconds is how long the target has asked to wait.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
+	// Detected lets the server learn the pace of the target. Servers up to 0.2.0 do not know it.
+	Detected bool `json:"detected,omitempty"`
 }
 
 // Seconds returns d in whole seconds, rounded away from zero, so that a TTL never shrinks and a negative one stays negative.

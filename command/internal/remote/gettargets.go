@@ -1,0 +1,74 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+)
+
+func newGetTargets(c *connection) *cobra.Command {
+	var flags listFlags
+	cmd := &cobra.Command{
+		Use:     "targets",
+		Aliases: []string{"target"},
+		Short:   "List the rules for targets, and the paces that the fleet has learned",
+		Long: `targets lists the limits of each rule, and each target that has limited the rate within the last hour. LEARNED is
+the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.`,
+		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
+		Args:    cli.Args,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return flags.run(cmd, c, func(ctx context.Context, fleet *client.Client) (listing, error) {
+				list, err := fleet.ListTargets(ctx)
+				return targetListing(list), err
+			})
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func targetListing(list client.TargetList) listing {
+	l := listing{document: list, header: []string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED"},
+		empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
+	for _, t := range list.Targets {
+		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
+		cells := func(learned string) []string {
+			return []string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt)}
+		}
+		learned := formatInterval(pace.IntervalSeconds)
+		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned, rows: [][]string{cells(learned)}, gone: cells("ended")})
+	}
+	return l
+}
+
+// formatRule returns the limits of a rule, which may be nil, as --rule takes them.
+func formatRule(r *client.TargetRule) string {
+	if r == nil {
+		return "-"
+	}
+	var limits []string
+	if r.IntervalSeconds > 0 {
+		limits = append(limits, "interval="+formatInterval(r.IntervalSeconds))
+	}
+	if r.Rate > 0 {
+		limits = append(limits, fmt.Sprint("rate=", r.Rate))
+	}
+	if r.MaxPerProxy > 0 {
+		limits = append(limits, fmt.Sprint("maxPerProxy=", r.MaxPerProxy))
+	}
+	return cmp.Or(strings.Join(limits, ","), "unlimited")
+}
+
+func formatInterval(seconds float64) string {
+	if seconds == 0 {
+		return "-"
+	}
+	return cli.FormatDuration(time.Duration(seconds * float64(time.Second)).Round(time.Microsecond))
+}

@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+type (
+	// TargetList holds the rules and the learned paces.
+	TargetList = wire.TargetList
+	// TargetInfo is a rule, a target with a learned pace, or both.
+	TargetInfo = wire.TargetInfo
+	// TargetRule has the limits of a rule.
+	TargetRule = wire.TargetRule
+	// Pace is what the server has learned from the rate limits of a target.
+	Pace = wire.Pace
+)
+
+var _ lease.Pacer = (*Client)(nil)
+
+// ListTargets returns the rules and the learned paces.
+func (c *Client) ListTargets(ctx context.Context) (TargetList, error) {
+	var list TargetList
+	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/targets", into: &list})
+	return list, err
+}
+
+// Admit implements [lease.Pacer]. The wait is rounded up to whole seconds, and is a minute at most. With a server up to 0.2.0 the
+// error is [lease.ErrNotSupported].
+func (c *Client) Admit(ctx context.Context, id, target string, wait time.Duration) (paced bool, err error) {
+	if id == "" {
+		return false, lease.ErrUnknown
+	}
+	wait = min(max(wait, 0), longestWait)
+	var answer wire.Admitted
+	err = c.do(ctx, call{
+		method: http.MethodPost, path: "/v1/leases/" + segment(id) + "/admit",
+		body: wire.AdmitRequest{Target: target, WaitSeconds: wire.Seconds(wait)}, into: &answer, wait: wait, failFast: true,
+	})
+	if answered, ok := errors.AsType[*APIError](err); ok && answered.Code == wire.NotFound {
+		err = fmt.Errorf("%w: %w", lease.ErrNotSupported, err)
+	}
+	return answer.Paced, err
+}

@@ -1,0 +1,63 @@
+package client_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func TestPacingReachesTheStore(t *testing.T) {
+	store, err := lease.NewMemory(lease.Config{Targets: []lease.Rule{{Name: "*.shop", Interval: time.Hour}, {Name: "fast", Rate: 100}}})
+	testenv.Check(t, err)
+	store.Set(lease.Candidate{Key: "a", Healthy: true, MaxLeases: 1, Endpoint: lease.Endpoint{Scheme: "http", Host: "a.test", Port: 80}})
+	c, ctx := serve(t, discovery.Config{Leases: store}), t.Context()
+	g, err := c.Acquire(ctx, lease.Request{Target: "shop"})
+	testenv.Check(t, err)
+	l := g.Leases[0]
+	_, err = c.Admit(ctx, l.ID, "", 0)
+	if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.Paced != 1 || !l.Paced {
+		t.Errorf("a second request on %+v: %v", l, err)
+	}
+	for _, target := range []string{"fast", "fast", "news"} {
+		if paced, err := c.Admit(ctx, l.ID, target, time.Hour); err != nil || paced != (target == "fast") {
+			t.Errorf("%s: %v, %v", target, paced, err)
+		}
+	}
+	testenv.Check(t, c.Report(ctx, l.ID, lease.Report{Outcome: lease.RateLimited, Target: "news", Detected: true}))
+	list, err := c.ListTargets(ctx)
+	if got := list.Targets; len(got) != 3 || got[0].Rule.IntervalSeconds != 3600 || got[2].Learned.IntervalSeconds != 1 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestPacingWithReleasedServer(t *testing.T) {
+	reports := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch body, _ := io.ReadAll(r.Body); {
+		case strings.HasSuffix(r.URL.Path, "/admit"):
+			http.Error(w, `{"error":"not_found"}`, http.StatusNotFound)
+		case strings.Contains(string(body), "detected"):
+			http.Error(w, `{"error":"invalid_request","message":"unknown field \"detected\""}`, http.StatusBadRequest)
+		default:
+			reports <- string(body)
+		}
+	}))
+	defer server.Close()
+	c := newClient(t, client.Config{BaseURL: server.URL})
+	if _, err := c.Admit(t.Context(), "L", "", 0); !errors.Is(err, lease.ErrNotSupported) {
+		t.Errorf("Admit: %v", err)
+	}
+	testenv.Check(t, c.Report(t.Context(), "L", lease.Report{Outcome: lease.RateLimited, RetryAfter: time.Minute, Detected: true}))
+	if got := <-reports; !strings.Contains(got, `"retryAfterSeconds":60`) {
+		t.Errorf("the server got %s", got)
+	}
+}

@@ -1,0 +1,46 @@
+package wire
+
+import "time"
+
+// AdmitRequest asks for one more request within a lease.
+type AdmitRequest struct {
+	Target      string `json:"target,omitempty"`
+	WaitSeconds int64  `json:"waitSeconds,omitempty"`
+}
+
+// Admitted allows that request.
+type Admitted struct {
+	Paced bool `json:"paced"`
+}
+
+// TargetList is the answer to a request for targets.
+type TargetList struct {
+	// At is the server's time.
+	At time.Time `json:"at"`
+	// Targets are sorted by name.
+	Targets []TargetInfo `json:"targets"`
+}
+
+// TargetInfo is a rule, a target with a learned pace, or both.
+type TargetInfo struct {
+	Name    string      `json:"name"`
+	Rule    *TargetRule `json:"rule,omitempty"`
+	Learned *Pace       `json:"learned,omitempty"`
+}
+
+// TargetRule has the limits of a rule. Zero is no limit.
+type TargetRule struct {
+	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
+	Rate            float64 `json:"rate,omitempty"`
+	MaxPerProxy     int     `json:"maxPerProxy,omitempty"`
+}
+
+// Pace is what the server has learned from the rate limits of a target.
+type Pace struct {
+	// IntervalSeconds is the minimum time between two requests of one proxy now.
+	IntervalSeconds float64 `json:"intervalSeconds"`
+	// RefusedAtSeconds is the interval at which the target has refused, if that is known.
+	RefusedAtSeconds float64 `json:"refusedAtSeconds,omitempty"`
+	// SlowedAt is when the interval was last lengthened.
+	SlowedAt time.Time `json:"slowedAt"`
+}

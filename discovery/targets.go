@@ -1,0 +1,51 @@
+package discovery
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// targetStore is a lease store that shows its limits, as [lease.Memory] does.
+type targetStore interface {
+	Rules() []lease.Rule
+	Paces() []lease.LearnedPace
+}
+
+func (a *api) listTargets(w http.ResponseWriter, r *http.Request) error {
+	store, ok := a.Leases.(targetStore)
+	if !ok {
+		return NotOffered("the lease store of this server does not show its targets")
+	}
+	list, err := withSlot(a.lists, w, r, func() (wire.TargetList, error) { return showTargets(store), nil })
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, list)
+	return nil
+}
+
+func showTargets(store targetStore) wire.TargetList {
+	byName := map[string]*wire.TargetInfo{}
+	row := func(name string) *wire.TargetInfo {
+		if byName[name] == nil {
+			byName[name] = &wire.TargetInfo{Name: name}
+		}
+		return byName[name]
+	}
+	for _, r := range store.Rules() {
+		row(r.Name).Rule = &wire.TargetRule{IntervalSeconds: r.Interval.Seconds(), Rate: r.Rate, MaxPerProxy: r.MaxPerProxy}
+	}
+	for _, p := range store.Paces() {
+		row(p.Target).Learned = &wire.Pace{
+			IntervalSeconds: p.Interval.Round(time.Millisecond).Seconds(), RefusedAtSeconds: p.RefusedAt.Round(time.Millisecond).Seconds(),
+			SlowedAt: instant(p.Slowed),
+		}
+	}
+	names := slices.Sorted(maps.Keys(byName))
+	return wire.TargetList{At: instant(time.Now()), Targets: showEach(names, func(name string) wire.TargetInfo { return *byName[name] })}
+}

@@ -1,0 +1,136 @@
+package gateway_test
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func (s *recordingStore) Admit(ctx context.Context, id, target string, wait time.Duration) (bool, error) {
+	if s.admits.add(target); s.down.Load() {
+		return false, lease.ErrNotReady
+	}
+	return s.Memory.Admit(ctx, id, target, wait)
+}
+
+// limit allows shop.test one request a second.
+func (f *fixture) limit() {
+	testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}}))
+}
+
+// secured opens a tunnel with TLS to the site.
+func (f *fixture) secured(user string, version uint16, protocols ...string) *conn {
+	c := tls.Client(f.ask(user, "CONNECT shop.test:443"), &tls.Config{InsecureSkipVerify: true, MaxVersion: version, NextProtos: protocols})
+	return &conn{Conn: c, in: bufio.NewReader(c)}
+}
+
+// pages returns how long some requests take in a tunnel.
+func (c *conn) pages(n int) time.Duration {
+	return took(func() {
+		for range n {
+			c.send(head("", "GET /"))
+		}
+	})
+}
+
+func TestRuleHoldsInsideTunnels(t *testing.T) {
+	for _, user := range []string{"wait=5s", "session=s"} {
+		virtual(t, func(f *fixture) {
+			f.siteTLS, _, _ = certificate(f.T)
+			f.working("a")
+			f.limit()
+			f.equal("nine pages", took(func() {
+				f.equal("TLS 1.2", f.secured(user, tls.VersionTLS12).pages(3), "2s")
+				f.equal("TLS 1.3", f.secured(user, tls.VersionTLS13, "http/1.1").pages(3), "2s")
+				f.equal("no TLS", f.ask(user, connect).pages(3), "2s")
+			}), "8s")
+		})
+	}
+}
+
+func TestPacedTunnelFollowsTheStore(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		c := f.ask("", connect)
+		id := c.leaseID()
+		f.equal("without a rule", c.pages(3), "0s")
+		f.equal("calls of the store", &f.store.admits, "")
+		f.limit()
+		advance(10 * time.Second)
+		f.equal("with a new rule", c.pages(3), "2s")
+		f.store.down.Store(true)
+		time.AfterFunc(4500*time.Millisecond, func() { f.store.down.Store(false) })
+		f.equal("during a restart", c.pages(1), "5s")
+		f.store.Report(f.Context(), id, lease.Report{Outcome: lease.Banned})
+		io.WriteString(c, head("", "GET /"))
+		f.equal("after a ban", c.rest(), "")
+	})
+}
+
+func TestHeldRequestDelaysNoShutdown(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		f.limit()
+		c := f.ask("", connect)
+		c.pages(1)
+		io.WriteString(c, head("", "GET /"))
+		f.equal("shutdown", took(f.stop), "0s")
+	})
+}
+
+func TestHTTP2IsNotPaced(t *testing.T) {
+	var log events
+	virtual(t, func(f *fixture) {
+		f.siteTLS, _, _ = certificate(f.T)
+		f.working("a")
+		f.limit()
+		for range 2 {
+			f.equal("pages", f.secured("", tls.VersionTLS13, "h2", "http/1.1").pages(3), "0s")
+		}
+		f.equal("warnings", strings.Count(log.String(), "--gateway-inspect"), 1)
+	}, func(c *gateway.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+}
+
+func TestSessionIsPacedForEachTarget(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		f.limit()
+		id := f.ask("session=s", "GET http://news.test/").leaseID()
+		f.equal("time", took(func() {
+			for range 3 {
+				f.equal("page", f.ask("session=s", get), "200 a")
+				f.ask("session=s", "GET http://cdn.test/")
+			}
+		}), "2s")
+		f.equal("calls for a target without a rule", strings.Count(f.store.admits.String(), "cdn.test"), 1)
+		f.equal("without a wait", f.ask("session=s,wait=0s", get), 503)
+		f.store.Report(f.Context(), id, lease.Report{Outcome: lease.Banned, Target: "shop.test"})
+		f.equal("after a ban that another client has reported", f.ask("session=s", get), "200 b")
+	})
+}
+
+func TestCooldownsAfterRateLimits(t *testing.T) {
+	for want, limited := range map[string]func(*fixture){
+		"2s":    func(f *fixture) { f.ask("session=s", get) },
+		"10m0s": func(f *fixture) { f.ask("session=s", report+"rate_limited") },
+		"30s":   func(f *fixture) { f.ask("session=s", report+"rate_limited", "Retry-After: 30") },
+	} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", f.relayTo(status(http.StatusTooManyRequests)))
+			f.ask("session=s", connect)
+			f.equal("a wrong header", f.ask("session=s", report+"rate_limited", "Retry-After: soon"), 400)
+			limited(f)
+			f.equal("cooldown", time.Until(f.store.ListCooldowns(lease.CooldownFilter{})[0].Until), want)
+		})
+	}
+}

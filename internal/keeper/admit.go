@@ -1,0 +1,97 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	// maxAdmitWait bounds the wait in one call. It is also the longest cooldown that a request waits for on its proxy.
+	maxAdmitWait = 30 * time.Second
+	maxTargets   = 1024
+)
+
+// pacing is what the store has said about targets since the last renewal, so that those without a pace cost no call.
+type pacing struct {
+	own    bool
+	others map[string]bool
+}
+
+// Paces reports whether the store paces a target, and whether that is known.
+func (l *Lease) Paces(target string) (paced, known bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if target == l.Target {
+		return l.pacing.own, true
+	}
+	paced, known = l.pacing.others[target]
+	return paced, known
+}
+
+// Admit waits until the store allows one more request to a target. A store that is unavailable holds up only the targets that
+// are known to be paced. The errors are those of [lease.Pacer].
+func (l *Lease) Admit(ctx context.Context, target string, wait time.Duration) error {
+	paced, known := l.Paces(target)
+	if known && !paced {
+		return nil
+	}
+	if !known {
+		if _, refused := errors.AsType[*lease.NoMatch](l.admitOnce(ctx, target, 0)); !refused {
+			return nil
+		}
+	}
+	return l.awaitTurn(ctx, target, time.Now().Add(wait))
+}
+
+func (l *Lease) awaitTurn(ctx context.Context, target string, end time.Time) error {
+	for {
+		next := time.Now().Add(retryInterval)
+		err := l.admitOnce(ctx, target, min(max(time.Until(end), 0), maxAdmitWait))
+		if err == nil || NeedsAnother(err) || next.After(end) || !time.Now().Before(end) {
+			return err
+		}
+		if left := time.Until(next); ctx.Err() != nil || left > 0 && !pause.For(ctx, left) {
+			return ctx.Err()
+		}
+	}
+}
+
+// NeedsAnother reports whether an error of Admit means that only another lease can help.
+func NeedsAnother(err error) bool {
+	none, refused := errors.AsType[*lease.NoMatch](err)
+	return Lost(err) || refused && none.InCooldown > 0
+}
+
+func (l *Lease) admitOnce(ctx context.Context, target string, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait+CallTimeout)
+	defer cancel()
+	paced, err := false, lease.ErrNotSupported
+	if pacer, ok := l.keeper.Store.(lease.Pacer); ok {
+		paced, err = pacer.Admit(ctx, l.ID, target, wait)
+	}
+	switch _, refused := errors.AsType[*lease.NoMatch](err); {
+	case errors.Is(err, lease.ErrNotSupported):
+		l.notePacing(target, false)
+		return nil
+	case err == nil, refused:
+		l.notePacing(target, paced || refused)
+	}
+	return err
+}
+
+func (l *Lease) notePacing(target string, paced bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch p := &l.pacing; {
+	case target == l.Target:
+		p.own = paced
+	case p.others == nil, len(p.others) >= maxTargets:
+		p.others = map[string]bool{target: paced}
+	default:
+		p.others[target] = paced
+	}
+}

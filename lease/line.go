@@ -1,0 +1,117 @@
+package lease
+
+import (
+	"container/list"
+	"time"
+)
+
+// turn is a call of Admit that waits.
+type turn struct {
+	id         string // of its lease
+	since, end time.Time
+	line       *line
+	element    *list.Element
+	answer     chan error // buffered, because the sender holds the store's lock
+}
+
+// pair is a proxy and a target.
+type pair struct {
+	proxy  *member
+	target string
+}
+
+// coolsUntil returns the end of the pair's last ban or rate limit.
+func (p pair) coolsUntil() (until time.Time) {
+	for c := range p.proxy.cooldownsFor(p.target) {
+		if c.outcome != Unreachable {
+			until = later(until, c.until)
+		}
+	}
+	return until
+}
+
+// freeAt returns when the pair allows a request.
+func (p pair) freeAt() time.Time {
+	if u := p.proxy.usage[p.target]; u != nil {
+		return later(u.next, p.coolsUntil())
+	}
+	return p.coolsUntil()
+}
+
+// turnTable holds the calls of Admit that wait.
+type turnTable struct {
+	lines map[pair]*line
+	ready map[string]*timeline[*line] // by target; none is empty
+	woken []string                    // targets with lines that serve has not seen yet
+}
+
+// line holds the turns of a pair in the order of arrival. It sleeps in Memory.timers while the pair is known to be blocked, and is
+// in turnTable.ready otherwise, so that the cost of a turn does not depend on the number of lines.
+type line struct {
+	pair
+	turns    list.List
+	asleep   bool
+	at       time.Time // when it wakes, or else when its first turn arrived
+	position int
+}
+
+func (l *line) due() time.Time  { return l.at }
+func (l *line) heapIndex() *int { return &l.position }
+func (l *line) first() *turn    { return l.turns.Front().Value.(*turn) }
+
+// lineFor returns the line of a pair, and creates it if there is none. The caller adds a turn.
+func (m *Memory) lineFor(p pair) *line {
+	if m.turns.lines[p] == nil {
+		m.turns.lines[p] = &line{pair: p}
+	}
+	return m.turns.lines[p]
+}
+
+func (l *line) add(m *Memory, t *turn, now time.Time) {
+	t.line, t.element = l, l.turns.PushBack(t)
+	l.fire(m, now)
+}
+
+// finish answers a turn and removes it.
+func (l *line) finish(m *Memory, t *turn, err error, now time.Time) {
+	t.answer <- err
+	l.turns.Remove(t.element)
+	l.fire(m, now)
+}
+
+// fire makes the line ready, or deletes it if it is empty.
+func (l *line) fire(m *Memory, _ time.Time) {
+	if l.unlist(m); l.turns.Len() == 0 {
+		delete(m.turns.lines, l.pair)
+		return
+	}
+	if m.turns.ready[l.target] == nil {
+		m.turns.ready[l.target] = new(timeline[*line])
+	}
+	l.asleep, l.at = false, l.first().since
+	m.turns.ready[l.target].put(l)
+	m.turns.woken = append(m.turns.woken, l.target)
+}
+
+func (l *line) sleep(m *Memory) {
+	l.unlist(m)
+	l.asleep, l.at = true, l.freeAt()
+	m.timers.put(l)
+}
+
+func (l *line) unlist(m *Memory) {
+	if l.asleep {
+		m.timers.drop(l)
+	} else if ready := m.turns.ready[l.target]; ready != nil {
+		if ready.drop(l); ready.Len() == 0 {
+			delete(m.turns.ready, l.target)
+		}
+	}
+}
+
+// wakeLines makes all lines ready, after an operator has changed what blocks them.
+func (m *Memory) wakeLines(now time.Time) {
+	for _, l := range m.turns.lines {
+		l.fire(m, now)
+	}
+}

@@ -1,0 +1,231 @@
+package lease_test
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// limiter is how a site counts the requests of one address, given the time since the start and the mean interval that it allows.
+type limiter func(now, interval time.Duration) (allowed bool)
+
+func tokenBucket(burst int) limiter {
+	var full time.Duration
+	return func(now, interval time.Duration) bool {
+		if full-now > time.Duration(burst-1)*interval {
+			return false
+		}
+		full = max(full, now) + interval
+		return true
+	}
+}
+
+func fixedWindow(pages int) limiter {
+	used := map[time.Duration]int{}
+	return func(now, interval time.Duration) bool {
+		window := now.Truncate(time.Duration(pages) * interval)
+		used[window]++
+		return used[window] <= pages
+	}
+}
+
+func slidingWindow(pages int) limiter {
+	var served []time.Duration
+	return func(now, interval time.Duration) bool {
+		if len(served) >= pages && now-served[len(served)-pages] < time.Duration(pages)*interval {
+			return false
+		}
+		served = append(served, now)
+		return true
+	}
+}
+
+// limitedSite answers 429 without Retry-After.
+type limitedSite struct {
+	limiter          func(size int) limiter
+	size             int
+	interval, later  time.Duration // later, if set, applies after the first period
+	proxies, blocked int           // it refuses the blocked ones at any pace
+	shared           bool          // it counts all addresses together
+	period           time.Duration
+}
+
+// crawl returns, for each of three periods, the pages as a share of those allowed, and the share of refused requests.
+func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
+	m, limiters, shared := newMemory(t, lease.Config{}), map[string]limiter{}, s.limiter(s.size)
+	m.SeedJitter(1)
+	addresses := s.proxies - s.blocked
+	for i := range s.proxies {
+		name := fmt.Sprint(i)
+		if m.Set(proxy(name, 100)); s.shared {
+			limiters[name], addresses = shared, 1
+		} else if i >= s.blocked {
+			limiters[name] = s.limiter(s.size)
+		}
+	}
+	var mu sync.Mutex
+	var requests [3]float64
+	var workers sync.WaitGroup
+	began := time.Now()
+	visit := func(name string) lease.Outcome {
+		mu.Lock()
+		defer mu.Unlock()
+		now, interval := time.Since(began), s.interval
+		period := min(now/s.period, 2)
+		if requests[period]++; period > 0 {
+			interval = cmp.Or(s.later, interval)
+		}
+		if allows := limiters[name]; allows == nil || !allows(now, interval) {
+			refused[period]++
+			return lease.RateLimited
+		}
+		reached[period] += interval.Seconds() / s.period.Seconds() / float64(addresses)
+		return lease.OK
+	}
+	for i := range uint64(16) {
+		workers.Go(func() {
+			c, random := crawler{t, m}, rand.New(rand.NewPCG(i, 1))
+			for time.Sleep(time.Duration(i + 1)); time.Since(began) < 3*s.period; {
+				g, _ := m.Acquire(t.Context(), lease.Request{Target: "shop", Wait: time.Minute, Spread: true})
+				for _, l := range g.Leases {
+					time.Sleep(50*time.Millisecond + time.Duration(random.IntN(1e7)))
+					c.failsWith(nil, m.Report(t.Context(), l.ID, lease.Report{Outcome: visit(l.Proxy.Name), Detected: true}))
+					c.releases(l)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	t.Logf("reached %.2f with %v refusals", reached, refused)
+	for i := range refused {
+		refused[i] /= requests[i]
+	}
+	return reached, refused
+}
+
+func TestPaceIsLearned(t *testing.T) {
+	const fast, slow = 200 * time.Millisecond, 2 * time.Second
+	testenv.Long(t)
+	for name, s := range map[string]limitedSite{
+		"minutes: no burst":       {limiter: tokenBucket, size: 1, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: token bucket":   {limiter: tokenBucket, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: fixed window":   {limiter: fixedWindow, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: sliding window": {limiter: slidingWindow, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"no burst":                {limiter: tokenBucket, size: 1},
+		"token bucket":            {limiter: tokenBucket, size: 100},
+		"fixed window":            {limiter: fixedWindow, size: 30},
+		"sliding window":          {limiter: slidingWindow, size: 30},
+		"two pages a minute":      {limiter: tokenBucket, size: 2, interval: 30 * time.Second},
+		"many proxies":            {limiter: slidingWindow, size: 10, interval: 6 * time.Second, proxies: 50, period: 20 * time.Minute},
+		"shared":                  {limiter: tokenBucket, size: 5, interval: time.Second, shared: true},
+		"shared by many":          {limiter: tokenBucket, size: 5, interval: fast, shared: true, proxies: 300, period: 20 * time.Minute},
+		"halves":                  {limiter: tokenBucket, size: 5, later: 2 * slow},
+		"doubles":                 {limiter: tokenBucket, size: 5, interval: 2 * slow, later: slow, period: 2 * time.Hour, proxies: 2},
+		"blocked proxies":         {limiter: tokenBucket, size: 5, proxies: 6, blocked: 3},
+	} {
+		s.interval, s.proxies, s.period = cmp.Or(s.interval, slow), cmp.Or(s.proxies, 4), cmp.Or(s.period, time.Hour)
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				reached, refused := s.crawl(t)
+				if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
+					reached[1] = reached[2]
+				}
+				if slices.Min(reached[1:]) < 0.8 || slices.Max(refused[1:]) > 0.01 {
+					t.Errorf("reached %.2f, refused %.3f; want 0.8 and 0.01 after the first period", reached, refused)
+				}
+			})
+		})
+	}
+}
+
+func (p pacer) detects(l lease.Lease, retryAfter time.Duration) {
+	p.Helper()
+	p.failsWith(nil, p.m.Report(p.Context(), l.ID, lease.Report{Outcome: lease.RateLimited, RetryAfter: retryAfter, Detected: true}))
+	p.releases(l)
+}
+
+func (p pacer) hasPaces(n int) []lease.LearnedPace {
+	p.Helper()
+	paces := p.m.Paces()
+	if len(paces) != n {
+		p.Fatalf("got %d paces, want %d", len(paces), n)
+	}
+	return paces
+}
+
+// next waits for a lease.
+func (p pacer) next() lease.Lease { return p.gets(lease.Request{Target: "shop", Wait: time.Hour}, "a") }
+
+func TestLearnedPace(t *testing.T) {
+	withRule(t, "the cooldown doubles, and Retry-After sets it", lease.Rule{}, func(p pacer) {
+		for _, seconds := range []time.Duration{0, 2, 4, 8} {
+			p.detects(p.getsAfter(seconds*time.Second, forShop, "a"), 0)
+		}
+		p.detects(p.next(), 5*time.Second)
+		p.getsAfter(5*time.Second, forShop, "a")
+	})
+	withRule(t, "refusals in flight together count once", lease.Rule{}, func(p pacer) {
+		p.detects(p.next(), 0)
+		p.reports(p.next(), lease.OK, "")
+		flying := []lease.Lease{p.next(), p.next(), p.next()}
+		p.detects(flying[0], 0)
+		want := p.hasPaces(1)[0]
+		p.detects(flying[1], 0)
+		p.reports(p.getsAfter(2*time.Second, forShop, "a"), lease.OK, "")
+		if p.detects(flying[2], 0); p.hasPaces(1)[0] != want {
+			p.Errorf("got %v, want %v", p.m.Paces(), want)
+		}
+	})
+	withRule(t, "it returns to the configured interval", lease.Rule{Interval: 10 * time.Second}, func(p pacer) {
+		p.detects(p.next(), 0)
+		for range 30 {
+			began := time.Now()
+			if p.reports(p.next(), lease.OK, ""); time.Since(began) < 10*time.Second {
+				p.Fatalf("a grant after %v", time.Since(began))
+			}
+		}
+		p.getsAfter(10*time.Second, forShop, "a")
+	})
+	withRule(t, "paces are bounded, can be cleared, and expire", lease.Rule{}, func(p pacer) {
+		for i := range 4100 {
+			p.detects(p.gets(lease.Request{Target: fmt.Sprint(i)}, "a"), 0)
+		}
+		_, err := p.m.ClearCooldowns(p.Context(), lease.CooldownFilter{Target: p.hasPaces(4096)[0].Target})
+		p.failsWith(nil, err)
+		p.hasPaces(4095)
+		time.Sleep(time.Hour)
+		p.hasPaces(0)
+	})
+}
+
+func TestWhichReportsTeach(t *testing.T) {
+	for _, test := range []struct {
+		window   time.Duration
+		rule     lease.Rule
+		detected bool
+		want     time.Duration
+	}{
+		{0, lease.Rule{}, true, 2 * time.Second},
+		{0, lease.Rule{}, false, 10 * time.Minute},
+		{0, lease.Rule{Pace: lease.PaceFixed}, true, 10 * time.Minute},
+		{0, lease.Rule{Cooldown: time.Minute}, true, time.Minute},
+		{time.Minute, lease.Rule{}, true, time.Minute},
+		{time.Minute, lease.Rule{Pace: lease.PaceAuto}, false, 2 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			test.rule.Name = "*"
+			m := newMemory(t, lease.Config{CooldownWindow: test.window, Targets: []lease.Rule{test.rule}}, proxy("a", 2))
+			c := crawler{t, m}
+			c.failsWith(nil, m.Report(t.Context(), c.gets(forShop, "a").ID, lease.Report{Outcome: lease.RateLimited, Detected: test.detected}))
+			c.getsAfter(test.want, forShop, "a")
+		})
+	}
+}
