@@ -40,7 +40,8 @@ func TestComputeEngineProjectIsEdited(t *testing.T) {
 	zones := map[string]string{"p0": "us-central1-a", "p1": "us-central1-b"}
 	g.document(zones)
 	s := g.run().serving()
-	live := g.alive()[g.settled(s, zones)["p0"].UID][0]
+	uid := g.settled(s, zones)["p0"].UID
+	live := g.alive()[uid][0]
 
 	next.Plant(live.Zone, &computepb.Instance{Id: new(uint64(7)), Name: &live.Name, Labels: live.Resource.GetLabels()})
 	s = restart(s, zones, "e2-micro")
