@@ -9,7 +9,7 @@ WALKTEST = WALK=$(or $(WALK),20000) CGO_ENABLED=0 $(SLOWTEST) -trimpath
 numbered = $(addprefix $(1)-,$(shell seq $(2)))
 SLOW_WALK := $(call numbered,slow-walk,4)
 SLOW_LANES := $(call numbered,slow-lanes,6)
-SLOW_CONTROLLER := $(call numbered,slow-controller,40)
+SLOW_CONTROLLER := $(call numbered,slow-controller,80)
 
 SLOW = slow-mutants slow-leases slow-files slow-crashes slow-kills slow-gcp slow-lease-kills slow-valkey slow-leaders slow-outages \
 	slow-vms slow-kvm slow-kvm2 slow-guest slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
