@@ -15,7 +15,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
@@ -26,7 +25,7 @@ import (
 // people declares proxies bypassing the stores under test.
 func people(t testing.TB, cfg *rest.Config) *declarer {
 	t.Helper()
-	return &declarer{newStore(t, Config{REST: cfg}), &book{notes: map[types.UID]note{}}}
+	return &declarer{newStore(t, Config{REST: cfg})}
 }
 
 func (d *declarer) declare(t testing.TB, k proxy.Key, to proxy.Declaration) *proxy.Proxy {
@@ -244,7 +243,7 @@ func TestMetadataOfOthers(t *testing.T) {
 	}
 	delete(p.Annotations, "ours")
 	p.Finalizer = false
-	if err := remove(t.Context(), s, p.Key); err != nil {
+	if err := s.Delete(t.Context(), p.Key); err != nil {
 		t.Fatal(err)
 	}
 	poll.Until(t, "the store shows that it is being deleted", func() (ok bool) {

@@ -3,14 +3,10 @@ package controller
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
-	"reflect"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -100,7 +95,7 @@ func empty(t testing.TB, cfg *rest.Config) {
 		t.Fatal(err)
 	}
 	for _, o := range all {
-		if err := remove(t.Context(), s, o.key()); err != nil {
+		if err := s.Delete(t.Context(), o.key()); err != nil {
 			t.Fatal(err)
 		}
 		if len(o.Finalizers) > 0 {
@@ -116,14 +111,6 @@ func empty(t testing.TB, cfg *rest.Config) {
 			t.Fatal(err)
 		}
 	}
-}
-
-func remove(ctx context.Context, s *Store, k proxy.Key) error {
-	err := s.proxies.Delete().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Do(ctx).Error()
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
 }
 
 func newStore(t testing.TB, cfg Config) *Store {
@@ -160,132 +147,8 @@ func runStore(t testing.TB, cfg Config) (s *Store, stop func()) {
 	return s, stop
 }
 
-// declarer declares proxies through the API server, as kubectl does. It keeps their sources itself, because the objects have no
-// field for them.
-type declarer struct {
-	*Store
-	book *book
-}
-
-// book is what a declarer remembers, by UID.
-type book struct {
-	mu    sync.Mutex
-	notes map[types.UID]note
-}
-
-type note struct {
-	source   string
-	declared map[string]string
-}
-
-func (d *declarer) note(uid types.UID) note {
-	d.book.mu.Lock()
-	defer d.book.mu.Unlock()
-	return d.book.notes[uid]
-}
-
-func (d *declarer) keep(uid types.UID, n note) {
-	d.book.mu.Lock()
-	defer d.book.mu.Unlock()
-	d.book.notes[uid] = n
-}
-
-func (d *declarer) Put(ctx context.Context, k proxy.Key, to proxy.Declaration, source string) (*proxy.Proxy, error) {
-	if err := errors.Join(proxy.ValidateKey(k), proxy.Validate(to.Spec)); err != nil {
-		return nil, err
-	}
-	for {
-		p, err := d.put(ctx, k, to, source)
-		if !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
-			return p, err
-		}
-	}
-}
-
-func (d *declarer) put(ctx context.Context, k proxy.Key, to proxy.Declaration, source string) (*proxy.Proxy, error) {
-	w := &wire{}
-	err := d.proxies.Get().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Do(ctx).Into(w)
-	switch {
-	case apierrors.IsNotFound(err):
-		return d.create(ctx, k, to, source)
-	case err != nil:
-		return nil, err
-	}
-	o, was := decodeObject(w), d.note(w.UID)
-	switch {
-	case o.DeletionTimestamp != nil:
-		return nil, proxy.ErrTerminating
-	case was.source != source:
-		return nil, proxy.ErrOtherSource
-	}
-	if err := proxy.ValidateUpdate(o.spec, to.Spec); err != nil {
-		return nil, err
-	}
-	annotations := redeclared(w.Annotations, was.declared, to.Annotations)
-	defer d.keep(w.UID, note{source, maps.Clone(to.Annotations)})
-	if maps.Equal(annotations, w.Annotations) && reflect.DeepEqual(o.spec.Canonical(), to.Spec.Canonical()) {
-		return o.record(""), nil
-	}
-	w.Annotations, w.Spec = annotations, specJSON(to.Spec)
-	next := &wire{}
-	if err := d.proxies.Put().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Body(w).Do(ctx).Into(next); err != nil {
-		return nil, err
-	}
-	return decodeObject(next).record(""), nil
-}
-
-func (d *declarer) create(ctx context.Context, k proxy.Key, to proxy.Declaration, source string) (*proxy.Proxy, error) {
-	w := &wire{Spec: specJSON(to.Spec)}
-	w.SetGroupVersionKind(proxyKind())
-	w.Namespace, w.Name, w.Annotations = k.Namespace, k.Name, maps.Clone(to.Annotations)
-	made := &wire{}
-	if err := d.proxies.Post().Namespace(k.Namespace).Resource("proxies").Body(w).Do(ctx).Into(made); err != nil {
-		return nil, err
-	}
-	d.keep(made.UID, note{source, maps.Clone(to.Annotations)})
-	return decodeObject(made).record(""), nil
-}
-
-// redeclared returns what annotations become by a declaration.
-func redeclared(now, before, declared map[string]string) map[string]string {
-	next := maps.Clone(now)
-	for k, v := range before {
-		if _, stays := declared[k]; !stays && next[k] == v {
-			delete(next, k)
-		}
-	}
-	for k, v := range declared {
-		if was, known := before[k]; known && was == v {
-			continue
-		}
-		if next == nil {
-			next = map[string]string{}
-		}
-		next[k] = v
-	}
-	return next
-}
-
-func specJSON(s proxy.Spec) json.RawMessage {
-	text, err := json.Marshal(s.Canonical())
-	if err != nil {
-		panic(err)
-	}
-	return text
-}
-
-func (d *declarer) Delete(ctx context.Context, k proxy.Key) error { return remove(ctx, d.Store, k) }
-
-func (d *declarer) Declared(ctx context.Context, source string) (keys []proxy.Key, err error) {
-	all, _, err := d.list(ctx)
-	for _, o := range all {
-		if o.DeletionTimestamp == nil && d.note(o.UID).source == source {
-			keys = append(keys, o.key())
-		}
-	}
-	slices.SortFunc(keys, proxy.Key.Compare)
-	return keys, err
-}
+// declarer is a store through which a test acts as a user.
+type declarer struct{ *Store }
 
 // secretWriter changes Secrets with the API server.
 type secretWriter struct {

@@ -68,6 +68,7 @@ type object struct {
 	spec         proxy.Spec
 	status       proxy.Status // with its summary
 	copiedLabels string       // the value of labelsAnnotation
+	declared     declared
 	// unreadable is why spec or status cannot be decoded, and invalid why the spec is not valid. The API server accepts such
 	// objects if its schema differs or cannot express the rule.
 	unreadable, statusUnreadable, invalid error
@@ -79,6 +80,8 @@ func decodeObject(w *wire) *object {
 	o.ManagedFields = nil
 	o.copiedLabels, o.Annotations = o.Annotations[labelsAnnotation], maps.Clone(o.Annotations)
 	delete(o.Annotations, labelsAnnotation)
+	_ = decode([]byte(o.Annotations[declaredAnnotation]), &o.declared) // a damaged one names no source
+	delete(o.Annotations, declaredAnnotation)
 	delete(o.Annotations, corev1.LastAppliedConfigAnnotation) // kubectl's own copy of the spec
 	if len(o.Annotations) == 0 {
 		o.Annotations = nil

@@ -14,18 +14,18 @@ import (
 )
 
 func TestConformance(t *testing.T) {
-	opened := func(t testing.TB, kubeconfig string, b *book) storetest.Subject {
+	opened := func(t testing.TB, kubeconfig string) storetest.Subject {
 		s, _ := runStore(t, Config{REST: restOf(t, kubeconfig)})
-		return storetest.Subject{Store: &declarer{s, b}, Secrets: secretWriter{t, s}}
+		return storetest.Subject{Store: s, Secrets: secretWriter{t, s}}
 	}
 	storetest.Run(t, storetest.Harness{
 		New: func(t testing.TB) storetest.Subject {
-			return opened(t, sharedCluster(t).Kubeconfig(), &book{notes: map[types.UID]note{}})
+			return opened(t, sharedCluster(t).Kubeconfig())
 		},
-		Reopen: func(t testing.TB, old storetest.Subject) storetest.Subject {
+		Reopen: func(t testing.TB, _ storetest.Subject) storetest.Subject {
 			c, err := testCluster()
 			testenv.Check(t, err)
-			return opened(t, c.Kubeconfig(), old.Store.(*declarer).book)
+			return opened(t, c.Kubeconfig())
 		},
 	})
 }
@@ -35,7 +35,7 @@ func BenchmarkStore(b *testing.B) {
 	b.Run("memory", func(b *testing.B) { storetest.Benchmark(b, proxy.NewMemory(proxy.MemoryConfig{})) })
 	b.Run("cluster", func(b *testing.B) {
 		s, _ := runStore(b, Config{REST: restOf(b, ownCluster(b).Kubeconfig())})
-		d := &declarer{s, &book{notes: map[types.UID]note{}}}
+		d := &declarer{s}
 		b.Run("turns", func(b *testing.B) { turns(b, d) })
 		storetest.Benchmark(b, d)
 	})

@@ -158,6 +158,18 @@ func (m *Memory) Delete(_ context.Context, k Key) error {
 	return err
 }
 
+// DeleteUnchanged is like Delete, but returns [ErrConflict] unless the record has the UID and version of p.
+func (m *Memory) DeleteUnchanged(_ context.Context, p *Proxy) error {
+	_, err := m.update(p, func(r *Record) bool {
+		r.Deleting = true
+		return !p.Deleting
+	})
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
 // Declared returns the keys that belong to a source.
 func (m *Memory) Declared(_ context.Context, source string) ([]Key, error) {
 	rows := m.view()

@@ -34,26 +34,33 @@ func (r *Record) accepts(d Declaration, source string) error {
 // redeclared returns what a record becomes by a declaration.
 func (r *Record) redeclared(d Declaration) *Record {
 	c := new(*r)
-	c.Annotations, c.Declared = maps.Clone(r.Annotations), maps.Clone(d.Annotations)
+	c.Annotations, c.Declared = d.MergeAnnotations(r.Annotations, r.Declared), maps.Clone(d.Annotations)
 	if spec := d.Spec.Canonical(); c.Generation == 0 || !reflect.DeepEqual(spec, c.Spec) {
 		c.Spec = spec
 		c.Generation++
 	}
-	for k, v := range r.Declared {
-		if _, stays := d.Annotations[k]; !stays && c.Annotations[k] == v {
-			delete(c.Annotations, k)
+	return c
+}
+
+// MergeAnnotations returns the annotations of a record after [Declarer.Put], given its current ones and those of the previous
+// declaration. It is for implementations of stores.
+func (d Declaration) MergeAnnotations(current, previous map[string]string) map[string]string {
+	merged := maps.Clone(current)
+	for k, v := range previous {
+		if _, stays := d.Annotations[k]; !stays && merged[k] == v {
+			delete(merged, k)
 		}
 	}
 	for k, v := range d.Annotations {
-		if was, known := r.Declared[k]; known && was == v {
+		if was, known := previous[k]; known && was == v {
 			continue // another writer may have changed it since it was declared
 		}
-		if c.Annotations == nil {
-			c.Annotations = map[string]string{}
+		if merged == nil {
+			merged = map[string]string{}
 		}
-		c.Annotations[k] = v
+		merged[k] = v
 	}
-	return c
+	return merged
 }
 
 // declaresSame reports whether two states of a record have the same spec and annotations.

@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+var _ proxy.Declarer = (*Store)(nil)
+
+// maxPuts is how often Put tries while other writers change the object.
+const maxPuts = 100
+
+// Put creates or changes a Proxy object. The source pool/NAME stands for the ProxyPool of that name in the proxy's namespace,
+// which must exist and becomes the owner of the object. Objects that Put has not created belong to the source "".
+func (s *Store) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (*proxy.Proxy, error) {
+	if err := errors.Join(proxy.ValidateKey(k), proxy.Validate(d.Spec)); err != nil {
+		return nil, fmt.Errorf("%.160s: %w", k, err)
+	}
+	for attempt := 1; ; attempt++ {
+		o, err := s.read(ctx, k)
+		if errors.Is(err, proxy.ErrNotFound) {
+			o, err = s.createObject(ctx, k, d, source)
+		} else if err == nil {
+			o, err = s.redeclare(ctx, o, d, source)
+		}
+		if err == nil {
+			s.recent.note(o)
+			return o.record(s.cfg.Fleet), nil
+		}
+		if raced := errors.Is(err, proxy.ErrConflict) || apierrors.IsAlreadyExists(err); !raced || attempt == maxPuts {
+			return nil, fmt.Errorf("%v: %w", k, err)
+		}
+	}
+}
+
+func (s *Store) createObject(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (_ *object, err error) {
+	w := &wire{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name, Annotations: map[string]string{}}}
+	w.SetGroupVersionKind(proxyKind())
+	maps.Copy(w.Annotations, d.Annotations)
+	w.Annotations[declaredAnnotation] = declaredBy(source, d).String()
+	if s.cfg.Fleet != "" {
+		w.Annotations[FleetAnnotation] = s.cfg.Fleet
+	}
+	if w.Spec, err = json.Marshal(d.Spec.Canonical()); err != nil {
+		return nil, err
+	}
+	if w.OwnerReferences, err = s.ownerReferences(ctx, k.Namespace, source); err != nil {
+		return nil, err
+	}
+	return s.send(ctx, k, s.proxies.Post().Namespace(k.Namespace).Resource("proxies").Body(w))
+}
+
+func (s *Store) redeclare(ctx context.Context, o *object, d proxy.Declaration, source string) (*object, error) {
+	switch {
+	case o.DeletionTimestamp != nil:
+		return nil, proxy.ErrTerminating
+	case o.source() != source || s.foreign(o):
+		return nil, proxy.ErrOtherSource
+	case reflect.DeepEqual(o.spec.Canonical(), d.Spec.Canonical()) && maps.Equal(o.declared.Annotations, d.Annotations):
+		return o, nil
+	}
+	from, fromErr := jsonMap(o.spec.Canonical())
+	to, toErr := jsonMap(d.Spec.Canonical())
+	if err := errors.Join(proxy.ValidateUpdate(o.spec, d.Spec), fromErr, toErr); err != nil {
+		return nil, err
+	}
+	annotations := changes(anyMap(o.Annotations), anyMap(d.MergeAnnotations(o.Annotations, o.declared.Annotations)))
+	annotations[declaredAnnotation] = declaredBy(source, d).String()
+	return s.patch(ctx, o.key(), "", patch{"metadata": withPreconditions(o, patch{"annotations": annotations}), "spec": changes(from, to)})
+}
+
+// Delete deletes a Proxy object.
+func (s *Store) Delete(ctx context.Context, k proxy.Key) error { return s.deleteObject(ctx, k, nil) }
+
+// DeleteUnchanged is like Delete, but returns [proxy.ErrConflict] unless the object has the UID and version of p.
+func (s *Store) DeleteUnchanged(ctx context.Context, p *proxy.Proxy) error {
+	return s.deleteObject(ctx, p.Key, &metav1.Preconditions{UID: new(types.UID(p.UID)), ResourceVersion: &p.Version})
+}
+
+func (s *Store) deleteObject(ctx context.Context, k proxy.Key, only *metav1.Preconditions) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	request := s.proxies.Delete().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Body(&metav1.DeleteOptions{Preconditions: only})
+	if err := storeError(request.Do(ctx).Error()); err != nil && !errors.Is(err, proxy.ErrNotFound) {
+		return fmt.Errorf("%v: %w", k, err)
+	}
+	s.refresh(ctx, k)
+	return nil
+}
+
+// Declared returns the keys that belong to a source, as current as the records of Get.
+func (s *Store) Declared(_ context.Context, source string) (keys []proxy.Key, err error) {
+	if err := s.Ready(); err != nil {
+		return nil, err
+	}
+	for _, o := range s.recent.list() {
+		if o.DeletionTimestamp == nil && o.source() == source && !s.hidden(o) {
+			keys = append(keys, o.key())
+		}
+	}
+	slices.SortFunc(keys, proxy.Key.Compare)
+	return keys, nil
+}
