@@ -100,7 +100,9 @@ func (f *filter) matches(p *proxy.Proxy) bool {
 }
 
 // leasable reports whether the record of p allows leases.
-func leasable(p *proxy.Proxy) bool { return p.Status.Phase == proxy.Ready && !p.Deleting }
+func leasable(p *proxy.Proxy) bool {
+	return p.Status.Phase == proxy.Ready && !p.Deleting && !p.Draining()
+}
 
 // page returns the requested page of the sorted records, the number of matches on all pages, and the token of the next page.
 func (f *filter) page(all proxy.Listing) (page []*proxy.Proxy, count int, token string) {

@@ -61,6 +61,8 @@ func New(c Config) (http.Handler, error) {
 		"GET /v1/proxies/{namespace}/{name}":               withoutQuery(a.getProxy),
 		"POST /v1/proxies/{namespace}/{name}/skip-cleanup": withoutQuery(a.skipCleanup),
 		"POST /v1/proxies/{namespace}/{name}/retry":        withoutQuery(a.retry),
+		"POST /v1/proxies/{namespace}/{name}/drain":        withoutQuery(a.drain),
+		"DELETE /v1/proxies/{namespace}/{name}/drain":      withoutQuery(a.undrain),
 		"GET /v1/proxies/{namespace}/{name}/explain":       a.onLeader(explainTimeout, withoutQuery(a.explain)),
 		"POST /v1/leases":                                  a.onLeader(0, withoutQuery(a.acquire)),
 		leasesRoute:                                        a.onLeader(0, a.listLeases),

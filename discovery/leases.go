@@ -239,5 +239,6 @@ func showLease(l lease.Lease) wire.Lease {
 		Incarnation: l.Incarnation,
 		Exit:        l.Exit,
 		Paced:       l.Paced,
+		Draining:    l.Draining,
 	}
 }

@@ -63,6 +63,7 @@ func (a *api) retry(w http.ResponseWriter, r *http.Request) error {
 	return a.annotate(w, r, proxy.RetryAnnotation, time.Now().UTC().Format(time.RFC3339Nano))
 }
 
+// annotate sets an annotation, or removes it if the value is empty.
 func (a *api) annotate(w http.ResponseWriter, r *http.Request, annotation, value string) error {
 	ctx, cancel := context.WithTimeout(r.Context(), annotateTimeout)
 	defer cancel()
@@ -70,7 +71,9 @@ func (a *api) annotate(w http.ResponseWriter, r *http.Request, annotation, value
 		if p.Annotations == nil {
 			p.Annotations = map[string]string{}
 		}
-		p.Annotations[annotation] = value
+		if p.Annotations[annotation] = value; value == "" {
+			delete(p.Annotations, annotation)
+		}
 		return nil
 	})
 	if err != nil {
@@ -118,6 +121,8 @@ func show(p *proxy.Proxy, active map[string]int) wire.Proxy {
 		Mode:                string(spec.Mode),
 		Phase:               string(cmp.Or(status.Phase, proxy.Pending)),
 		Deleting:            p.Deleting,
+		Draining:            p.Draining(),
+		DrainEnd:            p.DrainEnd(),
 		Conditions:          showEach(status.Conditions, showCondition),
 		Provider:            provider,
 		DeclaredProvider:    declared,

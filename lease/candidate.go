@@ -22,6 +22,10 @@ type Candidate struct {
 	// Healthy reports whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is
 	// counted as unhealthy when a request finds nothing.
 	Healthy bool
+	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
+	Draining bool
+	// DrainEnd is the time from which renewals return [ErrProxyGone]. Defaults to never.
+	DrainEnd time.Time
 	// Latency is the latency that the probes last reported.
 	Latency time.Duration
 	// Probed is when the latest successful probe began. The penalty for reports of [Failed] ends when the proxy is set healthy
@@ -38,3 +42,8 @@ type Candidate struct {
 
 // exitName returns the name of the exit that new bans belong to, or "".
 func (c *Candidate) exitName() string { return cmp.Or(c.Exit, c.PresumedExit) }
+
+// drained reports whether the time for the open leases is over.
+func (c *Candidate) drained(now time.Time) bool {
+	return !c.DrainEnd.IsZero() && !now.Before(c.DrainEnd)
+}

@@ -37,7 +37,7 @@ func (h *held) lease() Lease {
 		session = h.vendor.name
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl,
-		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced}
+		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining}
 }
 
 // open opens a lease on a proxy.
@@ -107,6 +107,9 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	h, err := m.usable(id)
 	if err != nil {
 		return Lease{}, err
+	}
+	if h.proxy.candidate.drained(now) {
+		return Lease{}, ErrProxyGone
 	}
 	p := h.proxy
 	h.paced = m.isPaced(p, h.target)

@@ -109,6 +109,7 @@ func (m *Memory) Set(c Candidate) {
 		p = m.newMember(c.Key)
 	}
 	c.Key = p.candidate.Key // one copy of the string is enough
+	c.Healthy = c.Healthy && !c.Draining
 	moves := !p.known || !maps.Equal(p.candidate.Attributes, c.Attributes)
 	if moves {
 		c.Attributes = m.index.intern(c.Attributes)

@@ -54,9 +54,9 @@ type Store interface {
 
 	// Renew makes an open lease last for ttl from now, even if that shortens it. A ttl of 0 reuses the lease's TTL.
 	//
-	// The error is [ErrUnknown] if the lease has ended or was never granted, and [ErrProxyGone] if its proxy no longer exists or
-	// was replaced by another one of the same name; the caller acquires a new lease in either case. It is [ErrTTL] if the ttl is
-	// negative or above the store's maximum.
+	// The error is [ErrUnknown] if the lease has ended or was never granted, and [ErrProxyGone] if its proxy no longer exists, was
+	// replaced by another one of the same name, or has passed the end of its drain; the caller then acquires a new lease. It is
+	// [ErrTTL] if the ttl is negative or above the store's maximum.
 	Renew(ctx context.Context, id string, ttl time.Duration) (Lease, error)
 
 	// Release ends a lease. It is no error if the lease has ended or is unknown.
@@ -133,6 +133,9 @@ type Lease struct {
 	Exit string
 	// Paced reports whether each request after the first needs [Pacer.Admit], as of the grant or the last renewal.
 	Paced bool
+	// Draining reports whether the proxy is being taken out of service. The holder takes another lease for new requests, and
+	// renews this one until its open requests have ended.
+	Draining bool
 }
 
 // Outcome is how the use of a lease went.

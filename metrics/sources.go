@@ -142,7 +142,7 @@ func tally(all proxy.Listing) (phases map[proxy.Phase]int, leasable int) {
 			phase = proxy.Pending // no pass has seen it yet
 		}
 		phases[phase]++
-		if phase == proxy.Ready && !p.Deleting {
+		if phase == proxy.Ready && !p.Deleting && !p.Draining() {
 			leasable += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
 		}
 	}

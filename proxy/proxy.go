@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"time"
 )
 
 // The finalizer, annotations and labels that the fleet uses on records and Secrets.
@@ -15,6 +16,8 @@ const (
 	SkipCleanupAnnotation = "crawl.example.com/skip-cleanup"
 	// RetryAnnotation requests an immediate attempt, regardless of backoff. Each new value requests another.
 	RetryAnnotation = "crawl.example.com/retry"
+	// DrainAnnotation closes a proxy to new leases. If its value is a time in RFC 3339, open leases cannot be renewed after it.
+	DrainAnnotation = "crawl.example.com/drain"
 	// InstanceIDAnnotation is a copy of [Instance.FullID] for release 0.2.0. The fleet reads it only if the status has no account,
 	// and removes it when it gives the instance up.
 	InstanceIDAnnotation = "crawl.example.com/instance-id"
@@ -70,6 +73,17 @@ type Proxy struct {
 
 // FixedUser reports whether the name of the record depends on the user of its credentials, so that the user never changes.
 func (p *Proxy) FixedUser() bool { return p.Annotations[ListedAnnotation] != "" }
+
+// Draining reports whether the proxy has the [DrainAnnotation].
+func (p *Proxy) Draining() bool { return p.Annotations[DrainAnnotation] != "" }
+
+// DrainEnd returns the time in the [DrainAnnotation], or the zero time.
+func (p *Proxy) DrainEnd() (end time.Time) {
+	if p.Draining() {
+		end, _ = time.Parse(time.RFC3339, p.Annotations[DrainAnnotation])
+	}
+	return end
+}
 
 // Clone returns a copy that shares nothing with p.
 func (p *Proxy) Clone() *Proxy {

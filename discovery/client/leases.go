@@ -173,6 +173,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Incarnation: w.Incarnation,
 		Exit:        w.Exit,
 		Paced:       w.Paced,
+		Draining:    w.Draining,
 	}
 	if u.User != nil {
 		password, _ := u.User.Password()

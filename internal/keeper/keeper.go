@@ -45,6 +45,7 @@ type Lease struct {
 	users         int
 	lost, failing bool
 	pacing        pacing
+	draining      bool      // according to the last renewal
 	idleSince     time.Time // zero while in use
 	timer         *time.Timer
 	cancelRenewal context.CancelFunc
@@ -61,11 +62,11 @@ func (k *Keeper) Keep(ctx context.Context, granted lease.Lease) *Lease {
 
 func (l *Lease) interval() time.Duration { return max(l.TTL/3, minInterval) }
 
-// Share adds a user if the lease is still open, and reports whether it is.
+// Share adds a user if the lease is open and its proxy is not draining, and reports whether it did.
 func (l *Lease) Share() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lost || l.users == 0 {
+	if l.lost || l.draining || l.users == 0 {
 		return false
 	}
 	l.users++
@@ -166,6 +167,7 @@ func (l *Lease) endRenewal(renewed lease.Lease, err error) bool {
 		return !wasFailing
 	}
 	l.pacing = pacing{own: renewed.Paced}
+	l.draining = renewed.Draining
 	l.timer.Reset(l.interval())
 	return false
 }

@@ -134,7 +134,7 @@ func (s *Session) share(r *Route) (l *keeper.Lease) {
 		case s.current.Share():
 			l = s.current
 		default:
-			s.current = nil // it is lost
+			s.current = nil // it is lost, or its proxy is draining
 		}
 	})
 	return l

@@ -160,6 +160,13 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 		Attributes:  p.Spec.Attributes,
 		MaxLeases:   int(p.Spec.MaxLeases),
 		Healthy:     leasable && p.Status.Phase == proxy.Ready,
+		Draining:    p.Draining() || retiring(p.Status),
+		DrainEnd:    p.DrainEnd(),
 		Latency:     time.Duration(p.Status.LatencyMillis) * time.Millisecond,
 	}
+}
+
+// retiring reports whether the reconciler has taken the instance out of service to replace it.
+func retiring(s proxy.Status) bool {
+	return s.Phase != proxy.Ready && s.Instance.Retiring != "" && s.Instance.Retiring == s.Instance.Incarnation
 }

@@ -55,6 +55,7 @@ type sentLease struct {
 
 	Incarnation, Exit string `json:",omitzero"`
 	Paced             bool   `json:",omitzero"`
+	Draining          bool   `json:",omitzero"`
 }
 
 func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []byte) reply {
@@ -65,7 +66,7 @@ func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []by
 			return errorReply(err)
 		}
 		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining})
 	}
 	return r
 }
@@ -98,7 +99,7 @@ func (r reply) result(sent time.Time, keys *keyring) (lease.Grant, error) {
 			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}
 		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining})
 	}
 	return g, nil
 }

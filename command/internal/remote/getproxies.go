@@ -243,6 +243,9 @@ func formatAttributes(attributes map[string]string) string {
 
 // why returns the condition that best explains a proxy's phase.
 func why(p client.Proxy) string {
+	if p.Draining && !p.Deleting {
+		return draining(p)
+	}
 	for _, aspect := range []string{"Resolved", "Provisioned", "Healthy"} {
 		for _, c := range p.Conditions {
 			if c.Type == aspect && (c.Status != "True" || c.Message != "") {

@@ -5,5 +5,5 @@ import "github.com/spf13/cobra"
 
 // Commands returns the client commands.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newGet(), newExplain(), newLease(), newCooldown(), newRetry(), newSkipCleanup(), newGC(), newBackup(), newCA()}
+	return []*cobra.Command{newGet(), newExplain(), newLease(), newCooldown(), newDrain(), newRetry(), newSkipCleanup(), newGC(), newBackup(), newCA()}
 }

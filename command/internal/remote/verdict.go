@@ -70,6 +70,9 @@ func (e explanation) lastProbe() string {
 
 // readiness describes the free capacity of a Ready proxy.
 func (e explanation) readiness() string {
+	if e.Proxy.Draining {
+		return "it works, but is " + draining(e.Proxy)
+	}
 	p := e.Proxy
 	if e.Verdict == "unhealthy" {
 		return "its probes fail by now, so it is not leased, and its phase follows" + e.lastProbe()

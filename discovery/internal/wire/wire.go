@@ -42,6 +42,9 @@ type Proxy struct {
 	ActiveLeases *int `json:"activeLeases,omitempty"`
 	// Exit is the address that sites see, if the fleet has observed it. For IPv6 it may be a /64 prefix.
 	Exit string `json:"exit,omitempty"`
+	// Draining reports whether the proxy is closed to new leases. The open ones can be renewed until DrainEnd, if that is set.
+	Draining bool      `json:"draining,omitempty"`
+	DrainEnd time.Time `json:"drainEnd,omitzero"`
 }
 
 // Condition is one aspect of a proxy.
@@ -123,6 +126,8 @@ type Lease struct {
 	Exit string `json:"exit,omitempty"`
 	// Paced reports whether each request after the first needs to be admitted.
 	Paced bool `json:"paced,omitempty"`
+	// Draining asks the holder to take another lease for new requests.
+	Draining bool `json:"draining,omitempty"`
 }
 
 // Endpoint is the proxy of a lease.
@@ -159,6 +164,11 @@ type Grant struct {
 // RenewRequest asks for more time.
 type RenewRequest struct {
 	TTLSeconds int64 `json:"ttlSeconds,omitempty"`
+}
+
+// DrainRequest closes a proxy to new leases.
+type DrainRequest struct {
+	TimeoutSeconds int64 `json:"timeoutSeconds,omitempty"`
 }
 
 // ReportRequest reports the outcome of using a lease.
