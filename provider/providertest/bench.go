@@ -2,6 +2,7 @@ package providertest
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -103,10 +104,10 @@ func (b *bench) request() provider.Request {
 	return r
 }
 
-// token returns a token that no request had before.
+// token returns a token that no request had before, in any case or run: a real backend remembers them.
 func (b *bench) token() string {
 	b.requests++
-	return fmt.Sprintf("token-%d", b.requests)
+	return "token-" + strings.ToLower(rand.Text())
 }
 
 // pair returns credentials in the encoding of Basic authentication.
