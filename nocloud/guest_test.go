@@ -48,7 +48,7 @@ func TestKernelReadsSeedUnchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	console := b.boot(t, guest{name: "tiny", image: image, mebibytes: 256, firmware: bios}, seed)
+	console := b.boot(t, guest{name: "tiny", image: image, mebibytes: 256, firmware: bios}, build(t, seed))
 	poll.Within(t, 5*time.Minute, func() string {
 		if said := console.read(); !strings.Contains(said, "all summed") {
 			return "the console shows: " + said
@@ -78,10 +78,10 @@ func TestDebianBecomesProxy(t *testing.T) {
 	p.AllowedDestinations = prefixes(b.Gateway + "/32")
 	setup := vendorData(t, p)
 	user := b.userData(t, mirror)
-	debian := b.start(t, guest{name: "debian", image: image, mebibytes: 1024, firmware: uefi}, nocloud.Seed{
+	debian := b.start(t, guest{name: "debian", image: image, mebibytes: 1024, firmware: uefi}, build(t, nocloud.Seed{
 		InstanceID: "proxy-kq3v7y2m5n4x6z7a", Hostname: "proxy-1", UserData: secret.New(user), VendorData: setup,
 		NetworkConfig: "version: 2\nethernets: {all: {match: {name: \"e*\"}, dhcp4: true}}\n",
-	})
+	}))
 
 	for _, c := range []struct{ name, command, want string }{
 		{"cloud-init ends well", "cloud-init status --wait | tail -n 1", "status: done"},
@@ -225,6 +225,7 @@ const domain = `<domain type='qemu'>
     <disk type='file' device='cdrom'><driver name='qemu' type='raw'/><source file='%[4]s/%[1]s.iso'/><target dev='sda' bus='scsi'/><readonly/></disk>
     <interface type='network'><source network='default'/><model type='virtio'/></interface>
     <serial type='file'><source path='%[4]s/%[1]s.log'/></serial>
+    <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
     <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>
   </devices>
 </domain>
@@ -239,13 +240,13 @@ func (c console) read() string {
 }
 
 // boot starts a guest.
-func (b bed) boot(t *testing.T, g guest, seed nocloud.Seed) console {
+func (b bed) boot(t *testing.T, g guest, seed []byte) console {
 	t.Helper()
 	const folder = "/var/lib/libvirt/images"
 	path := func(extension string) string { return filepath.Join(b.Dir, folder, g.name+extension) }
 	command(t, time.Minute, "", "cp", g.image, path(".qcow2"))
 	for name, content := range map[string][]byte{
-		path(".iso"): build(t, seed),
+		path(".iso"): seed,
 		path(".xml"): fmt.Appendf(nil, domain, g.name, g.mebibytes, g.firmware, folder),
 	} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
@@ -281,7 +282,7 @@ type login struct {
 var ipv4 = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`)
 
 // start boots a guest and waits until it lets the test in.
-func (b bed) start(t *testing.T, g guest, seed nocloud.Seed) login {
+func (b bed) start(t *testing.T, g guest, seed []byte) login {
 	t.Helper()
 	b.boot(t, g, seed)
 	var address string

@@ -26,20 +26,28 @@ import (
 
 // gcpEnv is a place with a simulated Compute Engine. A stand-in proxy listens at the address of each machine.
 type gcpEnv struct {
-	*place
+	*standIns
 	cloud *gcptest.Server
 	url   string
 
 	settle time.Duration // of the provider; calls time out after half of it
+}
 
+// standIns is a place with a proxy for each machine of a simulated backend.
+type standIns struct {
+	*place
 	mu    sync.Mutex
 	hosts map[string]string // by the name of the machine
+}
+
+func newStandIns(t *testing.T) *standIns {
+	return &standIns{place: newPlace(t), hosts: map[string]string{}}
 }
 
 // newGCPEnv serves a cloud. Its machines take a moment to boot, and to stop.
 func newGCPEnv(t *testing.T) *gcpEnv {
 	t.Helper()
-	g := &gcpEnv{place: newPlace(t), settle: 3 * time.Second, hosts: map[string]string{}}
+	g := &gcpEnv{standIns: newStandIns(t), settle: 3 * time.Second}
 	g.cloud = gcptest.New(gcptest.Config{Project: "test-project", Address: g.host,
 		Boot: 100 * time.Millisecond, Insert: 50 * time.Millisecond, Stop: 100 * time.Millisecond})
 	server := httptest.NewServer(g.cloud)
@@ -49,7 +57,7 @@ func newGCPEnv(t *testing.T) *gcpEnv {
 }
 
 // host returns the address of a machine, with a proxy that listens there. The same name has the same address.
-func (g *gcpEnv) host(name string) string {
+func (g *standIns) host(name string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if host, ok := g.hosts[name]; ok {
@@ -72,7 +80,7 @@ func (g *gcpEnv) host(name string) string {
 }
 
 // standIn is a proxy that asks for a password.
-func (g *gcpEnv) standIn() http.Handler {
+func (g *standIns) standIn() http.Handler {
 	forward := goproxy.NewProxyHttpServer()
 	want := "Basic " + base64.StdEncoding.EncodeToString([]byte("crawler:"+planted))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

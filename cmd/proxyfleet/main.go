@@ -8,11 +8,13 @@ import (
 	"github.com/proxyfleet/fleet/command/kubernetes"
 	"github.com/proxyfleet/fleet/command/tracing"
 	"github.com/proxyfleet/fleet/command/valkey"
+	"github.com/proxyfleet/fleet/provider/ec2"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/kvm"
 	"github.com/proxyfleet/fleet/provider/kvm2"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/provider/pod"
+	"github.com/proxyfleet/fleet/provider/proxmox"
 )
 
 func main() { command.Main(program()) }
@@ -20,11 +22,13 @@ func main() { command.Main(program()) }
 func program() command.Program {
 	return command.Program{
 		Providers: map[string]command.ProviderType{
-			"gcp":   {New: gcp.New, Outlives: true},
-			"kvm":   {New: kvm.New, Outlives: true},
-			"kvm2":  {New: kvm2.New, Outlives: true},
-			"local": {New: local.New}, // its instances are listeners of this process
-			"pod":   {New: pod.New, Outlives: true, InCluster: true},
+			"ec2":     {New: ec2.New, Outlives: true},
+			"gcp":     {New: gcp.New, Outlives: true},
+			"kvm":     {New: kvm.New, Outlives: true},
+			"kvm2":    {New: kvm2.New, Outlives: true},
+			"local":   {New: local.New}, // its instances are listeners of this process
+			"pod":     {New: pod.New, Outlives: true, InCluster: true},
+			"proxmox": {New: proxmox.New, Outlives: true},
 		},
 		Cluster:     kubernetes.Mode(),
 		LeaseEngine: valkey.Engine,

@@ -14,12 +14,11 @@ import (
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/googleapis/gax-go/v2"
-	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
-	"go.opentelemetry.io/otel/metric/noop"
-	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/api/option"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/proxyfleet/fleet/provider/internal/backend"
 )
 
 const (
@@ -50,7 +49,7 @@ func newClient(s settings, tracers trace.TracerProvider) *client {
 	// Google's auth library reads the same variable, and refuses credentials of another universe.
 	endpoint := cmp.Or(s.Endpoint, "https://compute."+cmp.Or(os.Getenv("GOOGLE_CLOUD_UNIVERSE_DOMAIN"), "googleapis.com"))
 	endpoint = strings.TrimSuffix(endpoint, "/")
-	return &client{settings: s, endpoint: endpoint, tracers: tracers, base: bounded{base}, opening: make(chan struct{}, 1)}
+	return &client{settings: s, endpoint: endpoint, tracers: tracers, base: base, opening: make(chan struct{}, 1)}
 }
 
 // open returns the authenticated HTTP client, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
@@ -83,18 +82,12 @@ func (c *client) open(ctx context.Context) (*http.Client, error) {
 }
 
 func (c *client) connect() (*http.Client, error) {
-	authorized, err := c.settings.authorized(traced(c.base, c.tracers))
+	authorized, err := c.settings.authorized(backend.Transport(c.base, maxAnswer, c.tracers))
 	if err != nil {
 		return nil, err
 	}
-	authorized.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	authorized.CheckRedirect = backend.NoRedirect
 	return authorized, nil
-}
-
-// traced records a span per request. It disables the global propagator and meter, which are of no use here.
-func traced(base http.RoundTripper, tracers trace.TracerProvider) http.RoundTripper {
-	return otelhttp.NewTransport(base, otelhttp.WithTracerProvider(tracers), otelhttp.WithMeterProvider(noop.NewMeterProvider()),
-		otelhttp.WithPropagators(propagation.NewCompositeTextMapPropagator()))
 }
 
 // call makes one request with a client of the library, which is made for this request because its list methods drop their context.
@@ -235,16 +228,4 @@ type contextual struct {
 
 func (t contextual) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r.WithContext(t.ctx))
-}
-
-// bounded limits the size of responses.
-type bounded struct{ next http.RoundTripper }
-
-func (t bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := t.next.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswer)
-	return answer, nil
 }

@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
-	"time"
 
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/internal/backend"
 )
 
 // Config holds the settings of this provider. Choices that cost money have no default.
@@ -81,6 +80,7 @@ var (
 // settings is a validated Config.
 type settings struct {
 	Config
+	access backend.Access
 	delays provider.Delays
 }
 
@@ -89,32 +89,9 @@ func decode(raw json.RawMessage) (settings, error) {
 	if err := provider.DecodeConfig(raw, &c); err != nil {
 		return settings{}, err
 	}
-	s := settings{Config: c, delays: provider.DefaultDelays()}
-	problems := append(c.placeProblems(), c.endpointProblems()...)
-	if c.Settle != "" {
-		settle, err := time.ParseDuration(c.Settle)
-		if err != nil || settle < time.Second || settle > time.Hour {
-			problems = append(problems, errors.New("settle: want a duration from 1s to 1h"))
-		}
-		s.delays = provider.Delays{Call: settle / 2, Settle: settle}
-	}
-	return s, errors.Join(problems...)
-}
-
-// problem is one validation rule with its result.
-type problem struct {
-	wrong bool
-	text  string
-}
-
-func errorsOf(all []problem) []error {
-	var problems []error
-	for _, p := range all {
-		if p.wrong {
-			problems = append(problems, errors.New(p.text))
-		}
-	}
-	return problems
+	delays, err := backend.Delays(c.Settle, provider.DefaultDelays())
+	access := backend.Access{Clients: c.AllowedClients, Destinations: c.AllowedDestinations, MailPorts: c.AllowMailPorts}
+	return settings{c, access, delays}, errors.Join(slices.Concat(c.placeProblems(), c.endpointProblems(), []error{err})...)
 }
 
 // placeProblems validates the settings of machines.
@@ -124,32 +101,31 @@ func (c Config) placeProblems() []error {
 		return value == "" || slices.ContainsFunc(forms, func(form *regexp.Regexp) bool { return form.MatchString(value) })
 	}
 	badTag := slices.IndexFunc(c.Tags, func(tag string) bool { return !resourceName.MatchString(tag) })
-	return errorsOf([]problem{
-		{!projectID.MatchString(c.Project), "project: want the ID of a Google Cloud project, such as my-project-123"},
-		{!oneOf(c.Provisioning, onDemand, spot),
-			`provisioning: want "onDemand" or "spot"; neither is the default, because they differ in price`},
-		{!oneOf(c.Address, ipv4, ipv6, dual, internal),
-			`address: want "ipv4", "ipv6", "dual" or "internal"; none is the default, because external addresses cost money`},
-		{!fits(c.Subnetwork, resourceName, subnetPath),
-			"subnetwork: want a name, or a path like projects/p/regions/us-central1/subnetworks/s"},
-		{c.Subnetwork == "" && oneOf(c.Address, ipv6, dual), "subnetwork: required for IPv6, which the default network does not have"},
-		{!oneOf(c.NetworkTier, "", "PREMIUM", "STANDARD"), "networkTier: want PREMIUM or STANDARD"},
-		{badTag >= 0, fmt.Sprintf("tags[%d]: want lower-case letters, digits and '-', beginning with a letter", badTag)},
-		{!fits(c.ServiceAccount, email), "serviceAccount: want an e-mail address"},
-		{!fits(c.DiskType, resourceName), "diskType: want a name, such as pd-balanced"},
-	})
+	var p backend.Problems
+	p.Want(projectID.MatchString(c.Project), "project: want the ID of a Google Cloud project, such as my-project-123")
+	p.Want(oneOf(c.Provisioning, onDemand, spot),
+		`provisioning: want "onDemand" or "spot"; neither is the default, because they differ in price`)
+	p.Want(oneOf(c.Address, ipv4, ipv6, dual, internal),
+		`address: want "ipv4", "ipv6", "dual" or "internal"; none is the default, because external addresses cost money`)
+	p.Want(fits(c.Subnetwork, resourceName, subnetPath),
+		"subnetwork: want a name, or a path like projects/p/regions/us-central1/subnetworks/s")
+	p.Want(c.Subnetwork != "" || !oneOf(c.Address, ipv6, dual), "subnetwork: required for IPv6, which the default network does not have")
+	p.Want(oneOf(c.NetworkTier, "", "PREMIUM", "STANDARD"), "networkTier: want PREMIUM or STANDARD")
+	p.Want(badTag < 0, fmt.Sprintf("tags[%d]: want lower-case letters, digits and '-', beginning with a letter", badTag))
+	p.Want(fits(c.ServiceAccount, email), "serviceAccount: want an e-mail address")
+	p.Want(fits(c.DiskType, resourceName), "diskType: want a name, such as pd-balanced")
+	return p
 }
 
 // endpointProblems validates the settings of the API endpoint.
 func (c Config) endpointProblems() []error {
-	u, err := url.Parse(c.Endpoint)
-	isURL := err == nil && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == "" && (u.Scheme == "https" || u.Scheme == "http")
-	return errorsOf([]problem{
-		{c.Endpoint != "" && !isURL, "endpoint: want a URL like https://compute-psc.p.googleapis.com"},
-		{isURL && u.Scheme == "http" && !c.WithoutAuthentication,
-			"endpoint: want https, because credentials are sent there; for a test server set withoutAuthentication"},
-		{c.WithoutAuthentication && c.Endpoint == "", "withoutAuthentication: only for a test server, which endpoint names"},
-		{c.WithoutAuthentication && c.CredentialsFile != "", "credentialsFile: not used with withoutAuthentication"},
-		{c.Settle != "" && !c.WithoutAuthentication, "settle: only for a test server; Compute Engine's own is known"},
-	})
+	u, isURL := backend.ParseEndpoint(c.Endpoint)
+	var p backend.Problems
+	p.Want(c.Endpoint == "" || isURL, "endpoint: want a URL like https://compute-psc.p.googleapis.com")
+	p.Want(!isURL || u.Scheme == "https" || c.WithoutAuthentication,
+		"endpoint: want https, because credentials are sent there; for a test server set withoutAuthentication")
+	p.Want(!c.WithoutAuthentication || c.Endpoint != "", "withoutAuthentication: only for a test server, which endpoint names")
+	p.Want(!c.WithoutAuthentication || c.CredentialsFile == "", "credentialsFile: not used with withoutAuthentication")
+	p.Want(c.Settle == "" || c.WithoutAuthentication, "settle: only for a test server; Compute Engine's own is known")
+	return p
 }

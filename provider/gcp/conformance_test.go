@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
+	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -163,3 +164,5 @@ func plant(cloud *gcptest.Server, r provider.Request) {
 func labelsOf(m provider.Marks) map[string]string {
 	return map[string]string{"proxyfleet_managed": "true", "proxyfleet_fleet": m.Fleet, "proxyfleet_uid": m.UID, "proxyfleet_hash": m.Hash}
 }
+
+func TestOwnAccount(t *testing.T) { backendtest.OwnAccount(t, gcp.New, "GCP_ACCOUNT") }

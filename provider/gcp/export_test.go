@@ -8,7 +8,7 @@ import (
 )
 
 // Over lets a provider send its requests by a transport of the test's, before it has sent any.
-func Over(p provider.Provider, t http.RoundTripper) { p.(*machines).client.base = bounded{t} }
+func Over(p provider.Provider, t http.RoundTripper) { p.(*machines).client.base = t }
 
 // Hang lets lists hang from now on until their contexts end.
 func Hang(p provider.Provider) {

@@ -2,8 +2,6 @@ package gcp
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/internal/backend"
 )
 
 // The labels that hold the marks. Keys and values of labels have no capitals and no dots.
@@ -32,50 +31,26 @@ var (
 
 // validateRequest returns a permanent error if r cannot be fulfilled.
 func (s settings) validateRequest(op string, r provider.Request) error {
-	var missing []string
-	for _, field := range []struct{ name, value string }{
-		{"placement.zone", r.Placement.Zone}, {"placement.machineType", r.Placement.MachineType}, {"placement.image", r.Placement.Image},
-	} {
-		if field.value == "" {
-			missing = append(missing, field.name)
-		}
+	if err := s.access.Missing(op, r); err != nil {
+		return err
 	}
-	if len(missing) > 0 {
-		return provider.Missing(op, strings.Join(missing, ", "))
-	}
-	if r.Credentials.IsZero() && len(s.AllowedClients) == 0 {
-		return provider.Missing(op, "credentials (or allowedClients in the provider's configuration)")
-	}
-	if problems := s.problems(r); len(problems) > 0 {
-		return &provider.Error{Op: op, Class: provider.ErrPermanent, Reason: provider.UnsupportedField, Err: errors.Join(problems...)}
-	}
-	return nil
-}
-
-// problems returns the values of r that Compute Engine would refuse.
-func (s settings) problems(r provider.Request) []error {
-	var problems []error
-	check := func(ok bool, text string) {
-		if !ok {
-			problems = append(problems, errors.New(text))
-		}
-	}
+	var p backend.Problems
 	const biggestDisk = 65536
-	check(zoneName.MatchString(r.Placement.Zone), "placement.zone: want a zone, such as us-central1-a")
-	check(machineName.MatchString(r.Placement.MachineType), "placement.machineType: want a name, such as e2-micro")
-	check(imagePath.MatchString(r.Placement.Image),
+	p.Want(zoneName.MatchString(r.Placement.Zone), "placement.zone: want a zone, such as us-central1-a")
+	p.Want(machineName.MatchString(r.Placement.MachineType), "placement.machineType: want a name, such as e2-micro")
+	p.Want(imagePath.MatchString(r.Placement.Image),
 		"placement.image: want a path, such as projects/debian-cloud/global/images/family/debian-12")
-	check(r.Placement.DiskSizeGb >= 0 && r.Placement.DiskSizeGb <= biggestDisk, "placement.diskSizeGb: want at most 65536")
-	check(resourceName.MatchString(r.Name), "name: want lower-case letters, digits and '-'")
+	p.Want(r.Placement.DiskSizeGb >= 0 && r.Placement.DiskSizeGb <= biggestDisk, "placement.diskSizeGb: want at most 65536")
+	p.Want(resourceName.MatchString(r.Name), "name: want lower-case letters, digits and '-'")
 	for _, mark := range []struct{ name, value string }{{"uid", r.Marks.UID}, {"hash", r.Marks.Hash}} { // both are empty during validation
-		check(mark.value == "" || labelValue.MatchString(mark.value), mark.name+": want at most 63 lower-case letters, digits, '-' and '_', as labels take them")
+		p.Want(mark.value == "" || labelValue.MatchString(mark.value), mark.name+": want at most 63 lower-case letters, digits, '-' and '_', as labels take them")
 	}
-	if err := s.proxy(r).Validate(); err != nil {
-		problems = append(problems, fmt.Errorf("port or credentials: %w", err))
-	} else if err := s.checkMetadataSize(r); err != nil {
-		problems = append(problems, err)
+	err := s.access.Validate(r)
+	if err == nil && s.access.MayExceed(r, maxValue/4) {
+		_, err = s.metadata(r)
 	}
-	return problems
+	p.Add(err)
+	return p.Unsupported(op)
 }
 
 // resource returns the body of an insert.

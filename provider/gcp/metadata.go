@@ -16,20 +16,11 @@ const (
 	maxMetadata = 512<<10 - 1 // "The total size of all keys and values must be less than 512 KB"
 )
 
-// proxy returns the Squid settings for r.
-func (s settings) proxy(r provider.Request) nocloud.Proxy {
-	return nocloud.Proxy{
-		Name: r.Name, Port: r.Port,
-		Username: r.Credentials.Username, Password: r.Credentials.Password,
-		AllowedClients: s.AllowedClients, AllowedDestinations: s.AllowedDestinations, AllowMailPorts: s.AllowMailPorts,
-	}
-}
-
 // metadata returns the instructions for the first boot. Compute Engine has no vendor-data, so the proxy's set-up and the request's
 // cloud-init share user-data. On images without cloud-init, such as Google's Debian, the guest agent runs the set-up as a startup
 // script.
 func (s settings) metadata(r provider.Request) (*computepb.Metadata, error) {
-	setup, err := nocloud.VendorData(s.proxy(r))
+	setup, err := nocloud.VendorData(s.access.Proxy(r))
 	if err != nil {
 		return nil, err
 	}
@@ -53,24 +44,6 @@ touch /var/lib/proxyfleet.done
 
 // entry is one value of metadata.
 type entry struct{ key, value string }
-
-// checkMetadataSize returns an error if the metadata of r is too large. It builds the metadata only if that is possible, because
-// hashing the password is slow and Plan runs in every pass.
-func (s settings) checkMetadataSize(r provider.Request) error {
-	const (
-		usual          = 64 << 10
-		perClient      = 80
-		perDestination = 6 << 10    // cutting one out of the refused networks leaves up to 127 prefixes
-		gzipMagic      = "\x1f\x8b" // such a document is sent uncompressed
-	)
-	cloudInit := r.CloudInit.Reveal()
-	estimate := len(cloudInit) + perClient*len(s.AllowedClients) + perDestination*len(s.AllowedDestinations)
-	if estimate <= usual && !strings.HasPrefix(cloudInit, gzipMagic) {
-		return nil
-	}
-	_, err := s.metadata(r)
-	return err
-}
 
 // metadataOf builds metadata, or returns an error if it exceeds a limit.
 func metadataOf(entries []entry) (*computepb.Metadata, error) {

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/provider"
 )
@@ -56,9 +55,6 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 		fleet: env.Fleet, settings: s, oldProject: oldProject, logger: env.Logger,
 		client:  newClient(s, env.TracerProvider),
 		history: history{age: s.delays.Settle / 10},
-	}
-	if p.client.tracers == nil {
-		p.client.tracers = noop.NewTracerProvider()
 	}
 	if p.logger == nil {
 		p.logger = slog.New(slog.DiscardHandler)

@@ -20,6 +20,9 @@ func packagesOf(names []string) []string {
 	if slices.Contains(names, "actionlint") {
 		return []string{"actionlint=1.7.12"}
 	}
+	if slices.Contains(names, "moto_server") {
+		return []string{"moto=5.1.22", "flask=3.1.3", "flask-cors=6.0.2"}
+	}
 	if slices.Contains(names, "valkey-server") {
 		return []string{"valkey-server=9.1.0"}
 	}

@@ -1,4 +1,4 @@
-// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm, kustomize, Valkey and actionlint.
+// Package programs finds the programs of other projects that tests run: Kubernetes, etcd, Helm, kustomize, Valkey, moto and actionlint.
 // It compiles none of them.
 package programs
 
@@ -41,6 +41,11 @@ func Find(ctx context.Context, names ...string) (map[string]string, error) {
 	if found := search(names, exec.LookPath); found != nil {
 		return found, nil
 	}
+	return Pinned(ctx, names...)
+}
+
+// Pinned is like [Find], but takes only the known versions from conda-forge.
+func Pinned(ctx context.Context, names ...string) (map[string]string, error) {
 	dir, err := install(ctx, packagesOf(names))
 	if err != nil {
 		return nil, &MissingError{Names: names, Err: err}

@@ -6,7 +6,7 @@ const (
 	// leaves are the packages that people take one by one.
 	leaves = "./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
 	// implementations stand behind a contract, and a program names those that it needs.
-	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 " +
+	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 ./provider/proxmox ./provider/ec2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
 	// suites are conformance tests that happen to be importable.
 	suites = "./proxy/storetest ./provider/providertest"
@@ -105,9 +105,19 @@ var house = rules{
 			"a provider knows its contract and its backend"},
 		{"./provider/pod", "./secret ./internal/pause ./provider ./nocloud k8s.io/...",
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},
-		{"./provider/gcp", "./secret ./internal/pause ./provider ./nocloud cloud.google.com/... google.golang.org/... github.com/googleapis/... " +
+		{"./provider/gcp", "./secret ./internal/pause ./provider ./nocloud cloud.google.com/... google.golang.org/... github.com/googleapis/... ./provider/internal/backend" + tracing,
+			"a provider knows its contract and its backend"},
+		{"./provider/proxmox", "./secret ./internal/pause ./provider ./provider/internal/backend ./nocloud github.com/google/uuid",
+			"a provider knows its contract and its backend"},
+		{"./provider/ec2", "./provider ./provider/internal/backend ./nocloud github.com/aws/... golang.org/x/time/rate" + tracing,
+			"a provider knows its contract and its backend"},
+		{"./provider/internal/backend", "./provider ./nocloud " +
 			"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp go.opentelemetry.io/otel/metric/noop go.opentelemetry.io/otel/propagation" + tracing,
-			"a provider knows its contract and its backend; what otelhttp would take from global state it is given"},
+			"three providers share it, so it knows no SDK; what otelhttp would take from global state it is given"},
+		{"./provider/internal/backend/backendtest", "./secret ./provider ./provider/providertest ./provider/internal/backend ./internal/testbed/poll sigs.k8s.io/yaml",
+			"it drives any provider by its contract"},
+		{"./internal/testbed/cloudapi ./internal/testbed/pvetest ./internal/testbed/ec2test", "./internal/testbed/cloudapi",
+			"a backend to test against shares no code with its provider or an SDK"},
 		{"./provider/gcp/gcptest", "cloud.google.com/go/compute/apiv1/computepb google.golang.org/protobuf/...",
 			"a backend to test against knows the messages of the API and nothing of the provider"},
 		{"./provider/kvm", "./secret ./provider ./nocloud ./provider/internal/libvirt golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/...",
@@ -197,16 +207,18 @@ var house = rules{
 			why: "each typed client links the types of all API groups"},
 		{who: "./...", except: "./lease/internal/engine ./lease/valkeylog ./lease/share ./command/valkey ./internal/testbed/valkeytest ./cmd/...", never: "github.com/valkey-io/valkey-go/...",
 			why: "only a program that names the engine links its client"},
-		{who: "./service ./command/...", never: "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2",
+		{who: "./service ./command/...", never: "./provider/local ./provider/pod ./provider/proxmox ./provider/ec2 ./provider/gcp ./provider/kvm ./provider/kvm2",
 			why: "provider types are parameters"},
+		{who: "./...", except: "./provider/ec2 ./cmd/...", never: "github.com/aws/...",
+			why: "the SDK takes minutes to compile, so only a program that names the provider links it"},
 		{who: "./secret ./proxy ./lease", never: "go.opentelemetry.io/...",
 			why: "they make no spans"},
-		{who: "./...", except: "./provider/gcp ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
+		{who: "./...", except: "./provider/gcp ./provider/proxmox ./provider/ec2 ./provider/internal/backend/... ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
 			why: "the global package is state that a library must not touch, and it brings net/http and the propagators along; " +
-				"gcp wraps its HTTP transport"},
+				"these providers wrap their HTTP transports"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
-		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
+		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./provider/internal/backend/backendtest ./internal/testbed/pvetest ./internal/testbed/ec2test ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},
 	},
 }

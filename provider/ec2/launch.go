@@ -1,0 +1,63 @@
+package ec2
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// launch is the search for the next token of a place. It may span several calls of Create. Losing it costs only time.
+type launch struct {
+	// turn is the lowest one that may have an instance.
+	turn int
+	// refused reports whether the last use of the turn's token failed for capacity, and so made no instance.
+	refused bool
+	// settles is when reads will show any instance of a token that was used with other parameters. It is zero without such a token.
+	settles time.Time
+
+	idle time.Time // since when no Create uses it; guarded by launches.mu
+}
+
+// skipTo notes that the turns below this one have no instance.
+func (l *launch) skipTo(turn int) {
+	if turn > l.turn {
+		l.turn, l.refused = turn, false
+	}
+}
+
+// launches holds the unfinished launches.
+type launches struct {
+	mu     sync.Mutex
+	open   map[place]*launch
+	pruned time.Time
+}
+
+// begin returns the launch of a place, or nil while another call has it.
+func (all *launches) begin(at place) *launch {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if time.Since(all.pruned) > time.Hour {
+		maps.DeleteFunc(all.open, func(_ place, l *launch) bool { return !l.idle.IsZero() && time.Since(l.idle) > time.Hour })
+		all.pruned = time.Now()
+	}
+	l, ok := all.open[at]
+	switch {
+	case !ok:
+		l = &launch{}
+		all.open[at] = l
+	case l.idle.IsZero():
+		return nil
+	}
+	l.idle = time.Time{}
+	return l
+}
+
+// end gives a launch back, and drops it if it has led to an instance.
+func (all *launches) end(at place, finished bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.open[at].idle = time.Now()
+	if finished {
+		delete(all.open, at)
+	}
+}
