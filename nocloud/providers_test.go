@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/proxyfleet/fleet/internal/testbed/ec2test"
 	"github.com/proxyfleet/fleet/internal/testbed/pvetest"
 	"github.com/proxyfleet/fleet/nocloud"
@@ -18,16 +20,30 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
+// Cloud-init finds the documents in the compressed user data of EC2, and in the seed of Proxmox VE.
+func TestCloudInitReadsWhatProvidersSend(t *testing.T) {
+	const user = "#cloud-config\n# grüße 🦊\n"
+	setup := part{"text/x-shellscript", []byte(vendorData(t, sample()).Reveal())}
+	got := taken(t, secret.New(string(sentToEC2(t, user))))
+	if diff := cmp.Diff([]part{setup, {"text/cloud-config", []byte(user)}}, got); diff != "" {
+		t.Errorf("parts of EC2's user data (-want +got):\n%s", diff)
+	}
+	seed := files(t, sentToProxmox(t, user))
+	got = taken(t, secret.New(seed["vendor-data"]))
+	if seed["user-data"] != user || len(got) != 2 || !cmp.Equal(got[0], setup) || got[1].Kind != setup.Kind {
+		t.Errorf("the seed has the user-data %q and the vendor-data %q, want the set-up and the agent's script", seed["user-data"], got)
+	}
+}
+
 // The bytes that a provider sends to its backend make a proxy of a stock Debian.
 func TestDebianBootsWhatProvidersSend(t *testing.T) {
 	if os.Getenv("GUESTS") == "" {
 		t.Skip("set GUESTS=1 to boot a Debian")
 	}
 	t.Run("proxmox", func(t *testing.T) {
-		b, cluster := newBed(t), pvetest.New()
-		b.create(t, proxmox.New, cluster.Serve(t), provider.Placement{Zone: "pve1", Image: pvetest.Image},
-			"bootcmd: [systemctl stop qemu-guest-agent, dpkg --purge qemu-guest-agent]\n") // as in cloud images
-		debian := b.becomesProxy(t, cluster.History()[0].Boot)
+		const withoutAgent = "bootcmd: [systemctl stop qemu-guest-agent, dpkg --purge qemu-guest-agent]\n" // as in cloud images
+		b := newBed(t)
+		debian := b.becomesProxy(t, sentToProxmox(t, b.userData(t, b.serve(t, packages))+withoutAgent, b.Gateway+"/32"))
 		if got := debian.run(t, "grep -c 'install qemu-guest-agent' /var/log/apt/history.log"); got != "1" {
 			t.Errorf("the agent was installed %q times", got)
 		}
@@ -36,15 +52,27 @@ func TestDebianBootsWhatProvidersSend(t *testing.T) {
 		}
 	})
 	t.Run("ec2", func(t *testing.T) {
-		b, region := newBed(t), ec2test.New()
-		b.create(t, ec2.New, region.Serve(t), provider.Placement{Zone: "us-east-1a", MachineType: "t3.micro", Image: ec2test.Image}, "")
-		b.becomesProxy(t, build(t, nocloud.Seed{InstanceID: "i-1", UserData: secret.New(string(region.History()[0].Boot))}))
+		b := newBed(t)
+		sent := sentToEC2(t, strings.TrimSuffix(b.userData(t, b.serve(t, packages)), awkward), b.Gateway+"/32")
+		b.becomesProxy(t, build(t, nocloud.Seed{InstanceID: "i-1", UserData: secret.New(string(sent))}))
 	})
 }
 
-// create asks a provider for the sample proxy, with more lines in the user's document.
-func (b bed) create(t *testing.T, open provider.Constructor, config map[string]any, at provider.Placement, more string) {
-	config["allowedDestinations"] = []string{b.Gateway + "/32"}
+func sentToProxmox(t *testing.T, user string, destinations ...string) []byte {
+	cluster := pvetest.New()
+	create(t, proxmox.New, cluster.Serve(t), provider.Placement{Zone: "pve1", Image: pvetest.Image}, user, destinations)
+	return cluster.History()[0].Boot
+}
+
+func sentToEC2(t *testing.T, user string, destinations ...string) []byte {
+	region := ec2test.New()
+	create(t, ec2.New, region.Serve(t), provider.Placement{Zone: "us-east-1a", MachineType: "t3.micro", Image: ec2test.Image}, user, destinations)
+	return region.History()[0].Boot
+}
+
+// create asks a provider for the sample proxy with a user's document.
+func create(t *testing.T, open provider.Constructor, config map[string]any, at provider.Placement, user string, destinations []string) {
+	config["allowedDestinations"] = destinations
 	raw, _ := json.Marshal(config)
 	p, err := open(provider.Environment{Fleet: "f"}, raw)
 	if err != nil {
@@ -53,7 +81,7 @@ func (b bed) create(t *testing.T, open provider.Constructor, config map[string]a
 	_, err = p.Create(t.Context(), provider.Request{
 		Name: sample().Name, Port: sample().Port, Marks: provider.Marks{Fleet: "f", UID: "u", Hash: "h"}, Placement: at,
 		Credentials: provider.Credentials{Username: sample().Username, Password: sample().Password},
-		CloudInit:   secret.New(strings.TrimSuffix(b.userData(t, b.serve(t, packages)), awkward) + more),
+		CloudInit:   secret.New(user),
 	})
 	if err != nil {
 		t.Fatal(err)
