@@ -11,8 +11,8 @@ SLOW_WALK := $(call numbered,slow-walk,4)
 SLOW_LANES := $(call numbered,slow-lanes,6)
 SLOW_CONTROLLER := $(call numbered,slow-controller,80)
 
-SLOW = slow-mutants slow-leases slow-files slow-crashes slow-kills slow-gcp slow-lease-kills slow-valkey slow-leaders slow-outages \
-	slow-vms slow-kvm slow-kvm2 slow-guest slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
+SLOW = slow-mutants slow-leases slow-files slow-crashes slow-kills slow-gcp slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages \
+	slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
 .PHONY: $(SLOW)
 
 $(SLOW_WALK): slow-walk-%:
@@ -42,6 +42,10 @@ slow-kills:
 slow-gcp:
 	$(KILLTEST) -run '^Test(ComputeEngineRandomKills)$$' ./cmd/proxyfleet
 
+slow-backends:
+	KILLS=$(or $(KILLS),200) $(SLOWTEST) -race -run '^Test(ProxmoxRandomKills|EC2RandomKills)$$' ./cmd/proxyfleet
+	CONFORMANCE=all $(SLOWTEST) -race -run '^Test(RequestsPerHour)$$' ./provider/proxmox ./provider/ec2
+
 slow-lease-kills:
 	$(KILLTEST) -run '^Test(KilledWhileItLeases|KilledWhileItLeasesFromEngine)$$' ./cmd/proxyfleet
 
@@ -66,6 +70,9 @@ slow-kvm2:
 
 slow-guest:
 	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBecomesProxy)$$' ./nocloud
+
+slow-backend-guests:
+	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBootsWhatProvidersSend)$$' ./nocloud
 
 slow-release: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 slow-release: $(NFPM)
