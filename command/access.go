@@ -1,9 +1,13 @@
 package command
 
 import (
+	"crypto/rand"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -11,21 +15,36 @@ import (
 // access defines which clients may use the API.
 type access struct {
 	tokens  func() []secret.Text // returns the current ones; nil if clients need none
+	clients func() []auth.Client // likewise; nil without --clients-file
 	anyHost bool                 // clients on other machines may do everything without a token
+}
+
+func followAccess(tokenFile, clientsFile string, log *slog.Logger) (a access, err error) {
+	if a.tokens, err = followTokens(tokenFile, log); err == nil {
+		a.clients, err = followClients(clientsFile, a.tokens != nil, log)
+	}
+	return a, err
 }
 
 // readAccess reads the tokens. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
 func readAccess(o runOptions, log *slog.Logger) (access, error) {
-	tokens, err := followTokens(o.tokenFile, log)
+	if slices.ContainsFunc(o.allowedHosts, func(h string) bool { return h == "" || h != "*" && strings.ContainsAny(h, "/*, ") }) {
+		return access{}, cli.Usagef("--allow-host takes one name, such as fleet.example.com, or *")
+	}
+	a, err := followAccess(o.tokenFile, o.clientsFile, log)
 	if err != nil {
 		return access{}, err
+	}
+	if a.tokens == nil && a.clients != nil { // the gateway of this process needs a token for its API
+		own := []secret.Text{secret.New(rand.Text())}
+		a.tokens = func() []secret.Text { return own }
 	}
 	address, err := net.ResolveTCPAddr("tcp", o.listen)
 	switch {
 	case err != nil:
 		return access{}, cli.Usagef("--listen %s: %v", o.listen, err)
-	case tokens != nil || address.IP.IsLoopback():
-		return access{tokens: tokens}, nil
+	case a.tokens != nil || address.IP.IsLoopback():
+		return a, nil
 	case o.insecureNoToken:
 		return access{anyHost: true}, nil
 	}

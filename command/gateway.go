@@ -16,7 +16,7 @@ const gatewayHelp = `gateway serves one proxy address in front of a running serv
 It speaks HTTP and SOCKS5, and leases a proxy for each tunnel or request. Start as many as the traffic needs;
 "run --gateway-listen" serves one within the server.
 
-The password is the token of the fleet. The user name is a list of these, separated by commas:
+The password is a token of --clients-file, or the gateway's own. The user name is a list of these, separated by commas:
 
   session=NAME   stay with one proxy
   target=NAME    file bans under this name (default: the registrable domain)
@@ -57,15 +57,15 @@ func newGateway() *cobra.Command {
 }
 
 func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *slog.Logger) error {
-	tokens, err := followTokens(server.TokenFile(), log)
+	a, err := followAccess(server.TokenFile(), o.clientsFile, log)
 	if err != nil {
 		return err
 	}
-	leases, err := server.Connect(ctx, tokens, log)
+	leases, err := server.Connect(ctx, a.tokens, log)
 	if err != nil {
 		return err
 	}
-	s, err := listenGateway(o, tokens, log)
+	s, err := listenGateway(o, a, log)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ type gatewayFlags struct {
 	allowed        []string
 	maxConnections int
 	timeout        time.Duration
+	askLogin       bool
 	reuse          string
 	inspect        inspectFlags
 }
@@ -46,6 +47,7 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
 		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
+	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, ask for a login and accept any password, so that browsers send their session")
 	f.inspect.addFlags(flags, prefix)
 }
 
@@ -54,6 +56,11 @@ func (f *gatewayFlags) name(flag string) string { return "--" + f.prefix + flag 
 func (f *gatewayFlags) listens() bool { return f.listen != "" && f.listen != gatewayOff }
 
 func (f *gatewayFlags) enabled() bool { return f.listens() || len(f.ports) > 0 }
+
+// tuned reports whether a flag is set that only a gateway uses.
+func (f *gatewayFlags) tuned() bool {
+	return len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout || f.askLogin
+}
 
 func (f *gatewayFlags) validate() error {
 	_, err := destination.ParseList(f.name("allow-destination"), f.allowed)
@@ -70,7 +77,7 @@ func (f *gatewayFlags) validate() error {
 		return cli.Usagef("%v", err)
 	case f.maxConnections < 0:
 		return cli.Usagef("%s must not be negative", f.name("max-connections"))
-	case !f.enabled() && (len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout):
+	case !f.enabled() && f.tuned():
 		return cli.Usagef("the flags of the gateway need %s ADDRESS or %s", f.name("listen"), f.name("port"))
 	}
 	return nil

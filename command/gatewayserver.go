@@ -12,7 +12,6 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
-	"github.com/proxyfleet/fleet/secret"
 )
 
 // filesPerGatewayClient is the share of the open-file limit for each client. A busy tunnel takes six files, so the gateway has
@@ -26,13 +25,14 @@ type gatewayServer struct {
 }
 
 // listenGateway binds the addresses of the gateway. It returns nil if the flags name none.
-func listenGateway(o runOptions, tokens func() []secret.Text, log *slog.Logger) (*gatewayServer, error) {
+func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, error) {
 	f := o.gateway
 	if !f.enabled() {
 		return nil, nil
 	}
 	s := &gatewayServer{tls: o.certFile != "", config: gateway.Config{
-		Tokens: tokens, AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
+		Tokens: a.tokens, Clients: a.clients, AskLogin: f.askLogin,
+		AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
 		Reuse:          leasehttp.Reuse(f.reuse),
 		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
 	}}
@@ -60,7 +60,7 @@ func (s *gatewayServer) listenForLogins(o runOptions) error {
 	switch resolved, err := net.ResolveTCPAddr("tcp", address); {
 	case err != nil:
 		return cli.Usagef("%s %s: %v", flag, address, err)
-	case s.config.Tokens == nil && !resolved.IP.IsLoopback():
+	case s.config.Tokens == nil && s.config.Clients == nil && !resolved.IP.IsLoopback():
 		return cli.Usagef("%s %s would be an open proxy for other machines: give a token by --token-file or %s", flag, address, cli.TokenVariable)
 	}
 	socket, err := serving.Socket(serving.Config{Address: address, CertFile: o.certFile, KeyFile: o.keyFile, Logger: s.config.Logger})

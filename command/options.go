@@ -31,6 +31,8 @@ type runOptions struct {
 
 	listen            string
 	tokenFile         string
+	clientsFile       string
+	allowedHosts      []string
 	insecureNoToken   bool
 	certFile, keyFile string
 	shutdownTimeout   time.Duration
@@ -76,6 +78,7 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the tokens that clients may send, one per line; changes apply at once (default: the value of PROXYFLEET_TOKEN)")
 	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
+	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "`NAME` of a reverse proxy under which a server without a token may be read, or *; may be repeated")
 	o.addServingFlags(flags)
 	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
@@ -85,6 +88,7 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 
 // addServingFlags adds the flags that the command gateway has, too.
 func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&o.clientsFile, "clients-file", "", "`FILE` with lines NAME ROLE TOKEN; the roles are gateway, lease, read and admin; changes apply at once")
 	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate to serve with, read again when it changes (default: no TLS)")
 	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
 	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; the gateway has a quarter of it, API requests half")

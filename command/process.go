@@ -94,7 +94,7 @@ func (p *process) listen() (err error) {
 
 // listenGateway binds the gateway. It leases from the API of this process, which knows where leases are granted at the moment.
 func (p *process) listenGateway() (err error) {
-	if p.gateway, err = listenGateway(p.options, p.access.tokens, p.log); p.gateway != nil {
+	if p.gateway, err = listenGateway(p.options, p.access, p.log); p.gateway != nil {
 		p.gateway.config.Store, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
 	}
 	return err
@@ -126,6 +126,8 @@ func (p *process) apiConfig() discovery.Config {
 		CA:             p.gateway.ca(),
 		Ending:         p.ending,
 		Tokens:         p.access.tokens,
+		Clients:        p.access.clients,
+		AllowedHosts:   p.options.allowedHosts,
 		AnyHost:        p.access.anyHost,
 		Logger:         p.log,
 		TracerProvider: p.spans,

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -76,6 +77,12 @@ type Config struct {
 	// Tokens replaces Token for tokens that change. It is called for each request, and returns all that are valid; if there are
 	// none, the request is refused. Defaults to Token alone.
 	Tokens func() []secret.Text
+	// Clients returns the tokens that have a name and a role; those of Token and Tokens have all rights. It is called for each
+	// request. Defaults to none.
+	Clients func() []auth.Client
+	// AllowedHosts are the names, or "*", under which a handler without a token may be read on a loopback listener, as behind a
+	// reverse proxy. Defaults to localhost and loopback addresses only.
+	AllowedHosts []string
 	// Peers lets the leader accept a request whose token another replica has checked, so that replicas need not learn a new
 	// token at the same time. Defaults to none: the leader must know the token too.
 	Peers Peers

@@ -152,6 +152,7 @@ func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, bod
 			p.Out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 			p.Out.Header.Del("Expect")
 			p.Out.Header.Set(forwardedHeader, a.fleetHeader())
+			p.Out.Header.Set(clientHeader, encodeClient(clientOf(r)))
 			if a.Peers != nil {
 				p.Out.Header.Set(peerHeader, a.Peers.Credential())
 			}

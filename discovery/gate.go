@@ -1,28 +1,30 @@
 package discovery
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/secret"
 )
 
 // gate authenticates requests.
 type gate struct {
-	tokens  func() []secret.Text // nil if the gate is open
+	tokens  func() []secret.Text // or nil
+	clients func() []auth.Client // or nil
+	hosts   []string             // Config.AllowedHosts
 	peers   Peers                // nil unless this is the leader of several replicas
 	anyHost bool                 // Config.AnyHost
 	origins http.CrossOriginProtection
 }
 
 func newGate(c Config) (*gate, error) {
-	g := &gate{tokens: c.Tokens, anyHost: c.AnyHost}
+	g := &gate{tokens: c.Tokens, clients: c.Clients, hosts: c.AllowedHosts, anyHost: c.AnyHost}
 	if c.Leader == nil {
 		g.peers = c.Peers
 	}
@@ -38,51 +40,71 @@ func newGate(c Config) (*gate, error) {
 }
 
 // open reports whether clients need no token.
-func (g *gate) open() bool { return g.tokens == nil }
+func (g *gate) open() bool { return g.tokens == nil && g.clients == nil }
 
 // guarded refuses unauthorized requests.
 func (g *gate) guarded(next layer) layer {
 	return func(w *response, r *http.Request) {
-		if p := g.refusal(r); p != nil {
+		c, known := g.identify(r)
+		if p := g.refusal(r, c, known); p != nil {
 			if p.status == http.StatusUnauthorized {
 				challenge(w, r)
 			}
 			writeJSON(w, p.status, wire.Error{Code: p.code, Message: p.message})
 			return
 		}
-		next(w, r)
+		next(w, withClient(r, c))
 	}
 }
 
 // refusal returns why a request is refused, or nil.
-func (g *gate) refusal(r *http.Request) *problem {
+func (g *gate) refusal(r *http.Request, c auth.Client, known bool) *problem {
 	switch {
 	case public(r.Pattern):
 		return nil
-	case !g.open() && credential(r) == "":
+	case !known && credential(r) == "":
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is missing from the header Authorization: Bearer TOKEN"}
-	case !g.open() && !g.authenticated(r):
+	case !known:
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
 	case g.crossOrigin(r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
-	case g.open() && !g.anyHost && sensitive(r) && !loopback(r.Host):
+	case g.open() && !g.anyHost && !loopback(r.Host):
+		return g.foreignHost(r)
+	}
+	return forbidden(r, c)
+}
+
+// foreignHost returns why an open gate refuses a request that is not addressed to localhost, or nil.
+func (g *gate) foreignHost(r *http.Request) *problem {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	allows := func(name string) bool { return name == "*" || strings.EqualFold(hostOf(name), hostOf(r.Host)) }
+	switch {
+	case sensitive(r):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
+	case local != nil && local.IP.IsLoopback() && !slices.ContainsFunc(g.hosts, allows):
+		return &problem{http.StatusForbidden, wire.HostNotAllowed,
+			"without a token the server answers only requests to localhost: allow the name of a reverse proxy by --allow-host, or set a token"}
 	}
 	return nil
 }
 
-// authenticated reports whether r has a valid token, or comes from a replica that has checked it. It compares digests, so that
-// timing reveals nothing of a token.
-func (g *gate) authenticated(r *http.Request) bool {
-	got := sha256.Sum256([]byte(credential(r)))
-	for _, token := range g.tokens() {
-		if want := sha256.Sum256([]byte(token.Reveal())); subtle.ConstantTimeCompare(got[:], want[:]) == 1 {
-			return true
-		}
+// identify returns the client of a request, and reports whether its token is valid here or at the replica that forwards it.
+func (g *gate) identify(r *http.Request) (auth.Client, bool) {
+	token := credential(r)
+	switch {
+	case g.open():
+		return auth.Client{Role: auth.Admin}, true
+	case token == "":
+		return auth.Client{}, false
 	}
-	peer := r.Header.Get(peerHeader)
-	return g.peers != nil && peer != "" && g.peers.Verify(peer)
+	if c, ok := auth.Identify(token, g.clients, g.tokens); ok {
+		return c, true
+	}
+	if peer := r.Header.Get(peerHeader); g.peers == nil || peer == "" || !g.peers.Verify(peer) {
+		return auth.Client{}, false
+	}
+	return decodeClient(r.Header.Get(clientHeader))
 }
 
 // credential returns the token of a request. A Basic password lets browsers show pages, and counts only for reading, because
@@ -125,14 +147,18 @@ func sensitive(r *http.Request) bool {
 // loopback reports whether hostport is localhost or a loopback address. It resolves no names: a foreign site can point its own
 // name at this machine.
 func loopback(hostport string) bool {
-	host := hostport
-	if h, _, err := net.SplitHostPort(hostport); err == nil {
-		host = h
-	}
-	host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
+	host := hostOf(hostport)
 	if strings.EqualFold(host, "localhost") {
 		return true
 	}
 	addr, err := netip.ParseAddr(host)
 	return err == nil && addr.IsLoopback()
+}
+
+// hostOf removes port and brackets.
+func hostOf(hostport string) string {
+	if host, _, err := net.SplitHostPort(hostport); err == nil {
+		return host
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(hostport, "["), "]")
 }

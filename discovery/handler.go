@@ -83,7 +83,7 @@ func New(c Config) (http.Handler, error) {
 		a.mux.HandleFunc(pattern, a.answering(serve))
 	}
 	// The outermost layer comes first.
-	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.routed)))))), nil
+	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.audited(a.routed))))))), nil
 }
 
 // endpoint serves one route. It answers, or returns an error and has written nothing.

@@ -24,11 +24,11 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	request := lease.Request{
-		ID:       body.RequestID,
+		ID:       clientOf(r).Scope(body.RequestID),
 		Selector: body.Selector,
 		Target:   body.Target,
 		TTL:      wire.Duration(body.TTLSeconds),
-		Session:  body.Session,
+		Session:  clientOf(r).Scope(body.Session),
 		Count:    body.Count,
 		Exclude:  body.Exclude,
 		Spread:   body.Spread,

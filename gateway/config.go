@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
@@ -39,6 +40,12 @@ type Config struct {
 	Ports []Port
 	// Tokens returns the valid passwords. It is called concurrently, for each login. Defaults to asking for no password.
 	Tokens func() []secret.Text
+	// Clients returns further passwords, with names and roles, and is called like Tokens. A role must include [auth.Gateway].
+	// Sessions belong to the name. Defaults to none.
+	Clients func() []auth.Client
+	// AskLogin makes a gateway without passwords ask for a login, and accept any. Browsers send their user name only when they are
+	// asked. Defaults to false.
+	AskLogin bool
 	// AllowedDestinations are internal addresses that clients may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080. Defaults to none.
 	AllowedDestinations []string
 	// MaxConnections limits the connections of clients; further ones wait. Each takes two file descriptors, and up to six during
@@ -103,12 +110,14 @@ func (c Config) validate() error {
 		problems = append(problems, fmt.Errorf("gateway: Reuse %w", err))
 	}
 	for i, p := range c.Ports {
-		if err := p.validate(c.Tokens != nil); err != nil {
+		if err := p.validate(c.hasTokens()); err != nil {
 			problems = append(problems, fmt.Errorf("gateway: Ports[%d]: %w", i, err))
 		}
 	}
 	return errors.Join(problems...)
 }
+
+func (c Config) hasTokens() bool { return c.Tokens != nil || c.Clients != nil }
 
 func (p Port) validate(hasTokens bool) error {
 	if p.Listener == nil {

@@ -33,7 +33,7 @@ func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) e
 	case u.session == "":
 		return badRequest("%s answers about a session: log in with the user name session=NAME", controlHost)
 	}
-	s := g.router.Session(route.Request{Selector: u.selector, Session: u.session})
+	s := g.router.Session(route.Request{Selector: u.selector, Session: u.owner.Scope(u.session)})
 	l, failure := s.State()
 	if r.Method != http.MethodGet || r.URL.Path != "/" {
 		if err := takeReport(r, u, s); err != nil {

@@ -2,19 +2,16 @@ package gateway
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/route"
-	"github.com/proxyfleet/fleet/secret"
 )
 
 // The limits of a user name. Those of its parts are within the limits of the lease API.
@@ -29,6 +26,7 @@ const (
 
 // user is what a client asks for by its user name.
 type user struct {
+	owner    auth.Client // of the token
 	selector map[string]string
 	session  string
 	target   string
@@ -37,7 +35,7 @@ type user struct {
 
 // request returns what the user asks of the request path for a destination.
 func (u user) request(to address) route.Request {
-	r := route.Request{Selector: u.selector, Target: u.target, Session: u.session, Wait: u.wait}
+	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Wait: u.wait}
 	if r.Target == "" {
 		r.Target = to.domain()
 	}
@@ -46,13 +44,15 @@ func (u user) request(to address) route.Request {
 
 // login checks the credentials of a client and reads its user name.
 func (g *Gateway) login(c *client, name, password string) (user, error) {
-	if c.portUser == "" && !g.admits(password) {
-		return user{}, &refusal{status: http.StatusProxyAuthRequired, kind: "http_request_denied", text: "log in with the token of the fleet as the password"}
+	owner, err := g.identify(c, name, password)
+	if err != nil {
+		return user{}, err
 	}
 	u, err := parseUser(cmp.Or(c.portUser, name))
 	if err != nil {
 		return user{}, badRequest("%v", err)
 	}
+	u.owner = owner
 	return u, nil
 }
 
@@ -65,16 +65,26 @@ func (g *Gateway) loginHTTP(c *client, r *http.Request) (user, error) {
 	return g.login(c, name, password)
 }
 
-// admits reports whether a password is valid. It compares digests, so that its time reveals nothing of a token.
-func (g *Gateway) admits(password string) bool {
-	if g.cfg.Tokens == nil {
-		return true
+// identify returns the owner of a password, which is zero if the client needs none.
+func (g *Gateway) identify(c *client, name, password string) (auth.Client, error) {
+	denied := func(status int, text string) (auth.Client, error) {
+		return auth.Client{}, &refusal{status: status, kind: "http_request_denied", text: text}
 	}
-	given := sha256.Sum256([]byte(password))
-	return password != "" && slices.ContainsFunc(g.cfg.Tokens(), func(token secret.Text) bool {
-		valid := sha256.Sum256([]byte(token.Reveal()))
-		return subtle.ConstantTimeCompare(given[:], valid[:]) == 1
-	})
+	switch {
+	case c.portUser != "":
+	case g.cfg.hasTokens():
+		owner, ok := auth.Identify(password, g.cfg.Clients, g.cfg.Tokens)
+		if !ok {
+			return denied(http.StatusProxyAuthRequired, "log in with the token of the fleet as the password")
+		}
+		if !owner.Role.Includes(auth.Gateway) {
+			return denied(http.StatusForbidden, "the role of this token allows no traffic: use one with the role gateway")
+		}
+		return owner, nil
+	case g.cfg.AskLogin && name == "":
+		return denied(http.StatusProxyAuthRequired, "log in with a user name such as session=NAME, and any password")
+	}
+	return auth.Client{}, nil
 }
 
 // ValidateUser returns an error that names the invalid part of a user name, or nil.

@@ -46,7 +46,7 @@ func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *
 	ctx, cancel := context.WithTimeout(ctx, firstCallTimeout)
 	defer cancel()
 	_, err = leases.Renew(ctx, "none", 0) // needs the token and changes nothing
-	if refused, ok := errors.AsType[*client.APIError](err); ok && refused.Status == http.StatusUnauthorized {
+	if refused, ok := errors.AsType[*client.APIError](err); ok && (refused.Status == http.StatusUnauthorized || refused.Code == "forbidden") {
 		return nil, s.flags.withRemedy(err)
 	}
 	if !errors.Is(err, lease.ErrUnknown) {

@@ -39,6 +39,7 @@ spec:
         - -f=/etc/proxyfleet/config/fleet.yaml
         - --listen=:8090
         - --token-file=/etc/proxyfleet/token/token
+        - --clients-file=/etc/proxyfleet/clients/clients
         - --metrics-listen=:8091
         - --gateway-listen=:8888
         - --gateway-max-connections=2048
@@ -96,6 +97,9 @@ spec:
         - name: config
           mountPath: /etc/proxyfleet/config
           readOnly: true
+        - name: clients
+          mountPath: /etc/proxyfleet/clients
+          readOnly: true
         - name: token
           mountPath: /etc/proxyfleet/token
           readOnly: true
@@ -105,6 +109,10 @@ spec:
       - name: config
         configMap:
           name: proxyfleet-config
+      - name: clients # the tokens of crawlers, with their roles
+        secret:
+          secretName: proxyfleet-clients
+          optional: true
       - name: token
         secret:
           secretName: proxyfleet-token # made by hand: a default would be public

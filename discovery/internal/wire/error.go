@@ -31,6 +31,7 @@ const (
 	BodyTooLarge     = "body_too_large"
 	Busy             = "busy"
 	CrossOrigin      = "cross_origin"
+	Forbidden        = "forbidden"
 	HeaderTooLarge   = "header_too_large"
 	HostNotAllowed   = "host_not_allowed"
 	Internal         = "internal"

@@ -4,7 +4,7 @@ import "testing"
 
 const (
 	// leaves are the packages that people take one by one.
-	leaves = "./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
+	leaves = "./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
 	// implementations stand behind a contract, and a program names those that it needs.
 	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 ./provider/proxmox ./provider/ec2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
@@ -32,6 +32,8 @@ var house = rules{
 
 		{"./secret", "",
 			"secret sits below every other package, because the model, the providers and the leases all carry credentials"},
+		{"./auth", "./secret",
+			"the API and the gateway identify clients alike"},
 		{"./proxy", "./secret",
 			"the model and its contracts are imported by most packages, so they have no dependencies"},
 		{"./provider", "./secret" + tracing,
@@ -44,7 +46,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./auth ./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -68,7 +70,7 @@ var house = rules{
 			"it serves the lease contract and works over any store of it; it decompresses pages to recognise bans"},
 		{"./lease/internal/record", "./lease",
 			"the logs share one encoding of records"},
-		{"./gateway", "./secret ./lease ./lease/leasehttp ./gateway/internal/socks5 ./internal/authority ./internal/route ./internal/dial ./internal/pause ./internal/forward ./internal/destination",
+		{"./gateway", "./auth ./secret ./lease ./lease/leasehttp ./gateway/internal/socks5 ./internal/authority ./internal/route ./internal/dial ./internal/pause ./internal/forward ./internal/destination",
 			"the gateway works over any lease store, and knows nothing else of the fleet"},
 		{"./internal/route", "./lease ./internal/blame ./internal/dial ./internal/forward ./internal/keeper ./internal/pause",
 			"the request path knows a lease store, and neither of its fronts"},

@@ -66,6 +66,7 @@ spec:
         - -f=/etc/proxyfleet/config/fleet.yaml
         - --listen=:8090
         - --token-file=/etc/proxyfleet/token/token
+        - --clients-file=/etc/proxyfleet/clients/clients
         - --metrics-listen=:8091
         - --gateway-listen=:8888
         - --gateway-max-connections=2048
@@ -140,6 +141,9 @@ spec:
         - name: config
           mountPath: /etc/proxyfleet/config
           readOnly: true
+        - name: clients
+          mountPath: /etc/proxyfleet/clients
+          readOnly: true
         - name: token
           mountPath: /etc/proxyfleet/token
           readOnly: true
@@ -162,6 +166,10 @@ spec:
       - name: config
         configMap:
           name: {{ .Release.Name }}-config
+      - name: clients # the tokens of crawlers, with their roles
+        secret:
+          secretName: {{ .Release.Name }}-clients
+          optional: true
       - name: token
         secret:
           secretName: {{ .Values.token.secretName }}

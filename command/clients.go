@@ -1,0 +1,53 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+
+	"github.com/proxyfleet/fleet/auth"
+	"github.com/proxyfleet/fleet/command/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/follow"
+)
+
+// followClients returns a function for the current clients of a file, or nil without a path. An optional file has no clients
+// while it is missing, like a Secret that is created later.
+func followClients(path string, optional bool, log *slog.Logger) (func() []auth.Client, error) {
+	if path == "" {
+		return nil, nil
+	}
+	read := func() (clients []auth.Client, err error) {
+		content, err := smallfile.Read(path)
+		if err == nil || optional && errors.Is(err, fs.ErrNotExist) {
+			clients, err = auth.Parse(string(content))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--clients-file %s: %w", path, err)
+		}
+		return clients, nil
+	}
+	clients, err := read()
+	if err != nil {
+		return nil, err
+	}
+	if len(clients) == 0 {
+		log.Info("the clients file is missing or empty: add a line NAME ROLE TOKEN for each crawler", "file", path)
+	}
+	return follow.New(clients, follow.Config[[]auth.Client]{
+		Read:   read,
+		Equal:  func(a, b []auth.Client) bool { return slices.EqualFunc(a, b, sameClient) },
+		MaxAge: tokenMaxAge,
+		Changed: func(now []auth.Client) {
+			log.Info("the clients file changed and is in use", "file", path, "tokens", len(now))
+		},
+		Failed: func(err error) {
+			log.Error("the clients file changed and cannot be used: the last tokens stay in use", "err", err)
+		},
+	}).Get, nil
+}
+
+func sameClient(a, b auth.Client) bool {
+	return a.Name == b.Name && a.Role == b.Role && a.Token.Equal(b.Token)
+}
