@@ -86,7 +86,7 @@ Most other commands are clients of a running server:
 	if p.Cluster != nil {
 		root.AddCommand(p.Cluster.Commands()...)
 	}
-	root.AddCommand(newRun(p), newGateway(), newValidate(p.Providers))
+	root.AddCommand(newRun(p), newGateway(p), newValidate(p.Providers))
 	addVersion(root)
 	root.AddCommand(remote.Commands()...)
 	return root

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,15 +21,16 @@ import (
 
 // documents are the flags that run and validate share: the files that declare a fleet, and its state file.
 type documents struct {
-	files       []string
-	secretsDir  string
-	lists       []string
-	listScheme  string
-	probeURL    string
-	maxLeases   int32
-	rotating    bool
-	state       string
-	allowDelete int
+	files         []string
+	secretsDir    string
+	lists         []string
+	listScheme    string
+	probeURL      string
+	probeInterval time.Duration
+	maxLeases     int32
+	rotating      bool
+	state         string
+	allowDelete   int
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
@@ -37,6 +39,7 @@ func (d *documents) addFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV with a header; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
+	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s)")
 	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", d.setMaxLeases)
 	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
@@ -77,6 +80,13 @@ func (d *documents) validate() error {
 	case !slices.Contains([]proxy.Scheme{"", proxy.HTTP, proxy.HTTPS, proxy.SOCKS5, proxy.SOCKS5H}, proxy.Scheme(d.listScheme)):
 		return cli.Usagef("--proxies-scheme must be http, https or socks5h, not %q", d.listScheme)
 	}
+	return d.validateProbes()
+}
+
+func (d *documents) validateProbes() error {
+	if d.probeInterval != 0 && (len(d.lists) == 0 || d.probeInterval < time.Second) {
+		return cli.Usagef("--proxies-probe-interval needs --proxies, and must be at least 1s")
+	}
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: d.probeURL})); ok {
 		return cli.Usagef("--proxies-probe-url %s", e.Problem)
 	}
@@ -88,6 +98,7 @@ func (d *documents) sources() manifest.Sources {
 	if d.probeURL != "" {
 		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}
 	}
+	lists.HealthCheck.Interval = proxy.Duration(d.probeInterval)
 	return manifest.Sources{Files: d.files, SecretsDir: d.secretsDir, Lists: lists}
 }
 

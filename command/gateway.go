@@ -3,13 +3,17 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"log/slog"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/command/internal/remote"
+	"github.com/proxyfleet/fleet/metrics"
 )
 
 const gatewayHelp = `gateway serves one proxy address in front of a running server, for programs that take a proxy URL and nothing else.
@@ -29,8 +33,8 @@ const gatewayExamples = `  proxyfleet gateway --server https://fleet.example.com
   curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" https://example.com/
   curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" -X POST http://proxyfleet.invalid/banned`
 
-func newGateway() *cobra.Command {
-	var o runOptions
+func newGateway(p Program) *cobra.Command {
+	o := runOptions{program: p}
 	var server remote.Server
 	cmd := &cobra.Command{
 		Use:     "gateway",
@@ -57,6 +61,8 @@ func newGateway() *cobra.Command {
 }
 
 func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *slog.Logger) error {
+	ctx, _, stopHangups := handleHangups(ctx, log)
+	defer stopHangups()
 	a, err := followAccess(server.TokenFile(), o.clientsFile, log)
 	if err != nil {
 		return err
@@ -65,14 +71,18 @@ func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *s
 	if err != nil {
 		return err
 	}
-	s, err := listenGateway(o, a, log)
+	p, err := openGatewayProcess(ctx, o, a, log)
 	if err != nil {
 		return err
 	}
-	s.config.Store = leases
-	s.announce()
+	p.gateway.config.Store = leases
+	if p.metricsServer != nil {
+		defer inBackground(context.WithoutCancel(ctx), p.serveGatewayMetrics)()
+	}
+	p.gateway.announce()
 	return runWithShutdownTimeout(ctx, o.shutdownTimeout, func(ctx context.Context) error {
-		err := s.run(ctx)
+		defer p.flushSpans()
+		err := p.gateway.run(ctx)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.shutdownTimeout/4)
 		defer cancel()
 		if leases.Flush(ctx) != nil {
@@ -80,4 +90,28 @@ func runGateway(ctx context.Context, o runOptions, server *remote.Server, log *s
 		}
 		return err
 	})
+}
+
+// openGatewayProcess opens a process without an API.
+func openGatewayProcess(ctx context.Context, o runOptions, a access, log *slog.Logger) (_ *process, err error) {
+	p := &process{options: o, access: a, log: log}
+	if p.metrics, err = metrics.NewProcess(metrics.Config{Version: version(), Logger: log}); err != nil {
+		return nil, err
+	}
+	if err := p.setUpSpans(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.listenBesideAPI(); err != nil {
+		return nil, errors.Join(err, p.discard())
+	}
+	return p, nil
+}
+
+// serveGatewayMetrics serves the metrics address. A gateway is always ready, because its clients wait for a server that is not.
+func (p *process) serveGatewayMetrics(ctx context.Context) {
+	p.log.Info("serving metrics", "url", p.metricsServer.URL()+"/metrics")
+	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
+	if err := p.metricsServer.Run(ctx, p.metricsHandler(ok)); err != nil {
+		p.log.Error("metrics are no longer served", "err", err)
+	}
 }

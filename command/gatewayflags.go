@@ -30,6 +30,7 @@ type gatewayFlags struct {
 	allowed        []string
 	maxConnections int
 	timeout        time.Duration
+	accessLog      string
 	askLogin       bool
 	reuse          string
 	inspect        inspectFlags
@@ -48,6 +49,7 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
 	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, ask for a login and accept any password, so that browsers send their session")
+	flags.StringVar(&f.accessLog, "access-log", "", "`FILE` that gets a line of JSON for each tunnel or request of the gateway, or - for stdout; SIGHUP opens it again")
 	f.inspect.addFlags(flags, prefix)
 }
 
@@ -59,7 +61,7 @@ func (f *gatewayFlags) enabled() bool { return f.listens() || len(f.ports) > 0 }
 
 // tuned reports whether a flag is set that only a gateway uses.
 func (f *gatewayFlags) tuned() bool {
-	return len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout || f.askLogin
+	return len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout || f.askLogin || f.accessLog != ""
 }
 
 func (f *gatewayFlags) validate() error {

@@ -20,8 +20,9 @@ const filesPerGatewayClient = 16
 
 // gatewayServer is a gateway whose addresses are bound.
 type gatewayServer struct {
-	config gateway.Config // the caller adds the store
-	tls    bool
+	config   gateway.Config // the caller adds the store
+	tls      bool
+	closeLog func()
 }
 
 // listenGateway binds the addresses of the gateway. It returns nil if the flags name none.
@@ -30,7 +31,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 	if !f.enabled() {
 		return nil, nil
 	}
-	s := &gatewayServer{tls: o.certFile != "", config: gateway.Config{
+	s := &gatewayServer{tls: o.certFile != "", closeLog: func() {}, config: gateway.Config{
 		Tokens: a.tokens, Clients: a.clients, AskLogin: f.askLogin,
 		AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
 		Reuse:          leasehttp.Reuse(f.reuse),
@@ -49,7 +50,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		}
 		s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket, User: user, AnyHost: true})
 	}
-	if err := f.inspect.configure(&s.config, o.caPath()); err != nil {
+	if err := errors.Join(f.inspect.configure(&s.config, o.caPath()), s.openAccessLog(f.accessLog)); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
@@ -96,11 +97,13 @@ func (s *gatewayServer) run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, s.close())
 	}
+	defer s.closeLog()
 	return g.Run(ctx)
 }
 
 // close closes the listeners of a server that will not run.
 func (s *gatewayServer) close() (err error) {
+	s.closeLog()
 	for _, p := range s.config.Ports {
 		err = errors.Join(err, p.Listener.Close())
 	}

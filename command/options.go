@@ -80,7 +80,6 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
 	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "`NAME` of a reverse proxy under which a server without a token may be read, or *; may be repeated")
 	o.addServingFlags(flags)
-	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
 	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
 	flags.StringVar(&o.service.ExitURL, "exit-url", "", "`URL` that answers with the client's IP address, to observe the exit of each proxy (default: exitURL of the FleetConfiguration)")
@@ -93,6 +92,7 @@ func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
 	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; the gateway has a quarter of it, API requests half")
 
+	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	o.logFormat = logging.Auto
 	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "`FORMAT` of the log: text or json; auto is text at a terminal, else json")
 	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "least `LEVEL` that is logged: debug, info, warn or error")
@@ -142,7 +142,7 @@ func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	names, why := o.clusterFlags, "only with --kubernetes"
 	if o.kubernetes {
 		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url",
-			"proxies-max-leases", "proxies-rotating"}
+			"proxies-max-leases", "proxies-rotating", "proxies-probe-interval"}
 		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster"
 	}
 	var given []string

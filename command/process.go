@@ -55,17 +55,22 @@ func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Config
 	if err := p.setUpEngine(); err != nil {
 		return nil, err
 	}
-	tracing := o.program.Tracing
-	if tracing == nil {
-		tracing = noTracing
-	}
-	if p.spans, p.shutdownSpans, err = tracing(ctx, version(), log); err != nil {
+	if err := p.setUpSpans(ctx); err != nil {
 		return nil, err
 	}
 	if err := p.listen(); err != nil {
 		return nil, errors.Join(err, p.discard())
 	}
 	return p, nil
+}
+
+func (p *process) setUpSpans(ctx context.Context) (err error) {
+	tracing := p.options.program.Tracing
+	if tracing == nil {
+		tracing = noTracing
+	}
+	p.spans, p.shutdownSpans, err = tracing(ctx, version(), p.log)
+	return err
 }
 
 // noTracing is the [Tracing] of a program that names none. It warns if the environment asks for spans.
@@ -85,17 +90,25 @@ func (p *process) listen() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := p.listenGateway(); err != nil || o.metricsListen == "" {
+	if err := p.listenBesideAPI(); err != nil || p.gateway == nil {
 		return err
 	}
-	p.metricsServer, err = serving.Listen(serving.Config{Address: o.metricsListen, MaxConnections: maxScrapers, Brief: true, Logger: p.log})
+	// The API of this process knows where leases are granted at the moment.
+	p.gateway.config.Store, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
 	return err
 }
 
-// listenGateway binds the gateway. It leases from the API of this process, which knows where leases are granted at the moment.
-func (p *process) listenGateway() (err error) {
+// listenBesideAPI binds the addresses of gateway and metrics, as far as the flags name them.
+func (p *process) listenBesideAPI() (err error) {
 	if p.gateway, err = listenGateway(p.options, p.access, p.log); p.gateway != nil {
-		p.gateway.config.Store, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
+		p.gateway.config.TracerProvider = p.spans
+	}
+	if err != nil || p.options.metricsListen == "" {
+		return err
+	}
+	p.metricsServer, err = serving.Listen(serving.Config{Address: p.options.metricsListen, MaxConnections: maxScrapers, Brief: true, Logger: p.log})
+	if err == nil && p.gateway != nil {
+		p.gateway.config.Recorder, err = p.metrics.NewGateway()
 	}
 	return err
 }

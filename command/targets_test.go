@@ -144,7 +144,8 @@ func TestCooldownsAreShownAndCleared(t *testing.T) {
 	}
 	page := httptest.NewRecorder()
 	f.server.service.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, f.url+"/", nil))
-	_, row, _ := strings.Cut(page.Body.String(), ">shop<")
+	_, rules, _ := strings.Cut(page.Body.String(), `id="rules"`)
+	_, row, _ := strings.Cut(rules, ">shop<")
 	if row, _, _ = strings.Cut(row, "</tr>"); !strings.Contains(row, "proxies/default/one") {
 		t.Errorf("the target's row does not link to the proxy: %q", row)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // Config configures the handler. Its functions must be safe for concurrent use.
@@ -61,6 +62,8 @@ type Config struct {
 	Cooldowns func() int
 	// Targets returns the statistics of the rules for targets, for the status page. Defaults to none.
 	Targets func() []lease.TargetStats
+	// Traffic takes the counts that clients send, for the lists and the status page. Defaults to none: /v1/traffic then answers 501.
+	Traffic *traffic.Ledger
 	// Held returns, by provider, how many instances the deletion limit held in the last sweep, for the status page. Defaults to
 	// none.
 	Held func() map[string]int

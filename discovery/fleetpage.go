@@ -11,20 +11,24 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
+// inCooldown is what the page shows instead of Ready while the lease store holds a proxy back from some target.
+const inCooldown proxy.Phase = "Cooldown"
+
 // urgency lists the phases, most urgent first.
 var urgency = [...]proxy.Phase{
-	proxy.Failed, proxy.Unhealthy, proxy.Deleting, proxy.Replacing, proxy.Provisioning, proxy.Probing, proxy.Pending, proxy.Ready,
+	proxy.Failed, proxy.Unhealthy, proxy.Deleting, proxy.Replacing, proxy.Provisioning, proxy.Probing, proxy.Pending, inCooldown, proxy.Ready,
 }
 
 // fleetPage is the data of the fleet's page.
 type fleetPage struct {
 	frame
 	Headline string
-	// Lede explains why the server is not ready or the page is incomplete.
+	// Lede explains the headline, or why the page is incomplete.
 	Lede      string
 	Warnings  []string
 	Tallies   []tally
 	Figures   []figure
+	Crawl     crawl
 	Providers []providerRow
 	Targets   targetTable
 	List      proxyTable
@@ -63,18 +67,21 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts, active := summarize(all), a.active()
+	available, _ := a.availability()
+	counts, active := summarize(all, available.Held), a.active()
+	ready := counts.phases[proxy.Ready] + counts.phases[inCooldown]
+	crawl := a.crawl(available, ready)
 	view := &fleetPage{
 		frame:     frame{Root: rootPath(r), Refresh: 5},
 		Warnings:  a.warnings(),
 		Tallies:   q.tallies(counts),
-		Figures:   a.figures(counts, active),
+		Figures:   append(crawl.Figures, a.figures(counts, active)...),
+		Crawl:     crawl,
 		Providers: a.providerTable(counts),
 		Targets:   a.targetTable(),
-		List:      q.table(all, active),
+		List:      a.proxyTable(q, all, active, available.Held),
 	}
-	ready := counts.phases[proxy.Ready]
-	view.Headline = headline(ready, all.Len())
+	view.Headline, view.Lede = cmp.Or(crawl.Verdict, headline(ready, all.Len())), crawl.Cause
 	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(all.Len()))
 	if a.Leader != nil {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
@@ -91,6 +98,15 @@ func phaseOf(p *proxy.Proxy) string {
 		return string(proxy.Deleting)
 	}
 	return clip(string(cmp.Or(p.Status.Phase, proxy.Pending)), maxWord)
+}
+
+// stateOf is phaseOf, given the proxies that the lease store holds back.
+func stateOf(p *proxy.Proxy, held map[string]bool) string {
+	phase := phaseOf(p)
+	if len(held) > 0 && phase == string(proxy.Ready) && held[p.Key.String()] {
+		return string(inCooldown)
+	}
+	return phase
 }
 
 // rank returns the position of a phase in urgency. Unknown phases sort first.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/shortage"
 )
 
 // The patterns of routes that are treated differently.
@@ -35,6 +36,7 @@ type api struct {
 	mux          *http.ServeMux
 	pages        *pages
 	admission    *admission
+	shortage     shortage.Warner
 	lists, plans semaphore
 }
 
@@ -71,6 +73,8 @@ func New(c Config) (http.Handler, error) {
 		releaseRoute:                                       a.onLeader(0, withoutQuery(a.release)),
 		"POST /v1/leases/{id}/admit":                       a.onLeader(0, withoutQuery(a.admit)),
 		"GET /v1/targets":                                  a.onLeader(0, withoutQuery(a.listTargets)),
+		"GET /v1/traffic":                                  a.onLeader(0, withoutQuery(a.getTraffic)),
+		"POST /v1/traffic":                                 a.onLeader(0, withoutQuery(a.addTraffic)),
 		"GET /v1/cooldowns":                                a.onLeader(0, a.listCooldowns),
 		"DELETE /v1/cooldowns":                             a.onLeader(0, a.clearCooldowns),
 		"GET /v1/providers":                                a.onLeader(0, withoutQuery(a.listProviders)),

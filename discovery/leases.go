@@ -39,6 +39,9 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		grant, err = a.Leases.Acquire(ctx, request)
 		return err
 	})
+	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
+		a.shortage.Warn(a.Logger, body.Target, none, body.Spread && body.WaitSeconds == 0) // a gateway asks once before it waits
+	}
 	if errors.Is(err, lease.ErrNotSupported) {
 		return notSupported(body, err)
 	}

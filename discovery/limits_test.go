@@ -80,7 +80,7 @@ func TestMaxRequests(t *testing.T) {
 		hangUp()
 		synctest.Wait()
 		expect(200, "GET /v1/proxies", "")
-		if n := strings.Count(log.String(), "level=WARN"); n != 1 {
+		if n := strings.Count(log.String(), `level=WARN msg="too many`); n != 1 {
 			t.Errorf("%d warnings, want 1", n)
 		}
 	})

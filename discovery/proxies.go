@@ -39,7 +39,7 @@ func (a *api) list(ctx context.Context, f filter) ([]byte, error) {
 	}
 	active := a.active()
 	for _, p := range page {
-		list.Proxies = append(list.Proxies, show(p, active))
+		list.Proxies = append(list.Proxies, a.withTraffic(show(p, active)))
 	}
 	return encode(list), nil
 }
@@ -49,7 +49,7 @@ func (a *api) getProxy(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, show(p, a.active()))
+	writeJSON(w, http.StatusOK, a.withTraffic(show(p, a.active())))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/amount"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -27,6 +28,10 @@ type proxyTable struct {
 	Rows           []proxyRow
 	Range          string // which these are
 	Previous, Next string // links
+	// Namespace and Provider are set if all rows have the same, and then replace their column.
+	Namespace, Provider string
+	// Counted and Explained report whether any row has traffic, or a reason.
+	Counted, Explained bool
 }
 
 // proxyRow is a proxy in the table.
@@ -36,6 +41,7 @@ type proxyRow struct {
 	Provider, Address     string
 	Exit                  string
 	Latency, Leases       string
+	Success, Bytes        string
 	Why                   why
 }
 
@@ -43,6 +49,7 @@ type proxyRow struct {
 type why struct {
 	Reason, Message string
 	Since           moment
+	Left            string // of a cooldown
 }
 
 // fleetQuery is the filter of the fleet's page.
@@ -95,16 +102,22 @@ func (q fleetQuery) href() string {
 	return "./?" + values.Encode() + "#proxies"
 }
 
-// table returns the requested page, or the last one if there are fewer.
-func (q fleetQuery) table(all proxy.Listing, active map[string]int) proxyTable {
-	matching := q.matching(all)
+// proxyTable returns the requested page, or the last one if there are fewer.
+func (a *api) proxyTable(q fleetQuery, all proxy.Listing, active map[string]int, held map[string]bool) proxyTable {
+	matching := q.matching(all, held)
 	pages := max(1, (len(matching)+tableRows-1)/tableRows)
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
 	t := proxyTable{Phase: q.phase, Text: q.text, Everything: fleetQuery{}.href(), Range: rangeOf(first, last, len(matching))}
 	for _, i := range matching[first:last] {
-		t.Rows = append(t.Rows, rowOf(showOnPage(all.At(i), active)))
+		p := all.At(i)
+		row := rowOf(a.withTraffic(showOnPage(p, active)))
+		if state := stateOf(p, held); state != row.Phase {
+			row.Phase, row.Tone, row.Why = state, tone(state), a.whyHeld(p.Key.String())
+		}
+		t.Rows = append(t.Rows, row)
 	}
+	t.chooseColumns()
 	if page > 1 {
 		t.Previous = fleetQuery{q.phase, q.text, page - 1}.href()
 	}
@@ -114,12 +127,28 @@ func (q fleetQuery) table(all proxy.Listing, active map[string]int) proxyTable {
 	return t
 }
 
+// chooseColumns leaves out the columns that would not tell the rows apart.
+func (t *proxyTable) chooseColumns() {
+	if len(t.Rows) > 1 {
+		t.Namespace, t.Provider = t.Rows[0].Namespace, t.Rows[0].Provider
+	}
+	for _, row := range t.Rows {
+		if row.Namespace != t.Namespace {
+			t.Namespace = ""
+		}
+		if row.Provider != t.Provider {
+			t.Provider = ""
+		}
+		t.Counted, t.Explained = t.Counted || row.Success != "", t.Explained || row.Why != why{}
+	}
+}
+
 // matching returns the indexes of the proxies that the query selects, the most urgent first.
-func (q fleetQuery) matching(all proxy.Listing) []int {
+func (q fleetQuery) matching(all proxy.Listing, held map[string]bool) []int {
 	var byRank [1 + len(urgency)][]int
 	words := strings.Fields(strings.ToLower(q.text))
 	for i, p := range all.All() {
-		phase := phaseOf(p)
+		phase := stateOf(p, held)
 		if (q.phase == "" || q.phase == phase) && (len(words) == 0 || containsAll(showOnPage(p, nil), words)) {
 			r := 1 + rank(phase)
 			byRank[r] = append(byRank[r], i)
@@ -162,6 +191,7 @@ func rowOf(p wire.Proxy) proxyRow {
 		Phase: p.Phase, Tone: tone(p.Phase),
 		Provider: providerOf(p), Address: address(p), Exit: clip(p.Exit, 63),
 		Latency: millis(p.LatencyMillis), Leases: fmt.Sprintf("%s/%d", cmp.Or(openLeases(p), "–"), p.MaxLeases),
+		Success: amount.Share(p.Traffic.Successes, p.Traffic.Attempts()), Bytes: amount.Bytes(p.Traffic.Sent + p.Traffic.Received),
 		Why: whyOf(p),
 	}
 }

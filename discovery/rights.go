@@ -20,7 +20,7 @@ func roleFor(r *http.Request) auth.Role {
 	switch r.Pattern {
 	case "", healthzRoute, readyzRoute, "GET /v1/ca":
 		return ""
-	case "POST /v1/leases", renewRoute, reportRoute, releaseRoute, "POST /v1/leases/{id}/admit":
+	case "POST /v1/leases", renewRoute, reportRoute, releaseRoute, "POST /v1/leases/{id}/admit", "POST /v1/traffic":
 		return auth.Lease
 	case backupRoute:
 		return auth.Admin

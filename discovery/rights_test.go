@@ -54,6 +54,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /readyz":  "gateway lease read",
 		"GET /v1/ca":   "gateway lease read",
 
+		"POST /v1/traffic":            "lease",
 		"POST /v1/leases":             "lease",
 		"POST /v1/leases/{id}/admit":  "lease",
 		"POST /v1/leases/{id}/renew":  "lease",
@@ -67,6 +68,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /v1/proxies/{namespace}/{name}/explain": "read",
 		"GET /v1/leases":                             "read",
 		"GET /v1/cooldowns":                          "read",
+		"GET /v1/traffic":                            "read",
 		"GET /v1/targets":                            "read",
 		"GET /v1/providers":                          "read",
 		"GET /v1/gc/plan":                            "read",
@@ -77,6 +79,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"DELETE /v1/cooldowns":                             "",
 		"POST /v1/proxies/{namespace}/{name}/retry":        "",
 		"POST /v1/proxies/{namespace}/{name}/skip-cleanup": "",
+		"POST /v1/proxies/{namespace}/{name}/drain":        "",
+		"DELETE /v1/proxies/{namespace}/{name}/drain":      "",
 		"POST /v1/gc/sweep":                                "",
 		"POST /v1/gc/allow":                                "",
 	}

@@ -19,11 +19,11 @@ type summary struct {
 	exits    map[string]bool
 }
 
-func summarize(all proxy.Listing) summary {
+func summarize(all proxy.Listing, held map[string]bool) summary {
 	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}, exits: map[string]bool{}}
 	for _, p := range all.All() {
 		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)
-		s.phases[proxy.Phase(phaseOf(p))]++
+		s.phases[proxy.Phase(stateOf(p, held))]++
 		if provider != "" {
 			s.proxies[provider]++
 		}

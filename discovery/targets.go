@@ -8,6 +8,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // targetStore is a lease store that shows its limits, as [lease.Memory] does.
@@ -21,7 +22,7 @@ func (a *api) listTargets(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return NotOffered("the lease store of this server does not show its targets")
 	}
-	list, err := withSlot(a.lists, w, r, func() (wire.TargetList, error) { return showTargets(store), nil })
+	list, err := withSlot(a.lists, w, r, func() (wire.TargetList, error) { return a.showTargets(store), nil })
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (a *api) listTargets(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func showTargets(store targetStore) wire.TargetList {
+func (a *api) showTargets(store targetStore) wire.TargetList {
 	byName := map[string]*wire.TargetInfo{}
 	row := func(name string) *wire.TargetInfo {
 		if byName[name] == nil {
@@ -44,6 +45,12 @@ func showTargets(store targetStore) wire.TargetList {
 		row(p.Target).Learned = &wire.Pace{
 			IntervalSeconds: p.Interval.Round(time.Millisecond).Seconds(), RefusedAtSeconds: p.RefusedAt.Round(time.Millisecond).Seconds(),
 			SlowedAt: instant(p.Slowed),
+		}
+	}
+	available, known := a.availability()
+	for _, t := range a.counted().Targets {
+		if row(t.Name).Traffic = t.Total; known && t.Name != traffic.Other {
+			row(t.Name).UsableProxies = new(available.Usable(t.Name))
 		}
 	}
 	names := slices.Sorted(maps.Keys(byName))

@@ -7,10 +7,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"time"
+
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/forward"
@@ -34,7 +37,8 @@ const (
 
 // Config configures a [Gateway].
 type Config struct {
-	// Store grants the leases: a [lease.Memory], or a client of a fleet's API. Required.
+	// Store grants the leases: a [lease.Memory], or a client of a fleet's API. If it is a
+	// [github.com/proxyfleet/fleet/traffic.Sink], it gets the counts of requests and bytes. Required.
 	Store lease.Store
 	// Ports are where clients connect. At least one is required.
 	Ports []Port
@@ -68,7 +72,14 @@ type Config struct {
 	SiteRoots *x509.CertPool
 	// Reuse says which connections to proxies serve several plain requests. Defaults to [leasehttp.ReuseAddresses].
 	Reuse leasehttp.Reuse
-	// Logger receives refused requests at level debug, and failed calls of the store as warnings. Defaults to none.
+	// Recorder receives the events. Defaults to none.
+	Recorder Recorder
+	// AccessLog gets a line of JSON for each tunnel or request, from one goroutine. If it is slow or fails, lines are dropped and
+	// counted. [Gateway.Run] waits two seconds for the last write. Defaults to none.
+	AccessLog io.Writer
+	// TracerProvider makes a trace of each tunnel or request. The gateway neither reads nor adds trace headers. Defaults to none.
+	TracerProvider trace.TracerProvider
+	// Logger receives refused requests at level debug, and shortages and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger
 }
 
@@ -87,6 +98,9 @@ func (c Config) withDefaults() Config {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	if c.DialContext == nil {
 		c.DialContext = (&net.Dialer{KeepAlive: -1}).DialContext // the idle limit ends dead connections
+	}
+	if c.Recorder == nil {
+		c.Recorder = nopRecorder{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

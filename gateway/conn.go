@@ -71,6 +71,7 @@ func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
 // client is the connection of a client. It occupies a slot of the gateway until the goroutine that serves it closes it.
 type client struct {
 	peer
+	address   string      // its IP address
 	portUser  string      // the user name of its port, or ""
 	control   *user       // its login, if it is a tunnel to controlHost
 	inspected *inspection // set if its TLS ends here
@@ -82,9 +83,11 @@ type client struct {
 
 func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
 	g.clients.Add(1)
+	g.cfg.Recorder.ConnectionsChanged(1)
 	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
-	return &client{peer: peer{Conn: conn}, portUser: portUser, free: sync.OnceFunc(func() {
+	return &client{peer: peer{Conn: conn}, address: ipOf(conn), portUser: portUser, free: sync.OnceFunc(func() {
 		stop()
+		g.cfg.Recorder.ConnectionsChanged(-1)
 		<-g.slots
 		g.clients.Done()
 	})}

@@ -68,7 +68,7 @@ func takeReport(r *http.Request, u user, s *route.Session) error {
 	case len(target) > maxValue:
 		return badRequest("target must have at most %d bytes", maxValue)
 	}
-	switch err := s.Report(lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target), RetryAfter: retryAfter}); {
+	switch err := s.Report(u.name(), lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target), RetryAfter: retryAfter}); {
 	case errors.Is(err, route.ErrNoLease):
 		return &refusal{status: http.StatusConflict, kind: "http_request_error", text: err.Error()}
 	case err != nil:

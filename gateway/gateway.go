@@ -31,10 +31,13 @@ type Gateway struct {
 	allowed   destination.List
 	inspector *inspector
 	router    *route.Router
+	tracer    *tracer    // or nil
+	accessLog *accessLog // or nil
 
 	slots   chan struct{}  // has an element for each client
 	clients sync.WaitGroup // counts the same
 	full    minutely       // the warning about the connection limit
+	crowded minutely       // that about the session limit
 
 	http1, http2 *server // for plain and inspected requests
 	plain        http.Handler
@@ -50,9 +53,15 @@ func New(c Config) (*Gateway, error) {
 	if err := errors.Join(c.validate(), err, inspectErr); err != nil {
 		return nil, err
 	}
+	recorder := c.Recorder // without one, the router need not read open connections
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
-	g.router = route.New(c.routing())
+	routing := c.routing()
+	routing.Recorder = recorder
+	if g.tracer = newTracer(c.TracerProvider); g.tracer != nil {
+		routing.Span = g.tracer.step
+	}
+	g.router, g.accessLog = route.New(routing), newAccessLog(c)
 	g.ctx, g.abort = context.WithCancel(context.Background())
 	g.http1, g.http2 = g.newServer(g.serveHTTP), g.newHTTP2Server()
 	g.plain = forward.Handler(routeTransport{}, g.refusePlain, c.Logger)
@@ -64,6 +73,7 @@ func New(c Config) (*Gateway, error) {
 func (g *Gateway) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	defer g.accessLog.start()()
 	var running, accepting sync.WaitGroup
 	running.Go(func() { _ = forward.Serve(g.http1.Server, g.http1.handoff) })
 	running.Go(func() { _ = g.http2.Serve(g.http2.handoff) })
@@ -133,7 +143,8 @@ func (g *Gateway) takeSlot(ctx context.Context) bool {
 			return false
 		case <-time.After(time.Second):
 			if g.full.due() {
-				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait", "limit", g.cfg.MaxConnections)
+				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait; raise --gateway-max-connections, or start further gateways",
+					"limit", g.cfg.MaxConnections)
 			}
 			g.http1.SetKeepAlivesEnabled(false)
 			g.http1.SetKeepAlivesEnabled(true)

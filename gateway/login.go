@@ -27,6 +27,7 @@ const (
 // user is what a client asks for by its user name.
 type user struct {
 	owner    auth.Client // of the token
+	address  string      // of the client
 	selector map[string]string
 	session  string
 	target   string
@@ -35,7 +36,7 @@ type user struct {
 
 // request returns what the user asks of the request path for a destination.
 func (u user) request(to address) route.Request {
-	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Wait: u.wait}
+	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Client: u.name(), Wait: u.wait}
 	if r.Target == "" {
 		r.Target = to.domain()
 	}
@@ -52,7 +53,7 @@ func (g *Gateway) login(c *client, name, password string) (user, error) {
 	if err != nil {
 		return user{}, badRequest("%v", err)
 	}
-	u.owner = owner
+	u.owner, u.address = owner, c.address
 	return u, nil
 }
 

@@ -31,7 +31,7 @@ func (g *Gateway) servePlain(w http.ResponseWriter, req *http.Request) error {
 	}
 	to, err := g.checkAddress(net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)))
 	if err != nil {
-		return err
+		return u.rejected(err, req.URL.Host, false)
 	}
 	if to.isControl() {
 		return g.serveControl(w, req, u)
@@ -45,12 +45,12 @@ func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to addr
 		return net.ErrClosed
 	}
 	defer g.clients.Done()
-	r, err := g.router.Begin(u.request(to))
+	ctx, v, err := g.begin(req.Context(), u, to, false)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(req.Context(), routeKey{}, r)))
+	defer g.end(&v)
+	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(ctx, routeKey{}, v.Route)))
 	return nil
 }
 

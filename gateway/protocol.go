@@ -68,6 +68,7 @@ func (g *Gateway) serveSOCKS(c *client) {
 	})
 	if err != nil {
 		g.cfg.Logger.Debug("the gateway refused a SOCKS5 client", "client", c.RemoteAddr().String(), "reason", cmp.Or(loginErr, err))
+		g.recordRejection(c, refusalOf(cmp.Or[error](loginErr, badRequest("%v", err))))
 		c.closeGently()
 		return
 	}

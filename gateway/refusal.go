@@ -13,7 +13,9 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/dial"
 	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // maxReason bounds the text of a refusal, which may quote a proxy.
@@ -27,6 +29,10 @@ type refusal struct {
 	parameters string // further ones for Proxy-Status, each after "; "
 	upstream   string // the members of Proxy-Status before the gateway's, each before ", "
 	retryAfter time.Duration
+
+	cause  string          // of status 503, as a word
+	routed bool            // the request had a route
+	about  traffic.Request // what is known of one that had none
 }
 
 func (r *refusal) Error() string { return fmt.Sprintf("%.*s", maxReason, printable(r.text)) }
@@ -65,7 +71,8 @@ func routeRefusal(way *route.Route, err error) (r *refusal) {
 	default:
 		r = proxyFailure(failure)
 	}
-	way.NoteFailure(r.Error())
+	r.routed = true
+	way.NoteFailure(r.reason(), r.Error())
 	return r
 }
 
@@ -93,6 +100,7 @@ func refusalOf(err error) *refusal {
 	r := &refusal{status: http.StatusServiceUnavailable, kind: "destination_unavailable", text: strings.TrimPrefix(err.Error(), "lease: ")}
 	if n, ok := errors.AsType[*lease.NoMatch](err); ok {
 		r.text, r.retryAfter = strings.TrimPrefix(n.Error(), "lease: "), n.RetryAfter
+		r.cause = shortage.Reason(n)
 		r.parameters = fmt.Sprintf("; considered=%d; unhealthy=%d; at-capacity=%d; in-cooldown=%d", n.Considered, n.Unhealthy, n.AtCapacity, n.InCooldown)
 	}
 	return r
@@ -118,6 +126,7 @@ func (g *Gateway) refuseRequest(w http.ResponseWriter, req *http.Request, err er
 
 func (g *Gateway) logRefusal(c *client, err error) *refusal {
 	r := refusalOf(err)
+	g.recordRejection(c, r)
 	g.cfg.Logger.Debug("the gateway refused a request", "client", c.RemoteAddr().String(), "status", r.status, "reason", r.Error())
 	return r
 }

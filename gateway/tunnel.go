@@ -9,7 +9,7 @@ import (
 func (g *Gateway) serveTunnel(c *client, p protocol, u user, hostPort string) {
 	switch to, err := g.checkAddress(hostPort); {
 	case err != nil:
-		g.refuse(c, p, err)
+		g.refuse(c, p, u.rejected(err, hostPort, true))
 	case to.isControl():
 		c.control = &u
 		_, _ = c.Write(p.opened(lease.Lease{}))
@@ -32,18 +32,18 @@ func (g *Gateway) relay(c *client, p protocol, u user, to address) {
 
 // tunnel opens a tunnel and relays it to its end. It returns an error only if the client has had no answer.
 func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
-	r, err := g.router.Begin(u.request(to))
+	ctx, v, err := g.begin(g.ctx, u, to, true)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	ctx, stopWatching := c.watch(g.ctx)
-	t, err := r.Tunnel(ctx, to.String())
+	defer g.end(&v)
+	ctx, stopWatching := c.watch(ctx)
+	t, err := v.Tunnel(ctx, to.String())
 	stopWatching()
 	if err != nil {
-		return routeRefusal(r, err)
+		return routeRefusal(v.Route, err)
 	}
-	if _, err := c.Write(p.opened(r.Lease())); err == nil {
+	if _, err := c.Write(p.opened(v.Lease())); err == nil {
 		t.Relay(g.ctx, forward.End{Conn: c.Conn, Ahead: c.ahead})
 	}
 	return nil

@@ -53,6 +53,7 @@ func (e *Engine) observe(ctx context.Context, p *probe, probed Result) *observat
 	}
 	t.URL, t.URLs, t.ExpectedStatus = t.ExitURL, nil, []int{http.StatusOK}
 	r := e.request(ctx, t)
+	p.exitBytes = r.Bytes
 	switch address, err := netip.ParseAddr(r.Exit); {
 	case !r.OK:
 		return &observation{problem: r.Message}

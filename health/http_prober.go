@@ -46,13 +46,14 @@ func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	a := &attempt{target: t, protocol: alpnHTTP1}
+	a := &attempt{target: t, protocol: alpnHTTP1, usage: new(dial.Usage)}
 	failed := a.run(ctx)
 	end := time.Now()
-	if a.http1Declined && speaksHTTP2(ctx, t) {
+	if a.http1Declined && speaksHTTP2(ctx, t, a.usage) {
 		failed = &failure{PartyTarget, onlyHTTP2}
 	}
-	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status, Exit: a.exit}
+	sent, received := a.usage.Take()
+	r := Result{OK: failed == nil, Latency: end.Sub(start), At: end, StatusCode: a.status, Exit: a.exit, Bytes: sent + received}
 	switch {
 	case failed == nil:
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -71,14 +72,15 @@ const (
 
 // speaksHTTP2 reports whether the URL's server agrees to HTTP/2 on a new connection. Many servers without HTTP/1.1 just close
 // the connection, so only a second handshake shows the cause.
-func speaksHTTP2(ctx context.Context, t Target) bool {
-	a := &attempt{target: t, protocol: alpnHTTP2}
+func speaksHTTP2(ctx context.Context, t Target, usage *dial.Usage) bool {
+	a := &attempt{target: t, protocol: alpnHTTP2, usage: usage}
 	return a.run(ctx) == nil && a.negotiated == alpnHTTP2
 }
 
 // attempt is one connection of a probe.
 type attempt struct {
 	target   Target
+	usage    *dial.Usage
 	url      *url.URL // the target's
 	port     int      // of url
 	conn     net.Conn // to the proxy, and later through it
@@ -121,7 +123,7 @@ func (a *attempt) tunneled() bool { return a.url.Scheme == schemeHTTPS || a.prox
 
 // dial connects to the proxy, and through it if the request needs a tunnel.
 func (a *attempt) dial(ctx context.Context) *failure {
-	dialer := dial.Dialer{DialContext: (&net.Dialer{KeepAlive: -1}).DialContext, Header: http.Header{"User-Agent": {userAgent}}}
+	dialer := dial.Dialer{DialContext: (&net.Dialer{KeepAlive: -1}).DialContext, Header: http.Header{"User-Agent": {userAgent}}, Usage: a.usage}
 	var ahead []byte
 	var err error
 	if a.tunneled() {

@@ -19,6 +19,8 @@ type Result struct {
 	StatusCode int
 	// Exit is the IP address in the answer of [Target.ExitURL], if there is one. The engine keeps it only as [Snapshot.Exit].
 	Exit string
+	// Bytes is what was sent to and read from the proxy. Only the [Recorder] gets it, summed over all requests of the probe.
+	Bytes int64
 }
 
 // Party is who failed in a probe. The set is closed, so that it can be a metric label and a condition's reason.

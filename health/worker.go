@@ -19,7 +19,8 @@ type probe struct {
 	started   time.Time
 	cancel    context.CancelFunc
 	exitDue   bool
-	abandoned bool // its result must be dropped
+	exitBytes int64 // of the request for the exit URL
+	abandoned bool  // its result must be dropped
 }
 
 // logLine is a line to log once the engine's lock is released.
@@ -144,6 +145,10 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 	if r.OK && known.confirm > 0 {
 		known.confirm--
 		e.events.push(p.target.Key, false)
+	}
+	r.Bytes = p.exitBytes
+	for _, each := range results {
+		r.Bytes += each.Bytes
 	}
 	e.cfg.Recorder.Probed(p.target.Key, r)
 	return append(log, e.publish(known, now)...)

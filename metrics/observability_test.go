@@ -202,6 +202,9 @@ func fullScrape(t *testing.T) string {
 	if err := errors.Join(m.ReadDocuments(func() bool { return false }), m.ReadLeaseLog(func() error { return nil })); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := m.NewGateway(); err != nil {
+		t.Fatal(err)
+	}
 	history(m)
 	return scrape(t, m.Handler())
 }

@@ -3,6 +3,7 @@ package metrics
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -15,6 +16,7 @@ import (
 // Prometheus library are locked while a scrape reads them, and forget a proxy by looking at all of them.
 type probes struct {
 	readings
+	bytes   atomic.Int64
 	mu      sync.Mutex
 	proxies map[string]*probed
 }
@@ -40,14 +42,16 @@ func newProbes() *probes {
 		"Probes of a proxy that failed, by who failed: config, dial, proxy_tls, proxy_auth, proxy_refusal, proxy_protocol, "+
 			"tls, target, status or timeout.",
 		"proxy", "party")
+	bytes := desc("healthcheck_bytes_total", "Bytes that all probes have sent to and read from their proxies.")
 	p := &probes{proxies: map[string]*probed{}}
-	p.readings = readings{[]*prometheus.Desc{duration, failed}, func(ch chan<- prometheus.Metric) {
+	p.readings = readings{[]*prometheus.Desc{duration, failed, bytes}, func(ch chan<- prometheus.Metric) {
 		for _, of := range p.snapshot() {
 			ch <- prometheus.MustNewConstSummary(duration, of.count, of.seconds, nil, of.key)
 			for _, f := range of.failures {
 				ch <- prometheus.MustNewConstMetric(failed, prometheus.CounterValue, float64(f.count), of.key, string(f.party))
 			}
 		}
+		ch <- prometheus.MustNewConstMetric(bytes, prometheus.CounterValue, float64(p.bytes.Load()))
 	}}
 	return p
 }
@@ -61,6 +65,7 @@ func (p *probes) Probed(key string, r health.Result) {
 		of = &probed{}
 		p.proxies[key] = of
 	}
+	p.bytes.Add(r.Bytes)
 	of.count++
 	of.seconds += r.Latency.Seconds()
 	if !r.OK {

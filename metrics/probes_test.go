@@ -37,7 +37,7 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 	for range scraped {
 		rest++
 	}
-	if rest != 2 {
-		t.Errorf("the scrape has %d series more, want those of its beginning: 2", rest)
+	if rest != 3 {
+		t.Errorf("the scrape has %d series more, want those of its beginning: 3", rest)
 	}
 }

@@ -84,7 +84,7 @@ func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metri
 			limits[p.Name] = p.MaxInstances
 		}
 	}
-	c.Health.Recorder, c.Lease.Recorder = m, m
+	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic}, m
 	var writers int
 	if c.StateFile != "" {
 		writers = stateFileWriters

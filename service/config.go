@@ -20,6 +20,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // Config configures a [Service]. It needs Documents, StateFile, both, or Store and Fleet.
@@ -70,7 +71,7 @@ type Config struct {
 
 	// API configures [Service.Handler]; most programs set only its Token. The service sets the fields that connect the API to
 	// the fleet, the log, the spans and the metrics. Ready is a further condition of [Service.Ready]. Backup defaults to a copy
-	// of StateFile, and Ending to the end of [Service.Run]. Warnings adds to those of the fleet.
+	// of StateFile, and Ending to the end of [Service.Run]. Warnings adds to those of the fleet. Traffic defaults to a new ledger.
 	API discovery.Config
 	// Metrics has the series of the fleet from [New] until [Service.Close]. It takes one service at a time. Defaults to new
 	// metrics with a registry of their own.
@@ -151,6 +152,9 @@ func (c Config) withDefaults(f files) Config {
 	}
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()
+	}
+	if c.API.Traffic == nil {
+		c.API.Traffic = traffic.NewLedger()
 	}
 	if c.inMemory() {
 		c.Fleet = cmp.Or(c.Fleet, "memory")

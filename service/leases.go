@@ -12,7 +12,8 @@ import (
 // startPoll is how often a waiting request asks whether the fleet has read its records.
 const startPoll = 50 * time.Millisecond
 
-// Leases returns the lease store for crawlers and gateways in this process. It has all methods of [lease.Memory].
+// Leases returns the lease store for crawlers and gateways in this process. It has all methods of [lease.Memory], and takes their
+// counts for [Service.Traffic].
 //
 // Its Acquire returns [lease.ErrNotReady] while [Service.Ready] fails, so a refusal never comes from records that are not read
 // yet. It waits for the start of the service as part of [lease.Request.Wait].

@@ -33,7 +33,8 @@ func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t)
 	w.declare("early")
-	s := w.start("--metrics-listen", "127.0.0.1:0", "--provider-check-interval", "10s", "--gc-interval", "1s", "--gc-min-age", "1s")
+	s := w.start("--metrics-listen", "127.0.0.1:0", "--gateway-listen", "127.0.0.1:0",
+		"--provider-check-interval", "10s", "--gc-interval", "1s", "--gc-min-age", "1s")
 	metrics := s.log.find("serving metrics", "url")
 	prom := startPrometheus(t, metrics)
 	prom.await("proxyfleet_build_info")

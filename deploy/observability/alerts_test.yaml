@@ -337,6 +337,50 @@ tests:
       - {series: 'proxyfleet_gc_sweeps_total{job="proxyfleet", instance="a", provider="cloud", result="unreadable"}', values: '0+1x200'}
     alert_rule_test:
       - {eval_time: 150m, alertname: SweepFailing, exp_alerts: []}
+  - name: 'GatewayFailing: one of two gateways'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_gateway_requests_total{job="proxyfleet", instance="a", result="ok"}', values: '0+7x30'}
+      - {series: 'proxyfleet_gateway_requests_total{job="proxyfleet", instance="a", result="broken"}', values: '0+3x30'}
+      - {series: 'proxyfleet_gateway_requests_total{job="proxyfleet", instance="b", result="ok"}', values: '0+9x30'}
+      - {series: 'proxyfleet_gateway_requests_total{job="proxyfleet", instance="b", result="broken"}', values: '0+1x30'}
+      - {series: 'proxyfleet_gateway_requests_total{job="proxyfleet", instance="b", result="rejected"}', values: '0+9x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: GatewayFailing
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, severity: warning}
+            exp_annotations:
+              summary: 'The gateway of a loses more than a fifth of its requests'
+              description: 'The status page names the targets and the worst proxies.'
+  - name: 'GatewayClientsWait: one of two gateways'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_gateway_wait_seconds_sum{job="proxyfleet", instance="a"}', values: '0+200x30'}
+      - {series: 'proxyfleet_gateway_wait_seconds_count{job="proxyfleet", instance="a"}', values: '0+10x30'}
+      - {series: 'proxyfleet_gateway_wait_seconds_sum{job="proxyfleet", instance="b"}', values: '0+20x30'}
+      - {series: 'proxyfleet_gateway_wait_seconds_count{job="proxyfleet", instance="b"}', values: '0+10x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: GatewayClientsWait
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, severity: warning}
+            exp_annotations:
+              summary: 'Clients of a wait more than 10 seconds for a proxy'
+              description: 'Add proxies, or lower the concurrency of the crawlers.'
+  - name: 'AccessLogDropping: one of two gateways'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_gateway_access_log_dropped_total{job="proxyfleet", instance="a"}', values: '0+5x30'}
+      - {series: 'proxyfleet_gateway_access_log_dropped_total{job="proxyfleet", instance="b"}', values: '0+0x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: AccessLogDropping
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, severity: warning}
+            exp_annotations:
+              summary: 'The access log of a loses lines'
+              description: 'Its disk is slow or full.'
   - name: 'ApiErrors: 500'
     interval: 1m
     input_series:

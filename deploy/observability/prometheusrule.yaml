@@ -158,6 +158,35 @@ spec:
             summary: "Nothing of provider {{ $labels.provider }} has been swept for an hour"
             description: "Its list or the fleet's records cannot be read. Orphans stay, and may cost money. The log says what fails."
 
+        - alert: GatewayFailing
+          expr: |
+            sum without (result) (rate(proxyfleet_gateway_requests_total{result=~"forbidden|rate_limited|failed|broken|no_proxy"}[5m]))
+              / sum without (result) (rate(proxyfleet_gateway_requests_total{result!~"rejected|unused"}[5m])) > 0.2
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "The gateway of {{ $labels.instance }} loses more than a fifth of its requests"
+            description: "The status page names the targets and the worst proxies."
+
+        - alert: GatewayClientsWait
+          expr: rate(proxyfleet_gateway_wait_seconds_sum[5m]) / rate(proxyfleet_gateway_wait_seconds_count[5m]) > 10
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Clients of {{ $labels.instance }} wait more than 10 seconds for a proxy"
+            description: "Add proxies, or lower the concurrency of the crawlers."
+
+        - alert: AccessLogDropping
+          expr: rate(proxyfleet_gateway_access_log_dropped_total[5m]) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "The access log of {{ $labels.instance }} loses lines"
+            description: "Its disk is slow or full."
+
         - alert: ApiErrors
           expr: sum without (route, code) (rate(proxyfleet_api_requests_total{code="500"}[5m])) > 0
           for: 5m

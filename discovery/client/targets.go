@@ -12,9 +12,9 @@ import (
 )
 
 type (
-	// TargetList holds the rules and the learned paces.
+	// TargetList holds the rules, the learned paces and the busiest targets.
 	TargetList = wire.TargetList
-	// TargetInfo is a rule, a target with a learned pace, or both.
+	// TargetInfo is a rule, a target with traffic or a learned pace, or both.
 	TargetInfo = wire.TargetInfo
 	// TargetRule has the limits of a rule.
 	TargetRule = wire.TargetRule
@@ -24,7 +24,7 @@ type (
 
 var _ lease.Pacer = (*Client)(nil)
 
-// ListTargets returns the rules and the learned paces.
+// ListTargets returns the rules, the learned paces and the busiest targets.
 func (c *Client) ListTargets(ctx context.Context) (TargetList, error) {
 	var list TargetList
 	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/targets", into: &list})

@@ -18,6 +18,8 @@ import (
 type Dialer struct {
 	// DialContext makes the TCP connection to a proxy. Defaults to that of a zero [net.Dialer].
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
+	// Usage, if set, counts the bytes of the connections; see [Uncounted].
+	Usage *Usage
 	// Header is added to CONNECT requests. The credentials of a proxy replace a Proxy-Authorization in it.
 	Header http.Header
 	// OnResponse, if set, sees the final answer to CONNECT, of any status and without its body. An error fails the tunnel.
@@ -34,6 +36,9 @@ func (d Dialer) Connect(ctx context.Context, p Proxy) (net.Conn, error) {
 	if err != nil {
 		return nil, &Error{Stage: Connecting, Err: err}
 	}
+	if d.Usage != nil {
+		conn = &counted{conn, d.Usage}
+	}
 	if p.Scheme != "https" {
 		return conn, nil
 	}
@@ -46,7 +51,7 @@ func (d Dialer) Connect(ctx context.Context, p Proxy) (net.Conn, error) {
 }
 
 // Tunnel returns a connection through the proxy to hostPort, and the bytes of the destination that arrived with the proxy's answer.
-// The connection has no deadline. Without TLS it is the one that DialContext returned, so that a relay can splice it.
+// The connection has no deadline. Without TLS and Usage it is the one that DialContext returned, so that a relay can splice it.
 func (d Dialer) Tunnel(ctx context.Context, p Proxy, hostPort string) (conn net.Conn, ahead []byte, err error) {
 	host, port, ok := splitDestination(hostPort)
 	if !ok {

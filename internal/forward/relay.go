@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -49,6 +50,7 @@ type Tunnel struct {
 type side struct {
 	End
 	bytes   atomic.Int64
+	reset   atomic.Bool // it has reset its connection
 	passing atomic.Bool // bytes are on their way to the other end
 }
 
@@ -94,6 +96,9 @@ func (t *Tunnel) Idle() time.Duration {
 // HungUp reports whether the destination was the first to end its direction.
 func (t *Tunnel) HungUp() bool { return t.endedBy.Load() == &t.destination }
 
+// WasReset reports whether the destination has ended the tunnel by a reset.
+func (t *Tunnel) WasReset() bool { return t.HungUp() && t.destination.reset.Load() }
+
 func (t *Tunnel) touch()                 { t.moved.Store(int64(time.Since(t.since))) }
 func (t *Tunnel) silence() time.Duration { return time.Since(t.since) - time.Duration(t.moved.Load()) }
 
@@ -133,6 +138,9 @@ func (t *Tunnel) copy(to, from *side) {
 		n, readErr := from.Conn.Read(buffer[:])
 		if err = t.pass(to, from, buffer[:n]); err == nil {
 			err = readErr
+		}
+		if readErr != nil {
+			from.reset.Store(errors.Is(readErr, syscall.ECONNRESET))
 		}
 	}
 	t.touch()

@@ -139,10 +139,12 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		s.avoid = nil
 		return 0, true
 	}
-	if s.left() == 0 || !s.worthWaiting(none) {
+	r, waits := s.route, s.left() > 0 && s.worthWaiting(none)
+	r.starved = true
+	if r.rt.shortage.Warn(r.rt.cfg.Logger, s.request.Target, none, waits); !waits {
 		return 0, false
 	}
-	if r := s.route; r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
+	if r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
 		s.waiter = r.rt.room.enter(s.request, none, r.session)
 	}
 	if s.probing = false; waited {

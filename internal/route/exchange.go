@@ -37,6 +37,7 @@ type exchange struct {
 	head    []byte
 	failure *Error // instead of resp
 	verdict Verdict
+	last    bool // of its route
 }
 
 // The stages of an exchange. It returns to connecting if a reused connection turns out to be closed.
@@ -55,9 +56,9 @@ type silenceError struct{ time.Duration }
 func (s silenceError) Error() string { return fmt.Sprintf("nothing came for %v", s.Duration) }
 func (s silenceError) Timeout() bool { return true }
 
-func newExchange(r *Route, a *attempt, req *http.Request) *exchange {
+func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *exchange {
 	x := &exchange{route: r, attempt: a}
-	x.request = req.WithContext(context.WithValue(req.Context(), exchangeKey{}, x))
+	x.request = req.WithContext(context.WithValue(ctx, exchangeKey{}, x))
 	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) {
 			x.stage.Store(waiting)
@@ -66,6 +67,9 @@ func newExchange(r *Route, a *attempt, req *http.Request) *exchange {
 	}))
 	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
 	x.link = r.rt.linkFor(x)
+	a.flow.usage = &x.link.usage
+	r.rt.meter.open(&a.flow)
+	r.firstByte, r.status = 0, 0
 	return x
 }
 
@@ -114,6 +118,7 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 		return x.route.failed(e, fmt.Errorf("the proxy answered %d", resp.StatusCode))
 	}
 	x.resp, resp.Request = resp, x.request
+	x.route.firstByte, x.route.status = time.Since(x.route.began), resp.StatusCode
 	x.stage.Store(receiving)
 	return x.readAhead()
 }
@@ -169,6 +174,10 @@ func (x *exchange) end(how ending) {
 		a := x.attempt
 		x.clock.Stop()
 		x.cancel(net.ErrClosed)
+		x.route.rt.meter.close(&a.flow) // before another exchange can have the link
+		if x.last {
+			x.route.count(x.resultAfter(how))
+		}
 		if how == complete && a.Evidence.Succeeded() && !x.resp.Close && x.resp.StatusCode != http.StatusSwitchingProtocols {
 			x.route.rt.pool.put(x.link)
 		} else {

@@ -22,6 +22,7 @@ import (
 type link struct {
 	key       linkKey // zero if the link is not reused
 	transport *http.Transport
+	usage     dial.Usage
 
 	mu     sync.Mutex
 	conn   net.Conn
@@ -72,7 +73,9 @@ func mayShare(r *http.Request) bool {
 
 func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	x, _ := ctx.Value(exchangeKey{}).(*exchange)
+	_, end := x.route.rt.span(x.ctx, "dial", x.attempt.Proxy)
 	conn, err := x.dial(address)
+	end(err != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +107,7 @@ func (x *exchange) dial(address string) (net.Conn, error) {
 	proxy := rt.dialProxy(x.attempt.lease.Proxy)
 	x.stage.Store(connecting)
 	if x.relayed() {
-		return dial.Dialer{DialContext: rt.cfg.Base.DialContext}.Connect(ctx, proxy)
+		return dial.Dialer{DialContext: rt.cfg.Base.DialContext, Usage: &x.link.usage}.Connect(ctx, proxy)
 	}
 	d, err := x.tunnelDialer(ctx, address, proxy.SOCKS())
 	if err != nil {
@@ -121,6 +124,7 @@ func (x *exchange) dial(address string) (net.Conn, error) {
 // tunnelDialer returns a dialer with the settings that Config.Base has for CONNECT.
 func (x *exchange) tunnelDialer(ctx context.Context, address string, socks bool) (d dial.Dialer, err error) {
 	base, proxyURL := x.route.rt.cfg.Base, x.attempt.lease.Proxy.RevealURL()
+	d.Usage = &x.link.usage
 	d.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := base.DialContext(ctx, network, address)
 		if err == nil {

@@ -45,7 +45,12 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 		return nil
 	}
 	if !t.requests.Multiplexed() {
-		return l.Admit(ctx, target, forward.IdleTimeout)
+		began := time.Now()
+		err := l.Admit(ctx, target, forward.IdleTimeout)
+		if r.last().flow.held.Add(time.Since(began).Milliseconds()); err == nil {
+			r.last().flow.further.Add(1)
+		}
+		return err
 	}
 	if paced, _ := l.Paces(target); paced && r.rt.unpaced.add(target) {
 		r.rt.cfg.Logger.Warn("a client offers HTTP/2, so the requests in its tunnels are not paced: "+

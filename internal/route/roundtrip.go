@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -15,11 +16,11 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	var x *exchange
 	r.hasBody = hasBody(req)
 	ctx, unsent := req.Context(), req.Body
-	err := r.run(ctx, pageOf(req), func(a *attempt) (retry bool) {
+	err := r.run(ctx, pageOf(req), func(ctx context.Context, a *attempt) (retry bool) {
 		if x != nil {
 			x.abort()
 		}
-		x = newExchange(r, a, req)
+		x = newExchange(ctx, r, a, req)
 		x.run(unsent)
 		if unsent = nil; x.verdict.Retry && (!a.sent || idempotent(req)) {
 			unsent, retry = bodyAgain(req)
@@ -40,7 +41,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func (r *Route) concludeHTTP(x *exchange) {
-	r.end = x.abort
+	r.end, x.last = x.abort, true
 	r.conclude()
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x.request)

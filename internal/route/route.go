@@ -9,6 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // Request says which proxies a route may use.
@@ -16,12 +17,15 @@ type Request struct {
 	Selector map[string]string
 	Target   string
 	Session  string
+	// Client is the name under which the route is counted.
+	Client string
 	// Wait is the time to wait for free proxies, over all attempts.
 	Wait time.Duration
 }
 
 // Route is the way of one request. One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.
 type Route struct {
+	record
 	rt       *Router
 	request  Request  // with the remaining Wait
 	session  *Session // or nil
@@ -41,6 +45,7 @@ type attempt struct {
 	retryAfter time.Duration // that the site has asked for
 	reported   bool
 	released   atomic.Bool
+	flow       flow
 }
 
 func (a *attempt) release() {
@@ -51,7 +56,7 @@ func (a *attempt) release() {
 
 // Begin returns the route for a request. With Config.Gateway it may fail, and the caller must close the route.
 func (rt *Router) Begin(request Request) (_ *Route, err error) {
-	r := &Route{rt: rt, request: request}
+	r := &Route{rt: rt, request: request, record: record{began: time.Now()}}
 	if request.Session != "" && rt.cfg.Gateway {
 		r.session, err = rt.sessions.enter(rt, request)
 	}
@@ -63,6 +68,7 @@ func (r *Route) Close() {
 	if r.end != nil {
 		r.end()
 	}
+	r.count(traffic.Canceled)
 	if r.session != nil {
 		r.rt.sessions.leave(r.session)
 	}
@@ -75,17 +81,17 @@ func (r *Route) last() *attempt { return r.attempts[len(r.attempts)-1] }
 
 // run makes attempts at a URL. try sets the evidence of each, and reports whether another proxy may do better. The error says why
 // there was no lease for the next attempt. The caller concludes the route and releases the last attempt.
-func (r *Route) run(ctx context.Context, url string, try func(*attempt) (retry bool)) error {
+func (r *Route) run(ctx context.Context, url string, try func(context.Context, *attempt) (retry bool)) error {
 	r.page = r.rt.history.Page(r.request.Target, url)
 	r.advice = r.page.Advise()
 	for {
-		l, err := r.nextLease(ctx)
+		a, err := r.nextAttempt(ctx)
 		if err != nil {
 			return err
 		}
-		a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l}
-		r.attempts = append(r.attempts, a)
-		retry := try(a)
+		trying, end := r.rt.span(ctx, "attempt", a.Proxy)
+		retry := try(trying, a)
+		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
 		r.judge()
 		if !retry || ctx.Err() != nil || !r.mayRetry(a) {
 			return nil
@@ -96,6 +102,28 @@ func (r *Route) run(ctx context.Context, url string, try func(*attempt) (retry b
 		a.release() // retries that kept their leases could wait for each other
 		r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
 	}
+}
+
+// nextAttempt leases a proxy, and adds an attempt through it.
+func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
+	began := time.Now()
+	leasing, end := r.rt.span(ctx, "lease", "")
+	l, err := r.nextLease(leasing)
+	end(err != nil)
+	r.waited += time.Since(began)
+	switch first := len(r.attempts) == 0; {
+	case err != nil && first:
+		r.countUnleased(ctx)
+		return nil, err
+	case err != nil:
+		return nil, err
+	case !first:
+		r.rt.meter.count(r.key(), traffic.Counts{Retries: 1})
+	}
+	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l}
+	r.attempts = append(r.attempts, a)
+	a.flow.key = r.key()
+	return a, nil
 }
 
 func (r *Route) mayRetry(a *attempt) bool {
@@ -140,7 +168,7 @@ func (r *Route) evidence() []blame.Attempt {
 
 // report names the target, because the lease of a session may be for another one.
 func (r *Route) report(a *attempt, outcome lease.Outcome) {
-	_ = r.rt.report(a.lease, r.session, lease.Report{
+	_ = r.rt.report(r.request.Client, a.lease, r.session, lease.Report{
 		Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter, Detected: outcome == lease.RateLimited,
 	})
 }

@@ -1,10 +1,10 @@
 // Package route is the one path that a request takes through the fleet, whether it is a tunnel or an HTTP request, and whether it
 // comes from package gateway or leasehttp:
 //
-//	lease → dial, or reuse → attempt → blame → report → release
+//	lease → dial, or reuse → attempt → blame → report, count → release
 //
 // route.go has that loop. acquire.go leases, with the help of session.go and room.go. tunnel.go and exchange.go are the two
-// kinds of attempts.
+// kinds of attempts. count.go counts each request, meter.go its bytes, and outbox.go delivers both.
 package route
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -46,6 +47,10 @@ type Config struct {
 	Classify func(resp *http.Response, body []byte, err error) Verdict
 	// Export converts errors for Classify and for the caller. If it is nil, they get the [*Error].
 	Export func(*Error) error
+	// Recorder may be nil.
+	Recorder Recorder
+	// Span begins the span of a step: lease, attempt or dial. It may be nil.
+	Span   func(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool))
 	Logger *slog.Logger
 }
 
@@ -57,6 +62,8 @@ type Router struct {
 	pool     pool
 	sessions sessionTable
 	room     *room
+	meter    *meter
+	shortage shortage.Warner
 	tunnels  forward.Tunnels
 	unpaced  warned // targets with tunnels of HTTP/2
 }
@@ -66,7 +73,7 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom()}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), meter: newMeter(c)}
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	rt.sessions.byKey = map[string]*Session{}
 	return rt
@@ -78,6 +85,9 @@ func (rt *Router) Run(ctx context.Context) {
 	rt.room.run(ctx)
 	rt.sessions.close()
 	rt.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), meterInterval)
+	defer cancel()
+	_ = rt.Flush(ctx) // counts must not delay a shutdown
 }
 
 // CloseIdleConnections closes the connections that are kept for reuse.
@@ -93,9 +103,10 @@ func (rt *Router) callFailed(l lease.Lease, call string, err error) {
 }
 
 // report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
-func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
+func (rt *Router) report(client string, l *keeper.Lease, s *Session, r lease.Report) error {
 	err := l.Report(r)
 	if r.Outcome != lease.OK {
+		rt.countReport(client, l.Proxy.FullName(), r)
 		rt.pool.drop(l.Proxy.FullName())
 		if s != nil {
 			s.leaveAfter(l, r)

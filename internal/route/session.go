@@ -55,7 +55,7 @@ func (s *Session) State() (l lease.Lease, failure string) {
 }
 
 // Report reports on the lease of the session. The error is [ErrNoLease] or that of the store; the session moves in spite of the latter.
-func (s *Session) Report(r lease.Report) error {
+func (s *Session) Report(client string, r lease.Report) error {
 	s.mu.Lock()
 	l := s.current
 	s.mu.Unlock()
@@ -63,11 +63,12 @@ func (s *Session) Report(r lease.Report) error {
 		return ErrNoLease
 	}
 	r.Target = cmp.Or(r.Target, l.Target)
-	return s.rt.report(l, s, r)
+	return s.rt.report(client, l, s, r)
 }
 
-// NoteFailure records in the session of the route, if any, why the route has failed.
-func (r *Route) NoteFailure(reason string) {
+// NoteFailure records why the route has failed: a word for its summary, and a text for its session, if any.
+func (r *Route) NoteFailure(refusal, reason string) {
+	r.refusal = refusal
 	if s := r.session; s != nil {
 		s.update(func() { s.failure = r.request.Target + ": " + reason })
 	}

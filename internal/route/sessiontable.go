@@ -47,6 +47,7 @@ func (t *sessionTable) enter(rt *Router, r Request) (*Session, error) {
 	case s == nil:
 		s = &Session{rt: rt, key: key, turn: make(chan struct{}, 1), tunnels: map[*Tunnel]struct{}{}}
 		t.byKey[key] = s
+		rt.sessionsChanged(1)
 	case s.expiry != nil:
 		s.expiry.Stop()
 	}
@@ -71,6 +72,7 @@ func (t *sessionTable) remove(s *Session) {
 	if unused {
 		s.expiry.Stop()
 		delete(t.byKey, s.key)
+		s.rt.sessionsChanged(-1)
 	}
 	t.mu.Unlock()
 	if unused {

@@ -11,6 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // promptEnd separates a site that turns a connection away from one that closes an unused connection, and a client that
@@ -23,6 +24,7 @@ type Tunnel struct {
 	to      string
 	far     forward.End
 	relay   *forward.Tunnel
+	usage   dial.Usage
 	stopped atomic.Bool
 
 	requests forward.Requests
@@ -36,9 +38,11 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 		r.excluded = r.session.doubtedFor(hostPort)
 	}
 	var failure *Error
-	err := r.run(ctx, hostPort, func(a *attempt) (retry bool) {
+	err := r.run(ctx, hostPort, func(ctx context.Context, a *attempt) (retry bool) {
+		a.flow.usage = &t.usage
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			a.Evidence = failure.evidence
+			r.rt.meter.close(&a.flow)
 		}
 		return a.Evidence != blame.None
 	})
@@ -56,8 +60,10 @@ func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string
 	rt := t.route.rt
 	bounded, cancel := context.WithTimeout(ctx, rt.cfg.DialTimeout)
 	defer cancel()
+	_, end := rt.span(ctx, "dial", t.route.last().Proxy)
 	var err error
-	switch t.far.Conn, t.far.Ahead, err = (dial.Dialer{DialContext: rt.cfg.Base.DialContext}).Tunnel(bounded, rt.dialProxy(proxy), hostPort); {
+	t.far.Conn, t.far.Ahead, err = dial.Dialer{DialContext: rt.cfg.Base.DialContext, Usage: &t.usage}.Tunnel(bounded, rt.dialProxy(proxy), hostPort)
+	switch end(err != nil); {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
@@ -70,8 +76,12 @@ func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string
 // site sends a byte: many proxies confirm a tunnel before they have connected.
 func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	r, began := t.route, time.Now()
-	t.relay = r.rt.tunnels.New(client, t.far)
-	t.relay.Answered = func() { t.conclude(blame.Served) }
+	t.connect(client)
+	t.relay.Answered = func() {
+		r.firstByte = time.Since(r.began)
+		r.count(traffic.OK)
+		t.conclude(blame.Served)
+	}
 	holding, unhold := context.WithCancel(context.WithoutCancel(ctx))
 	defer unhold()
 	t.unhold, t.relay.Sending = unhold, func(message []byte, answered bool) error { return t.hold(holding, message, answered) }
@@ -84,8 +94,14 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 		defer r.rt.room.remove(t)
 	}
 	t.relay.Relay()
-	if t.unanswered(time.Since(began)) {
+	switch sent, received := t.relay.Bytes(); {
+	case t.unanswered(time.Since(began)):
+		r.count(traffic.Broken)
 		t.conclude(blame.Refused)
+	case sent+received == 0:
+		r.result = traffic.Unused
+	case received > 0 && t.relay.WasReset():
+		r.result = traffic.Broken
 	}
 }
 
@@ -99,6 +115,16 @@ func (t *Tunnel) unanswered(lasted time.Duration) bool {
 	default:
 		return sent > 0
 	}
+}
+
+// connect makes the relay, and has its bytes counted.
+func (t *Tunnel) connect(client forward.End) {
+	rt, f := t.route.rt, &t.route.last().flow
+	conn, bare := dial.Uncounted(t.far.Conn)
+	if t.relay = rt.tunnels.New(client, forward.End{Conn: conn, Ahead: t.far.Ahead}); bare {
+		f.relay, f.relayReceived = t.relay, int64(len(t.far.Ahead))
+	}
+	rt.meter.open(f)
 }
 
 // conclude reports no success as a rule, because the answer inside may be a ban. The store needs one to move a session.
@@ -122,7 +148,10 @@ func (t *Tunnel) close() {
 	if t.far.Conn != nil {
 		_ = t.far.Conn.Close()
 	}
-	t.route.last().release()
+	r := t.route
+	r.rt.meter.close(&r.last().flow)
+	r.count(resultFor(r.last().Evidence))
+	r.last().release()
 }
 
 func (t *Tunnel) stop() {

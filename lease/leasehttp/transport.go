@@ -6,6 +6,7 @@
 package leasehttp
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -63,3 +64,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // CloseIdleConnections closes the connections that are kept for reuse.
 func (t *Transport) CloseIdleConnections() { t.router.CloseIdleConnections() }
+
+// Flush delivers the latest counts of requests and bytes, if the store is a [github.com/proxyfleet/fleet/traffic.Sink]. The transport
+// does that each second by itself, so a program calls Flush only before it exits.
+func (t *Transport) Flush(ctx context.Context) error { return t.router.Flush(ctx) }

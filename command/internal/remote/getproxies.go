@@ -138,16 +138,18 @@ func (q *proxyQuery) one(namespace, name string) func(context.Context, *client.C
 
 func (q *proxyQuery) listing(document any, proxies ...client.Proxy) listing {
 	l := listing{document: document}
-	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "EXIT", "REASON"})
+	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "EXIT", "REASON"},
+		trafficTitles())
 	counts := map[string]int{}
 	for _, p := range proxies {
 		counts[p.Phase]++
 		cells := []string{p.Namespace, p.Name, p.Phase, cmp.Or(p.Provider, p.Mode), address(p), latency(p),
 			fmt.Sprintf("%s/%d", openLeases(p), p.MaxLeases), cmp.Or(p.InstanceID, "-"), cmp.Or(formatAttributes(p.Attributes), "-"),
 			cmp.Or(p.Exit, "-"), why(p)}
+		counted := trafficCells(p.Traffic, p.Traffic.Attempts())
 		l.items = append(l.items, item{
-			key: row(p.Namespace, p.Name), name: p.Namespace + "/" + p.Name, state: row(cells...), rows: [][]string{q.row(cells)},
-			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "-", "no longer listed"}),
+			key: row(p.Namespace, p.Name), name: p.Namespace + "/" + p.Name, state: row(cells...), rows: [][]string{q.row(cells, counted)},
+			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "-", "no longer listed"}, counted),
 		})
 	}
 	l.summary = fmt.Sprintf("%d proxies: %s", len(proxies), formatCounts(counts))
@@ -169,10 +171,12 @@ func countExits(proxies []client.Proxy) int {
 }
 
 // row returns those of all cells that the flags ask for.
-func (q *proxyQuery) row(cells []string) []string {
+func (q *proxyQuery) row(cells, counted []string) []string {
 	const instance, reason = 7, 10
 	if q.output != wide {
 		cells = slices.Concat(cells[:instance], cells[reason:])
+	} else {
+		cells = slices.Concat(cells[:reason], counted, cells[reason:])
 	}
 	return q.withNamespace(cells[0], cells[1:])
 }

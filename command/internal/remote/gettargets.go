@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,9 +19,12 @@ func newGetTargets(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "targets",
 		Aliases: []string{"target"},
-		Short:   "List the rules for targets, and the paces that the fleet has learned",
+		Short:   "List the busiest targets with their traffic, rules and learned paces",
 		Long: `targets lists the limits of each rule, and each target that has limited the rate within the last hour. LEARNED is
-the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.`,
+the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.
+
+The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
+is the number of healthy proxies that are not in cooldown for the target.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,15 +39,21 @@ the time between two requests of one proxy now, and REFUSED AT the one that was 
 }
 
 func targetListing(list client.TargetList) listing {
-	l := listing{document: list, header: []string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED"},
+	l := listing{document: list, header: slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles()),
 		empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
 	for _, t := range list.Targets {
 		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
+		usable := "-"
+		if t.UsableProxies != nil {
+			usable = fmt.Sprint(*t.UsableProxies)
+		}
+		counts := trafficCells(t.Traffic, t.Traffic.Requests)
 		cells := func(learned string) []string {
-			return []string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt)}
+			return append([]string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}, counts...)
 		}
 		learned := formatInterval(pace.IntervalSeconds)
-		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned, rows: [][]string{cells(learned)}, gone: cells("ended")})
+		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(counts...),
+			rows: [][]string{cells(learned)}, gone: cells("ended")})
 	}
 	return l
 }

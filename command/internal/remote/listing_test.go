@@ -55,8 +55,8 @@ func TestGetAndComplete(t *testing.T) {
 		"get proxies -o name -l name=p2":             "default/p2",
 		"get proxies -o json --phase Failed":         `{ "proxies": [], "count": 0 }`,
 		"get providers -o name":                      "cloud late plain well",
-		"get proxy p2 -o wide": "NAME PHASE PROVIDER ADDRESS LATENCY LEASES INSTANCE ATTRIBUTES EXIT REASON " +
-			"p2 Ready well - 8h20m0s 0/10 - asn=64496,country=no,name=p2 -",
+		"get proxy p2 -o wide": "NAME PHASE PROVIDER ADDRESS LATENCY LEASES INSTANCE ATTRIBUTES EXIT REQUESTS OK BANS LIMITED BYTES REASON " +
+			"p2 Ready well - 8h20m0s 0/10 - asn=64496,country=no,name=p2 - - - - - -",
 		"__complete explain ":                 "crawl/p1 one p2 p10 :36",
 		"__complete get proxy p":              "p2 p10 :36",
 		"__complete retry -n crawl ":          "p1 :36",

@@ -1,6 +1,10 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
 
 // AdmitRequest asks for one more request within a lease.
 type AdmitRequest struct {
@@ -21,11 +25,15 @@ type TargetList struct {
 	Targets []TargetInfo `json:"targets"`
 }
 
-// TargetInfo is a rule, a target with a learned pace, or both.
+// TargetInfo is a rule, a target with traffic or a learned pace, or both.
 type TargetInfo struct {
 	Name    string      `json:"name"`
 	Rule    *TargetRule `json:"rule,omitempty"`
 	Learned *Pace       `json:"learned,omitempty"`
+	// Traffic is left out if there was none under this name.
+	Traffic traffic.Counts `json:"traffic,omitzero"`
+	// UsableProxies is the number of healthy proxies that are not in cooldown for a target with traffic.
+	UsableProxies *int `json:"usableProxies,omitempty"`
 }
 
 // TargetRule has the limits of a rule. Zero is no limit.

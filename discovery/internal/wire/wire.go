@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math"
 	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // Proxy is a record as the API shows it. It has no field for a credential, for user data or for annotations, which may
@@ -45,6 +47,8 @@ type Proxy struct {
 	// Draining reports whether the proxy is closed to new leases. The open ones can be renewed until DrainEnd, if that is set.
 	Draining bool      `json:"draining,omitempty"`
 	DrainEnd time.Time `json:"drainEnd,omitzero"`
+	// Traffic is left out if there was none, and by a replica that does not lead.
+	Traffic traffic.Counts `json:"traffic,omitzero"`
 }
 
 // Condition is one aspect of a proxy.

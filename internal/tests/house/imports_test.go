@@ -4,7 +4,7 @@ import "testing"
 
 const (
 	// leaves are the packages that people take one by one.
-	leaves = "./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
+	leaves = "./traffic ./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
 	// implementations stand behind a contract, and a program names those that it needs.
 	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 ./provider/proxmox ./provider/ec2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
@@ -34,6 +34,10 @@ var house = rules{
 			"secret sits below every other package, because the model, the providers and the leases all carry credentials"},
 		{"./auth", "./secret",
 			"the API and the gateway identify clients alike"},
+		{"./traffic ./internal/amount", "",
+			"crawlers and the server share the counts, so they bring no dependency along"},
+		{"./internal/shortage", "./lease",
+			"the request path and the API warn of a lack of proxies alike"},
 		{"./proxy", "./secret",
 			"the model and its contracts are imported by most packages, so they have no dependencies"},
 		{"./provider", "./secret" + tracing,
@@ -46,7 +50,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./auth ./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -62,17 +66,17 @@ var house = rules{
 			"packages wait in one way, which brings no dependency along"},
 		{"./internal/safejson", "",
 			"the API, the command line and the log escape their JSON alike"},
-		{"./discovery/internal/wire", "./secret",
+		{"./discovery/internal/wire", "./traffic ./secret",
 			"server and client share the JSON of the API, and neither shall bring the other's imports along"},
-		{"./discovery/client", "./secret ./internal/pause ./lease ./discovery/internal/wire",
+		{"./discovery/client", "./traffic ./secret ./internal/pause ./lease ./discovery/internal/wire",
 			"the client fulfils the lease contract over HTTP; a crawler that leases from a server needs no model and no server"},
 		{"./lease/leasehttp", "./lease ./internal/route golang.org/x/net/publicsuffix golang.org/x/net/idna github.com/andybalholm/brotli github.com/klauspost/compress/zstd",
 			"it serves the lease contract and works over any store of it; it decompresses pages to recognise bans"},
 		{"./lease/internal/record", "./lease",
 			"the logs share one encoding of records"},
-		{"./gateway", "./auth ./secret ./lease ./lease/leasehttp ./gateway/internal/socks5 ./internal/authority ./internal/route ./internal/dial ./internal/pause ./internal/forward ./internal/destination",
+		{"./gateway", "./traffic ./internal/shortage ./internal/safejson ./auth ./secret ./lease ./lease/leasehttp ./gateway/internal/socks5 ./internal/authority ./internal/route ./internal/dial ./internal/pause ./internal/forward ./internal/destination" + tracing,
 			"the gateway works over any lease store, and knows nothing else of the fleet"},
-		{"./internal/route", "./lease ./internal/blame ./internal/dial ./internal/forward ./internal/keeper ./internal/pause",
+		{"./internal/route", "./traffic ./internal/shortage ./lease ./internal/blame ./internal/dial ./internal/forward ./internal/keeper ./internal/pause",
 			"the request path knows a lease store, and neither of its fronts"},
 		{"./internal/blame ./internal/keeper", "./lease",
 			"they know leases and outcomes, and no protocol"},
@@ -166,7 +170,7 @@ var house = rules{
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
 		{"./command", ". " + leaves + " ./service ./gateway ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/pause ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
-		{"./command/internal/remote", "./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
+		{"./command/internal/remote", "./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
 			"./internal/keeper ./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+type (
+	// Traffic is what the server has counted.
+	Traffic = wire.Traffic
+	// TrafficOfClient has the counts of one client.
+	TrafficOfClient = wire.ClientTraffic
+)
+
+var _ traffic.Sink = (*Client)(nil)
+
+// GetTraffic returns the counts in total, by client and by minute. Those of proxies and targets come with their lists.
+func (c *Client) GetTraffic(ctx context.Context) (Traffic, error) {
+	var t Traffic
+	err := c.do(ctx, call{method: http.MethodGet, path: "/v1/traffic", into: &t})
+	return t, err
+}
+
+// AddTraffic implements [traffic.Sink]. It discards the batch if the server counts no traffic, like those up to 0.2.0.
+func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
+	err := c.do(ctx, call{method: http.MethodPost, path: "/v1/traffic", body: b, once: true})
+	if answered, ok := errors.AsType[*APIError](err); ok && (answered.Code == wire.NotFound || answered.Code == wire.NotSupported) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,175 @@
+package discovery_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// crawling is a fleet of listed proxies with a real lease store and ledger.
+type crawling struct {
+	discovery.Config
+	t     *testing.T
+	store *lease.Memory
+	keys  []string
+}
+
+func newCrawling(t *testing.T, proxies int) *crawling {
+	store, err := lease.NewMemory(lease.Config{})
+	testenv.Check(t, err)
+	c := &crawling{t: t, store: store}
+	var all []*proxy.Proxy
+	for i := range proxies {
+		host := fmt.Sprintf("198.18.%d.%d", 100+i/100, 100+i%100)
+		key := proxy.Key{Namespace: "default", Name: strings.ReplaceAll(host, ".", "-") + "-3128-k7qx2m"}
+		all = append(all, &proxy.Proxy{Key: key, Spec: proxy.Spec{Mode: proxy.External, MaxLeases: 100}, Status: demoStatus("", host, int64(60+i*37%200))})
+		c.keys = append(c.keys, key.String())
+		store.Set(lease.Candidate{Key: key.String(), Healthy: true, MaxLeases: 100, Attributes: map[string]string{"i": fmt.Sprint(i)}})
+	}
+	c.Config = discovery.Config{
+		Name: "crawl-eu", Proxies: records{all: all}, Leases: store, ActiveLeases: store.Counts, Cooldowns: store.Cooldowns, Traffic: traffic.NewLedger(),
+	}
+	return c
+}
+
+func (c *crawling) count(proxy int, target string, counts traffic.Counts) {
+	c.Traffic.AddTraffic(c.t.Context(), traffic.Batch{Entries: []traffic.Entry{{Key: traffic.Key{Proxy: c.keys[proxy], Target: target}, Counts: counts}}})
+}
+
+func (c *crawling) ban(proxy int, target string) {
+	g, err := c.store.Acquire(c.t.Context(), lease.Request{Target: target, Selector: map[string]string{"i": fmt.Sprint(proxy)}})
+	testenv.Check(c.t, err)
+	testenv.Check(c.t, c.store.Report(c.t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned}))
+	c.count(proxy, target, traffic.Counts{Retries: 1, Bans: 1})
+}
+
+func (c *crawling) page(path string) *httptest.ResponseRecorder {
+	return look(c.t, handler(c.t, c.Config), path)
+}
+
+func (c *crawling) says(path string, texts ...string) {
+	c.t.Helper()
+	got := read(c.t, c.page(path), mainElement)
+	for _, want := range texts {
+		if !strings.Contains(got, want) {
+			c.t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
+
+func TestPageJudgesTheCrawl(t *testing.T) {
+	for want, counts := range map[string]traffic.Counts{
+		"All 2 proxies are ready": {},
+		"is working 95%":          {Requests: 100, Successes: 95},
+		"--gateway-inspect":       {Requests: 100, Successes: 100, Tunneled: 90},
+		"but waits":               {Requests: 100, Successes: 100, WaitMillis: 300_000},
+		"no free proxy":           {Requests: 100, Successes: 50, Unserved: 40},
+		"limit their rate":        {Requests: 100, Successes: 50, RateLimits: 40},
+		"fail at the proxy":       {Requests: 100, Successes: 50},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCrawling(t, 2)
+			c.count(0, "shop.test", counts)
+			c.says("/", want)
+		})
+	}
+}
+
+func TestPageNamesCooldowns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 2)
+		c.ban(1, "shop.test")
+		time.Sleep(2 * time.Minute)
+		c.says("/?phase=Cooldown", "Ready 1 Cooldown 1", "1 proxy, Cooldown", "shop.test 8 min left", "1 of 2")
+		c.ban(0, "shop.test")
+		c.says("/", "shop.test has no proxy left", "0 of 2")
+		time.Sleep(11 * time.Minute)
+		c.says("/", "All 2 proxies are ready Ready 2")
+	})
+}
+
+func TestHostileTargetsStayText(t *testing.T) {
+	c := newCrawling(t, 1)
+	c.keys[0] = hostile
+	c.ban(0, "\x1b\u202e"+hostile)
+	c.says("/", "<script>alert(1)</script>")
+	if body := c.page("/").Body.String(); strings.Count(body, "<script") != 1 || strings.Contains(body, "<img") || strings.ContainsAny(body, "\x1b\u202e") {
+		t.Errorf("the text is markup:\n%s", body)
+	}
+}
+
+func TestTrafficOfOtherProcesses(t *testing.T) {
+	c := newCrawling(t, 1)
+	c.Clients = oneOfEachRole
+	h := handler(t, c.Config)
+	for body, want := range map[string]int{
+		`{"id":"1","entries":[{"target":"shop.test","requests":2}]}`: 204,
+		`{"entries":[{"target":"shop.test","requests":2}],"id":"1"}`: 204,
+		`{"entries":[{"requests":1},{"sentBytes":-1}]}`:              400,
+		`{"entries":[{"successes":1}]}`:                              400,
+	} {
+		if got := serve(t, h, as("lease", request(t, "POST /v1/traffic", body))); got.Code != want {
+			t.Errorf("%s: %d %s", body, got.Code, got.Body)
+		}
+	}
+	got := decoded[client.Traffic](t, serve(t, h, as("read", request(t, "GET /v1/traffic", ""))))
+	if len(got.Clients) != 1 || got.Clients[0].Name != "the-lease" || got.Total.Requests != 2 {
+		t.Errorf("%+v", got.Clients)
+	}
+}
+
+// anHour counts an hour of made-up traffic, with a bad time in the middle and bans at the end.
+func (c *crawling) anHour() {
+	random := rand.New(rand.NewPCG(1, 2))
+	for minute := range int64(60) {
+		time.Sleep(time.Minute)
+		trouble := max(0, 6-max(minute-36, 36-minute))
+		for i, target := range []string{"shop.example", "news.example", "real-estate-listings.example", "jobs.example", "maps.example"} {
+			for p := range 10 {
+				n := (50 + min(minute, 20) + random.Int64N(40)) / int64(i+1)
+				lost, unserved := n*int64(i/4)/4+random.Int64N(2), n*trouble/14
+				c.count(p, target, traffic.Counts{Requests: n, Successes: n - lost - unserved, Unserved: unserved,
+					Retries: n * (trouble + int64(max(0, 4-p))*2) / 40, Received: n * 84_000, WaitMillis: n * (90 + 600*trouble)})
+			}
+		}
+		if minute > 56 {
+			c.ban(int(minute-57), "shop.example")
+		}
+	}
+}
+
+func TestCrawlInABrowser(t *testing.T) {
+	b := startBrowser(t)
+	for _, proxies := range []int{10, 10_000} {
+		var page []byte
+		synctest.Test(t, func(t *testing.T) {
+			c := newCrawling(t, proxies)
+			c.anHour()
+			page = c.page("/").Body.Bytes()
+		})
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(page) }))
+		t.Cleanup(server.Close)
+		b.open(server.URL)
+		b.looksWell(fmt.Sprint("crawl-", proxies))
+		b.holds(`['.chart', '#targets', '#worst'].every((s) => document.querySelector(s).getBoundingClientRect().bottom < innerHeight)`)
+		for _, width := range []int{820, 1250} {
+			b.view(width, 1400, "light")
+			b.screenshot(fmt.Sprint("crawl-", proxies, "-", width))
+			b.holds(`[...document.querySelectorAll('tbody th a, .address span')].every((e) => e.getClientRects().length === 1)`)
+			b.holds(`[document.documentElement, document.querySelector('#list')].every((e) => e.scrollWidth <= e.clientWidth)`)
+		}
+		b.holds(`!document.querySelector('#list thead').textContent.includes('Namespace')`)
+	}
+}

@@ -1,0 +1,26 @@
+package wire
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Traffic is what the server has counted.
+type Traffic struct {
+	// Since is when the counts began.
+	Since time.Time      `json:"since"`
+	Total traffic.Counts `json:"total"`
+	// ProbeBytes are the bytes of all probes, both ways. Total does not include them.
+	ProbeBytes int64 `json:"probeBytes"`
+	// Clients are sorted by name.
+	Clients []ClientTraffic `json:"clients"`
+	// Minutes is the last hour, oldest first.
+	Minutes []traffic.Counts `json:"minutes"`
+}
+
+// ClientTraffic has the counts of one client.
+type ClientTraffic struct {
+	Name    string         `json:"name"`
+	Traffic traffic.Counts `json:"traffic"`
+}

@@ -1,0 +1,86 @@
+package discovery
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// maxCount bounds each number of an entry, far below an overflow of the sums.
+	maxCount = 1 << 44
+	// maxKey bounds each name of an entry, in characters. A proxy's namespace/name fits.
+	maxKey = 320
+
+	noTraffic = "this server does not count traffic"
+)
+
+// coolingStore is a lease store that shows which proxies are in cooldown, as [lease.Memory] does.
+type coolingStore interface {
+	Availability() lease.Availability
+	View(key string) lease.View
+}
+
+func (a *api) getTraffic(w http.ResponseWriter, _ *http.Request) error {
+	if a.Traffic == nil {
+		return NotOffered(noTraffic)
+	}
+	s := a.Traffic.Summary()
+	clients := showEach(s.Clients, func(r traffic.Row) wire.ClientTraffic { return wire.ClientTraffic{Name: r.Name, Traffic: r.Total} })
+	writeJSON(w, http.StatusOK, wire.Traffic{Since: instant(s.Since), Total: s.Total, ProbeBytes: s.ProbeBytes, Clients: clients, Minutes: s.Minutes[:]})
+	return nil
+}
+
+func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
+	if a.Traffic == nil {
+		return NotOffered(noTraffic)
+	}
+	var b traffic.Batch
+	if err := readBody(r, &b); err != nil {
+		return err
+	}
+	if err := checkText("id", b.ID); err != nil {
+		return err
+	}
+	for i, e := range b.Entries {
+		numbers := []int64{e.Requests, e.Successes, e.Tunneled, e.Unserved, e.Retries, e.Bans, e.RateLimits, e.Sent, e.Received, e.WaitMillis}
+		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests {
+			return invalid("entries[%d] must have numbers from 0 to %d, and its requests must include successes and unserved", i, int64(maxCount))
+		}
+		b.Entries[i].Key = traffic.Key{Proxy: clip(e.Proxy, maxKey), Client: clip(cmp.Or(e.Client, clientOf(r).Name), maxKey), Target: clip(e.Target, maxKey)}
+	}
+	b.ID = clientOf(r).Scope(b.ID)
+	if err := a.Traffic.AddTraffic(r.Context(), b); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// withTraffic adds the counts of a proxy, if this replica has any.
+func (a *api) withTraffic(p wire.Proxy) wire.Proxy {
+	if a.Traffic != nil {
+		p.Traffic = a.Traffic.Proxy(p.Namespace + "/" + p.Name)
+	}
+	return p
+}
+
+// counted returns the state of the ledger, which is zero if there is none.
+func (a *api) counted() traffic.Summary {
+	if a.Traffic == nil {
+		return traffic.Summary{}
+	}
+	return a.Traffic.Summary()
+}
+
+// availability returns the proxies in cooldown, and reports whether the store shows them.
+func (a *api) availability() (lease.Availability, bool) {
+	if store, ok := a.Leases.(coolingStore); ok {
+		return store.Availability(), true
+	}
+	return lease.Availability{}, false
+}

@@ -1,0 +1,101 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// visit is a tunnel or request on its route.
+type visit struct {
+	*route.Route
+	user   user
+	to     address
+	tunnel bool
+	span   trace.Span // or nil
+}
+
+// begin returns the visit of a user, and the context for its route. The caller must end it.
+func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (context.Context, visit, error) {
+	r, err := g.router.Begin(u.request(to))
+	if err != nil {
+		if g.crowded.due() {
+			g.cfg.Logger.Warn("the gateway refuses new sessions: reuse their names, or start further gateways", "client", u.name(), "err", err)
+		}
+		full := refusalOf(err)
+		full.cause = "session_limit"
+		return ctx, visit{}, u.rejected(full, to.String(), tunnel)
+	}
+	v := visit{Route: r, user: u, to: to, tunnel: tunnel}
+	if g.tracer != nil {
+		ctx, v.span = g.tracer.begin(ctx, tunnel)
+	}
+	return ctx, v, nil
+}
+
+// end closes the route of a visit, and records it.
+func (g *Gateway) end(v *visit) {
+	v.Close()
+	r := v.Summary()
+	r.Address, r.Session, r.Host, r.Tunnel = v.user.address, v.user.session, v.to.String(), v.tunnel
+	if v.span != nil {
+		endSpan(v.span, r)
+	}
+	g.record(r)
+}
+
+func (g *Gateway) record(r traffic.Request) {
+	g.cfg.Recorder.Ended(r)
+	g.accessLog.add(r)
+}
+
+// recordRejection records a refusal, unless its visit does.
+func (g *Gateway) recordRejection(c *client, r *refusal) {
+	if !r.routed {
+		about := r.about
+		about.Client, about.Address, about.Result, about.Refusal = cmp.Or(about.Client, c.address), c.address, traffic.Rejected, r.reason()
+		g.record(about)
+	}
+}
+
+// rejected adds to a refusal what the user has asked for.
+func (u user) rejected(err error, hostPort string, tunnel bool) error {
+	r := refusalOf(err)
+	r.about = traffic.Request{Key: traffic.Key{Client: u.name()}, Session: u.session, Host: fmt.Sprintf("%.*s", maxValue, hostPort), Tunnel: tunnel}
+	return r
+}
+
+// name returns the name under which the user's traffic is counted.
+func (u user) name() string { return cmp.Or(u.owner.Name, u.address) }
+
+// reason returns the word for [traffic.Request.Refusal].
+func (r *refusal) reason() string {
+	switch r.status {
+	case http.StatusProxyAuthRequired:
+		return "login"
+	case http.StatusForbidden:
+		return "forbidden"
+	case http.StatusBadGateway:
+		return "proxy_failed"
+	case http.StatusGatewayTimeout:
+		return "timeout"
+	case http.StatusServiceUnavailable:
+		return cmp.Or(r.cause, "unavailable")
+	}
+	return "bad_request"
+}
+
+// ipOf returns the address of a peer without its port, or "" if it has none.
+func ipOf(conn net.Conn) string {
+	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+		return a.IP.String()
+	}
+	return ""
+}

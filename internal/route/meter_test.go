@@ -1,0 +1,56 @@
+package route
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// lossySink takes batches, but loses its answers until a time.
+type lossySink struct {
+	lease.Store
+	t      *testing.T
+	ledger *traffic.Ledger
+	until  time.Time
+}
+
+func (s lossySink) AddTraffic(ctx context.Context, b traffic.Batch) error {
+	if body, _ := json.Marshal(b); len(body) > 64<<10 {
+		s.t.Errorf("a batch has %d bytes", len(body))
+	}
+	if s.ledger.AddTraffic(ctx, b); time.Now().Before(s.until) {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+
+func TestCountsSurviveAnOutageInBoundedMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sink := lossySink{t: t, ledger: traffic.NewLedger(), until: time.Now().Add(time.Minute)}
+		m := newMeter(Config{Store: sink, Logger: slog.New(slog.DiscardHandler)})
+		m.count(traffic.Key{Proxy: "a", Target: strings.Repeat("x", 1<<17)}, traffic.Counts{Requests: 1})
+		const n = 2 * maxPending
+		for i := range n {
+			if m.count(traffic.Key{Proxy: "a", Target: "<" + strconv.Itoa(i)}, traffic.Counts{Requests: 1}); i%2000 == 0 {
+				time.Sleep(time.Second)
+			}
+		}
+		if synctest.Wait(); len(m.pending) > maxPending+1 {
+			t.Errorf("%d keys are pending", len(m.pending))
+		}
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if got := sink.ledger.Proxy("a").Requests; got != n+1 || m.running {
+			t.Errorf("%d of %d requests are counted; the timer runs: %v", got, n+1, m.running)
+		}
+	})
+}

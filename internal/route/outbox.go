@@ -1,0 +1,77 @@
+package route
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// maxBatch keeps a batch within the API's limit on bodies. As JSON, an entry has at most entrySize bytes, and escapeSize for
+	// each byte of its key.
+	maxBatch   = 60 << 10
+	entrySize  = 360
+	escapeSize = 6
+	// maxTarget is the longest target that the API takes. A crawled link may have a longer one.
+	maxTarget = 256
+	// maxOutage is how long batches are repeated.
+	maxOutage = 5 * time.Minute
+)
+
+// outbox delivers counts to a sink.
+type outbox struct {
+	sink traffic.Sink
+	log  *slog.Logger
+
+	turn   chan struct{} // full during a delivery; guards the rest
+	unsent []traffic.Batch
+	made   time.Time
+}
+
+// deliver sends the batches that have failed before, and then the counts that take returns. During an outage, new counts thus stay
+// with the meter, which merges them.
+func (o *outbox) deliver(ctx context.Context, take func() map[traffic.Key]traffic.Counts) error {
+	select {
+	case o.turn <- struct{}{}:
+		defer func() { <-o.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := o.send(ctx); err != nil {
+		if time.Since(o.made) < maxOutage {
+			return err
+		}
+		o.log.Warn("some counts of traffic have not reached the server, and are dropped", "err", err)
+	}
+	o.unsent, o.made = batches(take()), time.Now()
+	return o.send(ctx)
+}
+
+func (o *outbox) send(ctx context.Context) error {
+	for ; len(o.unsent) > 0; o.unsent = o.unsent[1:] {
+		if err := o.sink.AddTraffic(ctx, o.unsent[0]); err != nil {
+			return err
+		}
+	}
+	o.unsent = nil
+	return nil
+}
+
+func batches(counts map[traffic.Key]traffic.Counts) (all []traffic.Batch) {
+	room := 0
+	for key, c := range counts {
+		if len(key.Target) > maxTarget {
+			key.Target = traffic.Other
+		}
+		size := entrySize + escapeSize*(len(key.Proxy)+len(key.Client)+len(key.Target))
+		if size > room {
+			all, room = append(all, traffic.Batch{ID: rand.Text()}), maxBatch
+		}
+		last := &all[len(all)-1]
+		last.Entries, room = append(last.Entries, traffic.Entry{Key: key, Counts: c}), room-size
+	}
+	return all
+}

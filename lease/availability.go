@@ -1,0 +1,81 @@
+package lease
+
+import "time"
+
+// Availability says which of the healthy proxies are in cooldown. It disregards selectors, capacity and paces.
+type Availability struct {
+	// Healthy is the number of proxies that are healthy and not suspended.
+	Healthy int
+	// Cooling has the number of those in cooldown, by target. A proxy in cooldown for all targets counts only under "".
+	Cooling map[string]int
+	// Held has the keys of the healthy proxies that are suspended, or in cooldown for any target.
+	Held map[string]bool
+}
+
+// Usable returns the number of healthy proxies that are not in cooldown for a target.
+func (a Availability) Usable(target string) int {
+	if target == "" {
+		return a.Healthy - a.Cooling[""]
+	}
+	return a.Healthy - a.Cooling[""] - a.Cooling[target]
+}
+
+// Availability returns the current state. It visits every proxy and cooldown.
+func (m *Memory) Availability() Availability {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	a := Availability{Cooling: map[string]int{}, Held: map[string]bool{}}
+	byExits := map[[exitKinds]*exit][]string{} // many proxies may share an exit with many cooldowns
+	for key, p := range m.members {
+		switch {
+		case !p.known || !p.candidate.Healthy:
+		case p.suspended():
+			a.Held[key] = true
+		default:
+			a.Healthy++
+			if exits := p.exitsWithCooldowns(); exits != [exitKinds]*exit{} {
+				byExits[exits] = append(byExits[exits], key)
+			}
+		}
+	}
+	for exits, keys := range byExits {
+		a.add(keys, coolingTargets(exits, now))
+	}
+	return a
+}
+
+func (a Availability) add(keys []string, targets map[string]bool) {
+	for target := range targets {
+		a.Cooling[target] += len(keys)
+	}
+	if len(targets) > 0 {
+		for _, key := range keys {
+			a.Held[key] = true
+		}
+	}
+}
+
+func (p *member) exitsWithCooldowns() (exits [exitKinds]*exit) {
+	for i, link := range p.exits {
+		if link.exit != nil && len(link.cooldowns) > 0 {
+			exits[i] = link.exit
+		}
+	}
+	return exits
+}
+
+func coolingTargets(exits [exitKinds]*exit, now time.Time) map[string]bool {
+	targets := map[string]bool{}
+	for _, e := range exits {
+		for c := range e.all {
+			if !c.opened && c.until.After(now) {
+				targets[c.target] = true
+			}
+		}
+	}
+	if targets[""] {
+		return map[string]bool{"": true}
+	}
+	return targets
+}

@@ -1,0 +1,84 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Gateway is the Recorder of package gateway. Its labels have fixed values, whatever clients ask for.
+type Gateway struct {
+	connections, sessions             prometheus.Gauge
+	results                           map[traffic.Result]prometheus.Counter
+	refusals                          map[string]prometheus.Counter
+	attempts, sent, received, dropped prometheus.Counter
+	waited, firstByte                 prometheus.Histogram
+}
+
+// NewGateway adds the series of a gateway. It fails if they are registered already; several gateways may share the result.
+func (p *Process) NewGateway() (*Gateway, error) {
+	opts := func(name, help string) prometheus.CounterOpts {
+		return prometheus.CounterOpts{Namespace: namespace, Subsystem: "gateway", Name: name, Help: help}
+	}
+	histogram := func(name, help string) prometheus.Histogram {
+		return prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Subsystem: "gateway", Name: name, Help: help,
+			Buckets: []float64{.005, .025, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}})
+	}
+	results := prometheus.NewCounterVec(opts("requests_total", "Tunnels and requests that have ended, by result."), []string{"result"})
+	refusals := prometheus.NewCounterVec(opts("refusals_total", "Answers of the gateway in place of a site, by reason."), []string{"reason"})
+	bytes := prometheus.NewCounterVec(opts("bytes_total", "Bytes on the connections to proxies, open ones included."), []string{"direction"})
+	g := &Gateway{
+		connections: prometheus.NewGauge(prometheus.GaugeOpts(opts("connections", "Open connections of clients."))),
+		sessions:    prometheus.NewGauge(prometheus.GaugeOpts(opts("sessions", "Sessions that were in use within the last minute."))),
+		results: byValue(results, traffic.OK, traffic.Forbidden, traffic.RateLimited, traffic.SiteError, traffic.Failed, traffic.Broken,
+			traffic.NoProxy, traffic.Canceled, traffic.Unused, traffic.Rejected),
+		refusals: byValue(refusals, "login", "forbidden", "bad_request", "no_match", "unhealthy", "in_cooldown", "at_capacity", "paced",
+			"session_limit", "unavailable", "proxy_failed", "timeout"),
+		attempts:  prometheus.NewCounter(opts("attempts_total", "Proxies that the ended tunnels and requests have tried.")),
+		sent:      bytes.WithLabelValues("sent"),
+		received:  bytes.WithLabelValues("received"),
+		dropped:   prometheus.NewCounter(opts("access_log_dropped_total", "Lines that the access log has lost.")),
+		waited:    histogram("wait_seconds", "Time that a tunnel or request has spent on getting leases."),
+		firstByte: histogram("first_byte_seconds", "Time until the answer of the site began, with waits and retries."),
+	}
+	return g, p.register(g.connections, g.sessions, results, refusals, bytes, g.attempts, g.dropped, g.waited, g.firstByte)
+}
+
+func byValue[V ~string](vector *prometheus.CounterVec, values ...V) map[V]prometheus.Counter {
+	counters := map[V]prometheus.Counter{}
+	for _, v := range values {
+		counters[v] = vector.WithLabelValues(string(v))
+	}
+	return counters
+}
+
+// ConnectionsChanged counts the connections of clients.
+func (g *Gateway) ConnectionsChanged(by int) { g.connections.Add(float64(by)) }
+
+// SessionsChanged counts sessions.
+func (g *Gateway) SessionsChanged(by int) { g.sessions.Add(float64(by)) }
+
+// LinesDropped counts lost lines of the access log.
+func (g *Gateway) LinesDropped(n int) { g.dropped.Add(float64(n)) }
+
+// Transferred counts bytes.
+func (g *Gateway) Transferred(sent, received int64) {
+	g.sent.Add(float64(sent))
+	g.received.Add(float64(received))
+}
+
+// Ended counts a tunnel or request.
+func (g *Gateway) Ended(r traffic.Request) {
+	for _, c := range [...]prometheus.Counter{g.results[r.Result], g.refusals[r.Refusal]} {
+		if c != nil {
+			c.Inc()
+		}
+	}
+	if r.Result != traffic.Rejected {
+		g.attempts.Add(float64(r.Attempts))
+		g.waited.Observe(r.Waited.Seconds())
+	}
+	if r.FirstByte > 0 {
+		g.firstByte.Observe(r.FirstByte.Seconds())
+	}
+}

@@ -1,0 +1,72 @@
+// Package traffic counts requests and bytes by proxy, client and target.
+//
+// Packages gateway and leasehttp count what they send. If their lease store is a [Sink], as those of packages service and
+// discovery/client are, they pass the counts on each second. A [Ledger] sums them up in bounded memory.
+package traffic
+
+import "context"
+
+// Other is the name under which all that has no row of its own is counted.
+const Other = "(other)"
+
+// Counts are sums over requests. A tunnel is a request, and so is each further one that the gateway notices inside it.
+type Counts struct {
+	// Requests counts each request once, for the proxy of its last attempt.
+	Requests int64 `json:"requests"`
+	// Successes are the requests with the result [OK].
+	Successes int64 `json:"successes"`
+	// Tunneled are the successes in tunnels, where the answer may have been a ban.
+	Tunneled int64 `json:"tunneled"`
+	// Unserved are the requests with the result [NoProxy].
+	Unserved int64 `json:"unserved"`
+	// Retries are the attempts that another one has followed.
+	Retries int64 `json:"retries"`
+	// Bans and RateLimits are the reports of these outcomes.
+	Bans       int64 `json:"bans"`
+	RateLimits int64 `json:"rateLimits"`
+	// Sent and Received are the bytes on the connections to proxies, with headers and handshakes.
+	Sent     int64 `json:"sentBytes"`
+	Received int64 `json:"receivedBytes"`
+	// WaitMillis is the time that requests have waited for a proxy, or for the pace of their target.
+	WaitMillis int64 `json:"waitMillis"`
+}
+
+// Plus returns the sum of two counts.
+func (c Counts) Plus(d Counts) Counts {
+	return Counts{
+		c.Requests + d.Requests, c.Successes + d.Successes, c.Tunneled + d.Tunneled, c.Unserved + d.Unserved, c.Retries + d.Retries,
+		c.Bans + d.Bans, c.RateLimits + d.RateLimits, c.Sent + d.Sent, c.Received + d.Received, c.WaitMillis + d.WaitMillis,
+	}
+}
+
+// Attempts returns how often a proxy was tried.
+func (c Counts) Attempts() int64 { return c.Requests - c.Unserved + c.Retries }
+
+// Key says what was counted.
+type Key struct {
+	// Proxy is namespace/name, or empty if there was none.
+	Proxy string `json:"proxy,omitempty"`
+	// Client is the name of a token, or the address of a gateway's client. It is empty for the sender's own requests.
+	Client string `json:"client,omitempty"`
+	Target string `json:"target,omitempty"`
+}
+
+// Entry is what has been added for one key.
+type Entry struct {
+	Key
+	Counts
+}
+
+// Batch is one delivery to a [Sink].
+type Batch struct {
+	// ID is unique, so that a repeated batch counts once. A batch without one always counts.
+	ID      string  `json:"id,omitempty"`
+	Entries []Entry `json:"entries"`
+}
+
+// Sink receives counts.
+type Sink interface {
+	// AddTraffic adds a batch, which it must not change. After an error the caller repeats the batch each second, for a few
+	// minutes. It is safe for concurrent use.
+	AddTraffic(ctx context.Context, b Batch) error
+}

@@ -1,0 +1,142 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// The bounds of a ledger.
+const (
+	maxTargets = 2048
+	maxClients = 512
+	maxProxies = 1 << 17
+	maxBatches = 1 << 14 // IDs in each of two generations
+)
+
+// period is the step by which recent counts are forgotten. They cover one or two of them.
+const period = 5 * time.Minute
+
+// Ledger is a [Sink] that sums up counts in memory. It has rows for up to 2,048 targets, 512 clients and 131,072 proxies. At a limit,
+// the less busy half moves into the row [Other]. It is safe for concurrent use.
+type Ledger struct {
+	since  time.Time
+	probes atomic.Int64
+
+	mu                        sync.Mutex
+	total                     Counts
+	targets, clients, proxies table
+	minutes                   [60]Counts
+	minute                    int64 // of the last element, from since
+	seen, seenBefore          map[string]bool
+}
+
+// NewLedger returns an empty ledger.
+func NewLedger() *Ledger {
+	return &Ledger{
+		since: time.Now(), seen: map[string]bool{},
+		targets: newTable(maxTargets), clients: newTable(maxClients), proxies: newTable(maxProxies),
+	}
+}
+
+// AddTraffic implements [Sink]. It does not fail.
+func (l *Ledger) AddTraffic(_ context.Context, b Batch) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b.ID != "" && l.repeated(b.ID) {
+		return nil
+	}
+	now, minute := l.advance(), &l.minutes[len(l.minutes)-1]
+	for _, e := range b.Entries {
+		l.total, *minute = l.total.Plus(e.Counts), minute.Plus(e.Counts)
+		l.targets.add(cmp.Or(e.Target, Other), e.Counts, now)
+		l.clients.add(cmp.Or(e.Client, "(unnamed)"), e.Counts, now)
+		if e.Proxy != "" {
+			l.proxies.add(e.Proxy, e.Counts, now)
+		}
+	}
+	return nil
+}
+
+// AddProbe adds the bytes of a probe. It does not block.
+func (l *Ledger) AddProbe(bytes int64) { l.probes.Add(bytes) }
+
+// repeated records the ID of a batch, and reports whether it was known.
+func (l *Ledger) repeated(id string) bool {
+	known := l.seen[id] || l.seenBefore[id]
+	if len(l.seen) >= maxBatches {
+		l.seen, l.seenBefore = map[string]bool{}, l.seen
+	}
+	l.seen[id] = true
+	return known
+}
+
+// advance moves the minutes on, and returns the current period.
+func (l *Ledger) advance() int64 {
+	age := time.Since(l.since)
+	if passed := int64(age/time.Minute) - l.minute; passed > 0 {
+		kept := copy(l.minutes[:], l.minutes[min(passed, int64(len(l.minutes))):])
+		clear(l.minutes[kept:])
+		l.minute += passed
+	}
+	return int64(age / period)
+}
+
+// Summary is the state of a ledger, without its proxies.
+type Summary struct {
+	// Since is when the ledger was made. RecentSince is 5 to 10 minutes ago, but not before Since.
+	Since, RecentSince time.Time
+	Total              Counts
+	// ProbeBytes are the bytes of all probes, both ways. Total does not include them.
+	ProbeBytes int64
+	// Minutes is the last hour, oldest first. Minutes count from Since, and the last one is incomplete.
+	Minutes [60]Counts
+	// Targets and Clients are sorted by name.
+	Targets, Clients []Row
+}
+
+// Summary returns the current state.
+func (l *Ledger) Summary() Summary {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.advance()
+	return Summary{
+		Since: l.since, RecentSince: l.since.Add(time.Duration(max(now-1, 0)) * period), Total: l.total, ProbeBytes: l.probes.Load(),
+		Minutes: l.minutes, Targets: l.targets.list(now), Clients: l.clients.list(now),
+	}
+}
+
+// Proxy returns the total counts of the proxy namespace/name.
+func (l *Ledger) Proxy(name string) Counts {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r := l.proxies.rows[name]; r != nil {
+		return r.total
+	}
+	return Counts{}
+}
+
+// Worst returns up to n proxies with recent failures or bans, those with the highest share first.
+func (l *Ledger) Worst(n int) (worst []Row) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.advance()
+	for name, r := range l.proxies.rows {
+		if shown := r.show(now); name != Other && badness(shown.Recent) > 0 {
+			i, _ := slices.BinarySearchFunc(worst, shown, func(a, b Row) int {
+				return cmp.Or(cmp.Compare(badness(b.Recent), badness(a.Recent)), cmp.Compare(a.Name, b.Name))
+			})
+			worst = slices.Insert(worst, i, shown)[:min(len(worst)+1, max(n, 0))]
+		}
+	}
+	return worst
+}
+
+// badness is the share of failed attempts. It assumes some successes, so that one failure of one ranks below ninety of a hundred.
+func badness(c Counts) float64 {
+	const assumed = 5
+	return float64(max(c.Attempts()-c.Successes, c.Bans+c.RateLimits)) / float64(c.Attempts()+assumed)
+}

@@ -1,0 +1,70 @@
+package traffic_test
+
+import (
+	"runtime"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+func batch(id, proxy, target string, requests, successes int64) traffic.Batch {
+	return traffic.Batch{ID: id, Entries: []traffic.Entry{{
+		Key: traffic.Key{Proxy: proxy, Target: target}, Counts: traffic.Counts{Requests: requests, Successes: successes},
+	}}}
+}
+
+func TestAMillionTargets(t *testing.T) {
+	l := traffic.NewLedger()
+	for i := range 1_000_000 {
+		name := strconv.Itoa(i)
+		l.AddTraffic(t.Context(), batch(name, "a", name, 1, 1))
+		if i >= 500_000 && i%200 == 0 {
+			l.AddTraffic(t.Context(), batch("", "a", "late and busy", 1, 1))
+		}
+	}
+	var memory runtime.MemStats
+	runtime.GC()
+	if runtime.ReadMemStats(&memory); memory.HeapAlloc > 8<<20 {
+		t.Errorf("the heap has %d bytes", memory.HeapAlloc)
+	}
+	var sum, busy int64
+	rows := l.Summary().Targets
+	for _, r := range rows {
+		if sum += r.Total.Requests; r.Name == "late and busy" {
+			busy = r.Total.Requests
+		}
+	}
+	if len(rows) > 2048 || sum != 1_002_500 || busy < 2490 {
+		t.Errorf("%d rows have %d requests, and %d of the busy target", len(rows), sum, busy)
+	}
+}
+
+func TestCountsAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := traffic.NewLedger()
+		for range 2 {
+			l.AddTraffic(t.Context(), batch("repeated", "a", "shop", 3, 3))
+		}
+		time.Sleep(9 * time.Minute)
+		if s := l.Summary(); s.Minutes[50].Requests != 3 || s.Targets[0].Recent.Requests != 3 {
+			t.Errorf("after 9 minutes: %+v", s)
+		}
+		time.Sleep(2 * time.Hour)
+		if s := l.Summary(); s.Minutes != [60]traffic.Counts{} || s.Targets[0].Recent.Requests != 0 || l.Proxy("a").Requests != 3 {
+			t.Errorf("after 2 hours: %+v", s)
+		}
+	})
+}
+
+func TestWorst(t *testing.T) {
+	l := traffic.NewLedger()
+	for name, c := range map[string][2]int64{"good": {100, 100}, "once": {1, 0}, "bad": {100, 10}, "busy": {10000, 9800}} {
+		l.AddTraffic(t.Context(), batch("", name, "shop", c[0], c[1]))
+	}
+	if got := l.Worst(2); len(got) != 2 || got[0].Name != "bad" || got[1].Name != "once" || len(l.Worst(9)) != 3 {
+		t.Errorf("%+v", got)
+	}
+}
