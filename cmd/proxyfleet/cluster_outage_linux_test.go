@@ -201,8 +201,9 @@ func (m *clusterWorld) contended() {
 		writers.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				body := fmt.Appendf(nil, `{"metadata":{"annotations":{"example.com/count":"%d"}}}`, n)
+				sent := time.Now()
 				_, _ = m.at("proxies").Patch(ctx, name, apitypes.MergePatchType, body, metav1.PatchOptions{}) // it may be gone
-				<-time.After(10 * time.Millisecond)                                                           // leave capacity for other clients
+				<-time.After(max(10*time.Millisecond, time.Since(sent)))                                      // the fleet must win at times, also on a slow machine
 			}
 		})
 	}
