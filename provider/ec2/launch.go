@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// launch is the search for the next token of a place. It may span several calls of Create. Losing it costs only time.
+// launch is the search for the next token of a place. It may span several calls of Create.
 type launch struct {
 	// turn is the lowest one that may have an instance.
 	turn int
@@ -25,7 +25,9 @@ func (l *launch) skipTo(turn int) {
 	}
 }
 
-// launches holds the unfinished launches.
+func (l *launch) expired() bool { return !l.idle.IsZero() && time.Since(l.idle) > time.Hour }
+
+// launches holds the launches of the last hour.
 type launches struct {
 	mu     sync.Mutex
 	open   map[place]*launch
@@ -37,12 +39,12 @@ func (all *launches) begin(at place) *launch {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if time.Since(all.pruned) > time.Hour {
-		maps.DeleteFunc(all.open, func(_ place, l *launch) bool { return !l.idle.IsZero() && time.Since(l.idle) > time.Hour })
+		maps.DeleteFunc(all.open, func(_ place, l *launch) bool { return l.expired() })
 		all.pruned = time.Now()
 	}
 	l, ok := all.open[at]
 	switch {
-	case !ok:
+	case !ok, l.expired():
 		l = &launch{}
 		all.open[at] = l
 	case l.idle.IsZero():
@@ -52,12 +54,14 @@ func (all *launches) begin(at place) *launch {
 	return l
 }
 
-// end gives a launch back, and drops it if it has led to an instance.
+// end gives a launch back. One that has led to an instance keeps its turn: until reads show that instance, a repeated Create would
+// otherwise launch another with an earlier token that EC2 has forgotten.
 func (all *launches) end(at place, finished bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.open[at].idle = time.Now()
+	l := all.open[at]
 	if finished {
-		delete(all.open, at)
+		*l = launch{turn: l.turn}
 	}
+	l.idle = time.Now()
 }

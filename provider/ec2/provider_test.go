@@ -108,6 +108,25 @@ func TestInstanceOutlivesTokensOfPredecessors(t *testing.T) {
 	})
 }
 
+func TestRepeatedCreateAfterLongShortageMakesOneInstance(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		b.Remove(b.Boot(b.request))
+		second := b.Boot(b.request)
+		time.Sleep(48 * time.Hour) // the first token is forgotten
+		b.Remove(second)
+		b.With(func(s *ec2test.State) { s.SoldOut = placement.MachineType })
+		for range 4 { // until the second instance is no longer listed
+			_, err := b.Create(t.Context(), b.request)
+			b.WantError(err, "quota_exceeded/NoCapacity")
+			time.Sleep(30 * time.Minute)
+		}
+		b.With(func(s *ec2test.State) { s.SoldOut, s.Lag = "", lag })
+		b.Make(b.request)
+		b.Make(b.request)
+		b.audit(3, 1)
+	})
+}
+
 func TestKeysOfAnotherAccount(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bed) {
 		in := b.Boot(b.request)
