@@ -88,6 +88,24 @@ func TestHeldRequestDelaysNoShutdown(t *testing.T) {
 	})
 }
 
+func TestHeldRequestEndsWithItsSite(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", f.relayTo(func(w http.ResponseWriter, _ *http.Request) {
+			c, _, _ := http.NewResponseController(w).Hijack()
+			io.WriteString(c, "HTTP/1.1 204 No Content\r\n\r\n")
+			time.Sleep(300 * time.Millisecond) // its limit for idle connections
+			c.Close()
+		}))
+		f.limit()
+		c := f.ask("", connect)
+		c.pages(1)
+		io.WriteString(c, head("", "GET /"))
+		advance(500 * time.Millisecond)
+		f.equal("open leases", f.openLeases(), 0)
+		f.equal("the wait of the next tunnel", took(func() { f.ask("wait=5s", connect) }), "500ms")
+	})
+}
+
 func TestHTTP2IsNotPaced(t *testing.T) {
 	var log events
 	virtual(t, func(f *fixture) {

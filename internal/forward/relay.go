@@ -37,6 +37,8 @@ type Tunnel struct {
 	// Sending, if set before Relay, is called before bytes of the client are passed on, and may block. answered reports whether
 	// the destination has sent the previous ones. An error ends the tunnel. It does not see the rest of a long message.
 	Sending func(message []byte, answered bool) error
+	// Deserted, if set before Relay, is called when nothing more can come from the destination, so that Sending can stop waiting.
+	Deserted func()
 
 	client, destination side
 	buffers             *sync.Pool
@@ -65,7 +67,11 @@ func (ts *Tunnels) New(client, destination End) *Tunnel {
 // the other. The caller closes the connections.
 func (t *Tunnel) Relay() {
 	var back sync.WaitGroup
-	back.Go(func() { t.copy(&t.client, &t.destination) })
+	back.Go(func() {
+		if t.copy(&t.client, &t.destination); t.Deserted != nil {
+			t.Deserted()
+		}
+	})
 	defer t.watch()()
 	t.copy(&t.destination, &t.client)
 	back.Wait()

@@ -84,6 +84,7 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	}
 	holding, unhold := context.WithCancel(context.WithoutCancel(ctx))
 	defer unhold()
+	t.relay.Deserted = unhold
 	t.unhold, t.relay.Sending = unhold, func(message []byte, answered bool) error { return t.hold(holding, message, answered) }
 	defer context.AfterFunc(ctx, t.stop)()
 	if r.session != nil {
