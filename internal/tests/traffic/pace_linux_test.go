@@ -114,7 +114,6 @@ func crawl(ctx context.Context, b *testing.B, c *http.Client, pages int) {
 
 // BenchmarkInspection compares the CPU time of an inspected request with mitmproxy's, as medians of alternating runs.
 func BenchmarkInspection(b *testing.B) {
-	const pages = 320
 	program, w := world.Build(b), world.New(b)
 	roots, proxy := w.Write("sites.pem", w.CA), w.StartProxy(world.ProxyConfig{}).URL
 	f := w.StartFleet(program, "--proxies", w.Write("proxies.txt", proxy), "--proxies-probe-url", world.ProbeURL,
@@ -124,21 +123,24 @@ func BenchmarkInspection(b *testing.B) {
 	pid := start(b, "127.0.0.1:"+port, testenv.Installed(b, "mitmdump", "mitmproxy"), "--quiet", "--listen-host", "127.0.0.1", "--listen-port", port,
 		"--mode", "upstream:"+proxy, "--set", "confdir="+b.TempDir(), "--set", "ssl_verify_upstream_trusted_ca="+roots)
 	for _, version := range []string{"http1", "http2"} {
-		gateway, mitmproxy := &subject{address: f.Gateway, pid: f.PID()}, &subject{address: "127.0.0.1:" + port, pid: pid}
-		clients := map[*subject]*http.Client{gateway: w.Client("http://" + gateway.address), mitmproxy: w.Client("http://" + mitmproxy.address)}
-		for _, c := range clients {
-			t := c.Transport.(*http.Transport)
-			t.TLSClientConfig.InsecureSkipVerify, t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost = true, version == "http2", workers
-		}
-		for range runs {
-			for s, c := range clients {
-				before := s.cpuSeconds(b)
-				crawl(b.Context(), b, c, pages)
-				s.cpu = append(s.cpu, 1e6*(s.cpuSeconds(b)-before)/pages)
+		b.Run(version, func(b *testing.B) {
+			gateway, mitmproxy := &subject{address: f.Gateway, pid: f.PID()}, &subject{address: "127.0.0.1:" + port, pid: pid}
+			clients := map[*subject]*http.Client{gateway: w.Client("http://" + gateway.address), mitmproxy: w.Client("http://" + mitmproxy.address)}
+			for _, c := range clients {
+				t := c.Transport.(*http.Transport)
+				t.TLSClientConfig.InsecureSkipVerify, t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost = true, version == "http2", workers
 			}
-		}
-		b.ReportMetric(median(gateway.cpu), version+"-gateway-µs")
-		b.ReportMetric(median(mitmproxy.cpu), version+"-mitmproxy-µs")
+			pages := map[*subject]int{gateway: 480, mitmproxy: 48} // for a similar number of clock ticks
+			for range runs {
+				for s, c := range clients {
+					before := s.cpuSeconds(b)
+					crawl(b.Context(), b, c, pages[s])
+					s.cpu = append(s.cpu, 1e6*(s.cpuSeconds(b)-before)/float64(pages[s]))
+				}
+			}
+			b.ReportMetric(median(gateway.cpu), "gateway-µs")
+			b.ReportMetric(median(mitmproxy.cpu), "mitmproxy-µs")
+			b.ReportMetric(0, "ns/op")
+		})
 	}
-	b.ReportMetric(0, "ns/op")
 }
