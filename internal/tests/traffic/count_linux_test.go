@@ -30,7 +30,7 @@ spec:
 ---
 `
 
-// The gateway of the server, one in its own process and leasehttp use a proxy of each scheme, and leave their connections open.
+// The inspecting gateway of the server, one in its own process and leasehttp use a proxy of each scheme, and leave their connections open.
 func TestCountsAgreeWithTheVendor(t *testing.T) {
 	program, w := world.Build(t), world.New(t)
 	vendors := map[string]*world.Proxy{}
@@ -41,13 +41,18 @@ func TestCountsAgreeWithTheVendor(t *testing.T) {
 		fmt.Fprintf(&documents, countedProxy, scheme, p.Exit, p.Port, more, world.ProbeURL)
 	}
 	clients, log := w.Write("clients", "near gateway n\nfar gateway f\ngo lease l\nviewer read r"), w.Write("access.log", "")
-	f := w.StartFleet(program, "-f", w.Write("fleet.yaml", documents.String()), "--clients-file", clients)
+	f := w.StartFleet(program, "-f", w.Write("fleet.yaml", documents.String()), "--clients-file", clients,
+		"--gateway-inspect", "*", "--gateway-site-ca-file", w.Write("roots.pem", w.CA))
 	f.AwaitReady(len(vendors))
 	connect := func(token string) *api.Client {
 		c, err := api.New(api.Config{BaseURL: "http://" + f.API, Token: secret.New(token)})
 		testenv.Check(t, err)
 		return c
 	}
+
+	ca, err := exec.CommandContext(t.Context(), string(program), "ca", "--server", "http://"+f.API, "--token-file", w.Write("token", "n")).Output()
+	testenv.Check(t, err)
+	w.Roots.AppendCertsFromPEM(ca)
 
 	far, metrics := fmt.Sprint("127.0.0.1:", testenv.ReservePort(t)), fmt.Sprint("127.0.0.1:", testenv.ReservePort(t))
 	gateway := exec.CommandContext(t.Context(), string(program), "gateway", "--server", "http://"+f.API, "--listen", far,
