@@ -253,3 +253,11 @@ func TestMovedSessionKeepsItsTarget(t *testing.T) {
 		f.equal("reports", &f.store.reports, "a unreachable images.test, b banned shop.test")
 	})
 }
+
+func TestPlainSessionLeavesProxyThatRefusesItsLogin(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", status(407))
+		f.working("b")
+		f.equal("answer", f.ask("session=s", get), "200 b")
+	})
+}

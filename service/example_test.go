@@ -53,7 +53,7 @@ func Example_gateway() {
 	list, remove := proxyList() // such as service.Lists("proxies.txt")
 	defer remove()
 
-	s, err := service.Start(ctx, service.Config{Documents: list, Lease: lease.Config{Policy: lease.Spread{}}})
+	s, err := service.Start(ctx, service.Config{Documents: list})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -82,13 +82,14 @@ func (x *exchange) relayed() bool {
 func (x *exchange) run(body io.ReadCloser) {
 	a := x.attempt
 	x.failure = x.send(body)
-	a.sent = x.sent.Load()
 	if x.failure != nil {
 		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
 		x.verdict, a.Evidence = x.classifyFailure(x.failure)
+		a.unclear = x.sent.Load() && x.failure.Status/100 != 4
 		return
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
+	a.unclear = x.resp.StatusCode/100 != 4
 	if o := x.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
 		a.retryAfter = RetryAfter(x.resp.Header)
 	}

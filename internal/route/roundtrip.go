@@ -22,7 +22,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		x = newExchange(ctx, r, a, req)
 		x.run(unsent)
-		if unsent = nil; x.verdict.Retry && (!a.sent || idempotent(req)) {
+		if unsent = nil; x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
 			unsent, retry = bodyAgain(req)
 		}
 		return retry

@@ -41,7 +41,7 @@ type Route struct {
 type attempt struct {
 	blame.Attempt
 	lease      *keeper.Lease
-	sent       bool          // the site may have seen the request
+	unclear    bool          // the request has left, and neither site nor proxy has turned it down
 	retryAfter time.Duration // that the site has asked for
 	reported   bool
 	released   atomic.Bool
@@ -132,7 +132,7 @@ func (r *Route) mayRetry(a *attempt) bool {
 		return false
 	case !a.Evidence.Ambiguous(), a.reported && !a.Rotating:
 		return true
-	case r.session != nil && a.sent && a.Evidence != blame.Forbidden && !a.Rotating && r.session.insistsOn(a.lease):
+	case r.session != nil && a.unclear && !a.Rotating && r.session.insistsOn(a.lease):
 		return false
 	}
 	return !r.advice.Once

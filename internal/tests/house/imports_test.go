@@ -78,7 +78,7 @@ var house = rules{
 			"the gateway works over any lease store, and knows nothing else of the fleet"},
 		{"./internal/route", "./traffic ./internal/shortage ./lease ./internal/blame ./internal/dial ./internal/forward ./internal/keeper ./internal/pause",
 			"the request path knows a lease store, and neither of its fronts"},
-		{"./internal/blame ./internal/keeper", "./lease",
+		{"./internal/blame ./internal/keeper", "./lease ./internal/pause",
 			"they know leases and outcomes, and no protocol"},
 		{"./internal/authority", "",
 			"it issues certificates, and knows nothing of the gateway"},
