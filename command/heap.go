@@ -8,8 +8,11 @@ import (
 	"time"
 )
 
-// By default Go lets the heap grow to twice its live data. A large fleet makes little garbage, so collecting earlier is cheap.
+// By default Go lets the heap grow to twice its live data. A large fleet makes little garbage, so collecting earlier is cheap. A
+// busy gateway of a small fleet would collect many times a second.
 const (
+	smallHeap      = 32 << 20  // bytes to which the heap may always grow
+	minHeap        = 4 << 20   // the same in Go, which scales it by GOGC
 	largeHeap      = 264 << 20 // bytes beyond which the heap grows only by leastGCPercent
 	leastGCPercent = 15
 )
@@ -22,7 +25,7 @@ func limitHeapGrowth(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for current := gcPercent(0); ; {
+	for current := 100; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -39,5 +42,6 @@ func limitHeapGrowth(ctx context.Context) {
 // gcPercent returns the value of GOGC for a heap with that many live bytes.
 func gcPercent(live uint64) int {
 	toLarge := 100*largeHeap/max(float64(live), largeHeap/2) - 100
-	return max(int(toLarge), leastGCPercent)
+	toSmall := 100*smallHeap/max(float64(live), minHeap) - 100
+	return max(int(toSmall), int(toLarge), leastGCPercent)
 }

@@ -34,6 +34,7 @@ type Gateway struct {
 	tracer    *tracer    // or nil
 	accessLog *accessLog // or nil
 
+	workers workers
 	slots   chan struct{}  // has an element for each client
 	clients sync.WaitGroup // counts the same
 	full    minutely       // the warning about the connection limit
@@ -56,6 +57,7 @@ func New(c Config) (*Gateway, error) {
 	recorder := c.Recorder // without one, the router need not read open connections
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
+	g.workers.next = make(chan *client)
 	routing := c.routing()
 	routing.Recorder = recorder
 	if g.tracer = newTracer(c.TracerProvider); g.tracer != nil {
@@ -91,6 +93,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		_ = p.Listener.Close()
 	}
 	accepting.Wait()
+	close(g.workers.next)
 	g.drain()
 	stopRouting()
 	running.Wait()
@@ -113,7 +116,7 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 		conn, err := p.Listener.Accept()
 		switch {
 		case err == nil && g.takeSlot(ctx):
-			go g.serve(g.newClient(conn, p.User))
+			g.workers.start(g.newClient(conn, p.User), g.serve)
 		case err == nil:
 			_ = conn.Close()
 		case ctx.Err() != nil:
