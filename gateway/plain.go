@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/route"
 )
 
@@ -41,6 +42,10 @@ func (g *Gateway) servePlain(w http.ResponseWriter, req *http.Request) error {
 
 // send passes a request along a new route. It returns an error only if the client has had no answer.
 func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to address) error {
+	if u.owner.Role == auth.Gateway && strings.EqualFold(req.Method, http.MethodTrace) {
+		const text = "the answer to TRACE may repeat the credentials of the proxy: use a token with the role lease"
+		return u.rejected(&refusal{status: http.StatusForbidden, kind: "http_request_denied", text: text}, to.String(), false)
+	}
 	if !clientOf(req).join(&g.clients) { // a refusal or an upgrade closes the client before the route
 		return net.ErrClosed
 	}

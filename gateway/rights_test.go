@@ -1,6 +1,8 @@
 package gateway_test
 
 import (
+	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/auth"
@@ -21,6 +23,18 @@ func TestRoles(t *testing.T) {
 		f.working("a")
 		for password, want := range map[string]int{"g": 200, "l": 200, "a": 200, "r": 403, "x": 407, "": 407} {
 			f.equal("with "+password, f.askAs("u:"+password, request).resp.StatusCode, want)
+		}
+	}, withClients)
+}
+
+func TestTraceShowsCredentialsOnlyToRolesThatMayLease(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) { r.Header.Write(w) })
+		for _, method := range []string{"TRACE", "trace"} {
+			for password, want := range map[string]bool{"g": false, "l": true} {
+				answer := f.askAs("u:"+password, method+" http://shop.test/").body
+				f.equal(method+" with "+password, strings.Contains(answer, basic("a:pw")), want)
+			}
 		}
 	}, withClients)
 }
