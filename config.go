@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,9 @@ type Config struct {
 	LeasePolicy LeasePolicy
 	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
 	MaxInstances map[string]int
+	// PermitCreate may refuse a new instance, as [github.com/proxyfleet/fleet/reconcile.Reconciler] describes. Pools keep their
+	// budget with it. Defaults to permitting all.
+	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// HealthCheck supplies the fields that a spec omits. Its fields default to those that [proxy.HealthCheck] names.
 	HealthCheck proxy.HealthCheck
 	// ExitURL answers with the client's IP address as plain text. The fleet requests it through each proxy that does not rotate,

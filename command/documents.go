@@ -34,7 +34,7 @@ type documents struct {
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, Secret and FleetConfiguration; may be repeated")
+	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, ProxyPool, Secret and FleetConfiguration; may be repeated")
 	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` of further Secrets, laid out as NAMESPACE/NAME/KEY")
 	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV with a header; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")

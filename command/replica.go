@@ -56,6 +56,9 @@ func (o *runOptions) loadConfiguration() (*manifest.Configuration, error) {
 		return nil, err
 	}
 	var others []string
+	for _, k := range slices.SortedFunc(maps.Keys(set.Pools), proxy.Key.Compare) {
+		others = append(others, fmt.Sprintf("ProxyPool %v", k))
+	}
 	for _, k := range slices.SortedFunc(maps.Keys(set.Proxies), proxy.Key.Compare) {
 		others = append(others, fmt.Sprintf("Proxy %v", k))
 	}

@@ -81,7 +81,7 @@ func (c stateCheck) openCopy(path string, write func(io.Writer) error) (*bolt.St
 }
 
 func (c stateCheck) compare(ctx context.Context, set *manifest.Set, state *bolt.Store) error {
-	applier, err := manifest.NewApplier(manifest.ApplierConfig{Store: state, Secrets: manifest.NewSecrets(), AllowDelete: c.allowDelete})
+	applier, err := manifest.NewApplier(manifest.ApplierConfig{Store: state, Pools: state.Pools(), Secrets: manifest.NewSecrets(), AllowDelete: c.allowDelete})
 	if err != nil {
 		return err
 	}

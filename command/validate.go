@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -53,7 +55,8 @@ func newValidate(types map[string]ProviderType) *cobra.Command {
 			cli.PrintError(cmd.ErrOrStderr(), fmt.Errorf("warning: %w", warning))
 		}
 		if err == nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d\n", len(set.Proxies), len(set.Secrets), len(providers))
+			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d%s\n", len(set.Proxies), len(set.Secrets), len(providers),
+				countIfAny("pools", len(set.Pools)))
 		}
 		return err
 	}
@@ -64,7 +67,7 @@ func newValidate(types map[string]ProviderType) *cobra.Command {
 func dryRun(ctx context.Context, set *manifest.Set, providers map[string]provider.Provider) (warnings []error, err error) {
 	secrets := manifest.NewSecrets()
 	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "dry-run", Secrets: secrets})
-	applier, err := manifest.NewApplier(manifest.ApplierConfig{Store: store, Secrets: secrets})
+	applier, err := manifest.NewApplier(manifest.ApplierConfig{Store: store, Pools: pool.NewMemory(nil), Secrets: secrets})
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +87,34 @@ func dryRun(ctx context.Context, set *manifest.Set, providers map[string]provide
 			warnings = append(warnings, fmt.Errorf("Proxy %v: %w", p.Key, err)) //nolint:staticcheck // Proxy is the name of a kind
 		}
 	}
+	for _, k := range slices.SortedFunc(maps.Keys(set.Pools), proxy.Key.Compare) {
+		if err := planPool(ctx, store, k, set.Pools[k], providers); err != nil {
+			warnings = append(warnings, fmt.Errorf("ProxyPool %v: its members: %w", k, err))
+		}
+	}
 	return warnings, nil
+}
+
+// planPool is plan for a member in each zone of a pool.
+func planPool(ctx context.Context, store proxy.Store, k proxy.Key, spec pool.Spec, providers map[string]provider.Provider) error {
+	member := &proxy.Proxy{Key: k, Spec: spec.Template.Canonical()}
+	in, err := store.Inputs(ctx, member)
+	if err == nil && len(spec.Zones) == 0 {
+		return plan(member, in, providers)
+	}
+	for i := 0; err == nil && i < len(spec.Zones); i++ {
+		member.Spec.Placement.Zone = spec.Zones[i]
+		err = plan(member, in, providers)
+	}
+	return err
+}
+
+// countIfAny returns a part of the summary, or "" for a count of 0.
+func countIfAny(things string, n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %s %d", things, n)
 }
 
 // plan returns why a Managed proxy cannot be created, as far as its provider knows without calling the backend.

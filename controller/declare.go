@@ -70,14 +70,13 @@ func (s *Store) redeclare(ctx context.Context, o *object, d proxy.Declaration, s
 	case reflect.DeepEqual(o.spec.Canonical(), d.Spec.Canonical()) && maps.Equal(o.declared.Annotations, d.Annotations):
 		return o, nil
 	}
-	from, fromErr := jsonMap(o.spec.Canonical())
-	to, toErr := jsonMap(d.Spec.Canonical())
-	if err := errors.Join(proxy.ValidateUpdate(o.spec, d.Spec), fromErr, toErr); err != nil {
+	spec, err := difference(o.spec.Canonical(), d.Spec.Canonical())
+	if err := errors.Join(proxy.ValidateUpdate(o.spec, d.Spec), err); err != nil {
 		return nil, err
 	}
 	annotations := changes(anyMap(o.Annotations), anyMap(d.MergeAnnotations(o.Annotations, o.declared.Annotations)))
 	annotations[declaredAnnotation] = declaredBy(source, d).String()
-	return s.patch(ctx, o.key(), "", patch{"metadata": withPreconditions(o, patch{"annotations": annotations}), "spec": changes(from, to)})
+	return s.patch(ctx, o.key(), "", patch{"metadata": withPreconditions(o, patch{"annotations": annotations}), "spec": spec})
 }
 
 // Delete deletes a Proxy object.

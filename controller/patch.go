@@ -3,6 +3,7 @@ package controller
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -61,6 +62,13 @@ func withPreconditions(o *object, meta patch) patch {
 func onlyPreconditions(body patch) bool {
 	meta, _ := body["metadata"].(patch)
 	return len(body) == 1 && len(meta) == 2 && meta["uid"] != nil && meta["resourceVersion"] != nil
+}
+
+// difference returns the merge patch between the JSON of two structs.
+func difference(from, to any) (patch, error) {
+	was, fromErr := jsonMap(from)
+	is, toErr := jsonMap(to)
+	return changes(was, is), errors.Join(fromErr, toErr)
 }
 
 // changes returns the merge patch between from and to.

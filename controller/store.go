@@ -31,6 +31,7 @@ type Store struct {
 	core    rest.Interface
 	events  *events
 	objects *source
+	pools   *pools
 	secrets secrets
 	recent  *recent
 	derived *failureLog   // of writes of labels and of the summary
@@ -70,6 +71,9 @@ func (s *Store) connect() error {
 	if s.proxies, err = restClient(s.cfg.REST, client, v1alpha1.GroupVersion(), addWireTypes); err != nil {
 		return err
 	}
+	if s.pools, err = newPools(s.cfg, client); err != nil {
+		return err
+	}
 	s.core, err = restClient(s.cfg.REST, client, corev1.SchemeGroupVersion, corev1.AddToScheme)
 	return err
 }
@@ -99,7 +103,7 @@ func (s *Store) follow() error {
 		}
 		s.secrets = append(s.secrets, source)
 	}
-	return nil
+	return s.pools.follow(c.failures)
 }
 
 func keepObject(item any) (any, error) {
@@ -127,6 +131,7 @@ func (s *Store) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() { s.events.run(ctx, eventSink{ctx, s, map[string]time.Time{}}) })
+	group.Go(func() { s.pools.run(ctx) })
 	for _, source := range s.sources() {
 		group.Go(func() { source.informer.RunWithContext(ctx) })
 	}

@@ -87,6 +87,7 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 		Paced:      e.Paced,
 		OverRate:   e.OverRate,
 		Excluded:   e.Excluded,
+		Starting:   e.Starting,
 
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -49,6 +50,8 @@ type Config struct {
 	CA string
 	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
+	// Pools returns all pools. Defaults to none: /v1/pools then answers 501, as it does after an error.
+	Pools func(context.Context) ([]*pool.Pool, error)
 	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then
 	// answers 501.
 	Explain func(context.Context, proxy.Key) (Explanation, error)

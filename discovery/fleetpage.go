@@ -32,6 +32,7 @@ type fleetPage struct {
 	Providers []providerRow
 	Targets   targetTable
 	List      proxyTable
+	Pools     poolTable
 }
 
 // tally is how many proxies are in a phase, and the link to them.
@@ -83,6 +84,9 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 	}
 	view.Headline, view.Lede = cmp.Or(crawl.Verdict, headline(ready, all.Len())), crawl.Cause
 	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(all.Len()))
+	if view.Pools = a.poolTable(r.Context()); view.Pools.sleeping && all.Len() == 0 {
+		view.Headline, view.Lede = "Sleeping", "A pool starts proxies when a request needs one."
+	}
 	if a.Leader != nil {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}

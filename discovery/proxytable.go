@@ -216,6 +216,9 @@ func address(p wire.Proxy) string {
 
 // whyOf returns the first condition that is not true or has a message, causes before effects.
 func whyOf(p wire.Proxy) why {
+	if p.Draining && !p.Deleting {
+		return why{Reason: "Draining", Message: "it gets no new leases"}
+	}
 	for _, aspect := range [...]proxy.ConditionType{proxy.Resolved, proxy.Provisioned, proxy.Healthy} {
 		for _, c := range p.Conditions {
 			if c.Type != string(aspect) || c.Status == string(proxy.True) && c.Message == "" {

@@ -11,7 +11,7 @@ SLOW_WALK := $(call numbered,slow-walk,4)
 SLOW_LANES := $(call numbered,slow-lanes,6)
 SLOW_CONTROLLER := $(call numbered,slow-controller,80)
 
-SLOW = slow-mutants slow-leases slow-files slow-crashes slow-kills slow-gcp slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages \
+SLOW = slow-mutants slow-pools slow-leases slow-files slow-crashes slow-kills slow-gcp slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages \
 	slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
 .PHONY: $(SLOW)
 
@@ -26,6 +26,9 @@ $(SLOW_CONTROLLER): slow-controller-%:
 
 slow-mutants:
 	MUTANTS=all CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Mutants|SweepMutants)$$' ./internal/tests/walk
+
+slow-pools:
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Walk)$$' ./pool -walks 500
 
 slow-leases:
 	$(WALKTEST) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease

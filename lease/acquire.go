@@ -57,8 +57,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 		m.watchOutage(refusal, now)
 		return answer{}, w
 	}
-	m.config.Recorder.LeaseRefused(refusal.reason())
-	return answer{err: refusal}, nil
+	return m.refuse(r, refusal), nil
 }
 
 // tryGrant answers a request, or returns why no proxy is free for it.

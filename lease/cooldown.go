@@ -28,6 +28,8 @@ type cooldown struct {
 	opened bool          // a trial has ended without a report
 	bans   []string      // IDs of the leases that have started a window: each may do so once
 
+	earlierBans int // windows for Banned directly before this one; not logged
+
 	// The report that has started the window.
 	key        string // of its proxy
 	since      time.Time
@@ -83,6 +85,9 @@ func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool 
 	}
 	if !banned {
 		c.steps++
+		if c.earlierBans++; c.outcome != Banned {
+			c.earlierBans = 0
+		}
 	}
 	c.begin(by, report.Outcome, retryAfter, now)
 	return true

@@ -72,8 +72,12 @@ func (p *member) draw(front Rank) {
 
 // matches reports whether the proxy has all attributes of a selector.
 func (p *member) matches(selector map[string]string) bool {
+	return selects(selector, p.candidate.Attributes)
+}
+
+func selects(selector, attributes map[string]string) bool {
 	for k, want := range selector {
-		if has, ok := p.candidate.Attributes[k]; !ok || has != want {
+		if has, ok := attributes[k]; !ok || has != want {
 			return false
 		}
 	}

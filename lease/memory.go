@@ -42,6 +42,7 @@ type Memory struct {
 	waiting  waitQueue
 	alarm    alarm // calls advance while requests wait
 	outage   outageWatch
+	demand   demandTable
 	log      logBuffer
 
 	activeCooldowns int // cooling or half open

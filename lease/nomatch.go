@@ -28,10 +28,15 @@ type NoMatch struct {
 	OverRate bool
 	// Excluded is the number of proxies that match the selector, but that Request.Exclude names. No other field counts them.
 	Excluded int
+	// Starting reports whether a pool starts a matching proxy, so that waiting can help even if none was considered.
+	Starting bool
 }
 
 // Error says how many proxies were considered and why they were not free.
 func (e *NoMatch) Error() string {
+	if e.Starting && e.Considered == 0 {
+		return "lease: no proxy is ready yet: a pool is starting one"
+	}
 	if e.Considered == 0 && e.Excluded > 0 {
 		return fmt.Sprintf("lease: the request excludes every proxy that matches the selector (%d)", e.Excluded)
 	}

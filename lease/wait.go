@@ -40,8 +40,7 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 	}
 	a, refusal := m.tryGrant(&w.request, now)
 	if refusal != nil {
-		m.config.Recorder.LeaseRefused(refusal.reason())
-		return answer{err: refusal}
+		return m.refuse(&w.request, refusal)
 	}
 	return a
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/follow"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -32,6 +33,8 @@ type ApplierConfig struct {
 	Sources Sources
 	// Store receives the proxies. Required.
 	Store Store
+	// Pools receives the pools, whose members are in Store. Defaults to none: a set with a pool is refused.
+	Pools pool.Declarer
 	// Secrets are those that the store was opened with. Required.
 	Secrets *Secrets
 	// Logger records applied and refused edits. Defaults to none.
@@ -53,7 +56,8 @@ type ApplierConfig struct {
 //
 // It refuses a set as a whole, and keeps the last applied one, if a document is invalid, an immutable field changes, or a
 // deletion limit is exceeded. One edit may delete a fifth of the Managed proxies, must leave half as many External proxies
-// as there were, and may always delete three of each. [Lists] must keep half their length, and must not be cut off.
+// as there were, and may always delete three of each. [Lists] must keep half their length, and must not be cut off. The members
+// that an edit takes from a pool count as deleted Managed proxies.
 type Applier struct {
 	cfg      ApplierConfig
 	files    *follow.Value[contents]
@@ -96,12 +100,12 @@ func (a *Applier) Check(ctx context.Context, set *Set) error {
 
 func (a *Applier) plan(ctx context.Context, set *Set) (*plan, error) {
 	if a.applied == nil {
-		return newPlan(ctx, a.cfg.Store, set, a.cfg.AllowDelete)
+		return newPlan(ctx, &a.cfg, set, a.cfg.AllowDelete)
 	}
 	if err := set.checkLists(a.applied); err != nil {
 		return nil, &refusedError{err}
 	}
-	return newPlan(ctx, a.cfg.Store, set, 0)
+	return newPlan(ctx, &a.cfg, set, 0)
 }
 
 // Apply makes the store match a set. Its error is the reason why the set was refused, or the failed writes, which Run

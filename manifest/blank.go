@@ -64,15 +64,21 @@ func usesOf(s proxy.Spec) []use {
 // refuseBlanks refuses the blank values that a proxy needs, or that have lost their text.
 func (b *builder) refuseBlanks() {
 	refused := map[blank]bool{}
-	for _, k := range slices.SortedFunc(maps.Keys(b.set.Proxies), proxy.Key.Compare) {
-		for _, u := range usesOf(b.set.Proxies[k].Spec) {
+	check := func(kind string, k proxy.Key, spec proxy.Spec) {
+		for _, u := range usesOf(spec) {
 			v, found := b.blanks[proxy.Key{Namespace: k.Namespace, Name: u.secret}][u.key]
 			if !found || refused[v] || !v.lost && !u.required {
 				continue
 			}
 			refused[v] = true
-			b.problems.add(v.at, &proxy.FieldError{Field: v.field, Problem: fmt.Sprintf("is read as empty, and Proxy %v uses it: put the value in quotes; "+
-				"without them YAML takes ~ and null for no value, and what begins with !, & or # for a tag, an anchor or a comment", k)})
+			b.problems.add(v.at, &proxy.FieldError{Field: v.field, Problem: fmt.Sprintf("is read as empty, and %s %v uses it: put the value in quotes; "+
+				"without them YAML takes ~ and null for no value, and what begins with !, & or # for a tag, an anchor or a comment", kind, k)})
 		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(b.set.Proxies), proxy.Key.Compare) {
+		check("Proxy", k, b.set.Proxies[k].Spec)
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(b.set.Pools), proxy.Key.Compare) {
+		check("ProxyPool", k, b.set.Pools[k].Template)
 	}
 }

@@ -45,10 +45,12 @@ func (g group) exceedsLimit(before, after, deleted int) bool {
 
 // checkDeletions returns an error for each group whose limit a plan exceeds, unless it deletes at most allow proxies.
 func (p *plan) checkDeletions(allow int) error {
-	if len(p.remove) <= allow {
+	total := len(p.remove) + len(p.pools.lost)
+	if total <= allow {
 		return nil
 	}
 	before, after, deleted := map[group]int{}, map[group]int{}, map[group][]string{}
+	before[managedGroup], after[managedGroup], deleted[managedGroup] = p.pools.members, p.pools.members-len(p.pools.lost), p.pools.lost
 	for _, k := range p.before.declared {
 		if u, ok := p.set.unchanged[k]; ok {
 			before[u.group()]++
@@ -72,7 +74,7 @@ func (p *plan) checkDeletions(allow int) error {
 		if n := len(deleted[g]); g.exceedsLimit(before[g], after[g], n) {
 			problems = append(problems, fmt.Errorf("%d of %d %s proxies would be deleted (such as %s), leaving %d, which looks like an accident: "+
 				"put them back, or start again with --allow-delete %d",
-				n, before[g], g, strings.Join(deleted[g][:min(n, fewDeletions)], ", "), after[g], len(p.remove)))
+				n, before[g], g, strings.Join(deleted[g][:min(n, fewDeletions)], ", "), after[g], total))
 		}
 	}
 	return errors.Join(problems...)

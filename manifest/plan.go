@@ -18,6 +18,7 @@ type plan struct {
 	before         snapshot
 	changedSecrets map[proxy.Key]bool
 	put, remove    []proxy.Key
+	pools          poolPlan
 
 	started                   bool
 	created, changed, deleted atomic.Int64
@@ -51,8 +52,8 @@ func isRefusal(err error) bool {
 
 // newPlan compares a set with the store. It returns a refusedError or an error of the store. Up to allow deletions are
 // exempt from the deletion limits.
-func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, error) {
-	declared, err := store.Declared(ctx, source)
+func newPlan(ctx context.Context, cfg *ApplierConfig, set *Set, allow int) (*plan, error) {
+	declared, err := cfg.Store.Declared(ctx, source)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the declared proxies: %w", err)
 	}
@@ -62,7 +63,10 @@ func newPlan(ctx context.Context, store Store, set *Set, allow int) (*plan, erro
 			p.remove = append(p.remove, k)
 		}
 	}
-	if p.before.records, err = readRecords(ctx, store, set, slices.Concat(p.put, p.remove)); err != nil {
+	if p.pools, err = planPools(ctx, cfg, set); err != nil {
+		return nil, err
+	}
+	if p.before.records, err = readRecords(ctx, cfg.Store, set, slices.Concat(p.put, p.remove)); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(p.checkDeletions(allow), p.checkUpdates()); err != nil {
@@ -121,7 +125,7 @@ func (p *plan) dropUnchanged() {
 // execute tries each remaining write until ctx ends, and returns the failures. A proxy whose name is still being deleted
 // stays in the plan without an error.
 func (p *plan) execute(ctx context.Context, store Store) error {
-	var problems []error
+	problems := p.pools.execute(ctx, p.set)
 	try := func(keys []proxy.Key, write func(context.Context, Store, proxy.Key) error) (failed []proxy.Key) {
 		for i, err := range writeEach(ctx, keys, func(k proxy.Key) error { return write(ctx, store, k) }) {
 			if err == nil {
@@ -184,4 +188,4 @@ func (p *plan) usesChangedSecret(k proxy.Key) bool {
 	})
 }
 
-func (p *plan) remaining() int { return len(p.put) + len(p.remove) }
+func (p *plan) remaining() int { return len(p.put) + len(p.remove) + len(p.pools.writes) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -21,6 +22,8 @@ type Set struct {
 	Configuration *Configuration
 	Proxies       map[proxy.Key]proxy.Declaration
 	Secrets       map[proxy.Key]proxy.Secret
+	// Pools is nil if there is no ProxyPool.
+	Pools map[proxy.Key]pool.Spec
 	// Warnings are likely mistakes that do not make the set invalid. Each is one line that names its place.
 	Warnings []error
 

@@ -15,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -120,6 +121,11 @@ func sources() metrics.Sources {
 		Queued:    func() map[string]int { return map[string]int{"": 0, "cloud": 5, "typo": 1, "slip": 2} },
 		Targets: func() []lease.TargetStats {
 			return []lease.TargetStats{{Name: "*.example.com", Grants: 9, Bans: 2, RateLimits: 3, Waits: 4, Waited: 5 * time.Second, Cooling: []string{"default/a"}}}
+		},
+		Pools: func(context.Context) ([]*pool.Pool, error) {
+			status := pool.Status{Desired: 6, Replicas: 5, Ready: 3, Leaving: 4, Usage: pool.Usage{Seconds: 7200},
+				Conditions: []proxy.Condition{{Type: pool.Limited, Status: proxy.True}}}
+			return []*pool.Pool{{Key: proxy.Key{Namespace: "default", Name: "eu"}, Status: status}}, nil
 		},
 		Checks: func() []monitor.Result {
 			up := monitor.Target{TargetStatus: provider.TargetStatus{Target: "host-1", Ready: true}, Checked: checked, Took: 250 * time.Millisecond}

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -31,6 +32,8 @@ type Sources struct {
 	Queued func() map[string]int
 	// Checks returns the last check of each provider.
 	Checks func() []monitor.Result
+	// Pools returns all pools. After an error a scrape omits their series.
+	Pools func(context.Context) ([]*pool.Pool, error)
 	// Unapplied reports whether the latest edit of the documents was refused or could not be stored.
 	Unapplied func() bool
 }
@@ -75,6 +78,9 @@ func (m *Metrics) Read(s Sources) error {
 	}
 	if s.Queued != nil {
 		all = append(all, newQueued(s.Queued, m.Process.known))
+	}
+	if s.Pools != nil {
+		all = append(all, newPools(s.Pools))
 	}
 	if s.Checks != nil {
 		all = append(all, newChecks(s.Checks))

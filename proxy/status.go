@@ -136,6 +136,14 @@ const (
 // all that probe it. The refusals do not count as failures.
 const ReasonProbeURLSuspect = "ProbeURLSuspect"
 
+// Reasons of a false condition Provisioned that pools act on.
+const (
+	// ReasonQuotaExceeded: the provider has no room.
+	ReasonQuotaExceeded = "QuotaExceeded"
+	// ReasonCreateRefused: the fleet's PermitCreate allows no instance now.
+	ReasonCreateRefused = "CreateRefused"
+)
+
 // ConditionStatus is True, False or Unknown.
 type ConditionStatus string
 

@@ -43,6 +43,9 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 		return true, nil
 	}
 	defer permit.release()
+	if f.permitErr = r.askPermission(ctx, f.record); f.permitErr != nil {
+		return true, nil
+	}
 	if err := r.planFullID(ctx, f); err != nil {
 		return false, err
 	}

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -82,6 +83,9 @@ func decideCreate(f *facts, s *status) step {
 	case isLimit(f.permitErr):
 		s.setNotProvisioned(ReasonQuotaExceeded, f.permitErr.Error())
 		return wait(f.intervals.QuotaRetry)
+	case errors.As(f.permitErr, new(refusedError)):
+		s.setNotProvisioned(ReasonCreateRefused, f.permitErr.Error())
+		return wait(f.intervals.DriftPoll)
 	case f.permitErr != nil:
 		return fail(f.permitErr)
 	}

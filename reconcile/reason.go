@@ -14,16 +14,17 @@ const (
 
 	// Provisioned is False.
 
-	ReasonProvisioning    = "Provisioning"    // the instance is being created
-	ReasonReplacing       = "Replacing"       // the spec asks for another instance
-	ReasonDeleting        = "Deleting"        // the record is being deleted
-	ReasonTerminating     = "Terminating"     // an instance of that name is still shutting down
-	ReasonStopped         = "Stopped"         // the instance stopped, and is deleted
-	ReasonInstanceGone    = "InstanceGone"    // the instance vanished
-	ReasonQuotaExceeded   = "QuotaExceeded"   // the provider has no room
-	ReasonPermanentError  = "PermanentError"  // the instance cannot be created as declared
-	ReasonProviderError   = "ProviderError"   // a call failed and will be retried
-	ReasonUnknownProvider = "UnknownProvider" // no provider of that name is configured
+	ReasonProvisioning    = "Provisioning"            // the instance is being created
+	ReasonReplacing       = "Replacing"               // the spec asks for another instance
+	ReasonDeleting        = "Deleting"                // the record is being deleted
+	ReasonTerminating     = "Terminating"             // an instance of that name is still shutting down
+	ReasonStopped         = "Stopped"                 // the instance stopped, and is deleted
+	ReasonInstanceGone    = "InstanceGone"            // the instance vanished
+	ReasonQuotaExceeded   = proxy.ReasonQuotaExceeded // the provider has no room
+	ReasonCreateRefused   = proxy.ReasonCreateRefused // PermitCreate allows no instance now
+	ReasonPermanentError  = "PermanentError"          // the instance cannot be created as declared
+	ReasonProviderError   = "ProviderError"           // a call failed and will be retried
+	ReasonUnknownProvider = "UnknownProvider"         // no provider of that name is configured
 
 	// Healthy.
 

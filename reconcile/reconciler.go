@@ -28,6 +28,9 @@ type Reconciler struct {
 	Providers map[string]provider.Provider
 	// MaxInstances limits the instances of a provider, by its name. Defaults to no limit.
 	MaxInstances map[string]int
+	// PermitCreate is called before an instance is created, concurrently for different proxies. A refusal is shown in the status,
+	// and the call is repeated later. One permission covers all attempts until an instance exists. Defaults to permitting all.
+	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// Hasher hashes inputs. Defaults to NewHasher(Fleet).
 	Hasher *Hasher
 	// Health returns the verdict on an incarnation. Defaults to none: no proxy becomes Ready.
@@ -52,9 +55,10 @@ type Reconciler struct {
 	// Recorder counts passes and changes of phase. Defaults to none.
 	Recorder Recorder
 
-	defaults sync.Once
-	limiter  rolloutLimiter
-	causes   sync.Map // by proxy.Key: the cause that the Warner received last
+	defaults  sync.Once
+	limiter   rolloutLimiter
+	causes    sync.Map // by proxy.Key: the cause that the Warner received last
+	permitted sync.Map // by proxy.Key: a permission that has not led to an instance yet
 }
 
 func (r *Reconciler) setDefaults() {
@@ -108,6 +112,7 @@ func (r *Reconciler) Pass(ctx context.Context, s Snapshot) Outcome {
 	case errors.Is(s.Err, proxy.ErrNotFound):
 		r.limiter.remove(s.Key)
 		r.causes.Delete(s.Key)
+		r.permitted.Delete(s.Key)
 		return Outcome{Result: Result{Gone: true}}
 	case s.Err != nil:
 	case s.Record.Status.Format > proxy.StatusFormat:
@@ -127,6 +132,9 @@ func (r *Reconciler) pass(ctx context.Context, s Snapshot) Outcome {
 	ctx, span := r.startSpan(ctx, "Reconcile Proxy", s.Record)
 	r.limiter.update(s.Record)
 	f, st, writeErr := r.takeStep(ctx, s)
+	if f.instance.Incarnation != "" || f.record.Deleting {
+		r.permitted.Delete(s.Key)
+	}
 	if writeErr == nil {
 		writeErr = r.save(ctx, f, st)
 	}

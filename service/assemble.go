@@ -27,13 +27,16 @@ func (s *Service) assemble() (err error) {
 		return err
 	}
 	var fleetErr, monitorErr, gcErr error
-	s.fleet, fleetErr = newFleet(s.cfg, providers, s.metrics)
+	s.fleet, fleetErr = s.newFleet(providers)
 	s.monitor, monitorErr = newMonitor(s.cfg, providers)
 	s.collector, gcErr = newCollector(s.cfg, providers, s.metrics)
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
 	}
 	if err := s.documents.connect(s.cfg, s.fleet.Leases()); err != nil {
+		return err
+	}
+	if err := s.connectPools(); err != nil {
 		return err
 	}
 	if s.handler, err = s.newHandler(); err != nil {
@@ -77,7 +80,8 @@ func openProviders(c Config, m *metrics.Metrics) (map[string]provider.Provider, 
 	return providers, nil
 }
 
-func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metrics) (*fleet.Fleet, error) {
+func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet, error) {
+	c, m := s.cfg, s.metrics
 	limits := map[string]int{}
 	for _, p := range c.Providers {
 		if p.MaxInstances > 0 {
@@ -94,6 +98,7 @@ func newFleet(c Config, providers map[string]provider.Provider, m *metrics.Metri
 		Store:           c.Store,
 		Providers:       providers,
 		MaxInstances:    limits,
+		PermitCreate:    s.permitCreate,
 		HealthCheck:     c.HealthCheck,
 		ExitURL:         c.ExitURL,
 		Health:          c.Health,
@@ -125,6 +130,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings
+	api.Pools = s.listPools
 	if api.Ending == nil {
 		api.Ending = s.ending
 	}
@@ -152,6 +158,7 @@ func (s *Service) metricSources() metrics.Sources {
 		Cooldowns: leases.Cooldowns,
 		Targets:   leases.Targets,
 		Queued:    s.fleet.Queued,
+		Pools:     s.listPools,
 		Checks:    s.monitor.Results,
 	}
 	if s.documents.applier != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -39,6 +40,9 @@ type Config struct {
 	// Store holds the records, instead of StateFile. A store that shows only some of the fleet's records must have a method
 	// "Restricted() bool" that returns true; see [GC].
 	Store proxy.Store
+	// Pools holds the pools, beside a Store that implements [pool.Members]. Without Store they are where the records are.
+	// Defaults to none.
+	Pools pool.Declarer
 	// LeaseFile is the path of the file that keeps leases and cooldowns across restarts, instead of Lease.Log. Defaults to none.
 	LeaseFile string
 
@@ -115,6 +119,7 @@ func (c Config) validate() error {
 		refuse(c.StateFile != "" && c.Store != nil, "StateFile", "must not be set with Store"),
 		refuse(c.inMemory() && !c.declares(), "StateFile", "one of StateFile, Store and Documents must be set"),
 		refuse(c.Store != nil && c.Fleet == "", "Fleet", "is required with Store"),
+		refuse(c.Store == nil && c.Pools != nil, "Pools", "must be set only with Store"),
 		refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself"),
 		refuse(c.declares() && c.Secrets != nil, "Secrets", "must not be set with Documents, which hold the Secrets"),
 		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
@@ -130,7 +135,7 @@ func (c Config) validateWith(set *manifest.Set) error {
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
-		refuse(!c.declares() && len(set.Proxies)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
+		refuse(!c.declares() && len(set.Proxies)+len(set.Pools)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
 	)
 }
 
@@ -159,9 +164,11 @@ func (c Config) withDefaults(f files) Config {
 	if c.inMemory() {
 		c.Fleet = cmp.Or(c.Fleet, "memory")
 		c.Store = proxy.NewMemory(proxy.MemoryConfig{Fleet: c.Fleet, Secrets: c.Secrets})
+		c.Pools = pool.NewMemory(nil)
 	}
 	if f.state != nil {
 		c.Store, c.Fleet = f.state.Memory, f.state.Fleet() // proxy.View copies no record of a Memory
+		c.Pools = f.state.Pools()
 		if c.API.Backup == nil {
 			c.API.Backup = f.state.Backup
 		}

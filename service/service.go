@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/store/bolt"
 )
@@ -28,6 +29,7 @@ type Service struct {
 	metrics   *metrics.Metrics
 	fleet     *fleet.Fleet
 	monitor   *monitor.Monitor
+	pools     *pool.Controller // nil without a store for pools
 	collector collector
 	handler   http.Handler
 	ending    chan struct{} // closed when Run begins to stop
@@ -93,6 +95,7 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
 	parts.Go(func() { s.collector.run(ctx) })
+	parts.Go(func() { s.runPools(ctx) })
 	if !s.cfg.Checks.Off {
 		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
 	}

@@ -17,7 +17,7 @@ func GroupVersion() schema.GroupVersion { return schema.GroupVersion{Group: Grou
 
 // AddToScheme makes the objects known to a scheme.
 func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProviderHealth{}, &ProviderHealthList{})
+	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProxyPool{}, &ProxyPoolList{}, &ProviderHealth{}, &ProviderHealthList{})
 	metav1.AddToGroupVersion(s, GroupVersion())
 	return nil
 }

@@ -230,6 +230,9 @@ func (i *installation) life() {
 		poll.For(i.T, func() string { return i.field("{.metadata.name}", kind, name) })
 	}
 	awaitGone("providerhealth", "leftover")
+	i.fillPool()
+	i.deletePool()
+	awaitGone("proxypool", "few")
 	poll.For(i.T, func() string {
 		used, denied := i.requests(begun)
 		if len(denied) > 0 {

@@ -34,10 +34,11 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 	}
 	where.rest.Wrap(func(rt http.RoundTripper) http.RoundTripper { return traceRequests(rt, r.TracerProvider) })
 	where.rest.UserAgent = "proxyfleet/" + r.Version
-	c.Store, err = controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger})
+	store, err := controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger})
 	if err != nil {
 		return c, err
 	}
+	c.Store, c.Pools = store, store.Pools()
 	if m.namespace == "" { // ProviderHealth objects are cluster-scoped
 		c.Checks, err = controller.NewHealthWriter(controller.HealthConfig{REST: where.rest, Types: r.CheckedProviders, Fleet: c.Fleet, Logger: r.Logger})
 		if err != nil {

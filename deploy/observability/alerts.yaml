@@ -196,3 +196,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} grants no leases"
           description: "It cannot open or write its lease log in Valkey or Redis. The log has the reason."
+
+      - alert: PoolLimited
+        expr: proxyfleet_pool_limited == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Pool {{ $labels.pool }} cannot grow or replace its members"
+          description: "proxyfleet explain pool/NAME names the limit."

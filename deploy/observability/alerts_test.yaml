@@ -415,3 +415,17 @@ tests:
             exp_annotations:
               summary: 'a grants no leases'
               description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'
+  - name: 'PoolLimited: one pool is limited, another sleeps'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_pool_limited{job="proxyfleet", instance="a", pool="default/eu"}', values: '1x40'}
+      - {series: 'proxyfleet_pool_limited{job="proxyfleet", instance="a", pool="default/us"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: PoolLimited, exp_alerts: []}
+      - eval_time: 35m
+        alertname: PoolLimited
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, pool: default/eu, severity: warning}
+            exp_annotations:
+              summary: 'Pool default/eu cannot grow or replace its members'
+              description: 'proxyfleet explain pool/NAME names the limit.'

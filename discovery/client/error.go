@@ -73,6 +73,7 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			Eligible:   said.Eligible,
 			Paced:      said.Paced,
 			OverRate:   said.OverRate,
+			Starting:   said.Starting,
 			Excluded:   said.Excluded,
 			RetryAfter: e.RetryAfter,
 		}

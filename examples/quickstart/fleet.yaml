@@ -32,40 +32,18 @@ stringData:
   password: open sesame
 ---
 apiVersion: crawl.example.com/v1alpha1
-kind: Proxy
+kind: ProxyPool
 metadata:
-  name: one
+  name: demo
 spec:
-  provider: here
-  port: 28128
-  credentials:
-    secretRef:
-      name: login
-  attributes:
-    region: eu
----
-apiVersion: crawl.example.com/v1alpha1
-kind: Proxy
-metadata:
-  name: two
-spec:
-  provider: here
-  port: 28128
-  credentials:
-    secretRef:
-      name: login
-  attributes:
-    region: eu
----
-apiVersion: crawl.example.com/v1alpha1
-kind: Proxy
-metadata:
-  name: three
-spec:
-  provider: here
-  port: 28128
-  credentials:
-    secretRef:
-      name: login
-  attributes:
-    region: us
+  # With "replicas: 0" and "demand: {}" there are proxies only while something crawls. See docs/pools.md.
+  replicas: 3
+  maxInstances: 9
+  template:
+    provider: here
+    port: 28128
+    credentials:
+      secretRef:
+        name: login
+    attributes:
+      region: eu

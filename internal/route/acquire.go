@@ -160,7 +160,7 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	answered := slices.ContainsFunc(r.attempts, func(a *attempt) bool { return a.Evidence != blame.Unusable })
 	switch {
 	case none.Considered < s.request.Count:
-		return len(r.attempts) == 0 && !r.rt.cfg.Gateway
+		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway)
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
 		return true
 	}

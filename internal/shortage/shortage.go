@@ -45,11 +45,10 @@ type Warner struct {
 	lines  map[string]int     // by reason
 }
 
-// Warn logs a refusal of the store. waits reports whether the request goes on waiting, which is as intended under a pace. The
-// refusal of a retry, or of several leases at once, shows no shortage.
+// Warn logs a refusal of the store. waits reports whether the request goes on waiting.
 func (w *Warner) Warn(log *slog.Logger, target string, n *lease.NoMatch, waits bool) {
 	reason := Reason(n)
-	if n.Excluded > 0 || n.Eligible > 0 && !n.OverRate || waits && reason == Paced || !w.due(reason, target) {
+	if harmless(n, waits) || !w.due(reason, target) {
 		return
 	}
 	log = log.With("target", target, "reason", reason, "proxies", n.Considered)
@@ -66,6 +65,12 @@ func (w *Warner) Warn(log *slog.Logger, target string, n *lease.NoMatch, waits b
 	default:
 		log.Warn(`no proxy matches a request: compare its attributes with "proxyfleet get proxies -o wide"`)
 	}
+}
+
+// harmless reports whether a refusal shows no shortage: that of a retry, of several leases at once, of a request that wakes a pool,
+// or of one that waits for a pace or a starting pool.
+func harmless(n *lease.NoMatch, waits bool) bool {
+	return n.Excluded > 0 || n.Eligible > 0 && !n.OverRate || n.Starting && (waits || n.Considered == 0) || waits && Reason(n) == Paced
 }
 
 func (w *Warner) due(reason, target string) bool {

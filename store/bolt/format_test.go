@@ -15,6 +15,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -22,8 +23,13 @@ var writeFormat = flag.Bool("write-format", false, "write the list of the fields
 
 // TestFormat makes sure that records have the fields of their format and no others: an earlier release refuses a file whose records have more.
 func TestFormat(t *testing.T) {
-	list := filepath.Join("testdata", "format"+strconv.Itoa(format)+".txt")
-	got := strings.Join(testenv.JSONFields(reflect.TypeFor[proxy.Record]()), "\n") + "\n"
+	checkFormat[proxy.Record](t, "format")
+	checkFormat[pool.Pool](t, "pools")
+}
+
+func checkFormat[T any](t *testing.T, name string) {
+	list := filepath.Join("testdata", name+strconv.Itoa(format)+".txt")
+	got := strings.Join(testenv.JSONFields(reflect.TypeFor[T]()), "\n") + "\n"
 	if _, err := os.Stat(list); *writeFormat && err != nil {
 		if err := os.WriteFile(list, []byte(got), 0o600); err != nil {
 			t.Fatal(err)

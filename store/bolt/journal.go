@@ -17,7 +17,7 @@ import (
 )
 
 // format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls, spec.rotating and the scheme socks5h.
-// Format 3 adds optional fields, such as status.instance.account; testdata lists the fields of each format.
+// Format 3 adds pools and optional fields, such as status.instance.account; testdata lists the fields of each format.
 const format = 3
 
 // migrate converts a file to the next format. Every record is valid in all later formats, so no record changes.
@@ -221,21 +221,27 @@ func readRecords(tx *bbolt.Tx, add func(*proxy.Record)) error {
 	return err
 }
 
-// decode reads a record. A field that this release does not know is an error, because the next write would lose it.
 func decode(k, v []byte) (r proxy.Record, err error) {
+	err = decodeInto(k, v, &r, &r.Key)
+	return r, err
+}
+
+// decodeInto reads a record, of which key is a field. A field that this release does not know is an error, because the next write
+// would lose it.
+func decodeInto(k, v []byte, record any, key *proxy.Key) error {
 	b, err := unseal(v)
 	if err != nil {
-		return r, err
+		return err
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&r); err != nil {
-		return r, err
+	if err := d.Decode(record); err != nil {
+		return err
 	}
-	if r.Key.String() != string(k) {
-		return r, fmt.Errorf("it is the record of %v", r.Key)
+	if key.String() != string(k) {
+		return fmt.Errorf("it is the record of %v", *key)
 	}
-	return r, nil
+	return nil
 }
 
 // seal puts a checksum before a value.

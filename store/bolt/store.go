@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -55,6 +56,7 @@ func (c Config) validate() error {
 type Store struct {
 	*proxy.Memory
 	journal *journal
+	pools   *pool.Memory
 	fleet   string
 }
 
@@ -95,6 +97,9 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 	err := boltfile.Guard(func() error {
 		return db.View(func(tx *bbolt.Tx) (err error) {
 			if s.fleet, err = readHeader(tx); err != nil {
+				return err
+			}
+			if err := s.loadPools(tx); err != nil {
 				return err
 			}
 			s.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: s.fleet, Secrets: cfg.Secrets, Journal: s.journal})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -54,6 +55,8 @@ type Cluster struct {
 	Kubeconfig string
 	// Store holds the records.
 	Store Store
+	// Pools holds the pools, or is nil.
+	Pools pool.Declarer
 	// Elector chooses the leader.
 	Elector Elector
 	// Peers authenticates forwarded requests. It is nil if there is no election.

@@ -24,13 +24,17 @@ func newExplain() *cobra.Command {
 		Short:      "Say why a proxy is in its phase, and what happens next",
 		Long: `explain prints on one page why a proxy is in its phase and what happens next: its conditions, its instance as it is
 recorded and as its provider sees it now, its last probes, its leases and cooldowns, and the last pass that the
-fleet made over it.`,
+fleet made over it. For pool/NAME it says what the pool does next, and why it waits.`,
 		Example: `  proxyfleet explain one
   proxyfleet explain crawl/one
+  proxyfleet explain pool/eu
   proxyfleet explain one -o json | jq .lastPass`,
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if isPool, err := explainPool(cmd, &c, &namespace, args[0], &output); isPool {
+				return err
+			}
 			in, name, err := namespace.of(args[0])
 			if err != nil {
 				return err

@@ -13,13 +13,13 @@ func newGet() *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
 		Use:        "get",
-		Short:      "Show proxies, leases, cooldowns, targets, clients and providers",
+		Short:      "Show proxies, pools, leases, cooldowns, targets, clients and providers",
 		SuggestFor: []string{"list", "ls", "show", "status"},
 		Args:       cli.Args,
 		RunE:       cli.RequireSubcommand,
 	}
 	c.addFlags(cmd)
-	cmd.AddCommand(newGetProxies(&c), newGetProxy(&c), newGetLeases(&c), newGetProviders(&c), newGetCooldowns(&c), newGetTargets(&c), newGetClients(&c))
+	cmd.AddCommand(newGetProxies(&c), newGetProxy(&c), newGetPools(&c), newGetLeases(&c), newGetProviders(&c), newGetCooldowns(&c), newGetTargets(&c), newGetClients(&c))
 	return cmd
 }
 

@@ -90,6 +90,8 @@ func acquire(ctx context.Context, store lease.Store, r lease.Request) (lease.Gra
 func refusal(r lease.Request, none *lease.NoMatch) string {
 	text := "no proxy is free"
 	switch {
+	case none.Starting:
+		return "no proxy is ready yet, and a pool is starting one; use --wait, or try again in " + cli.FormatDuration(none.RetryAfter)
 	case none.Considered == 0 && len(r.Selector) == 0:
 		return "the fleet has no proxies: declare some in its documents"
 	case none.Considered == 0:

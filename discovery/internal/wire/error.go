@@ -24,6 +24,8 @@ type NoMatch struct {
 	OverRate bool `json:"overRate,omitempty"`
 	// Excluded is the number of matching proxies that the request excludes. No other field counts them.
 	Excluded int `json:"excluded,omitempty"`
+	// Starting reports whether a pool starts a matching proxy, so that waiting can help even if none was considered.
+	Starting bool `json:"starting,omitempty"`
 }
 
 // The codes of errors.

@@ -4,7 +4,7 @@ import "testing"
 
 const (
 	// leaves are the packages that people take one by one.
-	leaves = "./traffic ./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./gc ./discovery ./nocloud"
+	leaves = "./traffic ./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./pool ./gc ./discovery ./nocloud"
 	// implementations stand behind a contract, and a program names those that it needs.
 	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 ./provider/proxmox ./provider/ec2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
@@ -46,11 +46,13 @@ var house = rules{
 			"the probing engine is fed and lists nothing; it dials as traffic does"},
 		{"./lease", "./secret",
 			"a crawler author embeds the lease store alone, and nothing else comes along"},
+		{"./pool", "./proxy ./lease ./internal/message ./internal/pause",
+			"a pool declares records and reads their leases; it calls no provider"},
 		{"./gc", "./secret ./provider" + tracing,
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -94,13 +96,13 @@ var house = rules{
 			"it serves the log contract of lease in an engine"},
 		{"./lease/share", "./secret ./internal/pause ./lease ./lease/valkeylog ./lease/internal/engine github.com/valkey-io/valkey-go",
 			"it serves the lease contract through an engine, without the HTTP API"},
-		{"./store/bolt", "./secret ./proxy ./internal/boltfile go.etcd.io/bbolt/...",
+		{"./store/bolt", "./secret ./proxy ./pool ./internal/boltfile go.etcd.io/bbolt/...",
 			"a store serves the contract of proxy, and turns the reasons of the reconciler into Events"},
 		{"./internal/boltfile", "go.etcd.io/bbolt/...",
 			"two files are bbolt's, and both need the same checks, whatever they hold"},
 		{"./manifest/internal/proxylist", "./proxy",
 			"the syntax of lists needs only the endpoint of the model"},
-		{"./manifest", "./secret ./proxy ./lease golang.org/x/net/idna golang.org/x/net/publicsuffix ./manifest/internal/proxylist ./internal/follow go.yaml.in/yaml/v3",
+		{"./manifest", "./secret ./proxy ./pool ./lease golang.org/x/net/idna golang.org/x/net/publicsuffix ./manifest/internal/proxylist ./internal/follow go.yaml.in/yaml/v3",
 			"documents become declarations, secrets and rules for targets; it works without the reconciler"},
 
 		{"./internal/dial", "./secret",
@@ -135,9 +137,9 @@ var house = rules{
 		{"./provider/internal/libvirt/libvirttest", "./internal/testbed/poll ./internal/testbed/testenv ./secret ./provider ./provider/providertest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
 			"both libvirt providers pass the same tests, over the same hypervisor; it knows neither"},
 
-		{"./api/v1alpha1", "./secret ./proxy ./provider/monitor k8s.io/apimachinery/...",
+		{"./api/v1alpha1", "./secret ./proxy ./pool ./provider/monitor k8s.io/apimachinery/...",
 			"the Kubernetes objects are thin wrappers round the model and the check result"},
-		{"./controller", "./secret ./internal/pause ./proxy ./reconcile ./provider/monitor ./api/v1alpha1 k8s.io/...",
+		{"./controller", "./secret ./internal/pause ./proxy ./pool ./reconcile ./provider/monitor ./api/v1alpha1 k8s.io/...",
 			"it serves the store contract over the API server, and turns the reasons of the reconciler into Events"},
 		{"./metrics", leaves + " github.com/prometheus/...",
 			"it fulfils the recorder interfaces of the leaves; the root's has only plain types"},
@@ -146,6 +148,8 @@ var house = rules{
 			"a double knows only the contract that it serves"},
 		{"./internal/testbed/hypervisor", "",
 			"it starts a hypervisor for tests"},
+		{"./internal/testbed/pooltest", "./proxy ./pool ./discovery/client ./internal/pause ./internal/testbed/poll ./internal/testbed/world github.com/google/go-cmp/cmp",
+			"it knows a store of pools by its contract, and a program by its API"},
 		{"./internal/testbed/poll", "",
 			"the tests of any package may wait with it"},
 		{"./internal/testbed/rfc9110", "",
@@ -175,7 +179,7 @@ var house = rules{
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
 			"the server's and the client's commands share it, so it knows neither"},
-		{"./command/internal/clustermode", ". ./proxy ./discovery ./provider/monitor github.com/spf13/..." + tracing,
+		{"./command/internal/clustermode", ". ./proxy ./pool ./discovery ./provider/monitor github.com/spf13/..." + tracing,
 			"the contract of the cluster mode has no Kubernetes type"},
 		{"./command/internal/serving ./command/internal/logging ./command/internal/smallfile", "./command/internal/smallfile ./internal/follow ./internal/safejson" + tracing,
 			"listeners, log and files of a process do not depend on the fleet"},
@@ -224,7 +228,7 @@ var house = rules{
 				"these providers wrap their HTTP transports"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
-		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./provider/internal/backend/backendtest ./internal/testbed/pvetest ./internal/testbed/ec2test ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
+		{who: "./...", except: suites + " ./internal/testbed/poll ./internal/testbed/pooltest ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./provider/internal/backend/backendtest ./internal/testbed/pvetest ./internal/testbed/ec2test ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},
 	},
 }

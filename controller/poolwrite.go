@@ -1,0 +1,152 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
+	w, err := ps.base(p)
+	if err == nil && !p.Deleting {
+		w, err = ps.claim(ctx, w)
+	}
+	if err != nil {
+		return err
+	}
+	var old pool.Status
+	decodeErr := decode(w.Status, &old)
+	changed, err := difference(old, p.Status)
+	if err := errors.Join(decodeErr, err); err != nil {
+		return err
+	}
+	// A new object lacks these, and kubectl should show a zero.
+	changed["desired"], changed["replicas"], changed["ready"] = p.Status.Desired, p.Status.Replicas, p.Status.Ready
+	if w, err = ps.patch(ctx, w, patch{}, patch{"status": changed}, "status"); err != nil {
+		return err
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if last := ps.written[p.Key]; last == nil || !reached(last.ResourceVersion, w.ResourceVersion) {
+		ps.written[p.Key] = w
+	}
+	return nil
+}
+
+// claim gives a pool the finalizer and the name of the fleet, unless it has them.
+func (ps *pools) claim(ctx context.Context, w *wire) (*wire, error) {
+	meta := patch{}
+	if !slices.Contains(w.Finalizers, poolFinalizer) {
+		meta["finalizers"] = append(slices.Clone(w.Finalizers), poolFinalizer)
+	}
+	if ps.cfg.Fleet != "" && w.Annotations[FleetAnnotation] == "" {
+		meta["annotations"] = patch{FleetAnnotation: ps.cfg.Fleet}
+	}
+	if len(meta) == 0 {
+		return w, nil
+	}
+	return ps.patch(ctx, w, meta, patch{})
+}
+
+func (ps *pools) Remove(ctx context.Context, p *pool.Pool) error {
+	w, err := ps.base(p)
+	if err == nil {
+		others := slices.DeleteFunc(slices.Clone(w.Finalizers), func(f string) bool { return f == poolFinalizer })
+		_, err = ps.patch(ctx, w, patch{"finalizers": others}, patch{})
+	}
+	return err
+}
+
+// base returns the object in the version that p was read in.
+func (ps *pools) base(p *pool.Pool) (*wire, error) {
+	w, err := ps.object(p.Key)
+	if err == nil && w.ResourceVersion != p.Version {
+		return nil, proxy.ErrConflict
+	}
+	return w, err
+}
+
+func (ps *pools) Put(ctx context.Context, k proxy.Key, s pool.Spec, source string) error {
+	if err := errors.Join(proxy.ValidateKey(k), pool.Validate(s)); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		w, err := ps.send(ctx, k, ps.client.Get().Name(k.Name))
+		if errors.Is(err, proxy.ErrNotFound) {
+			err = ps.create(ctx, k, s, source)
+		} else if err == nil {
+			err = ps.redeclare(ctx, w, s, source)
+		}
+		if raced := errors.Is(err, proxy.ErrConflict) || apierrors.IsAlreadyExists(err); !raced || attempt == maxPuts {
+			return err
+		}
+	}
+}
+
+func (ps *pools) create(ctx context.Context, k proxy.Key, s pool.Spec, source string) (err error) {
+	w := &wire{ObjectMeta: metav1.ObjectMeta{Name: k.Name, Annotations: map[string]string{declaredAnnotation: declared{Source: source}.String()}}}
+	if w.Spec, err = json.Marshal(s.WithDefaults()); err == nil {
+		_, err = ps.send(ctx, k, ps.client.Post().Body(w))
+	}
+	return err
+}
+
+func (ps *pools) redeclare(ctx context.Context, w *wire, s pool.Spec, source string) error {
+	old, err := decodePool(w)
+	switch {
+	case err != nil:
+		return err
+	case old.Deleting:
+		return proxy.ErrTerminating
+	case old.Source != source || ps.foreign(w):
+		return proxy.ErrOtherSource
+	}
+	changed, err := difference(old.Spec, s.Replacing(old.Spec))
+	if err == nil && len(changed) > 0 {
+		_, err = ps.patch(ctx, w, patch{}, patch{"spec": changed})
+	}
+	return err
+}
+
+func (ps *pools) Delete(ctx context.Context, k proxy.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Timeout)
+	defer cancel()
+	err := storeError(ps.client.Delete().Namespace(k.Namespace).Resource(poolResource).Name(k.Name).Do(ctx).Error())
+	if errors.Is(err, proxy.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// patch changes the metadata and other parts of an object, unless it has changed since it was read.
+func (ps *pools) patch(ctx context.Context, w *wire, meta, body patch, subresource ...string) (*wire, error) {
+	meta["uid"], meta["resourceVersion"], body["metadata"] = w.UID, w.ResourceVersion, meta
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	return ps.send(ctx, w.key(), ps.client.Patch(types.MergePatchType).Name(w.Name).SubResource(subresource...).Body(text))
+}
+
+func (ps *pools) send(ctx context.Context, k proxy.Key, r *rest.Request) (*wire, error) {
+	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Timeout)
+	defer cancel()
+	w := &wire{}
+	if err := r.Namespace(k.Namespace).Resource(poolResource).Do(ctx).Into(w); err != nil {
+		return nil, fmt.Errorf("ProxyPool %v: %w", k, storeError(err))
+	}
+	if w.key() != k || w.ResourceVersion == "" {
+		return nil, errUnexpectedAnswer
+	}
+	return w, nil
+}

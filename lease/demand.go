@@ -1,0 +1,124 @@
+package lease
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// maxRefusals bounds the kinds of refused requests that the store remembers between two calls of Demand.
+	maxRefusals = 256
+	// startingRetry is NoMatch.RetryAfter while proxies start.
+	startingRetry = 5 * time.Second
+)
+
+// Demand describes requests that more proxies would serve.
+type Demand struct {
+	// Selector is that of the requests. It must not be modified.
+	Selector map[string]string
+	// Waiting is the number of leases that they wait for. It is 0 for requests that were refused.
+	Waiting int
+	// Proxies is the number of usable proxies that one of them needed at least.
+	Proxies int
+	// MaxPerProxy is that of the rule for their target.
+	MaxPerProxy int
+}
+
+// Matches reports whether the requests accept a proxy with these attributes.
+func (d Demand) Matches(attributes map[string]string) bool { return selects(d.Selector, attributes) }
+
+// demandTable holds what [Memory.Demand] needs besides the wait queue.
+type demandTable struct {
+	expected []map[string]string
+	refused  map[string]unmet // by selector and target
+}
+
+// unmet is a request with its refusal.
+type unmet struct {
+	Request
+	NoMatch
+	waiting int
+}
+
+// Expect announces the attributes of proxies that the owner of the store adds on demand, and takes ownership of them. Requests that
+// match them count for [Memory.Demand], and may get NoMatch.Starting. Each call replaces the previous one.
+func (m *Memory) Expect(attributes []map[string]string) {
+	m.mu.Lock()
+	defer m.unlock()
+	m.demand.expected = attributes
+}
+
+// helps reports whether an expected proxy may be what a request lacks. Rates, cooldowns, exclusions and a session's wait for its
+// own proxy are no reason for one.
+func (t *demandTable) helps(r *Request, e *NoMatch) bool {
+	ownProxy := r.Session != "" && e.Considered == 1 && e.Paced == 1
+	if e.OverRate || ownProxy || e.AtCapacity == 0 && e.InCooldown+e.Excluded > 0 {
+		return false
+	}
+	return slices.ContainsFunc(t.expected, func(attributes map[string]string) bool { return selects(r.Selector, attributes) })
+}
+
+// refuse records a refusal that goes to the caller, and returns it as the answer.
+func (m *Memory) refuse(r *Request, e *NoMatch) answer {
+	m.config.Recorder.LeaseRefused(e.reason())
+	t := &m.demand
+	if !t.helps(r, e) {
+		return answer{err: e}
+	}
+	if e.Starting = e.AtCapacity == 0; e.Starting && e.RetryAfter == 0 {
+		e.RetryAfter = startingRetry
+	}
+	if t.refused == nil {
+		t.refused = map[string]unmet{}
+	}
+	if len(t.refused) < maxRefusals {
+		key := scope{selector: r.Selector, target: r.Target}.appendKey(nil)
+		t.refused[string(key)] = unmet{Request: Request{Selector: maps.Clone(r.Selector), Target: r.Target, Count: r.Count}, NoMatch: *e}
+	}
+	return answer{err: e}
+}
+
+// Demand returns the requests that wait for an expected proxy, and those that were refused for lack of one since the last call.
+func (m *Memory) Demand() (all []Demand) {
+	m.mu.Lock()
+	defer m.unlock()
+	if len(m.demand.expected) == 0 {
+		return nil
+	}
+	requests := slices.AppendSeq(m.unmetWaiters(m.advance()), maps.Values(m.demand.refused))
+	clear(m.demand.refused)
+	var open map[string]int
+	for _, u := range requests {
+		limit := m.rules.of(u.Target).MaxPerProxy
+		if u.Paced > 0 && open == nil {
+			open = m.openByTarget()
+		}
+		if byInterval := u.Paced > 0 && (limit == 0 || open[u.Target] < u.Paced*limit); !byInterval {
+			all = append(all, Demand{Selector: u.Selector, Waiting: u.waiting, Proxies: u.AtCapacity + u.count(), MaxPerProxy: limit})
+		}
+	}
+	return all
+}
+
+func (m *Memory) unmetWaiters(now time.Time) (all []unmet) {
+	for _, queues := range m.waiting.byTarget {
+		for _, q := range queues {
+			r := &q.head().request
+			if _, refusal := m.choose(r, now); refusal != nil && m.demand.helps(r, refusal) {
+				all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count()})
+			}
+		}
+	}
+	return all
+}
+
+func (m *Memory) openByTarget() map[string]int {
+	open := map[string]int{}
+	for _, l := range m.expiry.lists {
+		for h := l.first; h != nil; h = h.next {
+			open[h.target]++
+		}
+	}
+	return open
+}

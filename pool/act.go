@@ -1,0 +1,87 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"reflect"
+	"time"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// act carries out a decision, and returns the first error. It writes the status first, so a pass with an outdated pool changes no
+// member. A member that cannot be changed does not hold up the others.
+func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) error {
+	switch {
+	case d.remove:
+		return c.cfg.Pools.Remove(ctx, f.pool)
+	case !d.acts() && reflect.DeepEqual(d.status, f.pool.Status):
+		return nil
+	}
+	err := c.writeStatus(ctx, f.pool, d.status)
+	if err != nil {
+		return err
+	}
+	write := func(event, name string, do func() error, args ...any) {
+		if ctx.Err() != nil {
+			return
+		}
+		failure := do()
+		if err = cmp.Or(err, failure); failure == nil {
+			c.cfg.Logger.InfoContext(ctx, event, append([]any{"pool", f.pool.Key, "member", name}, args...)...)
+		}
+	}
+	for _, m := range d.delete {
+		write("member deleted", m.Name, func() error { return c.cfg.Members.DeleteUnchanged(ctx, m.Proxy) }, "openLeases", m.load.Open)
+	}
+	for _, m := range d.drain {
+		write("member draining", m.Name, func() error { return c.drain(ctx, f, m) }, "cause", m.due)
+	}
+	for _, m := range d.update {
+		write("member edited", m.Name, func() error { return c.declare(ctx, f, placement{m.Name, m.zone()}) })
+	}
+	for _, at := range d.create {
+		s.counted = time.Time{}
+		write("member added", at.name, func() error { return c.declare(ctx, f, at) })
+	}
+	return err
+}
+
+// writeStatus replaces the status of a pool, unless more than its budget has changed since it was read.
+func (c *Controller) writeStatus(ctx context.Context, read *Pool, status Status) error {
+	c.status.Lock()
+	defer c.status.Unlock()
+	p, err := c.cfg.Pools.Get(ctx, read.Key)
+	if err != nil {
+		return err
+	}
+	expected := *read
+	expected.Version, expected.Status.Creates, status.Creates = p.Version, p.Status.Creates, p.Status.Creates
+	if !reflect.DeepEqual(&expected, p) {
+		return proxy.ErrConflict
+	}
+	p.Status = status
+	if err := c.cfg.Pools.UpdateStatus(ctx, p); err != nil {
+		return err
+	}
+	if limit := status.Condition(Limited); limit.Status == proxy.True && limit.Reason != read.Status.Condition(Limited).Reason {
+		c.cfg.Logger.WarnContext(ctx, "pool limited", "pool", p.Key, "reason", limit.Reason, "message", limit.Message)
+	}
+	return nil
+}
+
+func (c *Controller) declare(ctx context.Context, f *facts, at placement) error {
+	d := proxy.Declaration{Spec: f.spec.memberSpec(f.pool.Name, at.zone), Annotations: map[string]string{Annotation: f.pool.Name}}
+	_, err := c.cfg.Members.Put(ctx, proxy.Key{Namespace: f.pool.Namespace, Name: at.name}, d, f.pool.MemberSource())
+	return err
+}
+
+func (c *Controller) drain(ctx context.Context, f *facts, m *member) error {
+	p := *m.Proxy
+	p.Annotations = map[string]string{}
+	maps.Copy(p.Annotations, m.Annotations)
+	p.Annotations[proxy.DrainAnnotation] = proxy.At(time.Now().Add(time.Duration(f.spec.DrainTimeout) + time.Second - 1)).String()
+	_, err := c.cfg.Members.UpdateMeta(ctx, &p)
+	return err
+}

@@ -1,0 +1,79 @@
+package pool
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const (
+	// maxRefusals is how many banned successors stop a series.
+	maxRefusals = 3
+	// banSeries is how long a series lasts after its last replacement.
+	banSeries = time.Hour
+)
+
+// BanSeries is a series of replacements after bans.
+type BanSeries struct {
+	Since proxy.Time `json:"since,omitzero"`
+	Until proxy.Time `json:"until,omitzero"`
+	// Refused counts the former members that were made during the series, and banned too.
+	Refused int `json:"refused,omitempty"`
+}
+
+// markBanned makes banned members due, unless new addresses are unlikely to help.
+func (p *plan) markBanned() {
+	series := &p.status.Bans
+	if !p.now.Before(series.Until.Std()) {
+		*series = BanSeries{}
+	}
+	if p.spec.ReplaceOnBan == nil {
+		return
+	}
+	for _, m := range p.kept {
+		m.readBans(p.spec.ReplaceOnBan, *series)
+	}
+	banned, refused := count(p.kept, func(m *member) bool { return m.banned }), count(p.kept, func(m *member) bool { return m.refused })
+	switch total := len(p.kept) + len(p.due); {
+	case banned == 0:
+	case series.Refused+refused >= maxRefusals:
+		p.limit = notef(reasonBansPersist, "new addresses are banned too; bans replace no member until %v", series.Until)
+	case banned-refused > max(1, total/2):
+		p.limit = notef(reasonBansPersist, "%d of %d members are banned, so the site probably rejects the crawler or the network", banned, total)
+	default:
+		p.replaceBanned()
+	}
+}
+
+// readBans sets banned and refused. For a successor, a ban that its exit had before is enough.
+func (m *member) readBans(rule *ReplaceOnBan, series BanSeries) {
+	successor := !series.Since.IsZero() && !m.Created.Std().Before(series.Since.Std())
+	m.banned = slices.ContainsFunc(m.load.Bans, func(b lease.Ban) bool {
+		return slices.Contains(rule.Targets, b.Target) && (b.InARow >= int(rule.After) || successor && b.Since.Before(m.planned()))
+	})
+	m.refused = m.banned && successor
+}
+
+func (p *plan) replaceBanned() {
+	if p.status.Bans.Since.IsZero() {
+		p.status.Bans = BanSeries{Since: proxy.At(p.now), Until: proxy.At(p.now.Add(banSeries))}
+	}
+	for _, m := range p.kept {
+		if m.banned && !m.young {
+			m.due = causeBan
+		}
+	}
+	p.separateDue()
+}
+
+// noteRetired extends the series when a banned member leaves.
+func (p *plan) noteRetired(m *member) {
+	if m.due == causeBan {
+		p.status.Bans.Until = proxy.At(p.now.Add(banSeries))
+	}
+	if m.refused {
+		p.status.Bans.Refused++
+	}
+}

@@ -1,0 +1,52 @@
+package pool
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// passOver returns a pass, with a recount, over a pool of Ready members.
+func passOver(t testing.TB, n int32) func() {
+	spec := Spec{Template: proxy.Spec{Provider: "lab"}, Replicas: &n, MaxInstances: n, MaxAge: proxy.Duration(24 * time.Hour), Demand: &Demand{}}
+	p := &Pool{Key: proxy.Key{Namespace: "crawl", Name: "p"}, Generation: 1, Spec: spec}
+	records := proxy.NewMemory(proxy.MemoryConfig{})
+	leases, _ := lease.NewMemory(lease.Config{})
+	for i := range n {
+		k := proxy.Key{Namespace: "crawl", Name: fmt.Sprint("p-", i)}
+		status := proxy.Status{Phase: proxy.Ready, Instance: proxy.Instance{Incarnation: k.Name, Planned: proxy.At(time.Now())}}
+		records.Restore(&proxy.Record{Source: p.MemberSource(), Proxy: proxy.Proxy{Key: k, UID: k.Name, Spec: spec.memberSpec("p", ""), Status: status}})
+		leases.Set(lease.Candidate{Key: k.String(), Healthy: true, MaxLeases: 10})
+	}
+	c, _ := New(Config{Pools: NewMemory(nil, p), Members: records, Leases: leases})
+	c.passAll(t.Context())
+	if got, _ := c.cfg.Pools.Get(t.Context(), p.Key); got.Status.Ready != int(n) {
+		t.Fatalf("status: %+v", got.Status)
+	}
+	return func() {
+		c.states = nil
+		c.passAll(t.Context())
+	}
+}
+
+func TestPassAllocatesInProportion(t *testing.T) {
+	if small, large := testing.AllocsPerRun(2, passOver(t, 100)), testing.AllocsPerRun(2, passOver(t, 1000)); large > 12*small {
+		t.Errorf("a pass allocates %v times for 100 members, and %v times for 1,000", small, large)
+	}
+}
+
+// BenchmarkPass compares the fastest passes over 1,000 and 100 members.
+func BenchmarkPass(b *testing.B) {
+	passes, best := []func(){passOver(b, 100), passOver(b, 1000)}, []time.Duration{time.Hour, time.Hour}
+	for b.Loop() {
+		for i, pass := range passes {
+			began := time.Now()
+			pass()
+			best[i] = min(best[i], time.Since(began))
+		}
+	}
+	b.ReportMetric(float64(best[1])/float64(best[0]), "ratio")
+}

@@ -1,0 +1,125 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const (
+	// passInterval is the time between two passes. Passes sample the open leases, so they do not wait for events.
+	passInterval = time.Second
+	// passTimeout bounds a pass, so that a leader that was paused writes nothing late. The next pass does the rest.
+	passTimeout = 10 * time.Second
+	// retryInterval is the time after a failed pass.
+	retryInterval = 5 * time.Second
+)
+
+// Config configures a [Controller].
+type Config struct {
+	// Pools holds the pools. Required.
+	Pools Store
+	// Members is the store of the fleet. Required.
+	Members Members
+	// Leases is the lease store of the fleet. Required.
+	Leases *lease.Memory
+	// Ready returns nil while Leases knows all records and leases, as the fleet's Ready does. Otherwise no pool changes. Defaults to
+	// always ready.
+	Ready func(context.Context) error
+	// Logger gets a line for each change of a member, and for each limit. Defaults to none.
+	Logger *slog.Logger
+}
+
+// Controller makes the members of each pool match its spec. It runs on the leader.
+type Controller struct {
+	cfg    Config
+	states map[proxy.Key]*state // used by Run only
+	status sync.Mutex           // held from reading a status until it is written
+}
+
+// state is what the controller remembers of a pool between passes. A successor does without it.
+type state struct {
+	members []proxy.Key
+	counted time.Time // when members was read from the store
+	sampled time.Time // when the leases were
+	needs   peaks
+	failure string // of the last pass
+	retryAt time.Time
+}
+
+// New returns a controller. The fleet must call its [Controller.PermitCreate].
+func New(c Config) (*Controller, error) {
+	if c.Pools == nil || c.Members == nil || c.Leases == nil {
+		return nil, errors.New("pool: Pools, Members and Leases are required")
+	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	return &Controller{cfg: c}, nil
+}
+
+// Run keeps the pools until ctx ends. It is called once.
+func (c *Controller) Run(ctx context.Context) {
+	defer c.cfg.Leases.Expect(nil)
+	for running := true; running; running = pause.For(ctx, passInterval) {
+		c.passAll(ctx)
+	}
+}
+
+func (c *Controller) passAll(ctx context.Context) {
+	pools, err := c.cfg.Pools.List(ctx)
+	if err != nil {
+		return // a store logs its own outage
+	}
+	elastic := elasticPools(pools)
+	c.cfg.Leases.Expect(elastic.attributes)
+	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
+		return
+	}
+	demand := elastic.assign(c.cfg.Leases.Demand())
+	states := make(map[proxy.Key]*state, len(pools))
+	for _, p := range pools {
+		s := c.states[p.Key]
+		if s == nil || p.Status.ObservedGeneration == 0 && s.failure == "" {
+			s = &state{sampled: time.Now(), needs: peaks{{p.Status.Desired, time.Now()}}} // the earlier need may have lasted until now
+		}
+		if states[p.Key] = s; !time.Now().Before(s.retryAt) {
+			c.noteResult(ctx, p, s, c.pass(ctx, p, s, demand[p.Key]))
+		}
+	}
+	c.states = states
+}
+
+// pass observes, decides and acts. It decides on cached records only that nothing needs to change.
+func (c *Controller) pass(ctx context.Context, p *Pool, s *state, demand []lease.Demand) error {
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	f, err := c.observe(ctx, p, s, demand)
+	if err != nil {
+		return err
+	}
+	d := decide(f)
+	if d.acts() {
+		if err := c.confirm(ctx, f, s); err != nil {
+			return err
+		}
+		d = decide(f)
+	}
+	return c.act(ctx, f, d, s)
+}
+
+func (c *Controller) noteResult(ctx context.Context, p *Pool, s *state, err error) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, proxy.ErrConflict) || errors.Is(err, proxy.ErrNotFound) {
+		s.failure = ""
+		return
+	}
+	if err.Error() != s.failure {
+		c.cfg.Logger.WarnContext(ctx, "pool not updated; it is tried again", "pool", p.Key, "err", err)
+	}
+	s.failure, s.retryAt = err.Error(), time.Now().Add(retryInterval)
+}

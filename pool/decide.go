@@ -1,0 +1,204 @@
+package pool
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// decision is the next status of a pool, and the changes of its members.
+type decision struct {
+	status                Status
+	create                []placement
+	update, drain, delete []*member
+	remove                bool // the pool itself
+}
+
+// placement is a new member.
+type placement struct{ name, zone string }
+
+func (d *decision) acts() bool {
+	return d.remove || len(d.create)+len(d.update)+len(d.drain)+len(d.delete) > 0
+}
+
+// plan is a decision in the making. Each member is in one of kept, due and leaving.
+type plan struct {
+	*facts
+	decision
+	kept, due, leaving []*member
+
+	zones  zones
+	budget int // the creates that are left, after those that members still need
+	limit  note
+}
+
+// decide returns the next step for a pool. It is pure.
+func decide(f *facts) decision {
+	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}}
+	p.classify()
+	switch {
+	case f.pool.Deleting:
+		p.status.Desired, p.remove = 0, len(f.members)+f.unseen == 0
+		p.deleteDrained()
+		p.shrink()
+	case f.invalid == nil && !f.spec.Paused:
+		p.status.Desired = min(max(int(*f.spec.Replicas), f.need), int(f.spec.MaxInstances))
+		p.deleteDrained()
+		p.surveyZones()
+		p.markBanned()
+		p.shrink()
+		p.relocate()
+		p.grow()
+		p.editInPlace()
+	}
+	p.summarize()
+	return p.decision
+}
+
+// classify sorts copies of the members into kept, due and leaving.
+func (p *plan) classify() {
+	members, template, zones := slices.Clone(p.members), shapeOf(&p.spec.Template), p.spec.zones()
+	p.budget = p.status.createsLeft(&p.spec, p.now)
+	proven := false
+	for i := range members {
+		m := &members[i]
+		m.expires = m.expiry(&p.spec)
+		m.young = m.made() && !p.pool.Deleting && p.now.Sub(m.planned()) < time.Duration(p.spec.MinAge)
+		switch {
+		case m.leaving():
+			p.leaving = append(p.leaving, m)
+			continue
+		case !template.equal(shapeOf(&m.Spec)) || !slices.Contains(zones, m.zone()):
+			m.due = causeTemplate
+		case m.expired(p.now):
+			m.due = causeAge
+		}
+		p.kept = append(p.kept, m)
+		proven = proven || m.current() && m.ready()
+	}
+	if proven {
+		p.status.Proven = template.hash()
+	}
+	p.budget -= count(p.kept, func(m *member) bool { return m.planned().IsZero() })
+	p.separateDue()
+}
+
+// separateDue moves the members that have become due out of kept.
+func (p *plan) separateDue() {
+	p.kept = slices.DeleteFunc(p.kept, func(m *member) bool {
+		if m.due != "" {
+			p.due = append(p.due, m)
+		}
+		return m.due != ""
+	})
+}
+
+func (p *plan) active() []*member { return slices.Concat(p.kept, p.due) }
+
+func (p *plan) deleteDrained() {
+	for _, m := range p.leaving {
+		if !m.Deleting && m.drained(p.now) {
+			p.delete = append(p.delete, m)
+		}
+	}
+}
+
+// shrink drains the surplus. A member that is due becomes surplus when its successor is Ready.
+func (p *plan) shrink() {
+	desired := p.status.Desired
+	p.kept = p.shed(p.kept, len(p.kept)-desired, func(m *member) bool { return !m.young })
+	p.due = p.shed(p.due, len(p.due)-max(0, desired-count(p.kept, (*member).ready)), func(*member) bool { return true })
+}
+
+// shed drains those of the n least valuable members that may leave, and returns all others.
+func (p *plan) shed(members []*member, n int, may func(*member) bool) []*member {
+	if n <= 0 {
+		return members
+	}
+	slices.SortFunc(members, leavesBefore)
+	return slices.DeleteFunc(members, func(m *member) bool {
+		if n--; n < 0 || !may(m) {
+			return false
+		}
+		p.retire(m, causeSurplus)
+		return true
+	})
+}
+
+// retire drains a member. The caller removes it from kept or due.
+func (p *plan) retire(m *member, cause string) {
+	m.due = cmp.Or(m.due, cause)
+	p.drain, p.leaving = append(p.drain, m), append(p.leaving, m)
+	p.noteRetired(m)
+}
+
+// wanted returns how many members to add: the missing ones, and successors for a fifth of the pool. A template gets one member
+// until that is Ready.
+func (p *plan) wanted() int {
+	desired := p.status.Desired
+	n := desired - len(p.kept) - max(0, len(p.due)-max(1, desired/5))
+	if p.onTrial() {
+		n = min(n, 1-count(p.active(), (*member).current))
+	}
+	return n - p.unseen
+}
+
+func (p *plan) onTrial() bool { return p.status.Proven != shapeOf(&p.spec.Template).hash() }
+
+// grow adds the wanted members, as far as the limits allow.
+func (p *plan) grow() {
+	room := int(p.spec.MaxInstances) - len(p.members) - p.unseen
+	for range p.wanted() {
+		switch z := p.zones.choose(); {
+		case len(p.create) >= p.budget:
+			p.limit = p.budgetLimit()
+			return
+		case z == nil:
+			p.limit = note{reasonNoCapacity, "no zone has capacity"}
+			return
+		case len(p.create) >= room:
+			p.makeRoom()
+			return
+		default:
+			p.create = append(p.create, z.place(p.taken))
+		}
+	}
+}
+
+// makeRoom drains one due member of a full pool, once the previous replacement has ended. It skips banned members, because the
+// backend could give the successor the address that has just come free.
+func (p *plan) makeRoom() {
+	if len(p.create) > 0 || count(p.kept, (*member).starting) > 0 {
+		return
+	}
+	p.limit = notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
+	slices.SortFunc(p.due, leavesBefore)
+	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan })
+	if i < 0 || len(p.leaving)+p.unseen > 0 {
+		return
+	}
+	if last := p.due[i].ready() && count(p.active(), (*member).ready) == 1; !last || len(p.members) == 1 {
+		p.retire(p.due[i], "")
+		p.due = slices.Delete(p.due, i, i+1)
+	}
+}
+
+// editInPlace applies the edits of the template that need no other instance.
+func (p *plan) editInPlace() {
+	want := p.spec.memberSpec(p.pool.Name, "")
+	for _, m := range p.active() {
+		if want.Placement.Zone = m.zone(); m.current() && !reflect.DeepEqual(&want, &m.Spec) {
+			p.update = append(p.update, m)
+		}
+	}
+}
+
+func count[T any](all []T, is func(T) bool) (n int) {
+	for _, v := range all {
+		if is(v) {
+			n++
+		}
+	}
+	return n
+}

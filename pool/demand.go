@@ -1,0 +1,86 @@
+package pool
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// elastic holds the pools that follow demand, and the attributes of their members.
+type elastic struct {
+	pools      []*Pool
+	attributes []map[string]string
+}
+
+func elasticPools(pools []*Pool) (e elastic) {
+	for _, p := range pools {
+		if p.Spec.Demand != nil && !p.Spec.Paused && !p.Deleting && Validate(p.Spec) == nil {
+			e.pools, e.attributes = append(e.pools, p), append(e.attributes, p.Spec.memberSpec(p.Name, "").Attributes)
+		}
+	}
+	return e
+}
+
+// assign gives each demand to the first matching pool that can grow. The matching pools before it get it too, so that they show
+// their limit.
+func (e elastic) assign(demand []lease.Demand) map[proxy.Key][]lease.Demand {
+	assigned := map[proxy.Key][]lease.Demand{}
+	for _, d := range demand {
+		for i, p := range e.pools {
+			if !d.Matches(e.attributes[i]) {
+				continue
+			}
+			if assigned[p.Key] = append(assigned[p.Key], d); canGrow(p) {
+				break
+			}
+		}
+	}
+	return assigned
+}
+
+// canGrow reports whether more members of a pool may soon be Ready.
+func canGrow(p *Pool) bool {
+	blocked := []string{reasonNoCapacity, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
+	return p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
+}
+
+// need returns how many members the open leases and the unmet requests call for.
+func need(f *facts, demand []lease.Demand, lastSample time.Time) int {
+	var load float64 // in members
+	var least, ready int
+	for i := range f.members {
+		m := &f.members[i]
+		if load += m.load.Share; !m.load.Ended.Before(lastSample) {
+			least = 1 // its leases may all fall between samples
+		}
+		if m.ready() {
+			ready++
+		}
+	}
+	capacity := int(f.spec.Template.MaxLeases)
+	for _, d := range demand {
+		load += float64(d.Waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
+		least = max(least, min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time
+	}
+	const rounding = 1e-10
+	return max(least, int(math.Ceil(load*100/float64(100-*f.spec.Demand.Free)-rounding)))
+}
+
+// peaks holds each need that no later one has reached, oldest first.
+type peaks []peak
+
+type peak struct {
+	need int
+	at   time.Time
+}
+
+// add records a need, and returns the highest within the last window.
+func (p *peaks) add(need int, now time.Time, window time.Duration) int {
+	*p = slices.DeleteFunc(*p, func(old peak) bool { return old.need <= need || now.Sub(old.at) >= window })
+	*p = append(*p, peak{need, now})
+	return (*p)[0].need
+}

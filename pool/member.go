@@ -1,0 +1,156 @@
+package pool
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// bootTime is how long a member that was never Ready is safe from MaxAge.
+const bootTime = 15 * time.Minute
+
+// member is a record of a pool, which must not be modified, with its leases.
+type member struct {
+	*proxy.Proxy
+	load lease.Load
+
+	// decide sets these in its copy.
+	due     string    // why it is to be replaced, or ""
+	expires time.Time // by MaxAge, or zero
+	young   bool      // below MinAge
+	banned  bool
+	refused bool // banned, although it was made after a ban
+}
+
+// The causes for which a member leaves.
+const (
+	causeTemplate = "template"
+	causeAge      = "age"
+	causeBan      = "ban"
+	causeSurplus  = "surplus"
+	causeCapacity = "capacity"
+)
+
+func (m *member) zone() string  { return m.Spec.Placement.Zone }
+func (m *member) leaving() bool { return m.Deleting || m.Draining() }
+func (m *member) ready() bool   { return m.Status.Phase == proxy.Ready && m.load.Offered }
+
+// starting reports whether the member has never been Ready.
+func (m *member) starting() bool { return m.Status.FirstReadyTime.IsZero() && !m.ready() }
+
+// made reports whether the member has an instance, and running whether that has started.
+func (m *member) made() bool    { return m.Status.Instance.Incarnation != "" }
+func (m *member) running() bool { return m.provisioned().Status == proxy.True }
+
+// stuck reports whether the provider has no room for the member.
+func (m *member) stuck() bool { return m.provisioned().Reason == proxy.ReasonQuotaExceeded }
+
+func (m *member) provisioned() proxy.Condition {
+	c, _ := m.Status.Condition(proxy.Provisioned)
+	return c
+}
+
+// planned returns when the last create began, or the zero time.
+func (m *member) planned() time.Time { return m.Status.Instance.Planned.Std() }
+
+// drained reports whether a draining member may be deleted.
+func (m *member) drained(now time.Time) bool {
+	end := m.DrainEnd()
+	return !m.load.Offered && m.load.Open == 0 || !end.IsZero() && !now.Before(end)
+}
+
+// expiry returns when the member is due by its age, or the zero time. A hash spreads the members, and keeps decide pure.
+func (m *member) expiry(s *Spec) time.Time {
+	if s.MaxAge == 0 || !m.made() {
+		return time.Time{}
+	}
+	sum := sha256.Sum256(binary.AppendVarint([]byte(m.UID), m.planned().Unix()))
+	early := 0.2 * float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)
+	age := time.Duration(max(s.MaxAge-proxy.Duration(early*float64(s.MaxAge)), s.MinAge))
+	if m.starting() {
+		age = max(age, bootTime)
+	}
+	return m.planned().Add(age)
+}
+
+func (m *member) expired(now time.Time) bool { return !m.expires.IsZero() && !now.Before(m.expires) }
+
+// current reports whether the member was made from the present template.
+func (m *member) current() bool { return m.due != causeTemplate }
+
+// worth ranks what the pool loses with a member.
+func (m *member) worth() int {
+	for rank, is := range [...]bool{!m.made(), !m.ready(), m.refused, m.banned, !m.young} {
+		if is {
+			return rank
+		}
+	}
+	return 5
+}
+
+// leavesBefore orders members by which leaves first. Of those that are due, the oldest does, or a busy one would stay for ever.
+func leavesBefore(a, b *member) int {
+	byAge := 0
+	if a.due != "" {
+		byAge = a.expires.Compare(b.expires)
+	}
+	return cmp.Or(a.worth()-b.worth(), byAge, a.load.Open-b.load.Open, number(b.Name)-number(a.Name), b.Compare(a.Key))
+}
+
+// shape holds the fields of a spec whose edit needs another instance, except for the zone.
+type shape struct {
+	Provider    string
+	Placement   proxy.Placement
+	Port        int32
+	CloudInit   *proxy.CloudInit
+	Credentials *proxy.Credentials
+}
+
+func shapeOf(s *proxy.Spec) shape {
+	sh := shape{s.Provider, s.Placement, s.Port, s.CloudInit, s.Credentials}
+	sh.Placement.Zone = ""
+	return sh
+}
+
+func (s shape) equal(o shape) bool { return reflect.DeepEqual(s, o) }
+
+func (s shape) hash() string {
+	text, _ := json.Marshal(s) // strings and numbers always marshal
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
+}
+
+// namePrefix returns the name of a member without its number. A hash stands in for what a DNS label cannot hold.
+func namePrefix(pool, zone string) string {
+	prefix := pool + "-"
+	if zone != "" {
+		prefix += zone + "-"
+	}
+	if proxy.ValidateKey(proxy.Key{Namespace: "any", Name: prefix + "99999"}) != nil {
+		return fmt.Sprintf("%.48s-%.4x-", pool, sha256.Sum256([]byte(prefix)))
+	}
+	return prefix
+}
+
+// memberNames returns a function that reports whether a pool could give a member a name.
+func memberNames(pool string, zones []string) func(string) bool {
+	prefixes := map[string]bool{}
+	for _, zone := range zones {
+		prefixes[namePrefix(pool, zone)] = true
+	}
+	return func(name string) bool { return prefixes[strings.TrimRight(name, "0123456789")] }
+}
+
+// number returns the number at the end of a member's name.
+func number(name string) int {
+	n, _ := strconv.Atoi(name[strings.LastIndexByte(name, '-')+1:])
+	return n
+}

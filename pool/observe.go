@@ -1,0 +1,123 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// recountInterval is how often the store is searched for members that another process has declared.
+const recountInterval = 30 * time.Second
+
+// facts are all that decide knows.
+type facts struct {
+	now     time.Time
+	pool    *Pool
+	spec    Spec  // with defaults
+	invalid error // of the spec
+	members []member
+	need    int    // the highest of the last Demand.Settle
+	failure string // of the last pass
+
+	// confirm adds these.
+	taken  map[string]bool // the names that new members cannot have
+	unseen int             // records that have the name of a member, and that the cache lacks
+}
+
+// observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
+func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []lease.Demand) (f *facts, err error) {
+	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
+	if f.now.Sub(s.counted) >= recountInterval {
+		if err := c.recount(ctx, p, s); err != nil {
+			return nil, err
+		}
+	}
+	if f.members, err = c.readMembers(ctx, s.members); err != nil {
+		return nil, err
+	}
+	if d := f.spec.Demand; d != nil && f.invalid == nil {
+		f.need = s.needs.add(need(f, demand, s.sampled), f.now, time.Duration(d.Settle))
+	} else {
+		s.needs = peaks{{p.Status.Desired, f.now}}
+	}
+	s.sampled = f.now
+	return f, nil
+}
+
+// confirm reads the members again, and compares them with what is stored.
+func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
+	live, err := c.cfg.Members.Live(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.recount(ctx, f.pool, s); err != nil {
+		return err
+	}
+	if f.members, err = c.readMembers(ctx, s.members); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(f.members, func(m member) bool { return live[m.UID].Key != m.Key || live[m.UID].Deleting != m.Deleting }) {
+		return proxy.ErrConflict
+	}
+	f.taken = map[string]bool{}
+	for _, m := range f.members {
+		f.taken[m.Name] = true
+	}
+	isMemberName := memberNames(f.pool.Name, f.spec.zones())
+	for _, held := range live {
+		if held.Namespace == f.pool.Namespace && !f.taken[held.Name] && isMemberName(held.Name) {
+			f.taken[held.Name] = true
+			f.unseen += c.countUnseen(ctx, held.Key)
+		}
+	}
+	return nil
+}
+
+// countUnseen returns 1 if the cache lacks a record, and otherwise 0.
+func (c *Controller) countUnseen(ctx context.Context, k proxy.Key) int {
+	if _, err := proxy.Peek(ctx, c.cfg.Members, k); err != nil {
+		return 1
+	}
+	return 0
+}
+
+// recount finds the members. The annotation counts only during a deletion, because any document may have it.
+func (c *Controller) recount(ctx context.Context, p *Pool, s *state) error {
+	keys, err := c.cfg.Members.Declared(ctx, p.MemberSource())
+	if err != nil {
+		return err
+	}
+	all, err := proxy.View(ctx, c.cfg.Members)
+	if err != nil {
+		return err
+	}
+	for _, r := range all.All() {
+		if r.Deleting && r.Annotations[Annotation] == p.Name {
+			keys = append(keys, r.Key)
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(k proxy.Key) bool { return k.Namespace != p.Namespace })
+	slices.SortFunc(keys, proxy.Key.Compare)
+	s.members, s.counted = slices.Compact(keys), time.Now()
+	return nil
+}
+
+func (c *Controller) readMembers(ctx context.Context, keys []proxy.Key) ([]member, error) {
+	members, names := make([]member, 0, len(keys)), make([]string, 0, len(keys))
+	for _, k := range keys {
+		switch p, err := proxy.Peek(ctx, c.cfg.Members, k); {
+		case err == nil:
+			members, names = append(members, member{Proxy: p}), append(names, k.String())
+		case !errors.Is(err, proxy.ErrNotFound):
+			return nil, err
+		}
+	}
+	for i, load := range c.cfg.Leases.Loads(names) {
+		members[i].load = load
+	}
+	return members, nil
+}

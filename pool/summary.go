@@ -1,0 +1,147 @@
+package pool
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// The reasons of a true condition Limited. They are stable, as are those in readiness.
+const (
+	reasonMaxInstances   = "MaxInstances"
+	reasonCreatesPerHour = "CreatesPerHour"
+	reasonNoCapacity     = "NoCapacity"
+	reasonTemplateFails  = "TemplateFails"
+	reasonBansPersist    = "BansPersist"
+	reasonWriteFailed    = "WriteFailed"
+	reasonInvalidSpec    = "InvalidSpec"
+)
+
+// note is the reason and the message of a condition.
+type note struct{ reason, text string }
+
+func notef(reason, format string, args ...any) note {
+	return note{reason, fmt.Sprintf(format, args...)}
+}
+
+// summarize completes the status.
+func (p *plan) summarize() {
+	s, active := &p.status, p.active()
+	s.ObservedGeneration, s.LastReplicas = p.pool.Generation, p.spec.Replicas
+	s.Replicas, s.Ready, s.Due, s.Leaving = len(active), count(active, (*member).ready), len(p.due), len(p.leaving)
+	if n := count(active, (*member).made) + count(p.leaving, (*member).made); n != s.Usage.Instances {
+		s.Usage = Usage{Seconds: s.Usage.seconds(p.now), Instances: n, Since: proxy.At(p.now)}
+	}
+	p.limit = p.worstLimit()
+	p.setCondition(Limited, p.limit.reason != "", cmp.Or(p.limit, note{reason: "WithinLimits"}))
+	ready, why := p.readiness()
+	p.setCondition(Ready, ready, why)
+	s.Next = message.Join("", p.next())
+}
+
+func (p *plan) setCondition(t proxy.ConditionType, holds bool, n note) {
+	c := proxy.Condition{Type: t, Status: proxy.False, Reason: n.reason, Message: message.Join("", n.text), LastTransitionTime: proxy.At(p.now)}
+	if holds {
+		c.Status = proxy.True
+	}
+	s := proxy.Status{Conditions: p.status.Conditions}
+	s.SetCondition(c)
+	p.status.Conditions = s.Conditions
+}
+
+func (p *plan) worstLimit() note {
+	failing := slices.IndexFunc(p.kept, func(m *member) bool { return m.failing(p.now) })
+	switch {
+	case p.invalid != nil:
+		return note{reasonInvalidSpec, strings.ReplaceAll(p.invalid.Error(), "\n", "; ")}
+	case p.failure != "":
+		return note{reasonWriteFailed, p.failure}
+	case p.limit.reason != "":
+	case slices.ContainsFunc(p.kept, func(m *member) bool { return m.provisioned().Reason == proxy.ReasonCreateRefused }):
+		return p.budgetLimit()
+	case failing >= 0 && p.onTrial():
+		return note{reasonTemplateFails, p.kept[failing].describe()}
+	case p.need > int(p.spec.MaxInstances):
+		return notef(reasonMaxInstances, "the leases need more than the %d members of maxInstances", p.spec.MaxInstances)
+	}
+	return p.limit
+}
+
+func (p *plan) readiness() (bool, note) {
+	switch s := &p.status; {
+	case p.pool.Deleting:
+		return false, note{reason: "Deleting"}
+	case p.invalid != nil:
+		return false, p.limit
+	case s.Ready < s.Desired:
+		return false, notef("MembersNotReady", "%d of %d members are Ready", s.Ready, s.Desired)
+	case s.Desired == 0:
+		return true, note{reason: "Sleeping"}
+	}
+	return true, note{reason: "MembersReady"}
+}
+
+// next says what the pool does next, or waits for.
+func (p *plan) next() string {
+	unready := slices.IndexFunc(p.kept, func(m *member) bool { return !m.ready() })
+	switch {
+	case p.pool.Deleting:
+		return "is removed when its members are gone"
+	case p.invalid != nil:
+		return "changes nothing until its spec is valid"
+	case p.spec.Paused:
+		return "changes nothing while it is paused"
+	case len(p.create) > 0:
+		return "adds members, beginning with " + p.create[0].name
+	case unready >= 0 && p.onTrial():
+		return "tries its template on one member, and goes on when that is Ready: " + p.kept[unready].describe()
+	case len(p.leaving) > 0:
+		return "waits for members to leave: " + p.leaving[0].describe()
+	case unready >= 0:
+		return "waits for members to be Ready: " + p.kept[unready].describe()
+	case p.limit.reason != "":
+		return "waits: " + p.limit.text
+	}
+	return p.outlook()
+}
+
+// outlook is next for a pool without a change under way.
+func (p *plan) outlook() string {
+	switch d := p.spec.Demand; {
+	case len(p.kept) > p.status.Desired:
+		return fmt.Sprintf("shrinks when members reach their minAge of %v", p.spec.MinAge)
+	case d != nil && p.status.Desired > int(*p.spec.Replicas):
+		return fmt.Sprintf("shrinks when its need has been lower for %v", d.Settle)
+	case p.spec.MaxAge > 0 && len(p.kept) > 0:
+		m := slices.MinFunc(p.kept, func(a, b *member) int { return a.expires.Compare(b.expires) })
+		return fmt.Sprintf("replaces %s at %v", m.Name, proxy.At(m.expires))
+	case d != nil:
+		return "grows when leases need it"
+	}
+	return "stays as it is"
+}
+
+// failing reports whether a member is unlikely to become Ready by itself. Probes also fail while a machine boots.
+func (m *member) failing(now time.Time) bool {
+	resolved, _ := m.Status.Condition(proxy.Resolved)
+	return m.Status.Phase == proxy.Failed || resolved.Status == proxy.False || m.starting() && now.Sub(m.Created.Std()) >= bootTime
+}
+
+// describe says why a member cannot be leased.
+func (m *member) describe() string {
+	if end := m.DrainEnd(); !m.Deleting && !end.IsZero() {
+		return fmt.Sprintf("%s waits for its open leases, until %v at the latest", m.Name, proxy.At(end))
+	}
+	text := fmt.Sprintf("%s is %s", m.Name, cmp.Or(m.Status.Phase, proxy.Pending))
+	for _, c := range slices.Backward(m.Status.Conditions) {
+		if c.Status == proxy.False && c.Message != "" {
+			return text + " (" + c.Message + ")"
+		}
+	}
+	return text
+}

@@ -1,0 +1,68 @@
+package pool_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+var walks = flag.Uint64("walks", 4, "number of random histories")
+
+// Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec.
+func TestWalk(t *testing.T) {
+	for seed := range *walks {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 0))
+			spec := fixed(2, 3+r.Int32N(4))
+			spec.Zones, spec.CreatesPerHour, spec.Template.MaxLeases = []string{"a", "b"}, 8+r.Int32N(30), 2
+			spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
+			run(t, spec, func(w *world) {
+				for range 100 {
+					w.randomStep(r)
+					w.wait(time.Second << r.IntN(8))
+				}
+				w.cause(troubles{})
+				w.release()
+				w.edit(func(s *pool.Spec) { s.Demand, s.ReplaceOnBan, s.MaxAge, s.CreatesPerHour = nil, nil, 0, 100 })
+				w.image("last")
+				w.scale(3)
+				w.wait(20 * time.Minute)
+				s := w.pool().Status
+				w.equal("offered and due, as the pool "+s.Next, [2]int{w.offered(), s.Due}, [2]int{3, 0})
+				w.locked(func() { w.equal("instances", len(w.instances), 3) })
+			}, func(w *world) { w.leaseFile = filepath.Join(w.TempDir(), "leases.db") })
+		})
+	}
+}
+
+func (w *world) randomStep(r *rand.Rand) {
+	switch r.IntN(9) {
+	case 0:
+		w.scale(r.Int32N(w.spec.MaxInstances + 1))
+	case 1:
+		w.image([]string{"one", "two", "three", badImage}[r.IntN(4)])
+	case 2:
+		w.edit(func(s *pool.Spec) {
+			s.Demand = []*pool.Demand{nil, {Settle: proxy.Duration(time.Minute)}}[r.IntN(2)]
+			s.MaxAge = proxy.Duration(r.IntN(2)) * proxy.Duration(5*time.Minute)
+		})
+	case 3, 4:
+		w.hold(1+r.IntN(5), 0)
+	case 5:
+		w.release([]lease.Outcome{lease.OK, lease.OK, lease.Banned}[r.IntN(3)])
+	case 6:
+		w.kill()
+		w.lead()
+	default:
+		own := rand.New(rand.NewPCG(r.Uint64(), 0))
+		w.cause([]troubles{{}, {}, {full: []string{"a"}}, {full: []string{"a", "b"}}, {ignoresDeletes: true}, {diesAtBoot: true},
+			{uncached: "p-a-1"}, {fails: func() bool { return own.IntN(3) == 0 }}}[r.IntN(8)])
+	}
+}

@@ -1,0 +1,305 @@
+package pool_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/boltlog"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/providertest"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const (
+	boot     = 20 * time.Second
+	badImage = "never-boots"
+	site     = "shop.example"
+)
+
+func key(name string) proxy.Key { return proxy.Key{Namespace: "crawl", Name: name} }
+
+// world is a real fleet with the pool crawl/p, in virtual time. In every test it checks the limits of the pool, and that no leased
+// member is deleted before the end of its drain.
+type world struct {
+	*testing.T
+	records   *proxy.Memory
+	pools     *pool.Memory
+	backend   providertest.Memory
+	leaseFile string
+	leases    *lease.Memory
+	kill      func()
+	spec      pool.Spec
+
+	mu sync.Mutex
+	troubles
+	instances        map[string]provider.Request // by incarnation
+	created, deleted []time.Time
+	puts             int
+	held             map[string]lease.Lease
+}
+
+type troubles struct {
+	full                                                []string // zones
+	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
+	uncached                                            string      // the name of a record
+	fails                                               func() bool // whether a write of the controller fails, before or after its effect
+}
+
+func fixed(replicas, maxInstances int32) pool.Spec {
+	return pool.Spec{Template: proxy.Spec{Provider: "lab"}, Replicas: &replicas, MaxInstances: maxInstances}
+}
+
+// run calls test when the pool has had two minutes to start.
+func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"}), pools: pool.NewMemory(nil), spec: spec,
+			instances: map[string]provider.Request{}, held: map[string]lease.Lease{}}
+		for _, prepare := range before {
+			prepare(w)
+		}
+		w.edit(func(*pool.Spec) {})
+		w.lead()
+		defer func() { w.kill() }()
+		w.wait(2 * time.Minute)
+		test(w)
+	})
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// lead starts a leader.
+func (w *world) lead() {
+	var c *pool.Controller
+	cfg := fleet.Config{
+		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{"lab": cloud{w.backend.Open("test"), w}},
+		Prober:       health.ProberFunc(func(context.Context, health.Target) health.Result { return health.Result{OK: true} }),
+		PermitCreate: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitCreate(ctx, p) },
+	}
+	closeLog := func() error { return nil }
+	if w.leaseFile != "" {
+		log := must(boltlog.Open(boltlog.Config{Path: w.leaseFile}))
+		cfg.Lease.Log, closeLog = log, log.Close
+	}
+	f := must(fleet.New(cfg))
+	w.leases = f.Leases()
+	c = must(pool.New(pool.Config{Pools: w.pools, Members: members{w.records, w}, Leases: w.leases, Ready: func(ctx context.Context) error {
+		if w.trouble().notRestored {
+			return lease.ErrNotReady
+		}
+		return f.Ready(ctx)
+	}}))
+	ctx, cancel := context.WithCancel(w.Context())
+	var parts sync.WaitGroup
+	parts.Go(func() { w.equal("Run", f.Run(ctx), nil) })
+	parts.Go(func() { c.Run(ctx) })
+	w.kill = func() { cancel(); parts.Wait(); w.equal("Close", closeLog(), nil) }
+}
+
+func (w *world) locked(do func()) { w.mu.Lock(); defer w.mu.Unlock(); do() }
+
+func (w *world) trouble() (t troubles) { w.locked(func() { t = w.troubles }); return t }
+func (w *world) cause(t troubles)      { w.locked(func() { w.troubles = t }) }
+func (w *world) wait(d time.Duration)  { time.Sleep(d); synctest.Wait() }
+func (w *world) pool() *pool.Pool      { return must(w.pools.Get(w.Context(), key("p"))) }
+func (w *world) limit() string         { return w.pool().Status.Condition(pool.Limited).Reason }
+func (w *world) scale(n int32)         { w.edit(func(s *pool.Spec) { s.Replicas = &n }) }
+func (w *world) image(name string)     { w.edit(func(s *pool.Spec) { s.Template.Placement.Image = name }) }
+
+func (w *world) edit(change func(*pool.Spec)) {
+	change(&w.spec)
+	w.equal("Put", w.pools.Put(w.Context(), key("p"), w.spec, "test"), nil)
+}
+
+func (w *world) equal(what string, got, want any) {
+	w.Helper()
+	if got != want {
+		w.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// has checks how many members are offered, and how many instances were ever created and deleted.
+func (w *world) has(offered, created, deleted int) {
+	w.Helper()
+	n := w.offered()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.equal("offered, created, deleted", [3]int{n, len(w.created), len(w.deleted)}, [3]int{offered, created, deleted})
+}
+
+func (w *world) offered() (n int) {
+	for name := range strings.FieldsSeq(w.names()) {
+		if w.leases.Offered(key(name).String()) {
+			n++
+		}
+	}
+	return n
+}
+
+// fewestOffered waits, and returns the lowest number of offered members meanwhile.
+func (w *world) fewestOffered(d time.Duration) int {
+	n := w.offered()
+	for range d / time.Second {
+		w.wait(time.Second)
+		n = min(n, w.offered())
+	}
+	return n
+}
+
+func (w *world) names() string {
+	var names []string
+	for _, p := range must(proxy.View(w.Context(), w.records)).All() {
+		names = append(names, p.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+// hold asks for n leases of an hour at once.
+func (w *world) hold(n int, wait time.Duration) {
+	var all sync.WaitGroup
+	for range n {
+		all.Go(func() {
+			if g, err := w.leases.Acquire(w.Context(), lease.Request{Target: site, TTL: time.Hour, Wait: wait}); err == nil {
+				w.locked(func() { w.held[g.Leases[0].ID] = g.Leases[0] })
+			}
+		})
+	}
+	all.Wait()
+}
+
+// release ends all leases, after a report of each outcome.
+func (w *world) release(outcomes ...lease.Outcome) {
+	var ids []string
+	w.locked(func() { ids = slices.Collect(maps.Keys(w.held)); clear(w.held) })
+	for _, id := range ids {
+		for _, o := range outcomes {
+			_ = w.leases.Report(w.Context(), id, lease.Report{Outcome: o}) // it may have expired
+		}
+		w.equal("Release", w.leases.Release(w.Context(), id), nil)
+	}
+}
+
+// cloud adds zones, addresses, a time to boot and troubles to a provider.
+type cloud struct {
+	provider.Provider
+	w *world
+}
+
+func (cloud) Delays() provider.Delays { return provider.Delays{Call: 10 * time.Second} }
+
+func (c cloud) Plan(r provider.Request) (string, error) {
+	r.Placement = provider.Placement{}
+	return c.Provider.Plan(r)
+}
+
+func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
+	w, plain, spec := c.w, r, c.w.pool().Spec
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Contains(w.full, r.Placement.Zone) {
+		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrQuotaExceeded, Err: errors.New("the zone is full")}
+	}
+	plain.Placement = provider.Placement{}
+	in, err := c.Provider.Create(ctx, plain)
+	if _, known := w.instances[in.Incarnation]; err == nil && !known {
+		w.instances[in.Incarnation], w.created = r, append(w.created, time.Now())
+		if len(w.instances) > int(spec.MaxInstances) {
+			w.Errorf("there are %d instances", len(w.instances))
+		}
+		if i := len(w.created) - 1 - int(spec.CreatesPerHour); i >= 0 && time.Since(w.created[i]) < time.Hour {
+			w.Errorf("%d creates within %v", spec.CreatesPerHour+1, time.Since(w.created[i]))
+		}
+	}
+	return c.shown(in, err)
+}
+
+func (c cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
+	c.w.mu.Lock()
+	defer c.w.mu.Unlock()
+	return c.shown(c.Provider.Get(ctx, ref))
+}
+
+func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error) {
+	switch {
+	case err != nil:
+	case time.Since(in.Created) < boot, c.w.instances[in.Incarnation].Placement.Image == badImage:
+		in.State = provider.Provisioning
+	case c.w.diesAtBoot:
+		in.State = provider.Stopped
+	case !c.w.oneAddress:
+		in.Host = in.Incarnation + ".test"
+	}
+	return in, err
+}
+
+func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
+	w := c.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ignoresDeletes {
+		return nil
+	}
+	err := c.Provider.Delete(ctx, ref)
+	if _, known := w.instances[ref.Incarnation]; known && err == nil {
+		delete(w.instances, ref.Incarnation)
+		w.deleted = append(w.deleted, time.Now())
+	}
+	return err
+}
+
+// members is the controller's view of the records.
+type members struct {
+	*proxy.Memory
+	w *world
+}
+
+func (m members) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
+	if k.Name == m.w.trouble().uncached {
+		return nil, proxy.ErrNotFound
+	}
+	return m.Memory.Get(ctx, k)
+}
+
+func (m members) write(do func() error) error {
+	fails := m.w.trouble().fails
+	if fails == nil {
+		return do()
+	}
+	if fails() || do() != nil || fails() {
+		return errors.New("the connection is lost")
+	}
+	return nil
+}
+
+func (m members) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (p *proxy.Proxy, err error) {
+	m.w.locked(func() { m.w.puts++ })
+	err = m.write(func() error { p, err = m.Memory.Put(ctx, k, d, source); return err })
+	return p, err
+}
+
+func (m members) DeleteUnchanged(ctx context.Context, p *proxy.Proxy) error {
+	m.w.locked(func() {
+		for _, l := range m.w.held {
+			open := l.Incarnation == p.Status.Instance.Incarnation && time.Now().Before(l.Expires)
+			if open && (p.DrainEnd().IsZero() || time.Now().Before(p.DrainEnd())) {
+				m.w.Errorf("%s is deleted with a lease, before the end of its drain", p.Name)
+			}
+		}
+	})
+	return m.write(func() error { return m.Memory.DeleteUnchanged(ctx, p) })
+}
