@@ -51,7 +51,7 @@ func canGrow(p *Pool) bool {
 // need returns how many members the open leases and the unmet requests call for.
 func need(f *facts, demand []lease.Demand, lastSample time.Time) int {
 	var load float64 // in members
-	var least, ready int
+	var least, ready, broken int
 	for i := range f.members {
 		m := &f.members[i]
 		if load += m.load.Share; !m.load.Ended.Before(lastSample) {
@@ -59,12 +59,14 @@ func need(f *facts, demand []lease.Demand, lastSample time.Time) int {
 		}
 		if m.ready() {
 			ready++
+		} else if m.broken() {
+			broken++
 		}
 	}
 	capacity := int(f.spec.Template.MaxLeases)
 	for _, d := range demand {
 		load += float64(d.Waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
-		least = max(least, min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time
+		least = max(least, broken+min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time
 	}
 	const rounding = 1e-10
 	return max(least, int(math.Ceil(load*100/float64(100-*f.spec.Demand.Free)-rounding)))

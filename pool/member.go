@@ -47,6 +47,12 @@ func (m *member) ready() bool   { return m.Status.Phase == proxy.Ready && m.load
 // starting reports whether the member has never been Ready.
 func (m *member) starting() bool { return m.Status.FirstReadyTime.IsZero() && !m.ready() }
 
+// broken reports whether a member that was Ready fails its probes. One that never was does not count, so a probed URL that is down
+// cannot make the pool grow on and on.
+func (m *member) broken() bool {
+	return m.Status.Phase == proxy.Unhealthy && !m.starting() && !m.leaving()
+}
+
 // made reports whether the member has an instance, and running whether that has started.
 func (m *member) made() bool    { return m.Status.Instance.Incarnation != "" }
 func (m *member) running() bool { return m.provisioned().Status == proxy.True }

@@ -82,6 +82,26 @@ func TestDemandWakesGrowsAndSleeps(t *testing.T) {
 	})
 }
 
+func TestUnhealthyMemberIsNoCapacity(t *testing.T) {
+	run(t, onDemand(10), func(w *world) {
+		w.hold(1, time.Minute)
+		w.cause(troubles{dead: "p-1"})
+		for range 20 {
+			w.release()
+			w.hold(1, 0)
+			w.wait(time.Minute)
+		}
+		w.has(1, 2, 1)
+	})
+}
+
+func TestLaterMemberThatNeverGetsReadyLimitsThePool(t *testing.T) {
+	run(t, fixed(2, 2), func(w *world) {
+		w.wait(20 * time.Minute)
+		w.equal("limit", w.limit(), "TemplateFails")
+	}, func(w *world) { w.dead = "p-2" })
+}
+
 func TestNeedThatSwingsWithinSettleChangesNothing(t *testing.T) {
 	run(t, onDemand(10), func(w *world) {
 		for range 3 {

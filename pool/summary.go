@@ -64,7 +64,7 @@ func (p *plan) worstLimit() note {
 	case p.limit.reason != "":
 	case slices.ContainsFunc(p.kept, func(m *member) bool { return m.provisioned().Reason == proxy.ReasonCreateRefused }):
 		return p.budgetLimit()
-	case failing >= 0 && p.onTrial():
+	case failing >= 0:
 		return note{reasonTemplateFails, p.kept[failing].describe()}
 	case p.need > int(p.spec.MaxInstances):
 		return notef(reasonMaxInstances, "the leases need more than the %d members of maxInstances", p.spec.MaxInstances)

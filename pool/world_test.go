@@ -52,7 +52,7 @@ type world struct {
 type troubles struct {
 	full                                                []string // zones
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
-	uncached                                            string      // the name of a record
+	uncached, dead                                      string      // the name of a record
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
 }
 
@@ -88,7 +88,7 @@ func (w *world) lead() {
 	var c *pool.Controller
 	cfg := fleet.Config{
 		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{"lab": cloud{w.backend.Open("test"), w}},
-		Prober:       health.ProberFunc(func(context.Context, health.Target) health.Result { return health.Result{OK: true} }),
+		Prober:       health.ProberFunc(w.probe),
 		PermitCreate: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitCreate(ctx, p) },
 	}
 	closeLog := func() error { return nil }
@@ -109,6 +109,13 @@ func (w *world) lead() {
 	parts.Go(func() { w.equal("Run", f.Run(ctx), nil) })
 	parts.Go(func() { c.Run(ctx) })
 	w.kill = func() { cancel(); parts.Wait(); w.equal("Close", closeLog(), nil) }
+}
+
+func (w *world) probe(_ context.Context, t health.Target) health.Result {
+	if t.Key == key(w.trouble().dead).String() {
+		return health.Result{Party: health.PartyDial}
+	}
+	return health.Result{OK: true}
 }
 
 func (w *world) locked(do func()) { w.mu.Lock(); defer w.mu.Unlock(); do() }
