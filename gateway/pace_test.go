@@ -93,8 +93,7 @@ func TestHeldRequestEndsWithItsSite(t *testing.T) {
 		f.proxy("a", f.relayTo(func(w http.ResponseWriter, _ *http.Request) {
 			c, _, _ := http.NewResponseController(w).Hijack()
 			io.WriteString(c, "HTTP/1.1 204 No Content\r\n\r\n")
-			time.Sleep(300 * time.Millisecond) // its limit for idle connections
-			c.Close()
+			time.AfterFunc(300*time.Millisecond, func() { c.Close() }) // its limit for idle connections
 		}))
 		f.limit()
 		c := f.ask("", connect)
