@@ -38,15 +38,18 @@ func TestPassAllocatesInProportion(t *testing.T) {
 	}
 }
 
-// BenchmarkPass compares the fastest passes over 1,000 and 100 members.
+// BenchmarkPass compares passes over 1,000 and 100 members. Each turn has the same number of members in all, so that a busy
+// machine interrupts both alike.
 func BenchmarkPass(b *testing.B) {
-	passes, best := []func(){passOver(b, 100), passOver(b, 1000)}, []time.Duration{time.Hour, time.Hour}
+	small, large := passOver(b, 100), passOver(b, 1000)
+	var inLarge time.Duration
 	for b.Loop() {
-		for i, pass := range passes {
-			began := time.Now()
-			pass()
-			best[i] = min(best[i], time.Since(began))
+		for range 10 {
+			small()
 		}
+		began := time.Now()
+		large()
+		inLarge += time.Since(began)
 	}
-	b.ReportMetric(float64(best[1])/float64(best[0]), "ratio")
+	b.ReportMetric(10*float64(inLarge)/float64(b.Elapsed()-inLarge), "ratio")
 }

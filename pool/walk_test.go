@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -17,6 +18,7 @@ var walks = flag.Uint64("walks", 4, "number of random histories")
 
 // Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec.
 func TestWalk(t *testing.T) {
+	testenv.Long(t)
 	for seed := range *walks {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
