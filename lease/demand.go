@@ -30,8 +30,8 @@ func (d Demand) Matches(attributes map[string]string) bool { return selects(d.Se
 
 // demandTable holds what [Memory.Demand] needs besides the wait queue.
 type demandTable struct {
-	expected []map[string]string
-	refused  map[string]unmet // by selector and target
+	expected, starting []map[string]string
+	refused            map[string]unmet // by selector and target
 }
 
 // unmet is a request with its refusal.
@@ -42,11 +42,12 @@ type unmet struct {
 }
 
 // Expect announces the attributes of proxies that the owner of the store adds on demand, and takes ownership of them. Requests that
-// match them count for [Memory.Demand], and may get NoMatch.Starting. Each call replaces the previous one.
-func (m *Memory) Expect(attributes []map[string]string) {
+// match them count for [Memory.Demand], and may get NoMatch.Starting if they also match starting: those of the attributes for which
+// a proxy can start now. Each call replaces the previous one.
+func (m *Memory) Expect(attributes, starting []map[string]string) {
 	m.mu.Lock()
 	defer m.unlock()
-	m.demand.expected = attributes
+	m.demand.expected, m.demand.starting = attributes, starting
 }
 
 // helps reports whether an expected proxy may be what a request lacks. Rates, cooldowns, exclusions and a session's wait for its
@@ -56,7 +57,11 @@ func (t *demandTable) helps(r *Request, e *NoMatch) bool {
 	if e.OverRate || ownProxy || e.AtCapacity == 0 && e.InCooldown+e.Excluded > 0 {
 		return false
 	}
-	return slices.ContainsFunc(t.expected, func(attributes map[string]string) bool { return selects(r.Selector, attributes) })
+	return selectsAny(r.Selector, t.expected)
+}
+
+func selectsAny(selector map[string]string, all []map[string]string) bool {
+	return slices.ContainsFunc(all, func(attributes map[string]string) bool { return selects(selector, attributes) })
 }
 
 // refuse records a refusal that goes to the caller, and returns it as the answer.
@@ -66,7 +71,7 @@ func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 	if !t.helps(r, e) {
 		return answer{err: e}
 	}
-	if e.Starting = e.AtCapacity == 0; e.Starting && e.RetryAfter == 0 {
+	if e.Starting = e.AtCapacity == 0 && selectsAny(r.Selector, t.starting); e.Starting && e.RetryAfter == 0 {
 		e.RetryAfter = startingRetry
 	}
 	if t.refused == nil {

@@ -50,7 +50,9 @@ type state struct {
 	counted time.Time // when members was read from the store
 	sampled time.Time // when the leases were
 	needs   peaks
-	failure string // of the last pass
+	growth  growth
+	watched map[string]bool // member.watched, by UID
+	failure string          // of the last pass
 	retryAt time.Time
 }
 
@@ -65,7 +67,7 @@ func New(c Config) (*Controller, error) {
 
 // Run keeps the pools until ctx ends. It is called once.
 func (c *Controller) Run(ctx context.Context) {
-	defer c.cfg.Leases.Expect(nil)
+	defer c.cfg.Leases.Expect(nil, nil)
 	for running := true; running; running = pause.For(ctx, passInterval) {
 		c.passAll(ctx)
 	}
@@ -76,8 +78,8 @@ func (c *Controller) passAll(ctx context.Context) {
 	if err != nil {
 		return // a store logs its own outage
 	}
-	elastic := elasticPools(pools)
-	c.cfg.Leases.Expect(elastic.attributes)
+	elastic := elasticPools(pools, c.states)
+	c.cfg.Leases.Expect(elastic.attributes, elastic.starting)
 	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
 		return
 	}

@@ -36,6 +36,7 @@ type plan struct {
 // decide returns the next step for a pool. It is pure.
 func decide(f *facts) decision {
 	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}}
+	p.prove()
 	p.classify()
 	switch {
 	case f.pool.Deleting:
@@ -58,9 +59,8 @@ func decide(f *facts) decision {
 
 // classify sorts copies of the members into kept, due and leaving.
 func (p *plan) classify() {
-	members, template, zones := slices.Clone(p.members), shapeOf(&p.spec.Template), p.spec.zones()
+	members, onTrial, withCheck := slices.Clone(p.members), p.onTrial(), p.withholdsCheck()
 	p.budget = p.status.createsLeft(&p.spec, p.now)
-	proven := false
 	for i := range members {
 		m := &members[i]
 		m.expires = m.expiry(&p.spec)
@@ -69,16 +69,12 @@ func (p *plan) classify() {
 		case m.leaving():
 			p.leaving = append(p.leaving, m)
 			continue
-		case !template.equal(shapeOf(&m.Spec)) || !slices.Contains(zones, m.zone()):
+		case !p.fits(m, withCheck):
 			m.due = causeTemplate
-		case m.expired(p.now):
+		case m.expired(p.now) && !onTrial: // a template that never gets Ready costs one machine
 			m.due = causeAge
 		}
 		p.kept = append(p.kept, m)
-		proven = proven || m.current() && m.ready()
-	}
-	if proven {
-		p.status.Proven = template.hash()
 	}
 	p.budget -= count(p.kept, func(m *member) bool { return m.planned().IsZero() })
 	p.separateDue()
@@ -96,10 +92,15 @@ func (p *plan) separateDue() {
 
 func (p *plan) active() []*member { return slices.Concat(p.kept, p.due) }
 
+// deleteDrained deletes the members whose drain is over, and gives DrainTimeout to each drain without an end.
 func (p *plan) deleteDrained() {
 	for _, m := range p.leaving {
-		if !m.Deleting && m.drained(p.now) {
+		switch {
+		case m.Deleting:
+		case m.drained(p.now):
 			p.delete = append(p.delete, m)
+		case m.DrainEnd().IsZero():
+			m.due, p.drain = causeAnnotation, append(p.drain, m)
 		}
 	}
 }
@@ -143,8 +144,6 @@ func (p *plan) wanted() int {
 	}
 	return n - p.unseen
 }
-
-func (p *plan) onTrial() bool { return p.status.Proven != shapeOf(&p.spec.Template).hash() }
 
 // grow adds the wanted members, as far as the limits allow.
 func (p *plan) grow() {

@@ -14,12 +14,19 @@ import (
 type elastic struct {
 	pools      []*Pool
 	attributes []map[string]string
+	grows      []bool
+	starting   []map[string]string // the attributes of the pools that are not stalled
 }
 
-func elasticPools(pools []*Pool) (e elastic) {
+func elasticPools(pools []*Pool, states map[proxy.Key]*state) (e elastic) {
 	for _, p := range pools {
-		if p.Spec.Demand != nil && !p.Spec.Paused && !p.Deleting && Validate(p.Spec) == nil {
-			e.pools, e.attributes = append(e.pools, p), append(e.attributes, p.Spec.memberSpec(p.Name, "").Attributes)
+		if p.Spec.Demand == nil || p.Spec.Paused || p.Deleting || Validate(p.Spec) != nil {
+			continue
+		}
+		attributes, g := p.Spec.memberSpec(p.Name, "").Attributes, cmp.Or(states[p.Key], &state{}).growth
+		e.pools, e.attributes, e.grows = append(e.pools, p), append(e.attributes, attributes), append(e.grows, canGrow(p, g))
+		if g != stalled {
+			e.starting = append(e.starting, attributes)
 		}
 	}
 	return e
@@ -34,7 +41,7 @@ func (e elastic) assign(demand []lease.Demand) map[proxy.Key][]lease.Demand {
 			if !d.Matches(e.attributes[i]) {
 				continue
 			}
-			if assigned[p.Key] = append(assigned[p.Key], d); canGrow(p) {
+			if assigned[p.Key] = append(assigned[p.Key], d); e.grows[i] {
 				break
 			}
 		}
@@ -42,10 +49,34 @@ func (e elastic) assign(demand []lease.Demand) map[proxy.Key][]lease.Demand {
 	return assigned
 }
 
+// growth says whether the places and the budget of a pool allow another Ready member.
+type growth int
+
+const (
+	possible growth = iota // a member is on its way, or can be added
+	delayed                // until a leaving member is gone
+	stalled                // the budget is spent, or all places stay taken
+)
+
+func growthOf(f *facts) growth {
+	room := int(f.spec.MaxInstances) - len(f.members)
+	switch {
+	case slices.ContainsFunc(f.members, func(m member) bool { return m.coming(f.now) }):
+		return possible
+	case f.pool.Status.createsLeft(&f.spec, f.now) <= 0:
+		return stalled
+	case room > 0:
+		return possible
+	case room+count(f.members, func(m member) bool { return m.leaving() }) > 0:
+		return delayed
+	}
+	return stalled
+}
+
 // canGrow reports whether more members of a pool may soon be Ready.
-func canGrow(p *Pool) bool {
+func canGrow(p *Pool, g growth) bool {
 	blocked := []string{reasonNoCapacity, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
-	return p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
+	return g == possible && p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
 }
 
 // need returns how many members the open leases and the unmet requests call for.

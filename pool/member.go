@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -21,7 +20,8 @@ const bootTime = 15 * time.Minute
 // member is a record of a pool, which must not be modified, with its leases.
 type member struct {
 	*proxy.Proxy
-	load lease.Load
+	load    lease.Load
+	watched bool // this controller has seen it without a drain
 
 	// decide sets these in its copy.
 	due     string    // why it is to be replaced, or ""
@@ -33,11 +33,12 @@ type member struct {
 
 // The causes for which a member leaves.
 const (
-	causeTemplate = "template"
-	causeAge      = "age"
-	causeBan      = "ban"
-	causeSurplus  = "surplus"
-	causeCapacity = "capacity"
+	causeTemplate   = "template"
+	causeAge        = "age"
+	causeBan        = "ban"
+	causeSurplus    = "surplus"
+	causeCapacity   = "capacity"
+	causeAnnotation = "annotation"
 )
 
 func (m *member) zone() string  { return m.Spec.Placement.Zone }
@@ -51,6 +52,11 @@ func (m *member) starting() bool { return m.Status.FirstReadyTime.IsZero() && !m
 // cannot make the pool grow on and on.
 func (m *member) broken() bool {
 	return m.Status.Phase == proxy.Unhealthy && !m.starting() && !m.leaving()
+}
+
+// coming reports whether the member is on its way to Ready.
+func (m *member) coming(now time.Time) bool {
+	return !m.ready() && !m.leaving() && !m.broken() && !m.failing(now) && m.provisioned().Reason != proxy.ReasonCreateRefused
 }
 
 // made reports whether the member has an instance, and running whether that has started.
@@ -68,24 +74,38 @@ func (m *member) provisioned() proxy.Condition {
 // planned returns when the last create began, or the zero time.
 func (m *member) planned() time.Time { return m.Status.Instance.Planned.Std() }
 
-// drained reports whether a draining member may be deleted.
+// drained reports whether a draining member may be deleted. A drain that began before this controller runs to its end, because the
+// lease store may not know the leases of that time.
 func (m *member) drained(now time.Time) bool {
-	end := m.DrainEnd()
-	return !m.load.Offered && m.load.Open == 0 || !end.IsZero() && !now.Before(end)
+	end, idle := m.DrainEnd(), !m.load.Offered && m.load.Open == 0
+	return idle && (m.watched || !m.made()) || !end.IsZero() && !now.Before(end)
+}
+
+// agesFrom returns when the member's age begins, or the zero time. One that failed before it was Ready ages without an instance too,
+// or it would hold up the replacements in a full pool for ever.
+func (m *member) agesFrom() time.Time {
+	switch {
+	case m.Status.Phase == proxy.Failed && m.starting():
+		return m.Created.Std()
+	case m.made():
+		return m.planned()
+	}
+	return time.Time{}
 }
 
 // expiry returns when the member is due by its age, or the zero time. A hash spreads the members, and keeps decide pure.
 func (m *member) expiry(s *Spec) time.Time {
-	if s.MaxAge == 0 || !m.made() {
+	from := m.agesFrom()
+	if s.MaxAge == 0 || from.IsZero() {
 		return time.Time{}
 	}
-	sum := sha256.Sum256(binary.AppendVarint([]byte(m.UID), m.planned().Unix()))
+	sum := sha256.Sum256(binary.AppendVarint([]byte(m.UID), from.Unix()))
 	early := 0.2 * float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)
 	age := time.Duration(max(s.MaxAge-proxy.Duration(early*float64(s.MaxAge)), s.MinAge))
 	if m.starting() {
 		age = max(age, bootTime)
 	}
-	return m.planned().Add(age)
+	return from.Add(age)
 }
 
 func (m *member) expired(now time.Time) bool { return !m.expires.IsZero() && !now.Before(m.expires) }
@@ -128,11 +148,6 @@ func shapeOf(s *proxy.Spec) shape {
 }
 
 func (s shape) equal(o shape) bool { return reflect.DeepEqual(s, o) }
-
-func (s shape) hash() string {
-	text, _ := json.Marshal(s) // strings and numbers always marshal
-	return fmt.Sprintf("%.8x", sha256.Sum256(text))
-}
 
 // namePrefix returns the name of a member without its number. A hash stands in for what a DNS label cannot hold.
 func namePrefix(pool, zone string) string {

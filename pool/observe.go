@@ -36,7 +36,7 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []le
 			return nil, err
 		}
 	}
-	if f.members, err = c.readMembers(ctx, s.members); err != nil {
+	if f.members, err = c.readMembers(ctx, s); err != nil {
 		return nil, err
 	}
 	if d := f.spec.Demand; d != nil && f.invalid == nil {
@@ -44,7 +44,7 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []le
 	} else {
 		s.needs = peaks{{p.Status.Desired, f.now}}
 	}
-	s.sampled = f.now
+	s.sampled, s.growth = f.now, growthOf(f)
 	return f, nil
 }
 
@@ -57,7 +57,7 @@ func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
 	if err := c.recount(ctx, f.pool, s); err != nil {
 		return err
 	}
-	if f.members, err = c.readMembers(ctx, s.members); err != nil {
+	if f.members, err = c.readMembers(ctx, s); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(f.members, func(m member) bool { return live[m.UID].Key != m.Key || live[m.UID].Deleting != m.Deleting }) {
@@ -106,9 +106,9 @@ func (c *Controller) recount(ctx context.Context, p *Pool, s *state) error {
 	return nil
 }
 
-func (c *Controller) readMembers(ctx context.Context, keys []proxy.Key) ([]member, error) {
-	members, names := make([]member, 0, len(keys)), make([]string, 0, len(keys))
-	for _, k := range keys {
+func (c *Controller) readMembers(ctx context.Context, s *state) ([]member, error) {
+	members, names := make([]member, 0, len(s.members)), make([]string, 0, len(s.members))
+	for _, k := range s.members {
 		switch p, err := proxy.Peek(ctx, c.cfg.Members, k); {
 		case err == nil:
 			members, names = append(members, member{Proxy: p}), append(names, k.String())
@@ -116,8 +116,12 @@ func (c *Controller) readMembers(ctx context.Context, keys []proxy.Key) ([]membe
 			return nil, err
 		}
 	}
+	watched := make(map[string]bool, len(members))
 	for i, load := range c.cfg.Leases.Loads(names) {
-		members[i].load = load
+		m := &members[i]
+		m.load, m.watched = load, s.watched[m.UID] || !m.Draining()
+		watched[m.UID] = m.watched
 	}
+	s.watched = watched
 	return members, nil
 }

@@ -371,3 +371,116 @@ func TestStoredInvalidPoolChangesNothing(t *testing.T) {
 		w.equal("limit", w.limit(), "InvalidSpec")
 	})
 }
+
+func TestDrainFromBeforeARestartRunsToItsEnd(t *testing.T) {
+	run(t, fixed(1, 2), func(w *world) {
+		w.hold(1, 0)
+		w.cause(troubles{refusesCreates: true})
+		w.scale(2)
+		w.wait(time.Minute)
+		w.scale(0)
+		w.wait(time.Second)
+		w.kill()
+		w.lead()
+		w.wait(4 * time.Minute)
+		w.equal("members", w.names(), "p-1") // p-2 had no instance
+		w.wait(2 * time.Minute)
+		w.has(0, 1, 1)
+	})
+}
+
+func TestDrainWithoutATimeGetsDrainTimeout(t *testing.T) {
+	run(t, fixed(1, 2), func(w *world) {
+		w.hold(1, 0)
+		p := must(w.records.Get(w.Context(), key("p-1")))
+		p.Annotations[proxy.DrainAnnotation] = "true"
+		must(w.records.UpdateMeta(w.Context(), p))
+		w.wait(4 * time.Minute)
+		w.has(1, 2, 0)
+		w.wait(2 * time.Minute)
+		w.has(1, 2, 1)
+	})
+}
+
+func TestHealthCheckGoesToOneMemberFirst(t *testing.T) {
+	const right = "http://right.test/"
+	for maxInstances, fewest := range map[int32]int{4: 3, 5: 4} {
+		run(t, fixed(4, maxInstances), func(w *world) {
+			w.check(badURL)
+			w.equal("fewest offered", w.fewestOffered(20*time.Minute), fewest)
+			w.equal("limit", w.limit(), "TemplateFails")
+			w.check(right)
+			w.equal("fewest offered", w.fewestOffered(3*time.Minute), fewest)
+			w.has(4, 6, 2)
+			for _, p := range must(proxy.View(w.Context(), w.records)).All() {
+				w.equal("URL of "+p.Name, p.Spec.HealthCheck.URL, right)
+			}
+		})
+	}
+}
+
+func TestPoolWithoutReadyMembersGetsAHealthCheckInPlace(t *testing.T) {
+	run(t, fixed(2, 2), func(w *world) {
+		w.check("")
+		w.wait(5 * time.Minute)
+		w.has(2, 2, 0)
+	}, func(w *world) { w.check(badURL) })
+}
+
+func TestFailedMemberDoesNotStopRotation(t *testing.T) {
+	spec := fixed(3, 3)
+	spec.MaxAge = proxy.Duration(10 * time.Minute)
+	run(t, spec, func(w *world) {
+		w.cause(troubles{refusesCreates: true})
+		w.wait(30 * time.Minute)
+		w.has(2, 3, 1)
+		w.locked(func() { w.equal("members ever declared", w.puts, 5) })
+		w.cause(troubles{})
+		w.wait(13 * time.Minute)
+		w.has(3, 6, 3)
+	})
+}
+
+func TestMaxAgeDoesNotRepeatATrial(t *testing.T) {
+	spec := fixed(2, 3)
+	spec.MaxAge = proxy.Duration(10 * time.Minute)
+	run(t, spec, func(w *world) {
+		w.image(badImage)
+		w.wait(20 * time.Minute)
+		w.has(2, 3, 0)
+		w.equal("limit", w.limit(), "TemplateFails")
+	})
+}
+
+func TestFullPoolWithUnhealthyMemberWakesTheNext(t *testing.T) {
+	run(t, onDemand(1), func(w *world) {
+		w.equal("Put", w.pools.Put(w.Context(), key("q"), onDemand(1), "test"), nil)
+		w.hold(1, time.Minute)
+		w.cause(troubles{dead: "p-1"})
+		w.wait(2 * time.Minute)
+		w.has(0, 1, 0)
+		w.hold(1, time.Minute)
+		w.has(1, 2, 0)
+	}, func(w *world) { w.otherPlaces = 1 })
+}
+
+func TestPoolWithoutBudgetIsNotStarting(t *testing.T) {
+	spec := onDemand(2)
+	spec.CreatesPerHour = 1
+	run(t, spec, func(w *world) {
+		ask := func(starting bool) {
+			for range 10 {
+				_, err := w.leases.Acquire(w.Context(), lease.Request{})
+				none, _ := errors.AsType[*lease.NoMatch](err)
+				w.equal("Starting", none.Starting, starting)
+				w.wait(time.Second)
+			}
+		}
+		ask(true) // also while the last create boots
+		w.wait(12 * time.Minute)
+		ask(false)
+		w.equal("limit", w.limit(), "CreatesPerHour")
+		w.wait(50 * time.Minute)
+		ask(true)
+	})
+}

@@ -34,6 +34,7 @@ func TestWalk(t *testing.T) {
 				w.release()
 				w.edit(func(s *pool.Spec) { s.Demand, s.ReplaceOnBan, s.MaxAge, s.CreatesPerHour = nil, nil, 0, 100 })
 				w.image("last")
+				w.check("")
 				w.scale(3)
 				w.wait(20 * time.Minute)
 				s := w.pool().Status
@@ -45,7 +46,7 @@ func TestWalk(t *testing.T) {
 }
 
 func (w *world) randomStep(r *rand.Rand) {
-	switch r.IntN(9) {
+	switch r.IntN(10) {
 	case 0:
 		w.scale(r.Int32N(w.spec.MaxInstances + 1))
 	case 1:
@@ -62,6 +63,8 @@ func (w *world) randomStep(r *rand.Rand) {
 	case 6:
 		w.kill()
 		w.lead()
+	case 7:
+		w.check([]string{"", "http://right.test/", badURL}[r.IntN(3)])
 	default:
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		w.cause([]troubles{{}, {}, {full: []string{"a"}}, {full: []string{"a", "b"}}, {ignoresDeletes: true}, {diesAtBoot: true},

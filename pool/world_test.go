@@ -24,6 +24,7 @@ import (
 const (
 	boot     = 20 * time.Second
 	badImage = "never-boots"
+	badURL   = "http://wrong.test/"
 	site     = "shop.example"
 )
 
@@ -33,13 +34,14 @@ func key(name string) proxy.Key { return proxy.Key{Namespace: "crawl", Name: nam
 // member is deleted before the end of its drain.
 type world struct {
 	*testing.T
-	records   *proxy.Memory
-	pools     *pool.Memory
-	backend   providertest.Memory
-	leaseFile string
-	leases    *lease.Memory
-	kill      func()
-	spec      pool.Spec
+	records     *proxy.Memory
+	pools       *pool.Memory
+	backend     providertest.Memory
+	leaseFile   string
+	leases      *lease.Memory
+	kill        func()
+	spec        pool.Spec
+	otherPlaces int // maxInstances of further pools
 
 	mu sync.Mutex
 	troubles
@@ -52,6 +54,7 @@ type world struct {
 type troubles struct {
 	full                                                []string // zones
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
+	refusesCreates                                      bool
 	uncached, dead                                      string      // the name of a record
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
 }
@@ -112,7 +115,7 @@ func (w *world) lead() {
 }
 
 func (w *world) probe(_ context.Context, t health.Target) health.Result {
-	if t.Key == key(w.trouble().dead).String() {
+	if t.Key == key(w.trouble().dead).String() || t.URL == badURL {
 		return health.Result{Party: health.PartyDial}
 	}
 	return health.Result{OK: true}
@@ -127,6 +130,7 @@ func (w *world) pool() *pool.Pool      { return must(w.pools.Get(w.Context(), ke
 func (w *world) limit() string         { return w.pool().Status.Condition(pool.Limited).Reason }
 func (w *world) scale(n int32)         { w.edit(func(s *pool.Spec) { s.Replicas = &n }) }
 func (w *world) image(name string)     { w.edit(func(s *pool.Spec) { s.Template.Placement.Image = name }) }
+func (w *world) check(url string)      { w.edit(func(s *pool.Spec) { s.Template.HealthCheck.URL = url }) }
 
 func (w *world) edit(change func(*pool.Spec)) {
 	change(&w.spec)
@@ -221,11 +225,14 @@ func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instanc
 	if slices.Contains(w.full, r.Placement.Zone) {
 		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrQuotaExceeded, Err: errors.New("the zone is full")}
 	}
+	if w.refusesCreates {
+		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrPermanent, Err: errors.New("the image is gone")}
+	}
 	plain.Placement = provider.Placement{}
 	in, err := c.Provider.Create(ctx, plain)
 	if _, known := w.instances[in.Incarnation]; err == nil && !known {
 		w.instances[in.Incarnation], w.created = r, append(w.created, time.Now())
-		if len(w.instances) > int(spec.MaxInstances) {
+		if len(w.instances) > int(spec.MaxInstances)+w.otherPlaces {
 			w.Errorf("there are %d instances", len(w.instances))
 		}
 		if i := len(w.created) - 1 - int(spec.CreatesPerHour); i >= 0 && time.Since(w.created[i]) < time.Hour {
