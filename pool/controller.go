@@ -49,6 +49,7 @@ type state struct {
 	members []proxy.Key
 	counted time.Time // when members was read from the store
 	sampled time.Time // when the leases were
+	load    float64   // of the open leases, in members
 	needs   peaks
 	growth  growth
 	watched map[string]bool // member.watched, by UID
@@ -83,6 +84,7 @@ func (c *Controller) passAll(ctx context.Context) {
 	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
 		return
 	}
+	c.sampleLoads(elastic.pools)
 	demand := elastic.assign(c.cfg.Leases.Demand())
 	states := make(map[proxy.Key]*state, len(pools))
 	for _, p := range pools {

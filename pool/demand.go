@@ -80,12 +80,11 @@ func canGrow(p *Pool, g growth) bool {
 }
 
 // need returns how many members the open leases and the unmet requests call for.
-func need(f *facts, demand []lease.Demand, lastSample time.Time) int {
-	var load float64 // in members
+func need(f *facts, demand []lease.Demand, s *state) int {
 	var least, ready, broken int
 	for i := range f.members {
 		m := &f.members[i]
-		if load += m.load.Share; !m.load.Ended.Before(lastSample) {
+		if !m.load.Ended.Before(s.sampled) {
 			least = 1 // its leases may all fall between samples
 		}
 		if m.ready() {
@@ -94,7 +93,7 @@ func need(f *facts, demand []lease.Demand, lastSample time.Time) int {
 			broken++
 		}
 	}
-	capacity := int(f.spec.Template.MaxLeases)
+	load, capacity := s.load, int(f.spec.Template.MaxLeases)
 	for _, d := range demand {
 		load += float64(d.Waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
 		least = max(least, broken+min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time

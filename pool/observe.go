@@ -28,6 +28,25 @@ type facts struct {
 	unseen int             // records that have the name of a member, and that the cache lacks
 }
 
+// sampleLoads adds up the open leases of each pool. It runs before the waiting requests are read, or one that is granted in between
+// would count twice.
+func (c *Controller) sampleLoads(pools []*Pool) {
+	for _, p := range pools {
+		s := c.states[p.Key]
+		if s == nil {
+			continue
+		}
+		names := make([]string, len(s.members))
+		for i, k := range s.members {
+			names[i] = k.String()
+		}
+		s.load = 0
+		for _, load := range c.cfg.Leases.Loads(names) {
+			s.load += load.Share
+		}
+	}
+}
+
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
 func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []lease.Demand) (f *facts, err error) {
 	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
@@ -40,7 +59,7 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []le
 		return nil, err
 	}
 	if d := f.spec.Demand; d != nil && f.invalid == nil {
-		f.need = s.needs.add(need(f, demand, s.sampled), f.now, time.Duration(d.Settle))
+		f.need = s.needs.add(need(f, demand, s), f.now, time.Duration(d.Settle))
 	} else {
 		s.needs = peaks{{p.Status.Desired, f.now}}
 	}
