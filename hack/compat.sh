@@ -47,12 +47,12 @@ compile() {
 	echo "Compiling the programs of $1: its examples, and the tests that use the exported API alone."
 	local file programs
 	local -A overlay
-	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' internal/testbed/valkeytest); do
+	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' '*/valkeytest/*.go' '*/libvirttest/*.go'); do
 		overlay[$file]=
 	done
 	programs=$(cd "$work/$1" && programs)
-	# The releases import the servers for tests by other paths, and need their own version of valkeytest.
-	for file in $programs $(cd "$work/$1" && find internal -path '*/valkeytest/*.go'); do
+	# The releases import the servers for tests by other paths, and need their own valkeytest and libvirttest.
+	for file in $programs $(cd "$work/$1" && find internal provider -path '*/valkeytest/*.go' -o -path '*/libvirttest/*.go'); do
 		overlay[${file/#internal\/valkeytest/internal/testbed/valkeytest}]=$work/$1/$file
 		sed -i.orig -E "s,$module/internal/(testenv|programs|cluster|hypervisor|valkeytest),$module/internal/testbed/\1," "$work/$1/$file"
 	done

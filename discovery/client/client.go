@@ -84,7 +84,7 @@ func (c Config) validate() error {
 type Client struct {
 	cfg     Config
 	backlog *backlog
-	refused atomic.Pointer[time.Time] // when the server last refused Exclude or Spread
+	refused *atomic.Pointer[time.Time] // when the server last refused Exclude or Spread
 }
 
 var _ lease.Store = (*Client)(nil)
@@ -94,7 +94,7 @@ func New(c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	client := &Client{cfg: c.withDefaults()}
+	client := &Client{cfg: c.withDefaults(), refused: new(atomic.Pointer[time.Time])}
 	client.backlog = &backlog{send: client.once}
 	return client, nil
 }

@@ -19,7 +19,7 @@ func (h *handshake) connect(d Dialer, hostPort string) ([]byte, error) {
 	}
 	refusal := h.checkStatus(answer.Status)
 	if d.OnResponse != nil {
-		response := answer.response()
+		response := answer.response() //nolint:bodyclose // it has no body
 		response.Request = &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: hostPort}, Host: hostPort, Header: d.Header}
 		if err := d.OnResponse(response); err != nil {
 			return nil, callerError{err}

@@ -39,7 +39,8 @@ func (h *handshake) socks(host string, port uint16) ([]byte, error) {
 		return nil, err
 	}
 	h.stage = AskingSOCKS
-	request := append(h.buffer[:0], socksVersion, socksConnect, 0)
+	request := h.buffer[:0]
+	request = append(request, socksVersion, socksConnect, 0)
 	switch address, err := netip.ParseAddr(host); {
 	case err != nil:
 		request = appendText(append(request, socksName), host)

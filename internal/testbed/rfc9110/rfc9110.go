@@ -85,7 +85,7 @@ func (b *bed) newPeer(conn net.Conn, err error) peer {
 // client connects to the proxy and sends text.
 func (b *bed) client(text string) peer {
 	b.t.Helper()
-	client := b.newPeer(net.DialTimeout("tcp", b.proxy, patience))
+	client := b.newPeer((&net.Dialer{Timeout: patience}).DialContext(b.t.Context(), "tcp", b.proxy))
 	client.send(text)
 	return client
 }
