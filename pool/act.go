@@ -3,6 +3,7 @@ package pool
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"reflect"
 	"time"
@@ -36,7 +37,13 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		write("member deleted", m.Name, func() error { return c.cfg.Members.DeleteUnchanged(ctx, m.Proxy) }, "openLeases", m.load.Open)
 	}
 	for _, m := range d.drain {
-		write("member draining", m.Name, func() error { return c.drain(ctx, f, m) }, "cause", m.due)
+		write("member draining", m.Name, func() error {
+			err := c.drain(ctx, f, m)
+			if m.refused && errors.Is(err, proxy.ErrConflict) {
+				c.uncountRefusal(ctx, f.pool.Key)
+			}
+			return err
+		}, "cause", m.due)
 	}
 	for _, m := range d.update {
 		write("member edited", m.Name, func() error { return c.declare(ctx, f, placement{m.Name, m.zone()}) })
@@ -69,6 +76,17 @@ func (c *Controller) writeStatus(ctx context.Context, read *Pool, status Status)
 		c.cfg.Logger.WarnContext(ctx, "pool limited", "pool", p.Key, "reason", limit.Reason, "message", limit.Message)
 	}
 	return nil
+}
+
+// uncountRefusal corrects the status for a banned member that stays, and that the next pass counts again. If that fails too, the
+// series of replacements stops earlier.
+func (c *Controller) uncountRefusal(ctx context.Context, key proxy.Key) {
+	c.status.Lock()
+	defer c.status.Unlock()
+	if p, err := c.cfg.Pools.Get(ctx, key); err == nil && p.Status.Bans.Refused > 0 {
+		p.Status.Bans.Refused--
+		_ = c.cfg.Pools.UpdateStatus(ctx, p)
+	}
 }
 
 func (c *Controller) declare(ctx context.Context, f *facts, at placement) error {
