@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -14,7 +15,9 @@ func Socket(cfg Config) (_ net.Listener, err error) {
 			return nil, err
 		}
 	}
-	socket, err := net.Listen("tcp", cfg.Address)
+	var listening net.ListenConfig
+	listening.SetMultipathTCP(false) // it makes every accept slower, also for ordinary clients
+	socket, err := listening.Listen(context.Background(), "tcp", cfg.Address)
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve at %s: %w", cfg.Address, reason(err))
 	}
