@@ -94,7 +94,7 @@ type Request struct {
 	// Count is the number of leases, all of which are granted or none. Defaults to 1. A request that waits for several reserves
 	// none, so requests for one can starve it. A store that grants only single leases answers [ErrNotSupported].
 	Count int
-	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is free but excluded gets
+	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is usable but excluded gets
 	// another one for this lease, and moves there only if the lease reports [OK] while it is open. A store may ignore the list,
 	// and so does the repetition of a granted request, so check the grant. Remote stores accept 100 names. Defaults to none.
 	Exclude []string

@@ -2,6 +2,7 @@ package lease_test
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -70,14 +71,15 @@ func (m *model) oneTrialEach(proxies []*modelProxy, target string) (kept []*mode
 	return kept
 }
 
-// detours reports whether the session of a request would keep its proxy without the exclusions.
+// detours reports whether the session of a request would keep its proxy without the exclusions and limits.
 func (m *model) detours(r lease.Request, now time.Time) bool {
 	if s := m.sessions[r.Session]; s == nil || !slices.Contains(r.Exclude, s.key) {
 		return false
 	}
-	r.Exclude, r.Count = nil, 1
-	best, _ := m.choose(r, now)
-	return best == nil || !m.moved(r, best[0])
+	own := m.sessions[r.Session].key
+	r.Exclude, r.Count = slices.DeleteFunc(slices.Collect(maps.Keys(m.proxies)), func(key string) bool { return key == own }), 1
+	best, refusal := m.choose(r, now)
+	return (best != nil || refusal.AtCapacity > 0) && !m.moved(r, m.proxies[own])
 }
 
 func (c *modelCooldown) unreachable(l *modelLease, rule lease.Rule) {
