@@ -54,7 +54,7 @@ func fullStatus(t *testing.T) proxy.Status {
 	var s proxy.Status
 	fill(reflect.ValueOf(&s).Elem())
 	at := proxy.At(time.Date(2026, 1, 2, 3, 4, 5, 678, time.UTC))
-	s.LastHealthCheckTime, s.FirstReadyTime, s.Instance.Planned, s.Instance.Retry = at, at, at, at
+	s.LastHealthCheckTime, s.FirstReadyTime, s.Instance.Planned, s.Instance.AccountPlanned, s.Instance.Retry = at, at, at, at, at
 	s.Conditions = []proxy.Condition{
 		{Type: proxy.Healthy, Status: proxy.True, Reason: "ProbeSucceeded", Message: "ok", LastTransitionTime: at},
 		{Type: proxy.Provisioned, Status: proxy.Unknown},
