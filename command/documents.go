@@ -29,6 +29,7 @@ type documents struct {
 	probeInterval time.Duration
 	maxLeases     int32
 	rotating      bool
+	maxEntries    int
 	state         string
 	allowDelete   int
 }
@@ -36,23 +37,27 @@ type documents struct {
 func (d *documents) addFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, ProxyPool, Secret and FleetConfiguration; may be repeated")
 	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` of further Secrets, laid out as NAMESPACE/NAME/KEY")
-	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV with a header; may be repeated")
+	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV or JSON; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
 	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s)")
-	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", d.setMaxLeases)
+	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", positive(&d.maxLeases))
+	flags.Func("proxies-max-entries", "`N` entries may be listed, counting each port of a range (default: 150000)", positive(&d.maxEntries))
 	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
 	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
 }
 
-func (d *documents) setMaxLeases(text string) error {
-	n, err := strconv.ParseInt(text, 10, 32)
-	if err != nil || n < 1 {
-		return errors.New("must be a number from 1 to 2147483647")
+// positive returns the parser of a flag for a positive number.
+func positive[T int | int32](to *T) func(string) error {
+	return func(text string) error {
+		n, err := strconv.ParseInt(text, 10, 32)
+		if err != nil || n < 1 {
+			return errors.New("must be a number from 1 to 2147483647")
+		}
+		*to = T(n)
+		return nil
 	}
-	d.maxLeases = int32(n)
-	return nil
 }
 
 // filesNeedFlags refuses arguments, and names the flag that a file needs.
@@ -94,7 +99,7 @@ func (d *documents) validateProbes() error {
 }
 
 func (d *documents) sources() manifest.Sources {
-	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating}
+	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating, MaxEntries: d.maxEntries}
 	if d.probeURL != "" {
 		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}
 	}

@@ -71,7 +71,7 @@ func dryRun(ctx context.Context, set *manifest.Set, providers map[string]provide
 	if err != nil {
 		return nil, err
 	}
-	if err := applier.Apply(ctx, set); err != nil {
+	if err := applier.Apply(ctx, withoutListed(set)); err != nil {
 		return nil, err
 	}
 	all, err := store.List(ctx)
@@ -115,6 +115,19 @@ func countIfAny(things string, n int) string {
 		return ""
 	}
 	return fmt.Sprintf(", %s %d", things, n)
+}
+
+// withoutListed returns a set without the listed proxies that have their credentials, about which a dry run finds nothing.
+func withoutListed(set *manifest.Set) *manifest.Set {
+	rest := *set
+	rest.Proxies = map[proxy.Key]proxy.Declaration{}
+	for k, d := range set.Proxies {
+		_, hasSecret := set.Secrets[k]
+		if d.Spec.Mode != proxy.External || d.Annotations[proxy.ListedAnnotation] == "" || d.Spec.Credentials != nil && !hasSecret {
+			rest.Proxies[k] = d
+		}
+	}
+	return &rest
 }
 
 // plan returns why a Managed proxy cannot be created, as far as its provider knows without calling the backend.

@@ -2,20 +2,16 @@ package manifest
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base32"
-	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
-	"github.com/proxyfleet/fleet/manifest/internal/proxylist"
+	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
 
 // Lists are files with an existing proxy on each line, as host:port, host:port:user:pass, user:pass@host:port or
-// scheme://user:pass@host:port, or as CSV with a header. Each entry becomes an External proxy in the namespace default.
+// scheme://user:pass@host:port, or as CSV or JSON. Each entry becomes an External proxy in the namespace default.
 // An unreadable line is a warning; a list without a readable line is an error.
 type Lists struct {
 	Files []string
@@ -27,6 +23,8 @@ type Lists struct {
 	MaxLeases int32
 	// Rotating marks each entry as a rotating proxy, unless its column "rotating" says otherwise.
 	Rotating bool
+	// MaxEntries limits the entries of all files together, counting each port of a range. Defaults to 150,000.
+	MaxEntries int
 }
 
 // listedMaxLeases is higher than the default of a document, because each connection to the gateway takes a lease.
@@ -34,9 +32,9 @@ const listedMaxLeases = 100
 
 // listEntry is a line with a valid entry.
 type listEntry struct {
-	*proxylist.Entry // nil while the line is known and has not been parsed
+	*listformat.Entry // nil while the line is known and has not been parsed
 	knownEntry
-	line proxylist.Line
+	line listformat.Line
 	list *listText
 }
 
@@ -44,30 +42,23 @@ func (e *listEntry) place() place { return place{file: e.list.path, line: e.line
 
 func (e *listEntry) key() proxy.Key { return proxy.Key{Namespace: "default", Name: e.name} }
 
-func (l *Lists) spec(e *proxylist.Entry) proxy.Spec {
+func (l *Lists) spec(e *listformat.Entry) proxy.Spec {
 	return proxy.Spec{
 		Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: l.HealthCheck,
 		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listedMaxLeases), Rotating: *cmp.Or(e.Rotating, &l.Rotating),
 	}
 }
 
-// parse parses and validates the line of e, and names it regardless of its password.
-func (l *Lists) parse(e *listEntry) error {
-	entry, err := e.line.Entry(l.Scheme)
-	if err != nil {
-		return err
-	}
-	e.Entry = &entry
-	e.knownEntry = knownEntry{name: e.deriveName(false), hasCredentials: e.Username != "" || e.Password != ""}
+// accept validates the parsed line of e, and names it regardless of its password.
+func (l *Lists) accept(e *listEntry, entry *listformat.Entry) error {
+	e.Entry = entry
+	e.knownEntry = knownEntry{name: e.DeriveName("", false), hasCredentials: e.Username != "" || e.Password != ""}
 	return proxy.Validate(l.spec(e.Entry))
 }
 
 // addLists adds the entries of all lists.
 func (b *builder) addLists(files []file, settings *Lists) {
-	entries := make([]*listEntry, 0, len(b.base.entries))
-	for _, f := range files {
-		entries = b.appendEntries(entries, f, settings)
-	}
+	entries := b.scanLists(files, settings)
 	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
 	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
 	first := b.separateByPassword(entries, settings)
@@ -84,29 +75,36 @@ func (b *builder) addLists(files []file, settings *Lists) {
 	}
 }
 
-func (b *builder) appendEntries(entries []*listEntry, f file, settings *Lists) []*listEntry {
-	text, err := f.text()
-	if err != nil {
-		b.problems.add(place{file: f.path}, err)
-		return entries
-	}
-	list, before := &listText{path: f.path, text: string(text)}, len(entries)
-	b.set.lists[f.path] = list
-	var firstErr error
-	for line := range proxylist.Lines(list.text) {
-		e := &listEntry{line: line, list: list}
-		if known, ok := b.base.entries[e.fingerprint()]; ok && !known.byPassword {
-			e.knownEntry = known
-		} else if err := settings.parse(e); err != nil {
-			b.warnings.add(e.place(), fmt.Errorf("skipped: %w", err))
-			firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", line.Number, err))
-			list.lastUnreadable = line.Number
-			continue
+// scanLists returns the valid entries of all lists. It does not parse the lines that the baseline has.
+func (b *builder) scanLists(files []file, settings *Lists) []*listEntry {
+	entries := make([]*listEntry, 0, len(b.base.entries))
+	var list *listText
+	scanner := listformat.Scanner{Scheme: settings.Scheme, MaxEntries: settings.MaxEntries}
+	scanner.Warn = func(line int, err error) { b.warnings.add(place{file: list.path, line: line}, err) }
+	scanner.Known = func(line listformat.Line) bool {
+		known, ok := b.base.entries[lineFingerprint(line)]
+		if ok = ok && !known.byPassword; ok {
+			entries = append(entries, &listEntry{knownEntry: known, line: line, list: list})
 		}
-		entries = append(entries, e)
+		return ok
 	}
-	if len(entries) == before {
-		b.problems.add(place{file: f.path}, errors.New("holds no proxy: write one on each line, such as host:port:user:pass"), firstErr)
+	scanner.Add = func(line listformat.Line, entry *listformat.Entry) error {
+		e := &listEntry{line: line, list: list}
+		err := settings.accept(e, entry)
+		if err == nil {
+			entries = append(entries, e)
+		}
+		return err
+	}
+	for _, f := range files {
+		list = &listText{path: f.path}
+		if b.set.lists[f.path] = list; f.err == nil {
+			list.Summary, f.err = scanner.Scan(f.data)
+		}
+		b.problems.add(place{file: f.path}, f.err)
+		if list.Paging.Partial(list.Items, 1) {
+			scanner.Warn(0, listformat.ErrPartial)
+		}
 	}
 	return entries
 }
@@ -114,7 +112,11 @@ func (b *builder) appendEntries(entries []*listEntry, f file, settings *Lists) [
 // ensureParsed parses a known line whose fields are needed after all, and reports whether e has them.
 func (b *builder) ensureParsed(e *listEntry, settings *Lists) bool {
 	if e.Entry == nil {
-		b.problems.add(e.place(), settings.parse(e))
+		entry, err := e.line.Entry(settings.Scheme)
+		if err == nil {
+			err = settings.accept(e, &entry)
+		}
+		b.problems.add(e.place(), err)
 	}
 	return e.Entry != nil
 }
@@ -132,28 +134,11 @@ func (b *builder) separateByPassword(entries []*listEntry, settings *Lists) (fir
 	}
 	for _, e := range entries {
 		if shared[e.name] && e.Entry != nil {
-			e.name, e.byPassword = e.deriveName(true), true
+			e.name, e.byPassword = e.DeriveName("", true), true
 			first[e.name] = cmp.Or(first[e.name], e)
 		}
 	}
 	return first
-}
-
-// deriveName returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
-// not change.
-func (e *listEntry) deriveName(withPassword bool) string {
-	port := strconv.Itoa(int(e.Endpoint.Port))
-	id := string(e.Endpoint.Scheme) + "\n" + e.Endpoint.Host + "\n" + port + "\n" + e.Username
-	if withPassword {
-		id += "\n" + e.Password
-	}
-	sum := sha256.Sum256([]byte(id))
-	name := make([]byte, 0, 64)
-	host := strings.ToLower(e.Endpoint.Host[:min(len(e.Endpoint.Host), 40)])
-	for part := range strings.FieldsFuncSeq(host, func(r rune) bool { return strings.ContainsRune("-_.:%", r) }) {
-		name = append(append(name, part...), '-')
-	}
-	return string(name) + port + "-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:10])[:10])
 }
 
 // addEntry adds a proxy, and a Secret of the same name if it has credentials. It copies their strings, each of which would keep

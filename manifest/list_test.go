@@ -94,6 +94,9 @@ func TestEditsOfAList(t *testing.T) {
 		count               int
 	}{
 		{"replaced", four, list("b", 5), false, 5},
+		{"a range stays", "h:1-4\n", "h:1-4\ni:1\n", false, 5},
+		{"shorter JSON", four, `["h:1","h:2"]`, false, 2},
+		{"cut JSON", four, `["h:1","h:2",`, true, 4},
 		{"half", four, list("b", 2), false, 2},
 		{"less than half", four, list("a", 1), true, 4},
 		{"empty", four, "", true, 4},

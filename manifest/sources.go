@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -86,7 +87,7 @@ func (f *file) text() ([]byte, error) {
 	if f.err != nil {
 		return nil, f.err
 	}
-	return decodeText(f.data)
+	return textfile.Decode(f.data)
 }
 
 func digest(files []file) [sha256.Size]byte {

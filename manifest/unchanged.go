@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -36,8 +37,8 @@ func fingerprint(text []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (e *listEntry) fingerprint() uint64 {
-	return fingerprint(e.line.AppendSource(make([]byte, 0, 256)))
+func lineFingerprint(l listformat.Line) uint64 {
+	return fingerprint(l.AppendSource(make([]byte, 0, 256)))
 }
 
 // baseline describes a set that was applied completely. With the zero value, every proxy counts as changed.
@@ -74,7 +75,7 @@ type skippedDocument struct {
 
 // skipEntry records the fingerprint of an entry, and reports whether the entry is unchanged.
 func (b *builder) skipEntry(e *listEntry) bool {
-	sum := e.fingerprint()
+	sum := lineFingerprint(e.line)
 	b.set.fingerprints.entries[sum] = e.knownEntry
 	if b.base.entries[sum] != e.knownEntry || !b.base.isDeclared(e.key()) {
 		return false

@@ -1,4 +1,4 @@
-package proxylist
+package listformat
 
 import (
 	"errors"
@@ -8,15 +8,10 @@ import (
 	"strings"
 )
 
-const hostAndPort = `(\[[^\]]+\]|[-\w.]+):(\d+)`
-
 var (
-	schemePrefix    = regexp.MustCompile(`^(\w+)://`)
-	hostFirst       = regexp.MustCompile(`^` + hostAndPort + `(?:/|:([^:]*):(.*))?$`)
-	hostLast        = regexp.MustCompile(`^([^:]*)(?::(.*))?@` + hostAndPort + `/?$`)
 	trailingComment = regexp.MustCompile(`\s#.*`)
 
-	errForm      = errors.New("must be host:port, host:port:user:pass, user:pass@host:port or scheme://user:pass@host:port; CSV needs a header such as host,port")
+	errForm      = errors.New("must be host:port, host:port:user:pass, user:pass@host:port or scheme://user:pass@host:port; CSV may need a header such as host,port")
 	errAmbiguous = errors.New("has two parts that look like host:port: write scheme://user:pass@host:port")
 )
 
@@ -30,25 +25,29 @@ func parseLine(line string) (fields, error) {
 			line = cells[0]
 		}
 	}
-	return parseAddress(line)
+	f, err := parseAddress(line)
+	if errors.Is(err, errForm) {
+		return parseLoose(line)
+	}
+	return f, err
 }
 
 // parseAddress parses a proxy in one of the forms that errForm names. Only the credentials of a URL are percent-decoded.
 func parseAddress(s string) (fields, error) {
-	var first, last fields
-	scheme := ""
-	if m := schemePrefix.FindStringSubmatch(s); m != nil {
-		scheme, s = m[1], s[len(m[0]):]
+	f, err := onePort.parse(s)
+	if errors.Is(err, errForm) && strings.Contains(s, "-") {
+		return portRange.parse(s)
 	}
-	if m := hostFirst.FindStringSubmatch(s); m != nil {
-		first = fields{scheme: scheme, host: m[1], port: m[2], username: m[3], password: m[4]}
+	return f, err
+}
+
+func (x syntax) parse(s string) (fields, error) {
+	var scheme string
+	if name, rest := cutRun(s, wordBytes); name != "" && strings.HasPrefix(rest, "://") {
+		scheme, s = name, rest[len("://"):]
 	}
-	if !strings.Contains(s, "@") { // saves the slowest expression
-		return choose(first, last)
-	}
-	if m := hostLast.FindStringSubmatch(s); m != nil {
-		last = fields{scheme: scheme, host: m[3], port: m[4], username: m[1], password: m[2]}
-	}
+	first, last := x.hostFirst(s), x.hostLast(s)
+	first.scheme, last.scheme = scheme, scheme
 	if scheme != "" && hostRank(last.host) >= max(hostRank(first.host), singleLabel) {
 		last.username, last.password = unescape(last.username), unescape(last.password)
 		return last, nil
@@ -63,7 +62,7 @@ func choose(a, b fields) (fields, error) {
 		a, b = b, a
 	}
 	rank := hostRank(a.host)
-	swapped := hostRank(a.username) > rank && hostFirst.MatchString(a.username+":"+a.password)
+	swapped := hostRank(a.username) > rank && onePort.hostFirst(a.username+":"+a.password).host != ""
 	switch {
 	case rank == noHost:
 		return fields{}, errForm
@@ -82,16 +81,17 @@ const (
 )
 
 func hostRank(host string) int {
+	if host == "" {
+		return noHost
+	}
 	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	switch {
 	case err == nil:
 		return ipAddress
 	case strings.Contains(host, "."):
 		return domainName
-	case host != "":
-		return singleLabel
 	}
-	return noHost
+	return singleLabel
 }
 
 // unescape decodes percent-encoding. Text with a % that begins no escape was not encoded, and stays as it is.

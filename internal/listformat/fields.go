@@ -1,4 +1,4 @@
-package proxylist
+package listformat
 
 import (
 	"cmp"
@@ -16,33 +16,49 @@ type fields struct {
 	scheme, host, port, username, password string
 	maxLeases, rotating                    string
 	attributes                             map[string]string
+	note                                   note
+	ignored                                []string // titles
 }
 
-func (f fields) entry(defaultScheme proxy.Scheme) (Entry, error) {
+// entry returns the entry with the first port of a range, and the last port.
+func (f fields) entry(defaultScheme proxy.Scheme) (Entry, int32, error) {
 	scheme, err := parseScheme(cmp.Or(f.scheme, string(defaultScheme)))
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, 0, err
 	}
-	port, err := strconv.ParseUint(f.port, 10, 16)
-	if err != nil || port == 0 {
-		return Entry{}, errors.New("the port must be a number from 1 to 65535")
+	first, last, err := parsePorts(f.port)
+	if err != nil {
+		return Entry{}, 0, err
 	}
 	host, err := canonicalHost(f.host)
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, 0, err
 	}
 	if strings.ContainsFunc(f.username+f.password, unicode.IsControl) {
-		return Entry{}, errors.New("the user or password has a tab or another control character")
+		return Entry{}, 0, errors.New("the user or password has a tab or another control character")
 	}
 	maxLeases, err := parseMaxLeases(f.maxLeases)
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, 0, err
 	}
 	return Entry{
-		Endpoint: proxy.Endpoint{Scheme: scheme, Host: host, Port: int32(port)},
+		Endpoint: proxy.Endpoint{Scheme: scheme, Host: host, Port: first},
 		Username: f.username, Password: f.password, Attributes: f.attributes,
 		MaxLeases: maxLeases, Rotating: parseYesOrNo(f.rotating),
-	}, nil
+	}, last, nil
+}
+
+func parsePorts(text string) (first, last int32, err error) {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	a, errA := strconv.ParseUint(from, 10, 16)
+	b, errB := strconv.ParseUint(to, 10, 16)
+	if errA != nil || errB != nil || a == 0 || a > b {
+		return 0, 0, errors.New("the port must be a number from 1 to 65535, or a rising range such as 10001-10100")
+	}
+	return int32(a), int32(b), nil
 }
 
 // parseMaxLeases returns 0 for an empty cell.
@@ -78,6 +94,8 @@ func parseScheme(name string) (proxy.Scheme, error) {
 		return proxy.HTTPS, nil
 	case "socks5", "socks5h":
 		return proxy.SOCKS5H, nil
+	case "socks4", "socks4a":
+		return "", note("skipped: SOCKS4 is not supported")
 	}
 	return "", errors.New("the scheme must be http, https, socks5 or socks5h")
 }

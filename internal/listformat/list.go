@@ -1,12 +1,15 @@
-// Package proxylist parses the lists of proxies that vendors hand out: one proxy per line, or CSV with a header.
+// Package listformat is the syntax of lists of proxies. Package proxylist is its public form.
 //
 // No error quotes the list, because any part of a misread line may be a password.
-package proxylist
+package listformat
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
 	"errors"
 	"fmt"
-	"iter"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -28,51 +31,59 @@ type Entry struct {
 	Rotating  *bool
 }
 
-// Line is a line that should hold an entry. It must not be printed.
+// DeriveName returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
+// not change.
+func (e *Entry) DeriveName(salt string, withPassword bool) string {
+	port := strconv.Itoa(int(e.Endpoint.Port))
+	id := salt + string(e.Endpoint.Scheme) + "\n" + e.Endpoint.Host + "\n" + port + "\n" + e.Username
+	if withPassword {
+		id += "\n" + e.Password
+	}
+	sum := sha256.Sum256([]byte(id))
+	name := make([]byte, 0, 64)
+	host := strings.ToLower(e.Endpoint.Host[:min(len(e.Endpoint.Host), 40)])
+	for part := range strings.FieldsFuncSeq(host, func(r rune) bool { return strings.ContainsRune("-_.:%", r) }) {
+		name = append(append(name, part...), '-')
+	}
+	return string(name) + port + "-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:10])[:10])
+}
+
+// Line is a line, or an element of a JSON array, that should hold an entry. It must not be printed.
 type Line struct {
 	// Number counts from 1.
 	Number int
 	text   string
 	table  *table // of the latest header, or nil
+	scheme string // the key of its array, if that is one
+	port   int32  // within its range, or 0
 }
 
-// Lines yields each line that is not empty, a comment or a header. Lines end with LF.
-func Lines(text string) iter.Seq[Line] {
-	return func(yield func(Line) bool) {
-		var l Line
-		for l.text = range strings.SplitSeq(text, "\n") {
-			if l.Number++; isComment(l.text) {
-				continue
-			}
-			if t := parseHeader(l.text); t != nil {
-				l.table = t
-			} else if !yield(l) {
-				return
-			}
-		}
-	}
-}
-
-// AppendSource appends the text that determines the entry: the line and its header.
+// AppendSource appends what determines the entry: the line, its header, and its port within a range.
 func (l Line) AppendSource(b []byte) []byte {
 	b = append(b, l.text...)
 	if l.table != nil {
-		b = append(append(b, '\n'), l.table.header...)
+		b = append(append(b, '\n'), l.table.digest[:]...)
+	}
+	if l.scheme != "" || l.port != 0 {
+		b = strconv.AppendInt(append(append(b, '\n'), l.scheme...), int64(l.port), 10)
 	}
 	return b
 }
 
-// Entry parses the line. An entry without a scheme gets the given one. Calls for one list must not run concurrently.
+// Entry parses a line without a range. An entry without a scheme gets the given one. Calls for one list must not run concurrently.
 func (l Line) Entry(scheme proxy.Scheme) (Entry, error) {
 	f, err := l.fields()
 	if err != nil {
 		return Entry{}, err
 	}
-	return f.entry(scheme)
+	e, _, err := f.entry(cmp.Or(proxy.Scheme(l.scheme), scheme))
+	return e, err
 }
 
 func (l Line) fields() (fields, error) {
 	switch {
+	case l.table == nil && objectStart.MatchString(l.text) && utf8.ValidString(l.text):
+		return parseObject(l.text)
 	case len(l.text) > maxLine:
 		return fields{}, fmt.Errorf("is longer than %d bytes: write one proxy per line", maxLine)
 	case !utf8.ValidString(l.text):
@@ -86,7 +97,7 @@ func (l Line) fields() (fields, error) {
 // isComment reports whether a line is a comment, is empty, or is the line by which Excel names the separator.
 func isComment(line string) bool {
 	line = strings.TrimLeft(trim(line), `"`)
-	return strings.Trim(line, separators+`" `) == "" || line[0] == '#' && !isNumberedHeader(line) ||
+	return strings.Trim(line, separators+`" `) == "" || line[0] == '#' && !isNumbered(line) ||
 		strings.HasPrefix(line, "//") || strings.HasPrefix(line, "sep=")
 }
 

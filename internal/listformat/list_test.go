@@ -1,4 +1,4 @@
-package proxylist
+package listformat
 
 import (
 	"fmt"
@@ -10,19 +10,25 @@ import (
 func describe(t *testing.T, text string) string {
 	t.Helper()
 	var all []string
-	for line := range Lines(text) {
-		e, err := line.Entry("")
+	scanner := Scanner{MaxEntries: 100}
+	scanner.Add = func(_ Line, e *Entry) error {
 		s := fmt.Sprintf("%s %s %d %s/%s", e.Endpoint.Scheme, e.Endpoint.Host, e.Endpoint.Port, e.Username, e.Password)
 		if len(e.Attributes) > 0 {
 			s += fmt.Sprint(" ", e.Attributes)
 		}
-		if err != nil {
-			s = fmt.Sprint("!", line.Number)
-			if strings.Contains(err.Error(), "sesame") {
-				t.Errorf("the error quotes the list: %v", err)
-			}
-		}
 		all = append(all, s)
+		return nil
+	}
+	scanner.Warn = func(line int, err error) {
+		if strings.HasPrefix(err.Error(), "skipped") {
+			all = append(all, fmt.Sprint("!", line))
+		}
+		if line > 0 && strings.Contains(err.Error(), "sesame") { // line 0 has the titles of ignored columns
+			t.Errorf("the warning quotes the list: %v", err)
+		}
+	}
+	if _, err := scanner.Scan([]byte(text)); strings.Contains(fmt.Sprint(err), "sesame") {
+		t.Errorf("the error quotes the list: %v", err)
 	}
 	return strings.Join(all, "; ")
 }
@@ -54,8 +60,9 @@ func TestLines(t *testing.T) {
 
 func TestUnreadableLineCostsNoOther(t *testing.T) {
 	for _, line := range []string{
-		"sesame", "h:sesame", "h:0", "h:65536", "h:80:sesame", "192.0.2.256:80", "12:30", "sesame://h:80", "socks4://h:80", "http://h", "h,80,user,host",
+		"sesame", "h:sesame", "h:0", "h:65536", "h:80:sesame", "192.0.2.256:80", "12:30", "sesame://h:80", "http://h", "h,80,user,host",
 		"u:sesame:h:80", "u:1234:192.0.2.1:80", "192.0.2.1:80@u:1234", "a.example:80:u:sesame@b.example:80", "h:80:u:sesame\xe4", "h:80:u:sesame\tUS",
+		"h:2-1", "Total:400 proxies", "a.example:1 b.example:2", "a.example:1,b.example:2,c.example:3", "a.example,1,x,y,sesame", `{"host":"h`,
 		`"h:80`, "h:80:u:" + strings.Repeat("sesame", 1000),
 	} {
 		if got := describe(t, "a:1\n"+line+"\nb:2\n"); got != "http a 1 /; !2; http b 2 /" {
@@ -82,8 +89,39 @@ func TestTables(t *testing.T) {
 	}
 }
 
+var publishedFormats = [][2]string{
+	{"socks4://h:80\na:1", "http a 1 /; !1"},
+	{"h:1-2:u:p\nu:1-2:3@h:80", "http h 1 u/p; http h 2 u/p; http h 80 u/1-2:3"},
+	{"host,port\nh,65534-65535", "http h 65534 /; http h 65535 /"},
+	{"a.b:1:United States\na.b:2:DE", "http a.b 1 /; http a.b 2 / map[country:DE]"},
+	{"a.b:1 DE-H-S + \n🇩🇪 a.b:2 12ms, SOCKS5\na.b:3:u:p DE", "http a.b 1 /; socks5h a.b 2 /; http a.b 3 u/p DE"},
+	{"random_chain\nchain_len = 1\n[ProxyList]\nhttp\ta.b 1 u p\nsocks5 ::1 2", "http a.b 1 u/p; socks5h ::1 2 /"},
+	{"https://a.b:1,DE,Berlin\na.b;2;u;p;socks5\na.b\t3", "https a.b 1 / map[country:DE]; socks5h a.b 2 u/p; http a.b 3 /"},
+	{"proxy,country,country code,tag,tag\nh:1,Germany,DE,a,b", "http h 1 / map[country:DE countryName:Germany tag:a tag2:b]"},
+	{"[\n\"h:1\",\n7,\n{\"ip\": \"::1\",\n\"port\": 2, \"user\": null}]", "http h 1 /; !3; http ::1 2 /"},
+	{`{"tags":["x"],"data":{"list":[{"host":"h","port":"1","protocols":["socks4","socks5"],"geo":{"host":"i","city":"Ulm"}}]}}`, "socks5h h 1 / map[city:Ulm]"},
+	{`{"http":["h:1"],"socks5":["h:2"]}`, "http h 1 /; socks5h h 2 /"},
+	{`{"proxy":"h:1","auth":{"user":"u","pass":"\u0041"}}`, "http h 1 u/A"},
+	{"{\"proxy\":\"h:1\"}\n{\"proxy\":\"sesame\n{\"proxy\":\"h:3\"}", "http h 1 /; !2; http h 3 /"},
+	{"// mine\n```json\n[{\"host\":\" h \",\"port\":1},7]\n```", "http h 1 /; !3"},
+	{"{session}:p@h:1", "http h 1 {session}/p"},
+}
+
+func TestPublishedFormats(t *testing.T) {
+	for _, c := range publishedFormats {
+		for _, text := range []string{c[0], "\ufeff" + strings.ReplaceAll(c[0]+"\n", "\n", "\r\n")} {
+			if got := describe(t, text); got != c[1] {
+				t.Errorf("%q is %q, want %q", text, got, c[1])
+			}
+		}
+	}
+}
+
 // FuzzParse checks that no list causes a panic, or an error that quotes it.
 func FuzzParse(f *testing.F) {
 	f.Add("h:80:u:sesame\nhttp://u:sesame@[::1]:80\n#,host,port,user,pass\n1,h,80,u,\"sesame\"")
+	for _, c := range publishedFormats {
+		f.Add(c[0])
+	}
 	f.Fuzz(func(t *testing.T, text string) { describe(t, text) })
 }

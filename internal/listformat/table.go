@@ -1,11 +1,13 @@
-package proxylist
+package listformat
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/csv"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 )
@@ -14,6 +16,9 @@ const separators = ",;\t|"
 
 // usualWidth is how many cells of a row need no allocation.
 const usualWidth = 16
+
+// maxAttributes is how many columns become attributes.
+const maxAttributes = 13
 
 // column is the meaning of a column. Those that are neither constants nor attributeColumns are ignored.
 type column string
@@ -28,20 +33,34 @@ const (
 	passwordColumn  column = "password"
 	maxLeasesColumn column = "maxleases"
 	rotatingColumn  column = "rotating"
+	codeColumn      column = "countrycode"
 )
 
 // attributeColumns become attributes. Unknown columns do not: attributes are public, and a column may hold a secret.
 var attributeColumns = [...]column{"country", "region", "state", "city", "isp", "asn", "vendor", "pool", "tag"}
 
-type attributeValues [len(attributeColumns)]string
+func (c column) isAttribute() bool { return c == codeColumn || slices.Contains(attributeColumns[:], c) }
+
+func (c column) isField() bool {
+	return slices.Contains([]column{hostColumn, ipColumn, portColumn, schemeColumn, typeColumn, usernameColumn, passwordColumn, maxLeasesColumn, rotatingColumn}, c)
+}
+
+// normalize returns the letters and digits of a title in lower case.
+func normalize(title string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, title)
+}
 
 // columnOf returns the meaning of a title. It ignores case, punctuation and the prefix "proxy".
 func columnOf(title string) column {
-	words := strings.FieldsFunc(strings.ToLower(title), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	if len(words) == 0 {
+	if title = normalize(title); title == "" {
 		return ""
 	}
-	switch name := strings.TrimPrefix(strings.Join(words, ""), "proxy"); name {
+	switch name := strings.TrimPrefix(title, "proxy"); name {
 	case "", "host", "hostname", "address", "server", "endpoint", "url":
 		return hostColumn
 	case "ip", "ipaddress":
@@ -52,44 +71,101 @@ func columnOf(title string) column {
 		return usernameColumn
 	case "pass", "passwd", "pwd":
 		return passwordColumn
-	case "countrycode":
-		return "country"
 	default:
 		return column(name)
 	}
 }
 
-// table is the header of CSV.
+// table is the header of CSV, or the keys of a JSON object.
 type table struct {
-	header    string
+	digest    [sha256.Size]byte // of the header
 	separator rune
 	width     int
-	index     map[column]int // of the first column with each meaning
+	index     map[column]int // of the first column for each field
+	named     []attribute
+	ignored   []string // titles
 	// attributes are those of earlier rows, by their values. Most rows repeat one.
-	attributes map[attributeValues]map[string]string
+	attributes map[string]map[string]string
 }
 
-// parseHeader returns nil unless a line is a header: it has a column for the host, and no cell that is a number or a proxy.
-func parseHeader(line string) *table {
-	if len(line) > maxLine {
+// attribute is a column that gives an attribute.
+type attribute struct {
+	name  string
+	index int
+}
+
+// newTable returns nil unless there is a column for the host.
+func newTable(titles []string) *table {
+	columns := make([]column, len(titles))
+	for i, title := range titles {
+		columns[i] = columnOf(title)
+	}
+	hasHost, hasCode := slices.Contains(columns, hostColumn), slices.Contains(columns, codeColumn)
+	if !hasHost && !slices.Contains(columns, ipColumn) {
 		return nil
 	}
+	t := &table{width: len(titles), index: map[column]int{}, attributes: map[string]map[string]string{}}
+	for i, c := range columns {
+		if used := t.use(c, i, hasCode); (!used || c == ipColumn && hasHost) && c != "" && len(t.ignored) < maxIgnored {
+			t.ignored = append(t.ignored, shownTitle(titles[i], i))
+		}
+	}
+	return t
+}
+
+// shownTitle returns a title, or the number of its column if it may be data.
+func shownTitle(title string, i int) string {
+	if len(title) > 40 || strings.ContainsAny(title, ":@=") {
+		return "number " + strconv.Itoa(i+1)
+	}
+	return title
+}
+
+// use gives a column its meaning, and reports whether it has one. Further columns for an attribute are numbered, as in tag2.
+func (t *table) use(c column, i int, hasCode bool) bool {
+	switch {
+	case c.isField() && !t.has(c):
+		t.index[c] = i
+		return true
+	case !c.isAttribute() || len(t.named) == maxAttributes:
+		return false
+	case c == codeColumn:
+		c = "country"
+	case c == "country" && hasCode:
+		c = "countryName"
+	}
+	name := string(c)
+	for n := 2; slices.ContainsFunc(t.named, func(a attribute) bool { return a.name == name }); n++ {
+		name = string(c) + strconv.Itoa(n)
+	}
+	t.named = append(t.named, attribute{name, i})
+	return true
+}
+
+// separatorOf returns the most frequent separator of a line.
+func separatorOf(line string) rune {
 	separator := ','
 	for _, s := range separators {
 		if strings.Count(line, string(s)) > strings.Count(line, string(separator)) {
 			separator = s
 		}
 	}
+	return separator
+}
+
+// parseHeader returns nil unless a line is a header: it has a column for the host, and no cell that is a number or a proxy.
+func parseHeader(line string) *table {
+	if len(line) > maxLine || objectStart.MatchString(line) {
+		return nil
+	}
+	separator := separatorOf(line)
 	titles, err := splitRow(make([]string, 0, usualWidth), line, separator)
 	if err != nil || slices.ContainsFunc(titles, isData) {
 		return nil
 	}
-	t := &table{header: line, separator: separator, index: map[column]int{}, attributes: map[attributeValues]map[string]string{}}
-	for i, title := range slices.Backward(titles) {
-		t.index[columnOf(title)] = i
-	}
-	if t.width = len(titles); !t.has(hostColumn) && !t.has(ipColumn) {
-		return nil
+	t := newTable(titles)
+	if t != nil {
+		t.digest, t.separator = sha256.Sum256([]byte(line)), separator
 	}
 	return t
 }
@@ -99,9 +175,10 @@ func isData(cell string) bool {
 	return number != "" && strings.Trim(number, "0123456789./") == "" || strings.Count(cell, ":") > 1
 }
 
-// isNumberedHeader reports whether a line that begins with # is a header whose first column numbers the rows.
-func isNumberedHeader(line string) bool {
-	return strings.IndexAny(strings.TrimLeft(line, `#"`), separators) == 0 && parseHeader(line) != nil
+// isNumbered reports whether a line begins with the cell #. It is a header whose first column numbers the rows, or a comment.
+func isNumbered(line string) bool {
+	line = strings.TrimLeft(trim(line), `"`)
+	return strings.HasPrefix(line, "#") && strings.IndexAny(strings.TrimLeft(line, `#"`), separators) == 0
 }
 
 func (t *table) has(c column) bool {
@@ -129,11 +206,7 @@ func splitRow(cells []string, line string, separator rune) ([]string, error) {
 }
 
 // readCells puts the cells of a line into row. Empty cells at its end may be missing, but not the password of a user.
-func (t *table) readCells(line string, row map[column]string) error {
-	cells, err := splitRow(make([]string, 0, usualWidth), line, t.separator)
-	if err != nil {
-		return err
-	}
+func (t *table) readCells(cells []string, row map[column]string) error {
 	if len(cells) > t.width && strings.Join(cells[t.width:], "") != "" {
 		return fmt.Errorf("has %d cells, and the header has %d: put a cell that contains %q in quotes", len(cells), t.width, t.separator)
 	}
@@ -149,8 +222,16 @@ func (t *table) readCells(line string, row map[column]string) error {
 }
 
 func (t *table) parseRow(line string) (fields, error) {
+	cells, err := splitRow(make([]string, 0, usualWidth), line, t.separator)
+	if err != nil {
+		return fields{}, err
+	}
+	return t.parseCells(cells)
+}
+
+func (t *table) parseCells(cells []string) (fields, error) {
 	row := map[column]string{}
-	err := t.readCells(line, row)
+	err := t.readCells(cells, row)
 	if err != nil {
 		return fields{}, err
 	}
@@ -167,27 +248,33 @@ func (t *table) parseRow(line string) (fields, error) {
 	}
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
 	f.maxLeases, f.rotating = whole(row[maxLeasesColumn]), whole(row[rotatingColumn])
-	f.attributes = t.attributesOf(row)
+	f.attributes, f.ignored = t.attributesOf(cells), t.ignored
 	return f, nil
 }
 
 // whole removes the fraction with which pandas writes whole numbers, as in 8080.0.
 func whole(cell string) string { return strings.TrimSuffix(cell, ".0") }
 
-func (t *table) attributesOf(row map[column]string) map[string]string {
-	var values attributeValues
-	for i, c := range attributeColumns {
-		values[i] = row[c]
+func (t *table) attributesOf(cells []string) map[string]string {
+	values := make([]string, len(t.named), maxAttributes)
+	for i, a := range t.named {
+		if a.index < len(cells) {
+			values[i] = cells[a.index]
+		}
 	}
-	attributes := t.attributes[values]
+	key := strings.Join(values, "\n")
+	attributes := t.attributes[key]
 	if attributes == nil {
 		attributes = map[string]string{}
 		for i, value := range values {
 			if value != "" {
-				attributes[string(attributeColumns[i])] = strings.Clone(value) // or it would keep the whole list in memory
+				attributes[t.named[i].name] = strings.Clone(value) // or it would keep the whole list in memory
 			}
 		}
-		t.attributes[values] = attributes
+		if country := cmp.Or(attributes["country"], attributes["countryName"]); country != "" {
+			attributes["country"] = country
+		}
+		t.attributes[key] = attributes
 	}
 	return attributes
 }

@@ -1,0 +1,26 @@
+package listformat
+
+import (
+	"errors"
+	"strings"
+)
+
+// Foreign returns an error that names the kind of a file if it begins like something other than a list.
+func Foreign(data []byte) error {
+	head := trim(string(data[:min(len(data), 512)]))
+	for _, kind := range [][2]string{
+		{"PK\x03\x04", "a workbook or another ZIP archive: save it as CSV, or unpack it"},
+		{"\xd0\xcf\x11\xe0", "a workbook or another Office document: save it as CSV"},
+		{"\x1f\x8b", "compressed with gzip: unpack it"},
+		{"%PDF", "a PDF document: copy the proxies into a text file"},
+		{`{\rtf`, "an RTF document: save it as plain text"},
+		{"<?xml", "an XML document: export the list as text, CSV or JSON"},
+		{"<", "an HTML page, such as a login or an error: download the raw list"},
+		{"apiVersion:", "a YAML document: name it with -f"},
+	} {
+		if strings.HasPrefix(head, kind[0]) {
+			return errors.New("is " + kind[1])
+		}
+	}
+	return nil
+}

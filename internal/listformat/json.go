@@ -1,0 +1,231 @@
+package listformat
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	maxObject   = 16 << 10 // bytes of one entry
+	maxDepth    = 3        // of the objects around an array of entries
+	maxEnvelope = 1000     // fields of those objects
+)
+
+var (
+	jsonStart   = regexp.MustCompile(`^\s*(\[\s*[\[\]{"]|\{\s*["}])`)
+	objectStart = regexp.MustCompile(`^\s*\{\s*"`)
+)
+
+// unwrap removes the comments and Markdown fences around JSON, and returns the number of its first line.
+func unwrap(text []byte) (_ []byte, first int) {
+	for first = 1; ; first++ {
+		line, rest, more := bytes.Cut(text, []byte("\n"))
+		if line = bytes.TrimSpace(line); !more || len(line) > 0 && !strings.ContainsRune("#/`", rune(line[0])) {
+			return bytes.TrimSuffix(bytes.TrimSpace(text), []byte("```")), first
+		}
+		text = rest
+	}
+}
+
+// isJSONDocument reports whether a text begins as JSON, and is not JSON Lines.
+func isJSONDocument(text []byte) bool {
+	first, _, more := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
+	return jsonStart.Match(text) && (!more || first[0] != '{' || !json.Valid(first))
+}
+
+// value is a part of valid JSON.
+type value struct {
+	key, text string
+	offset    int // in the document
+}
+
+// members yields the fields of an object or the elements of an array. Decoding all at once would take many times their size.
+func (v value) members() iter.Seq[value] {
+	return func(yield func(value) bool) {
+		d := json.NewDecoder(strings.NewReader(v.text))
+		open, _ := d.Token()
+		var raw json.RawMessage
+		for d.More() {
+			var key string
+			if open == json.Delim('{') {
+				token, _ := d.Token()
+				key, _ = token.(string)
+			}
+			if d.Decode(&raw) != nil {
+				return
+			}
+			start := int(d.InputOffset()) - len(raw)
+			if !yield(value{key, v.text[start : start+len(raw)], v.offset + start}) {
+				return
+			}
+		}
+	}
+}
+
+// cell returns a string without its quotes, a number or a boolean as written, and otherwise "".
+func (v value) cell() (s string) {
+	switch v.text[0] {
+	case '"':
+		if !strings.Contains(v.text, `\`) {
+			return v.text[1 : len(v.text)-1]
+		}
+		_ = json.Unmarshal([]byte(v.text), &s) // it is valid
+		return s
+	case '{', '[', 'n':
+		return ""
+	}
+	return v.text
+}
+
+// line returns an element of an array as a line.
+func (v value) line() Line {
+	if v.text[0] == '"' {
+		return Line{text: v.cell()}
+	}
+	return Line{text: v.text}
+}
+
+// holdsEntries reports whether one of the first elements of an array is a proxy.
+func (v value) holdsEntries() bool {
+	tries := 10
+	for element := range v.members() {
+		if _, err := element.line().fields(); err == nil {
+			return true
+		}
+		if tries--; tries == 0 {
+			break
+		}
+	}
+	return false
+}
+
+// envelope is what the objects around the entries hold.
+type envelope struct {
+	arrays []value
+	paging Paging
+	fields int
+}
+
+func (e *envelope) search(object value, depth int) {
+	for v := range object.members() {
+		switch e.fields++; {
+		case e.fields > maxEnvelope:
+			return
+		case v.text[0] == '{' && depth < maxDepth:
+			e.search(v, depth+1)
+		case v.text[0] == '[' && v.holdsEntries():
+			e.arrays = append(e.arrays, v)
+		case len(v.key) < maxLine:
+			e.paging.read(v.key, v.cell())
+		}
+	}
+}
+
+// openEnvelope finds the arrays of entries in a document.
+func openEnvelope(root value) (e envelope, err error) {
+	if strings.TrimSpace(root.text)[0] == '[' {
+		return envelope{arrays: []value{root}}, nil
+	}
+	switch e.search(root, 1); {
+	case e.fields > maxEnvelope:
+		err = fmt.Errorf("is a JSON object with more than %d fields: put the proxies into an array", maxEnvelope)
+	case len(e.arrays) > 1 && slices.ContainsFunc(e.arrays, func(v value) bool { return !isScheme(v.key) }):
+		err = errors.New("is JSON with several arrays of proxies: keep the one that is meant")
+	}
+	return e, err
+}
+
+func (s *scan) readJSON(text []byte, number int) error {
+	if bad, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		return fmt.Errorf("is JSON that is cut off or damaged in line %d", number+bytes.Count(text[:bad.Offset], []byte("\n")))
+	}
+	root := value{text: string(text)}
+	e, err := openEnvelope(root)
+	if err != nil {
+		return err
+	}
+	if s.Paging = e.paging; len(e.arrays) == 0 {
+		s.read(Line{Number: number, text: root.text})
+	}
+	counted := 0
+	for _, array := range e.arrays {
+		for v := range array.members() {
+			number, counted = number+strings.Count(root.text[counted:v.offset], "\n"), v.offset
+			l := v.line()
+			if l.Number = number; len(array.key) <= len("socks5h") && isScheme(array.key) {
+				l.scheme = array.key
+			}
+			s.read(l)
+			if err := s.checkLimits(); err != nil {
+				return err
+			}
+		}
+	}
+	return s.checkLimits()
+}
+
+// parseObject parses a JSON object as a row whose titles are its keys.
+func parseObject(text string) (fields, error) {
+	if len(text) > maxObject || !json.Valid([]byte(text)) {
+		return fields{}, fmt.Errorf("is not a whole JSON object of at most %d bytes", maxObject)
+	}
+	var outer, inner objectRow
+	for v := range (value{text: text}).members() {
+		switch {
+		case v.text[0] == '{':
+			inner.addNested(v)
+		case v.key == "protocols", v.text[0] == '[' && columnOf(v.key) == schemeColumn:
+			outer.add("protocol", bestScheme(v))
+		default:
+			outer.add(v.key, v.cell())
+		}
+	}
+	t := newTable(append(outer.titles, inner.titles...))
+	if t == nil {
+		return fields{}, errors.New("is a JSON object without a field such as host, ip or proxy")
+	}
+	cells := slices.Concat(outer.cells, inner.cells)
+	for i := range cells {
+		if !t.has(passwordColumn) || i != t.index[passwordColumn] {
+			cells[i] = trim(cells[i])
+		}
+	}
+	return t.parseCells(cells)
+}
+
+type objectRow struct{ titles, cells []string }
+
+func (r *objectRow) add(title, cell string) {
+	r.titles, r.cells = append(r.titles, title), append(r.cells, cell)
+}
+
+// addNested adds the attributes and credentials of an inner object, such as "geolocation". An address there is not the proxy's.
+func (r *objectRow) addNested(object value) {
+	for v := range object.members() {
+		if c := columnOf(v.key); v.text[0] != '{' && (c.isAttribute() || c == usernameColumn || c == passwordColumn) {
+			r.add(v.key, v.cell())
+		} else if len(r.titles) < maxIgnored {
+			r.add("in "+object.key, "")
+		}
+	}
+}
+
+// bestScheme returns the first supported scheme of an array, or else its last.
+func bestScheme(v value) (name string) {
+	if v.text[0] != '[' {
+		return v.cell()
+	}
+	for element := range v.members() {
+		name = element.cell()
+		if _, err := parseScheme(name); err == nil {
+			break
+		}
+	}
+	return name
+}
