@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/proxyfleet/fleet/command/internal/check"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/command/internal/remote"
@@ -86,7 +87,7 @@ Most other commands are clients of a running server:
 	if p.Cluster != nil {
 		root.AddCommand(p.Cluster.Commands()...)
 	}
-	root.AddCommand(newRun(p), newGateway(p), newValidate(p.Providers))
+	root.AddCommand(newRun(p), newGateway(p), newValidate(p.Providers), check.Command())
 	addVersion(root)
 	root.AddCommand(remote.Commands()...)
 	return root

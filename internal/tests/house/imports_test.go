@@ -181,6 +181,8 @@ var house = rules{
 		{"./command/internal/remote", "./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
 			"./internal/keeper ./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
 			"the client commands know a server by its HTTP API only"},
+		{"./command/internal/check", "./proxy ./proxylist ./health ./command/internal/cli github.com/spf13/... golang.org/x/term",
+			"it joins the parser and the probes, without a fleet"},
 		{"./command/internal/cli", "./secret ./command/internal/smallfile github.com/spf13/...",
 			"the server's and the client's commands share it, so it knows neither"},
 		{"./command/internal/clustermode", ". ./proxy ./pool ./discovery ./provider/monitor github.com/spf13/..." + tracing,
