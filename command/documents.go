@@ -30,20 +30,24 @@ type documents struct {
 	maxLeases     int32
 	rotating      bool
 	maxEntries    int
+	refresh       time.Duration
+	allowInternal bool
 	state         string
 	allowDelete   int
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, ProxyPool, Secret and FleetConfiguration; may be repeated")
+	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, ProxyPool, ProxySource, Secret and FleetConfiguration; may be repeated")
 	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` of further Secrets, laid out as NAMESPACE/NAME/KEY")
-	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` with a proxy on each line, such as host:port:user:pass, or CSV or JSON; may be repeated")
+	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` or URL with a proxy on each line, such as host:port:user:pass, or CSV or JSON; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
 	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s)")
 	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", positive(&d.maxLeases))
 	flags.Func("proxies-max-entries", "`N` entries may be listed, counting each port of a range (default: 150000)", positive(&d.maxEntries))
 	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
+	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "time between two downloads of a list (default: 10m)")
+	flags.BoolVar(&d.allowInternal, "proxies-allow-internal", false, "accept downloaded entries with loopback or private addresses")
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
 	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
 }
@@ -65,6 +69,9 @@ func filesNeedFlags(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+	if cli.IsURL(args[0]) {
+		return cli.Usagef("%s takes no arguments: name a URL with --proxies", cmd.Name())
+	}
 	flag := "-f"
 	if slices.Contains([]string{".txt", ".csv", ".tsv", ".list"}, strings.ToLower(filepath.Ext(args[0]))) {
 		flag = "--proxies"
@@ -85,7 +92,14 @@ func (d *documents) validate() error {
 	case !slices.Contains([]proxy.Scheme{"", proxy.HTTP, proxy.HTTPS, proxy.SOCKS5, proxy.SOCKS5H}, proxy.Scheme(d.listScheme)):
 		return cli.Usagef("--proxies-scheme must be http, https or socks5h, not %q", d.listScheme)
 	}
-	return d.validateProbes()
+	return cmp.Or(d.validateProbes(), d.validateDownloads())
+}
+
+func (d *documents) validateDownloads() error {
+	if (d.refresh != 0 || d.allowInternal) && !slices.ContainsFunc(d.lists, cli.IsURL) {
+		return cli.Usagef("--proxies-refresh and --proxies-allow-internal need --proxies URL; a ProxySource has spec.refresh and spec.allowInternal")
+	}
+	return nil
 }
 
 func (d *documents) validateProbes() error {
@@ -98,8 +112,12 @@ func (d *documents) validateProbes() error {
 	return nil
 }
 
+func (d *documents) listFiles() []string { return slices.DeleteFunc(slices.Clone(d.lists), cli.IsURL) }
+
 func (d *documents) sources() manifest.Sources {
-	lists := manifest.Lists{Files: d.lists, Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating, MaxEntries: d.maxEntries}
+	lists := manifest.Lists{Files: d.listFiles(), Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating, MaxEntries: d.maxEntries}
+	lists.URLs = slices.DeleteFunc(slices.Clone(d.lists), func(arg string) bool { return !cli.IsURL(arg) })
+	lists.Refresh, lists.AllowInternal = d.refresh, d.allowInternal
 	if d.probeURL != "" {
 		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}
 	}
@@ -108,7 +126,7 @@ func (d *documents) sources() manifest.Sources {
 }
 
 func (d *documents) statePath() string {
-	return cmp.Or(d.state, withoutExtension(slices.Concat(d.files, d.lists)[0])+".db")
+	return cmp.Or(d.state, withoutExtension(slices.Concat(d.files, d.listFiles(), []string{"proxyfleet"})[0])+".db")
 }
 
 // providerDir is the directory in which each provider may have one of its own.

@@ -56,6 +56,9 @@ func (o *runOptions) loadConfiguration() (*manifest.Configuration, error) {
 		return nil, err
 	}
 	var others []string
+	for _, k := range slices.SortedFunc(maps.Keys(set.ProxySources), proxy.Key.Compare) {
+		others = append(others, fmt.Sprintf("ProxySource %v", k))
+	}
 	for _, k := range slices.SortedFunc(maps.Keys(set.Pools), proxy.Key.Compare) {
 		others = append(others, fmt.Sprintf("ProxyPool %v", k))
 	}

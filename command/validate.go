@@ -56,7 +56,7 @@ func newValidate(types map[string]ProviderType) *cobra.Command {
 		}
 		if err == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d%s\n", len(set.Proxies), len(set.Secrets), len(providers),
-				countIfAny("pools", len(set.Pools)))
+				countIfAny("pools", len(set.Pools))+countIfAny("unread sources", len(set.ProxySources)))
 		}
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -52,6 +53,8 @@ type Config struct {
 	Providers func() []monitor.Result
 	// Pools returns all pools. Defaults to none: /v1/pools then answers 501, as it does after an error.
 	Pools func(context.Context) ([]*pool.Pool, error)
+	// ProxySources returns the status of each source of a list. Defaults to none.
+	ProxySources func() map[proxy.Key]listsource.Status
 	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then
 	// answers 501.
 	Explain func(context.Context, proxy.Key) (Explanation, error)

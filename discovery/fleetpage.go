@@ -33,6 +33,7 @@ type fleetPage struct {
 	Targets   targetTable
 	List      proxyTable
 	Pools     poolTable
+	Sources   sourceList
 }
 
 // tally is how many proxies are in a phase, and the link to them.
@@ -75,6 +76,7 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 	view := &fleetPage{
 		frame:     frame{Root: rootPath(r), Refresh: 5},
 		Warnings:  a.warnings(),
+		Sources:   a.sourceTable(),
 		Tallies:   q.tallies(counts),
 		Figures:   append(crawl.Figures, a.figures(counts, active)...),
 		Crawl:     crawl,

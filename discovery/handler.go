@@ -78,6 +78,7 @@ func New(c Config) (http.Handler, error) {
 		"GET /v1/cooldowns":                                a.onLeader(0, a.listCooldowns),
 		"DELETE /v1/cooldowns":                             a.onLeader(0, a.clearCooldowns),
 		"GET /v1/providers":                                a.onLeader(0, withoutQuery(a.listProviders)),
+		"GET /v1/sources":                                  a.onLeader(0, withoutQuery(a.listSources)),
 		"GET /v1/pools":                                    a.onLeader(0, withoutQuery(a.listPools)),
 		planRoute:                                          a.onLeader(sweepTimeout, withoutQuery(a.planSweep)),
 		"POST /v1/gc/sweep":                                a.onLeader(sweepTimeout, withoutQuery(a.sweep)),

@@ -71,6 +71,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /v1/traffic":                            "read",
 		"GET /v1/targets":                            "read",
 		"GET /v1/providers":                          "read",
+		"GET /v1/sources":                            "read",
 		"GET /v1/pools":                              "read",
 		"GET /v1/gc/plan":                            "read",
 

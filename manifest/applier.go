@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/follow"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -63,6 +64,8 @@ type Applier struct {
 	files    *follow.Value[contents]
 	reload   chan struct{}
 	problems atomic.Pointer[[]string]
+
+	proxySources atomic.Pointer[map[proxy.Key]listsource.Spec]
 
 	applied *Set           // configuration, lists and fingerprints of the last accepted set; nil before the first
 	running *Configuration // of the first accepted set
@@ -147,6 +150,7 @@ func (a *Applier) logWarnings(set *Set) {
 func (a *Applier) writePending(ctx context.Context) error {
 	p := a.pending
 	a.cfg.Secrets.add(p.set.Secrets)
+	a.proxySources.Store(new(p.set.ProxySources))
 	err := p.execute(ctx, a.cfg.Store)
 	if p.remaining() == 0 {
 		a.cfg.Secrets.keepOnly(p.set)

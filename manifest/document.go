@@ -78,7 +78,7 @@ func (b *builder) addDocument(at place, v any) {
 	add, want := b.kind(header.kind)
 	switch {
 	case add == nil:
-		b.problems.add(at, &proxy.FieldError{Field: "kind", Problem: fmt.Sprintf("must be Proxy, ProxyPool, Secret or FleetConfiguration, not %q", header.kind)})
+		b.problems.add(at, &proxy.FieldError{Field: "kind", Problem: fmt.Sprintf("must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not %q", header.kind)})
 		return
 	case header.apiVersion != want:
 		b.problems.add(at, &proxy.FieldError{Field: "apiVersion", Problem: fmt.Sprintf("must be %s for kind %s, not %q", want, header.kind, header.apiVersion)})
@@ -97,6 +97,8 @@ func (b *builder) kind(kind string) (add func(place, map[string]any), version st
 		return b.addProxy, apiVersion
 	case "ProxyPool":
 		return b.addPool, apiVersion
+	case "ProxySource":
+		return b.addSourceDocument, apiVersion
 	case "FleetConfiguration":
 		return b.addConfiguration, apiVersion
 	case "Secret":

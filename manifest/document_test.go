@@ -167,9 +167,9 @@ func TestBadDocuments(t *testing.T) {
 		{"duplicate beside a merge key", "a: {<<: {b: 1}, b: 2, b: 3}", []string{inFirst + `has the key "b" twice`}},
 		{"aliases of large values", "a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 64) + "]\n---\nnot looked at any more\n", []string{inFirst + "expands to more than 32 MiB: use fewer aliases"}},
 
-		{"no kind", "metadata: {}", []string{inFirst + `kind: must be Proxy, ProxyPool, Secret or FleetConfiguration, not ""`}},
-		{"unknown kind", "apiVersion: v1\nkind: ConfigMap", []string{inFirst + `kind: must be Proxy, ProxyPool, Secret or FleetConfiguration, not "ConfigMap"`}},
-		{"kind is no string", "kind: 3", []string{inFirst + `kind: must be Proxy, ProxyPool, Secret or FleetConfiguration, not ""`}},
+		{"no kind", "metadata: {}", []string{inFirst + `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not ""`}},
+		{"unknown kind", "apiVersion: v1\nkind: ConfigMap", []string{inFirst + `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not "ConfigMap"`}},
+		{"kind is no string", "kind: 3", []string{inFirst + `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not ""`}},
 		{"unknown apiVersion", "apiVersion: v1\nkind: Proxy", []string{inFirst + `apiVersion: must be crawl.example.com/v1alpha1 for kind Proxy, not "v1"`}},
 		{"apiVersion of a Secret", "apiVersion: v2\nkind: Secret", []string{inFirst + `apiVersion: must be v1 for kind Secret, not "v2"`}},
 		{"unknown fields at any depth", header + "spec:\n  porrt: 1\n  placement: {Zone: z}\n  cloudInit: {secretRef: {name: a, key: b, 'c d': e}}\nextra: 1\n", []string{
@@ -225,7 +225,7 @@ func TestBadDocuments(t *testing.T) {
 			"fleet.yaml:1: document 1, item 3: must be an object with apiVersion and kind, not a number without quotes",
 		}},
 		{"all problems at once", "kind: X\n---\n" + header + "spec: 1\n", []string{
-			inFirst + `kind: must be Proxy, ProxyPool, Secret or FleetConfiguration, not "X"`,
+			inFirst + `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not "X"`,
 			"fleet.yaml:3: document 2, Proxy default/a: spec: must be an object, not a number without quotes",
 		}},
 

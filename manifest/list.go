@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/proxy"
@@ -25,10 +26,14 @@ type Lists struct {
 	Rotating bool
 	// MaxEntries limits the entries of all files together, counting each port of a range. Defaults to 150,000.
 	MaxEntries int
-}
 
-// listedMaxLeases is higher than the default of a document, because each connection to the gateway takes a lease.
-const listedMaxLeases = 100
+	// URLs become ProxySources named url-1, url-2 and so on, with the settings above. Defaults to none.
+	URLs []string
+	// Refresh is the time between two downloads. Defaults to 10m.
+	Refresh time.Duration
+	// AllowInternal accepts downloaded entries with loopback or private addresses. Defaults to false.
+	AllowInternal bool
+}
 
 // listEntry is a line with a valid entry.
 type listEntry struct {
@@ -45,7 +50,7 @@ func (e *listEntry) key() proxy.Key { return proxy.Key{Namespace: "default", Nam
 func (l *Lists) spec(e *listformat.Entry) proxy.Spec {
 	return proxy.Spec{
 		Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: l.HealthCheck,
-		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listedMaxLeases), Rotating: *cmp.Or(e.Rotating, &l.Rotating),
+		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listformat.DefaultMaxLeases), Rotating: *cmp.Or(e.Rotating, &l.Rotating),
 	}
 }
 

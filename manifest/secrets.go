@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/logins"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -15,6 +16,7 @@ import (
 type Secrets struct {
 	mu       sync.Mutex
 	secrets  map[proxy.Key]packedSecret
+	logins   logins.Table
 	watchers map[*secretsWatcher]bool
 }
 
@@ -29,6 +31,9 @@ func NewSecrets() *Secrets {
 func (s *Secrets) Get(_ context.Context, namespace, name string) (proxy.Secret, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if login, ok := s.logins.Get(proxy.Key{Namespace: namespace, Name: name}); ok {
+		return login, nil
+	}
 	found, ok := s.secrets[proxy.Key{Namespace: namespace, Name: name}]
 	if !ok {
 		return proxy.Secret{}, fmt.Errorf("%s/%s: %w", namespace, name, proxy.ErrSecretNotFound)
@@ -76,6 +81,9 @@ func (s *Secrets) attach() *secretsWatcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k := range s.secrets {
+		w.add(k)
+	}
+	for _, k := range s.logins.Keys() {
 		w.add(k)
 	}
 	s.watchers[w] = true

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -31,7 +32,7 @@ type secretsReader struct {
 func (r *secretsReader) entries(dir, hidden string) []string {
 	all, err := os.ReadDir(dir)
 	if err != nil {
-		err = cannotRead(err)
+		err = textfile.CannotRead(err)
 		if info, e := os.Stat(dir); e == nil && !info.IsDir() {
 			err = errors.New("is not a directory: secrets are files NAMESPACE/NAME/KEY")
 		}
@@ -55,7 +56,7 @@ func (r *secretsReader) secret(dir string, name proxy.Key) {
 			return
 		}
 		f := file{path: filepath.Join(dir, key), secret: name, key: key}
-		f.data, f.err = readFile(f.path, maxSecret)
+		f.data, f.err = textfile.Read(f.path, maxSecret)
 		size += len(f.data)
 		r.left -= len(f.data)
 		switch {

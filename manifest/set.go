@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -24,6 +25,8 @@ type Set struct {
 	Secrets       map[proxy.Key]proxy.Secret
 	// Pools is nil if there is no ProxyPool.
 	Pools map[proxy.Key]pool.Spec
+	// ProxySources is nil if there is none.
+	ProxySources map[proxy.Key]listsource.Spec
 	// Warnings are likely mistakes that do not make the set invalid. Each is one line that names its place.
 	Warnings []error
 
@@ -96,6 +99,7 @@ func parse(c contents, base baseline) (*Set, error) {
 	b.addSecretFiles(c.secrets)
 	b.addAffected()
 	b.refuseBlanks()
+	b.addURLs(&c.listSettings)
 	b.addLists(c.lists, &c.listSettings)
 	if err := errors.Join(b.problems.all()...); err != nil {
 		return nil, err

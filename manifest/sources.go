@@ -1,15 +1,9 @@
 package manifest
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash"
-	"io"
-	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/proxyfleet/fleet/internal/textfile"
@@ -78,7 +72,7 @@ func readEach(paths []string) []file {
 	files := make([]file, len(paths))
 	for i, path := range paths {
 		files[i].path = path
-		files[i].data, files[i].err = readFile(path, maxFile)
+		files[i].data, files[i].err = textfile.Read(path, maxFile)
 	}
 	return files
 }
@@ -108,42 +102,4 @@ func (f *file) hash(h hash.Hash) {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
 		h.Write(part)
 	}
-}
-
-// readFile reads a regular file of at most limit bytes. Others are not opened: a pipe would block.
-func readFile(path string, limit int) ([]byte, error) {
-	info, err := os.Stat(path)
-	switch {
-	case err != nil:
-		return nil, cannotRead(err)
-	case info.IsDir():
-		return nil, errors.New("is a directory: name the files in it")
-	case !info.Mode().IsRegular():
-		return nil, errors.New("is not a regular file")
-	case info.Size() > int64(limit):
-		return nil, tooLarge(limit)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, cannotRead(err)
-	}
-	defer f.Close()
-	b := bytes.NewBuffer(make([]byte, 0, info.Size()+bytes.MinRead))
-	if _, err := b.ReadFrom(io.LimitReader(f, int64(limit)+1)); err != nil {
-		return nil, cannotRead(err)
-	}
-	if b.Len() > limit { // it grew meanwhile
-		return nil, tooLarge(limit)
-	}
-	return b.Bytes(), nil
-}
-
-func tooLarge(limit int) error { return fmt.Errorf("is larger than %d MiB", limit>>20) }
-
-// cannotRead omits the path, which the place of the error has.
-func cannotRead(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err
-	}
-	return fmt.Errorf("cannot be read: %w", err)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
@@ -121,6 +122,9 @@ func sources() metrics.Sources {
 		Queued:    func() map[string]int { return map[string]int{"": 0, "cloud": 5, "typo": 1, "slip": 2} },
 		Targets: func() []lease.TargetStats {
 			return []lease.TargetStats{{Name: "*.example.com", Grants: 9, Bans: 2, RateLimits: 3, Waits: 4, Waited: 5 * time.Second, Cooling: []string{"default/a"}}}
+		},
+		Lists: func() map[proxy.Key]listsource.Status {
+			return map[proxy.Key]listsource.Status{{Namespace: "default", Name: "shop"}: {Entries: 5, Ready: 3, Leaving: 4, Problem: "503"}}
 		},
 		Pools: func(context.Context) ([]*pool.Pool, error) {
 			status := pool.Status{Desired: 6, Replicas: 5, Ready: 3, Leaving: 4, Usage: pool.Usage{Seconds: 7200},

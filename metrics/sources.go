@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -34,6 +35,8 @@ type Sources struct {
 	Checks func() []monitor.Result
 	// Pools returns all pools. After an error a scrape omits their series.
 	Pools func(context.Context) ([]*pool.Pool, error)
+	// Lists returns the status of each ProxySource.
+	Lists func() map[proxy.Key]listsource.Status
 	// Unapplied reports whether the latest edit of the documents was refused or could not be stored.
 	Unapplied func() bool
 }
@@ -78,6 +81,9 @@ func (m *Metrics) Read(s Sources) error {
 	}
 	if s.Queued != nil {
 		all = append(all, newQueued(s.Queued, m.Process.known))
+	}
+	if s.Lists != nil {
+		all = append(all, newLists(s.Lists))
 	}
 	if s.Pools != nil {
 		all = append(all, newPools(s.Pools))

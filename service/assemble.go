@@ -36,7 +36,7 @@ func (s *Service) assemble() (err error) {
 	if err := s.documents.connect(s.cfg, s.fleet.Leases()); err != nil {
 		return err
 	}
-	if err := s.connectPools(); err != nil {
+	if err := errors.Join(s.connectPools(), s.connectSources()); err != nil {
 		return err
 	}
 	if s.handler, err = s.newHandler(); err != nil {
@@ -130,7 +130,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings
-	api.Pools = s.listPools
+	api.Pools, api.ProxySources = s.listPools, s.ProxySources
 	if api.Ending == nil {
 		api.Ending = s.ending
 	}
@@ -139,7 +139,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 
 // warnings returns the fleet's warnings, followed by the program's own.
 func (s *Service) warnings() []string {
-	warnings := s.fleet.Warnings()
+	warnings := append(s.fleet.Warnings(), s.sourceWarnings()...)
 	if s.documents.unapplied() { // without the problems: they quote the files, and /readyz needs no token
 		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")
 	}
@@ -159,6 +159,7 @@ func (s *Service) metricSources() metrics.Sources {
 		Targets:   leases.Targets,
 		Queued:    s.fleet.Queued,
 		Pools:     s.listPools,
+		Lists:     s.ProxySources,
 		Checks:    s.monitor.Results,
 	}
 	if s.documents.applier != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/pool"
@@ -43,6 +44,8 @@ type Config struct {
 	// Pools holds the pools, beside a Store that implements [pool.Members]. Without Store they are where the records are.
 	// Defaults to none.
 	Pools pool.Declarer
+	// ProxySources holds the sources of lists, beside a Store. Without Store they are in the Documents. Defaults to none.
+	ProxySources listsource.Store
 	// LeaseFile is the path of the file that keeps leases and cooldowns across restarts, instead of Lease.Log. Defaults to none.
 	LeaseFile string
 
@@ -120,6 +123,7 @@ func (c Config) validate() error {
 		refuse(c.inMemory() && !c.declares(), "StateFile", "one of StateFile, Store and Documents must be set"),
 		refuse(c.Store != nil && c.Fleet == "", "Fleet", "is required with Store"),
 		refuse(c.Store == nil && c.Pools != nil, "Pools", "must be set only with Store"),
+		refuse(c.Store == nil && c.ProxySources != nil, "ProxySources", "must be set only with Store"),
 		refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself"),
 		refuse(c.declares() && c.Secrets != nil, "Secrets", "must not be set with Documents, which hold the Secrets"),
 		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
@@ -135,7 +139,7 @@ func (c Config) validateWith(set *manifest.Set) error {
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
-		refuse(!c.declares() && len(set.Proxies)+len(set.Pools)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
+		refuse(!c.declares() && len(set.Proxies)+len(set.Pools)+len(set.ProxySources)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
 	)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
@@ -29,7 +30,8 @@ type Service struct {
 	metrics   *metrics.Metrics
 	fleet     *fleet.Fleet
 	monitor   *monitor.Monitor
-	pools     *pool.Controller // nil without a store for pools
+	pools     *pool.Controller       // nil without a store for pools
+	sources   *listsource.Controller // nil without a store for sources
 	collector collector
 	handler   http.Handler
 	ending    chan struct{} // closed when Run begins to stop
@@ -93,6 +95,10 @@ func (s *Service) Run(ctx context.Context) error {
 		close(s.ending)
 		stop()
 	})
+	if s.sources != nil {
+		s.sources.Restore(ctx)
+		parts.Go(func() { s.sources.Run(ctx) })
+	}
 	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
 	parts.Go(func() { s.collector.run(ctx) })
 	parts.Go(func() { s.runPools(ctx) })

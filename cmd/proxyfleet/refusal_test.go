@@ -58,7 +58,7 @@ func TestRefusals(t *testing.T) {
 		{name: "not YAML, for a supervisor", document: "kind: [Proxy", args: []string{"run", "-f", "{file}", "--invalid-exit-code", "78"}, code: 78, want: "{file}:1: document 1: "},
 		{name: "missing file, for a supervisor", args: []string{"run", "-f", "{dir}/nowhere.yaml", "--invalid-exit-code", "78"}, want: "nowhere.yaml: cannot be read"},
 		{name: "success for invalid documents", args: []string{"run", "-f", "{file}", "--invalid-exit-code", "0"}, code: 2, want: "must be 1 to 255"},
-		{name: "unknown kind", document: with("apiVersion: v1\nkind: Pod\n"), want: `kind: must be Proxy, ProxyPool, Secret or FleetConfiguration, not "Pod"`},
+		{name: "unknown kind", document: with("apiVersion: v1\nkind: Pod\n"), want: `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not "Pod"`},
 		{name: "unknown field", document: proxy("prot: 3128"), want: "spec.prot: unknown field"},
 		{name: "duplicate name", document: proxy("") + "---\n" + declared{name: "one"}.String(), want: "Proxy default/one: is declared twice"},
 		{name: "negative duration", document: proxy("healthCheck: {interval: -5s}"), want: "spec.healthCheck.interval: must be"},

@@ -415,6 +415,20 @@ tests:
             exp_annotations:
               summary: 'a grants no leases'
               description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'
+  - name: 'SourceFailing: one of two vendors is down'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_source_failing{job="proxyfleet", instance="a", source="default/a"}', values: '1x40'}
+      - {series: 'proxyfleet_source_failing{job="proxyfleet", instance="a", source="default/b"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: SourceFailing, exp_alerts: []}
+      - eval_time: 35m
+        alertname: SourceFailing
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, source: default/a, severity: warning}
+            exp_annotations:
+              summary: 'The list of source default/a is not current'
+              description: 'The status page and the log have the reason.'
   - name: 'PoolLimited: one pool is limited, another sleeps'
     interval: 1m
     input_series:

@@ -205,6 +205,15 @@ spec:
             summary: "{{ $labels.instance }} grants no leases"
             description: "It cannot open or write its lease log in Valkey or Redis. The log has the reason."
 
+        - alert: SourceFailing
+          expr: proxyfleet_source_failing == 1
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: "The list of source {{ $labels.source }} is not current"
+            description: "The status page and the log have the reason."
+
         - alert: PoolLimited
           expr: proxyfleet_pool_limited == 1
           for: 30m

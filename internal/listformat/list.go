@@ -20,6 +20,9 @@ import (
 // maxLine is the limit of a line in bytes.
 const maxLine = 4096
 
+// DefaultMaxLeases is higher than the default of a document, because each connection to the gateway takes a lease.
+const DefaultMaxLeases = 100
+
 // Entry is one proxy of a list. It holds the credentials as plain strings and must not be printed.
 type Entry struct {
 	Endpoint           proxy.Endpoint

@@ -30,9 +30,9 @@ type Scanner struct {
 	MaxEntries int
 	// Known reports whether the caller has the entry of a line already. The line is then not parsed. Defaults to never.
 	Known func(Line) bool
-	// Add gets each entry. Its error skips the line. Required.
+	// Add gets each entry. Its error skips the line. Required, unless every line is known.
 	Add func(Line, *Entry) error
-	// Warn gets each warning, with line 0 if it concerns the whole list. Required.
+	// Warn gets each warning, with line 0 if it concerns the whole list. Required like Add.
 	Warn func(line int, err error)
 
 	entries, others int
@@ -113,7 +113,7 @@ func (s *scan) readLines() error {
 func (s *scan) checkLimits() error {
 	switch limit := cmp.Or(s.MaxEntries, DefaultMaxEntries); {
 	case s.entries > limit:
-		return fmt.Errorf("exceeds the limit of %d entries, counting each port of a range: shorten it, or raise --proxies-max-entries (MaxEntries in Go)", limit)
+		return fmt.Errorf("exceeds the limit of %d entries, counting each port of a range: shorten it, or raise --proxies-max-entries, or maxEntries of a source outside a cluster", limit)
 	case s.others > max(limit, DefaultMaxEntries):
 		return errors.Join(fmt.Errorf("has more than %d lines without a usable proxy: remove them", s.others-1), s.firstErr)
 	case s.expanded > maxExpanded:

@@ -1,4 +1,4 @@
-// Package textfile decodes text as editors and shells save it.
+// Package textfile reads and decodes text as editors and shells save it.
 package textfile
 
 import (

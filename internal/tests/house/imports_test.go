@@ -4,7 +4,7 @@ import "testing"
 
 const (
 	// leaves are the packages that people take one by one.
-	leaves = "./traffic ./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./pool ./gc ./discovery ./nocloud"
+	leaves = "./traffic ./auth ./secret ./proxy ./provider ./provider/monitor ./health ./lease ./pool ./listsource ./gc ./discovery ./nocloud"
 	// implementations stand behind a contract, and a program names those that it needs.
 	implementations = "./provider/local ./provider/pod ./provider/gcp ./provider/kvm ./provider/kvm2 ./provider/proxmox ./provider/ec2 " +
 		"./store/bolt ./lease/boltlog ./controller ./metrics"
@@ -52,7 +52,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./listsource ./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -102,11 +102,17 @@ var house = rules{
 			"two files are bbolt's, and both need the same checks, whatever they hold"},
 		{"./internal/textfile", "",
 			"documents and lists have the same encodings"},
+		{"./listsource", "./secret ./proxy ./internal/listformat ./internal/textfile ./internal/batch ./internal/destination ./internal/pause",
+			"it declares and drains records, in any store"},
+		{"./internal/batch", "",
+			"documents and sources write many records alike"},
+		{"./internal/logins", "./secret ./proxy",
+			"each store of sources keeps the credentials of entries alike"},
 		{"./proxylist", "./secret ./proxy ./lease ./internal/listformat",
 			"a crawler with only a lease store reads its list"},
 		{"./internal/listformat", "./proxy ./internal/textfile",
 			"the syntax of lists needs only the endpoint of the model"},
-		{"./manifest", "./secret ./proxy ./pool ./lease golang.org/x/net/idna golang.org/x/net/publicsuffix ./internal/listformat ./internal/textfile ./internal/follow go.yaml.in/yaml/v3",
+		{"./manifest", "./listsource ./internal/batch ./internal/logins ./secret ./proxy ./pool ./lease golang.org/x/net/idna golang.org/x/net/publicsuffix ./internal/listformat ./internal/textfile ./internal/follow go.yaml.in/yaml/v3",
 			"documents become declarations, secrets and rules for targets; it works without the reconciler"},
 
 		{"./internal/dial", "./secret",

@@ -31,6 +31,7 @@ var reveals = []reveal{
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
 	{"command/internal/check/report.go", "report.printList", "prints the working entries of the user's own list, on request"},
+	{"listsource/origin.go", "origin.read", "shows the vendor its key, and gives a list to the parser and to its private file"},
 	{"lease/endpoint.go", "Endpoint.WithSession", "puts the session into the user name of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"internal/route/link.go", "Router.linkFor", "shows the proxy that is leased its own credentials"},

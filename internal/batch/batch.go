@@ -1,11 +1,10 @@
-package manifest
+// Package batch makes many writes, or other calls that mostly wait.
+package batch
 
 import (
 	"context"
 	"sync"
 	"sync/atomic"
-
-	"github.com/proxyfleet/fleet/proxy"
 )
 
 const (
@@ -17,9 +16,9 @@ const (
 	maxWriters = 1024
 )
 
-// writeEach calls write for each key until ctx ends, and returns the result for each. Many writes run concurrently, so that the
+// Each calls write for each key until ctx ends, and returns the result for each. Many writes run concurrently, so that the
 // store can commit them together.
-func writeEach(ctx context.Context, keys []proxy.Key, write func(proxy.Key) error) []error {
+func Each[K any](ctx context.Context, keys []K, write func(K) error) []error {
 	writers := 1
 	if len(keys) > maxOrdered {
 		writers = min(len(keys)/rounds, maxWriters)

@@ -1,0 +1,52 @@
+package listsource
+
+import (
+	"context"
+
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// Status is what a fleet knows of a source. It holds no URL and no credential.
+type Status struct {
+	// Entries counts those of the list in use.
+	Entries int `json:"entries"`
+	// Ready counts the entries that can be leased.
+	Ready int `json:"ready"`
+	// Leaving counts the proxies that the list no longer has.
+	Leaving int `json:"leaving"`
+	// LastSuccess is when the list in use was last known to be current.
+	LastSuccess proxy.Time `json:"lastSuccess,omitzero"`
+	// Problem is why the latest list is not in use, or empty.
+	Problem string `json:"problem,omitempty"`
+	// Warnings are the first ten about the list in use.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Store holds the sources, and the Secrets that they and their entries refer to. All methods may be called concurrently.
+type Store interface {
+	// List returns all sources, which are not modified afterwards. The controller calls it each second, and deletes the entries
+	// of a source that is missing, so a store that does not know them all must return an error.
+	List(ctx context.Context) (map[proxy.Key]Spec, error)
+	// UpdateStatus publishes a status. The controller calls it each second, so it must not write one that is unchanged.
+	UpdateStatus(ctx context.Context, k proxy.Key, s Status) error
+	// Get returns a Secret as [proxy.Secrets] does.
+	Get(ctx context.Context, namespace, name string) (proxy.Secret, error)
+	// SetLogin makes the references of proxies to the Secret k resolve to these credentials, which stay in memory. If both are
+	// empty, it removes them.
+	SetLogin(k proxy.Key, username, password secret.Text)
+}
+
+// Proxies holds the entries. Those of a source are declared as "source/NAME" in its namespace.
+type Proxies interface {
+	proxy.Store
+	proxy.Declarer
+}
+
+// Leases is the part of a lease store that a drain needs; *lease.Memory implements it. A key is namespace/name.
+type Leases interface {
+	// Offered reports whether a proxy can get new leases.
+	Offered(key string) bool
+	// Active returns the number of its open leases.
+	Active(key string) int
+}

@@ -1,0 +1,45 @@
+package manifest
+
+import (
+	"fmt"
+
+	"github.com/proxyfleet/fleet/listsource"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// sourceDocument is a ProxySource. Its status is ignored.
+type sourceDocument struct {
+	Metadata metadata        `json:"metadata"`
+	Spec     listsource.Spec `json:"spec"`
+	Status   any             `json:"status"`
+}
+
+func (b *builder) addSourceDocument(at place, object map[string]any) {
+	var doc sourceDocument
+	problems := decode(object, &doc)
+	b.addSource(at, doc.Metadata.key(), doc.Spec, problems)
+}
+
+// addURLs names each source by its position, because any part of a URL may be a key.
+func (b *builder) addURLs(l *Lists) {
+	for i, url := range l.URLs {
+		b.addSource(place{file: fmt.Sprint("list URL ", i+1)}, proxy.Key{Namespace: "default", Name: fmt.Sprint("url-", i+1)}, listsource.Spec{
+			URL: url, Refresh: proxy.Duration(l.Refresh), Scheme: l.Scheme, AllowInternal: l.AllowInternal, MaxEntries: l.MaxEntries,
+			Template: listsource.Template{MaxLeases: l.MaxLeases, Rotating: l.Rotating, HealthCheck: l.HealthCheck},
+		}, nil)
+	}
+}
+
+func (b *builder) addSource(at place, k proxy.Key, spec listsource.Spec, problems []error) {
+	at.subject = "ProxySource " + k.String()
+	if len(problems) == 0 {
+		problems = append(problems, proxy.ValidateKey(k), listsource.Validate(spec))
+	}
+	b.problems.add(at, problems...)
+	if b.set.ProxySources == nil {
+		b.set.ProxySources = map[proxy.Key]listsource.Spec{}
+	}
+	if b.claim(at) {
+		b.set.ProxySources[k] = spec
+	}
+}
