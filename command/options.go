@@ -143,7 +143,7 @@ func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	if o.kubernetes {
 		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url",
 			"proxies-max-leases", "proxies-rotating", "proxies-probe-interval", "proxies-max-entries", "proxies-refresh", "proxies-allow-internal"}
-		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster"
+		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster, and a list is a ProxySource"
 	}
 	var given []string
 	for _, name := range names {

@@ -72,7 +72,7 @@ func (t *term) serviceConfig() service.Config {
 	c, cluster := t.replica.serviceConfig(&manifest.Set{Configuration: t.replica.configuration}), t.replica.cluster
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
 	c.Kubeconfig = cluster.Kubeconfig
-	c.Pools = cluster.Pools
+	c.Pools, c.ProxySources = cluster.Pools, cluster.ProxySources
 	c.Health.RefreshInterval = healthRefresh
 	c.API = t.replica.apiConfig()
 	c.API.Ending = t.ending

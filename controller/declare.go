@@ -22,7 +22,8 @@ var _ proxy.Declarer = (*Store)(nil)
 const maxPuts = 100
 
 // Put creates or changes a Proxy object. The source pool/NAME stands for the ProxyPool of that name in the proxy's namespace,
-// which must exist and becomes the owner of the object. Objects that Put has not created belong to the source "".
+// which must exist and becomes the owner of the object; source/NAME likewise for a ProxySource.
+// Objects that Put has not created belong to the source "".
 func (s *Store) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (*proxy.Proxy, error) {
 	if err := errors.Join(proxy.ValidateKey(k), proxy.Validate(d.Spec)); err != nil {
 		return nil, fmt.Errorf("%.160s: %w", k, err)

@@ -39,6 +39,7 @@ type ownerKind struct{ prefix, kind, resource string }
 func ownerKinds() []ownerKind {
 	return []ownerKind{
 		{"pool/", "ProxyPool", "proxypools"},
+		{"source/", "ProxySource", "proxysources"},
 	}
 }
 

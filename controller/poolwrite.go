@@ -4,13 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -126,27 +123,4 @@ func (ps *pools) Delete(ctx context.Context, k proxy.Key) error {
 		return nil
 	}
 	return err
-}
-
-// patch changes the metadata and other parts of an object, unless it has changed since it was read.
-func (ps *pools) patch(ctx context.Context, w *wire, meta, body patch, subresource ...string) (*wire, error) {
-	meta["uid"], meta["resourceVersion"], body["metadata"] = w.UID, w.ResourceVersion, meta
-	text, err := json.Marshal(body)
-	if err != nil {
-		return nil, err
-	}
-	return ps.send(ctx, w.key(), ps.client.Patch(types.MergePatchType).Name(w.Name).SubResource(subresource...).Body(text))
-}
-
-func (ps *pools) send(ctx context.Context, k proxy.Key, r *rest.Request) (*wire, error) {
-	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Timeout)
-	defer cancel()
-	w := &wire{}
-	if err := r.Namespace(k.Namespace).Resource(poolResource).Do(ctx).Into(w); err != nil {
-		return nil, fmt.Errorf("ProxyPool %v: %w", k, storeError(err))
-	}
-	if w.key() != k || w.ResourceVersion == "" {
-		return nil, errUnexpectedAnswer
-	}
-	return w, nil
 }

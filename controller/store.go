@@ -17,6 +17,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
+	"github.com/proxyfleet/fleet/internal/logins"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -31,7 +32,9 @@ type Store struct {
 	core    rest.Interface
 	events  *events
 	objects *source
-	pools   *pools
+	pools   *owners
+	lists   *owners
+	logins  logins.Table // of the entries of lists
 	secrets secrets
 	recent  *recent
 	derived *failureLog   // of writes of labels and of the summary
@@ -71,7 +74,10 @@ func (s *Store) connect() error {
 	if s.proxies, err = restClient(s.cfg.REST, client, v1alpha1.GroupVersion(), addWireTypes); err != nil {
 		return err
 	}
-	if s.pools, err = newPools(s.cfg, client); err != nil {
+	if s.pools, err = newOwners(s.cfg, client, "ProxyPool", poolResource); err != nil {
+		return err
+	}
+	if s.lists, err = newOwners(s.cfg, client, "ProxySource", "proxysources"); err != nil {
 		return err
 	}
 	s.core, err = restClient(s.cfg.REST, client, corev1.SchemeGroupVersion, corev1.AddToScheme)
@@ -103,7 +109,7 @@ func (s *Store) follow() error {
 		}
 		s.secrets = append(s.secrets, source)
 	}
-	return s.pools.follow(c.failures)
+	return errors.Join(s.pools.follow(c.failures), s.lists.follow(c.failures))
 }
 
 func keepObject(item any) (any, error) {
@@ -132,6 +138,7 @@ func (s *Store) Run(ctx context.Context) error {
 	defer group.Wait()
 	group.Go(func() { s.events.run(ctx, eventSink{ctx, s, map[string]time.Time{}}) })
 	group.Go(func() { s.pools.run(ctx) })
+	group.Go(func() { s.lists.run(ctx) })
 	for _, source := range s.sources() {
 		group.Go(func() { source.informer.RunWithContext(ctx) })
 	}
@@ -220,7 +227,7 @@ func (s *Store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error
 	if o := s.recent.get(p.Key); o != nil && string(o.UID) == p.UID && o.invalid != nil {
 		return proxy.Inputs{}, &proxy.InputError{Reason: InvalidSpec, Err: o.invalid}
 	}
-	return proxy.Resolve(ctx, s.secrets, p.Namespace, p.Spec)
+	return proxy.Resolve(ctx, withLogins{s.secrets, &s.logins}, p.Namespace, p.Spec)
 }
 
 // InvalidSpec is the reason of the condition Resolved of a proxy whose spec is not valid, though the API server accepted it.

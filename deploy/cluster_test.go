@@ -165,11 +165,11 @@ func (b *testbed) release() {
 		b.Errorf("there were the proxies %s and there are %s", before, after)
 	}
 	left := b.there(charted(b.T, "--namespace=crawl"))
-	if len(left) != 3 || left["CustomResourceDefinition /proxies.crawl.example.com"] == nil {
+	if len(left) != 4 || left["CustomResourceDefinition /proxies.crawl.example.com"] == nil {
 		b.Errorf("after the release was removed, there are %v", versions(left))
 	}
 	b.kubectl("delete", "-f", proxies)
-	b.kubectl("delete", "crd", "proxies.crawl.example.com", "proxypools.crawl.example.com", "providerhealths.crawl.example.com")
+	b.kubectl("delete", "crd", "proxies.crawl.example.com", "proxypools.crawl.example.com", "proxysources.crawl.example.com", "providerhealths.crawl.example.com")
 }
 
 // A release is installed where kubectl has applied the CRDs.

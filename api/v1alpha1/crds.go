@@ -8,8 +8,11 @@ var proxies string
 //go:embed crds/crawl.example.com_proxypools.yaml
 var proxyPools string
 
+//go:embed crds/crawl.example.com_proxysources.yaml
+var proxySources string
+
 //go:embed crds/crawl.example.com_providerhealths.yaml
 var providerHealths string
 
 // CRDs returns the CustomResourceDefinitions of the objects, as YAML documents that kubectl apply takes.
-func CRDs() []byte { return []byte(proxies + providerHealths + proxyPools) }
+func CRDs() []byte { return []byte(proxies + providerHealths + proxyPools + proxySources) }

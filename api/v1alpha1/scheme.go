@@ -17,7 +17,8 @@ func GroupVersion() schema.GroupVersion { return schema.GroupVersion{Group: Grou
 
 // AddToScheme makes the objects known to a scheme.
 func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProxyPool{}, &ProxyPoolList{}, &ProviderHealth{}, &ProviderHealthList{})
+	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProxyPool{}, &ProxyPoolList{}, &ProxySource{}, &ProxySourceList{},
+		&ProviderHealth{}, &ProviderHealthList{})
 	metav1.AddToGroupVersion(s, GroupVersion())
 	return nil
 }

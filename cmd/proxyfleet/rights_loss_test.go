@@ -34,7 +34,7 @@ func running() []loss {
 	remove := func(resource string) func(*installation) {
 		return func(i *installation) { i.kubectl("delete", resource, "--all", "--namespace=proxies") }
 	}
-	return append(poolLosses(), []loss{
+	return slices.Concat(poolLosses(), sourceLosses(), []loss{
 		{"patch proxies", nil, one, func(i *installation, _ *server) string { return i.nothingMade("{.metadata.finalizers}") }},
 		{"patch proxies/status", nil, one, func(i *installation, _ *server) string { return i.nothingMade("{.status.phase}") }},
 		{"create pods", nil, one, forbidden},
@@ -59,7 +59,7 @@ func running() []loss {
 			}
 			return ""
 		}},
-	}...)
+	})
 }
 
 // starting are losses of rights that show in a replica that starts.
@@ -72,6 +72,8 @@ func starting() []loss {
 		{"watch proxies", nil, nil, says(`"requests to the API server fail`, `"Proxies"`)},
 		{"list proxypools", nil, nil, says(`"requests to the API server fail`, `"ProxyPools"`)},
 		{"watch proxypools", nil, nil, says(`"requests to the API server fail`, `"ProxyPools"`)},
+		{"list proxysources", nil, nil, says(`"requests to the API server fail`, `"ProxySources"`)},
+		{"watch proxysources", nil, nil, says(`"requests to the API server fail`, `"ProxySources"`)},
 		{"list secrets", nil, nil, says(`"requests to the API server fail`, `"Secrets labelled `)},
 		{"watch secrets", nil, nil, says(`"requests to the API server fail`, `"Secrets labelled `)},
 		{"get leases", nil, nil, says(lease)},
@@ -178,10 +180,10 @@ func (i *installation) without(l loss, replica func(*testing.T) *server) {
 // clear deletes all that was declared.
 func (i *installation) clear() {
 	i.Helper()
-	i.kubectl("delete", "proxypools,proxies,secrets,events", "--all", "--wait=false")
+	i.kubectl("delete", "proxysources,proxypools,proxies,secrets,events", "--all", "--wait=false")
 	poll.For(i.T, func() string {
 		i.collect()
-		return i.kubectl("get", "proxypools,proxies,secrets", "--output=name")
+		return i.kubectl("get", "proxysources,proxypools,proxies,secrets", "--output=name")
 	})
 }
 
@@ -271,7 +273,7 @@ func (i *installation) await(r right, granted bool) {
 
 func groupOf(resource string) string {
 	switch resource {
-	case "proxies", "proxypools", "providerhealths":
+	case "proxies", "proxypools", "proxysources", "providerhealths":
 		return "crawl.example.com"
 	case "poddisruptionbudgets":
 		return "policy"

@@ -108,7 +108,7 @@ func (i *installation) replica() *server {
 	i.removeLease()
 	return launch(i.T, append(args[1:], "--kubeconfig="+i.kubeconfig, "--provider-check-interval=10s", "--gc-interval=1s",
 		"--requeue-interval=50ms", "--deletion-poll=50ms", "--provisioning-poll=50ms", "--drift-poll=500ms", "--first-retry=100ms",
-		"--last-retry=500ms", "--permanent-retry=1s")...)
+		"--last-retry=500ms", "--permanent-retry=1s", "--gateway-listen=127.0.0.1:0")...)
 }
 
 // removeLease deletes the Lease, so that the next replica need not wait for a killed one.
@@ -230,6 +230,9 @@ func (i *installation) life() {
 		poll.For(i.T, func() string { return i.field("{.metadata.name}", kind, name) })
 	}
 	awaitGone("providerhealth", "leftover")
+	i.declareSource("shop")
+	i.awaitField("1", "{.status.entries}", "proxysource", "shop")
+	i.kubectl("delete", "proxysource/shop", "secret/shop")
 	i.fillPool()
 	i.deletePool()
 	awaitGone("proxypool", "few")

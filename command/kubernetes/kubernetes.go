@@ -38,7 +38,7 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 	if err != nil {
 		return c, err
 	}
-	c.Store, c.Pools = store, store.Pools()
+	c.Store, c.Pools, c.ProxySources = store, store.Pools(), store.ProxySources()
 	if m.namespace == "" { // ProviderHealth objects are cluster-scoped
 		c.Checks, err = controller.NewHealthWriter(controller.HealthConfig{REST: where.rest, Types: r.CheckedProviders, Fleet: c.Fleet, Logger: r.Logger})
 		if err != nil {

@@ -11,7 +11,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [crawl.example.com]
-  resources: [proxies, proxypools, providerhealths]
+  resources: [proxies, proxypools, proxysources, providerhealths]
   verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -25,5 +25,5 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [crawl.example.com]
-  resources: [proxies, proxypools, proxypools/scale]
+  resources: [proxies, proxypools, proxypools/scale, proxysources]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]

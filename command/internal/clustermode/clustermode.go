@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -57,6 +58,8 @@ type Cluster struct {
 	Store Store
 	// Pools holds the pools, or is nil.
 	Pools pool.Declarer
+	// ProxySources holds the sources of lists, or is nil.
+	ProxySources listsource.Store
 	// Elector chooses the leader.
 	Elector Elector
 	// Peers authenticates forwarded requests. It is nil if there is no election.

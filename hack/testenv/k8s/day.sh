@@ -192,7 +192,7 @@ declare_proxies
 step uninstall with Helm
 delete_proxies
 helm uninstall day --namespace=proxyfleet --wait
-kubectl delete crd $proxies proxypools.crawl.example.com providerhealths.crawl.example.com
+kubectl delete crd $proxies proxypools.crawl.example.com proxysources.crawl.example.com providerhealths.crawl.example.com
 kubectl delete namespace proxyfleet proxies --timeout=5m
 prints '' kubectl get clusterroles,clusterrolebindings --selector=app.kubernetes.io/name=proxyfleet --output=name
 step 'done'

@@ -12,7 +12,7 @@ metadata:
     {{- end }}
 rules:
 - apiGroups: [crawl.example.com]
-  resources: [proxies, proxypools, providerhealths]
+  resources: [proxies, proxypools, proxysources, providerhealths]
   verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -27,6 +27,6 @@ metadata:
     {{- end }}
 rules:
 - apiGroups: [crawl.example.com]
-  resources: [proxies, proxypools, proxypools/scale]
+  resources: [proxies, proxypools, proxypools/scale, proxysources]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}
