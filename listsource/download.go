@@ -33,11 +33,12 @@ var (
 type download struct {
 	first  *url.URL // nil if it is invalid
 	header http.Header
-	size   int // so far
+	size   int             // so far
+	linked map[string]bool // the URLs of next pages so far
 }
 
 func newDownload(rawURL string, h *Header, value string) *download {
-	d := &download{first: parseURL(rawURL), header: http.Header{"User-Agent": {"proxyfleet"}}}
+	d := &download{first: parseURL(rawURL), header: http.Header{"User-Agent": {"proxyfleet"}}, linked: map[string]bool{}}
 	if h != nil {
 		d.header.Set(h.Name, strings.TrimSpace(value))
 	}
@@ -87,9 +88,10 @@ func (d *download) next(p page, link string) (*url.URL, error) {
 		return nil, err
 	case err != nil || !d.sameOrigin(u):
 		return nil, errOtherOrigin
-	case u.String() == p.url.String():
-		return nil, errors.New("a page names itself as the next one")
+	case d.linked[u.String()]:
+		return nil, errors.New("a page names itself or an earlier page as the next one")
 	}
+	d.linked[u.String()] = true
 	u.User = d.first.User
 	return u, nil
 }
@@ -105,6 +107,7 @@ func (d *download) checkRedirect(r *http.Request, via []*http.Request) error {
 	case len(via) > maxRedirects:
 		return http.ErrUseLastResponse
 	}
+	r.URL.User = d.first.User // an absolute Location lacks it
 	return nil
 }
 

@@ -114,7 +114,9 @@ func (f *follower) read(ctx context.Context) error {
 	last, spec := cmp.Or(f.list, &list{}), f.origin.Spec
 	c, err := f.origin.read(ctx, last.validators)
 	if errors.Is(err, errNotModified) {
-		last.time = time.Now()
+		if last.time = time.Now(); c != nil {
+			last.validators = c.validators
+		}
 		return nil
 	} else if err != nil {
 		return err

@@ -191,3 +191,42 @@ func TestValidateNamesEachField(t *testing.T) {
 		}
 	}
 }
+
+func TestLoginInTheURLSurvivesARedirect(t *testing.T) {
+	x := newFixture(t)
+	x.download(answer(503, ""))
+	x.spec.URL = strings.Replace(x.spec.URL, "://", "://u:sesame@", 1)
+	if s := x.download(func(w http.ResponseWriter, r *http.Request) {
+		switch _, password, _ := r.BasicAuth(); {
+		case password != "sesame":
+			w.WriteHeader(http.StatusUnauthorized)
+		case r.URL.Path != "/list":
+			http.Redirect(w, r, "http://"+r.Host+"/list", http.StatusFound)
+		default:
+			fmt.Fprint(w, four)
+		}
+	}); s.Entries != 4 {
+		t.Errorf("%+v, want four entries", s)
+	}
+}
+
+func TestCycleOfPagesEndsAtOnce(t *testing.T) {
+	var requests atomic.Int32
+	s := newFixture(t).download(func(w http.ResponseWriter, r *http.Request) {
+		answer(200, four, "Link", fmt.Sprintf("</%d>; rel=next", requests.Add(1)%2))(w, r)
+	})
+	if n := requests.Load(); n != 3 || s.Entries != 0 || s.Problem == "" {
+		t.Errorf("%+v after %d requests, want a refusal after 3", s, n)
+	}
+}
+
+func TestNewETagOfAnUnchangedListIsUsed(t *testing.T) {
+	x := newFixture(t)
+	x.download(answer(200, four, "ETag", `"1"`))
+	x.download(answer(200, four, "ETag", `"2"`))
+	x.download(func(_ http.ResponseWriter, r *http.Request) {
+		if got := r.Header.Get("If-None-Match"); got != `"2"` {
+			t.Errorf("If-None-Match is %s, want the latest ETag", got)
+		}
+	})
+}

@@ -48,7 +48,7 @@ func resolve(ctx context.Context, store Store, namespace string, s Spec) (*origi
 	return o, errors.Join(problems...)
 }
 
-// read returns what the origin holds now, or errNotModified.
+// read returns what the origin holds now. With errNotModified, the content is nil unless it was transferred again.
 func (o *origin) read(ctx context.Context, known validators) (c *content, err error) {
 	c = &content{Pages: [][]byte{[]byte(o.text.Reveal())}}
 	if o.File != "" {
@@ -65,7 +65,7 @@ func (o *origin) read(ctx context.Context, known validators) (c *content, err er
 		h.Write(page)
 	}
 	if c.Time, c.validators.digest = time.Now(), string(h.Sum(nil)); c.validators.digest == known.digest {
-		return nil, errNotModified
+		return c, errNotModified
 	}
 	if o.downloads() {
 		err = c.resolveHosts(ctx, o.MaxEntries)
