@@ -33,7 +33,7 @@ func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t)
 	w.declare("early")
-	s := w.start("--metrics-listen", "127.0.0.1:0", "--gateway-listen", "127.0.0.1:0",
+	s := w.start("--metrics-listen", "127.0.0.1:0", "--gateway-listen", "127.0.0.1:0", "--gateway-allow-destination", "127.0.0.1/32",
 		"--provider-check-interval", "10s", "--gc-interval", "1s", "--gc-min-age", "1s")
 	metrics := s.log.find("serving metrics", "url")
 	prom := startPrometheus(t, metrics)
@@ -46,6 +46,11 @@ func TestPrometheus(t *testing.T) {
 		}
 		return ""
 	})
+	gateway, err := url.Parse(s.log.find("serving the gateway", "url"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.target.crawl(t, gateway)
 	for range 3 {
 		w.crawl(s)
 	}

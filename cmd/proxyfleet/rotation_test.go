@@ -12,7 +12,7 @@ import (
 
 // One Secret of ten proxies is rotated: a few at a time are replaced, and every granted lease works.
 func TestRotatedSecret(t *testing.T) {
-	t.Parallel()
+	// Not parallel: under the race detector, hashing twenty passwords beside the other tests outlasts the deadline of a create.
 	const fleetSize, atOnce = 10, 2
 	p := newPlace(t)
 	documents := []string{p.configuration(), login("before")}

@@ -44,9 +44,11 @@ func TestCountsSurviveAnOutageInBoundedMemory(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
-		if synctest.Wait(); len(m.pending) > maxPending+1 {
+		m.mu.Lock()
+		if len(m.pending) > maxPending+1 {
 			t.Errorf("%d keys are pending", len(m.pending))
 		}
+		m.mu.Unlock()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if got := sink.ledger.Proxy("a").Requests; got != n+1 || m.running {

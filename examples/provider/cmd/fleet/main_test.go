@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -41,10 +42,16 @@ func TestProgram(t *testing.T) {
 	writeCertificate(t)
 
 	s := startServer(t)
+	ready, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
 	var held struct{ LeaseID string }
-	for range 2 { // a ban moves the next lease to the other proxy
-		check(t, json.Unmarshal([]byte(s.call(t, "lease acquire --wait 2m --target example.test -o json")), &held))
-		s.call(t, "lease report "+held.LeaseID+" banned")
+	for strings.Count(s.call(t, "get proxies"), " Ready ") < 2 {
+		check(t, ready.Err())
+	}
+	check(t, json.Unmarshal([]byte(s.call(t, "lease acquire --wait 2m --target example.test -o json")), &held))
+	s.call(t, "lease report "+held.LeaseID+" banned")
+	if newProcess(t, "lease acquire --target example.test --ca-file cert.pem --token-file token --server "+s.api).Run() == nil {
+		t.Error("the ban does not cover both proxies, which have one address")
 	}
 	check(t, json.Unmarshal([]byte(s.call(t, "lease acquire -o json")), &held))
 
