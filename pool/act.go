@@ -30,7 +30,7 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		}
 		failure := do()
 		if err = cmp.Or(err, failure); failure == nil {
-			c.cfg.Logger.InfoContext(ctx, event, append([]any{"pool", f.pool.Key, "member", name}, args...)...)
+			c.cfg.Logger.InfoContext(ctx, event, append([]any{"pool", f.pool.Key, "member", name}, args...)...) //nolint:sloglint // each event is a literal below
 		}
 	}
 	for _, m := range d.delete {
