@@ -1,9 +1,11 @@
 package route
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/internal/dial"
@@ -67,4 +69,10 @@ func abandoned() Error { return Error{By: Client, Doing: "giving up"} }
 func TimedOut(err error) bool {
 	var t interface{ Timeout() bool }
 	return errors.As(err, &t) && t.Timeout()
+}
+
+// ended reports whether a context has ended. A connection may notice its deadline before the context does.
+func ended(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
 }

@@ -197,7 +197,7 @@ func (x *exchange) failed(err error) *Error {
 		err = cause
 	}
 	switch dialErr, dialling := errors.AsType[*dial.Error](err); {
-	case x.request.Context().Err() != nil:
+	case ended(x.request.Context()):
 		return x.route.failed(abandoned(), err)
 	case x.body != nil && x.body.broken.Load():
 		return x.route.failed(Error{By: Client, Doing: "reading the body of the request"}, err)

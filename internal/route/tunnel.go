@@ -66,7 +66,7 @@ func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string
 	switch end(err != nil); {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil:
+	case ended(ctx):
 		return t.route.failed(abandoned(), err)
 	}
 	return t.route.failed(dialFailure(err), err)

@@ -465,3 +465,18 @@ func TestSilentHostSuspendsNoProxy(t *testing.T) {
 		}
 	})
 }
+
+// overdue is a context whose deadline has passed, and whose timer has not fired yet.
+type overdue struct{ context.Context }
+
+func (overdue) Deadline() (time.Time, bool) { return time.Unix(1, 0), true }
+
+func TestDeadlineOfTheCallerIsNoFaultOfTheProxy(t *testing.T) {
+	store := single(t)
+	base := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, context.DeadlineExceeded }}
+	r, _ := http.NewRequestWithContext(overdue{t.Context()}, http.MethodGet, page, nil)
+	_, _, err := send(t, newTransport(t, leasehttp.Config{Store: store, Base: base}), r)
+	if failure, ok := errors.AsType[*leasehttp.Error](err); !ok || failure.By != leasehttp.Client || len(store.said()) > 0 {
+		t.Errorf("error %v, want one of the client and no report", err)
+	}
+}
