@@ -49,7 +49,7 @@ func (e elastic) assign(demand []lease.Demand) map[proxy.Key][]lease.Demand {
 	return assigned
 }
 
-// growth says whether the places and the budget of a pool allow another Ready member.
+// growth reports whether the places and the budget of a pool allow another Ready member.
 type growth int
 
 const (
