@@ -49,7 +49,7 @@ ln -sf /run/systemd/resolve/stub-resolv.conf root/etc/resolv.conf
 
 # The disk: a FAT partition with the kernel at the removable path, and the file system of the system.
 release=$(ls root/lib/modules)
-echo "root=LABEL=root ro console=tty0 console=ttyS0,115200" >cmdline
+echo "root=LABEL=root ro console=tty0 console=ttyS0,115200 no_timer_check" >cmdline # as in image.sh
 objcopy --add-section .osrel=root/usr/lib/os-release --change-section-vma .osrel=0x20000 \
 	--add-section .cmdline=cmdline --change-section-vma .cmdline=0x30000 \
 	--add-section .linux="root/boot/vmlinuz-$release" --change-section-vma .linux=0x2000000 \

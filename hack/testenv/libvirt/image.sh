@@ -56,7 +56,8 @@ done >root/modules.order
 (cd root && find . | cpio --quiet -o -H newc | gzip -9) >initrd.img
 
 # The disk: one FAT partition, which SeaBIOS boots through syslinux, and OVMF through a kernel image at the removable path.
-command_line="console=tty0 console=ttyS0,115200 panic=5"
+# Without no_timer_check, an emulated kernel on a busy host misses its first ticks and panics. Console output is slow to emulate.
+command_line="console=ttyS0,115200 quiet no_timer_check cryptomgr.notests panic=5"
 echo "$command_line" >cmdline
 printf 'ID=tiny\n' >os-release
 objcopy --add-section .osrel=os-release --change-section-vma .osrel=0x20000 \
