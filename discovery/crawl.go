@@ -88,7 +88,7 @@ func judgeCrawl(now traffic.Counts, targets []crawlTarget, ready int) (verdict, 
 	case now.Requests == 0, ready == 0: // the headline of the fleet says more
 		return "", ""
 	case !works(now):
-		return "The crawl is losing pages", succeed + ". " + causeOfLoss(now)
+		return "The crawl is losing pages", succeed + ". " + causeOfLoss(now) + mainLoser(targets)
 	case meanWait(now) >= longWait:
 		return "The crawl is working, but waits", succeed + ", after waiting " + millis(meanWait(now)) + " for a proxy or for the pace of their target."
 	case 2*now.Tunneled > now.Successes:
@@ -97,17 +97,32 @@ func judgeCrawl(now traffic.Counts, targets []crawlTarget, ready int) (verdict, 
 	return "The crawl is working", succeed + "."
 }
 
+// lost returns how many requests got no page.
+func lost(c traffic.Counts) int64 { return c.Requests - c.Successes }
+
+// mainLoser returns a sentence about the first target if it has most of the recent losses, or "".
+func mainLoser(targets []crawlTarget) string {
+	var all int64
+	for _, t := range targets {
+		all += lost(t.recent)
+	}
+	if all == 0 || targets[0].Name == traffic.Other || 2*lost(targets[0].recent) <= all {
+		return ""
+	}
+	return " Most lost pages are those of " + targets[0].Name + "."
+}
+
 func causeOfLoss(c traffic.Counts) string {
-	switch lost := c.Requests - c.Successes; {
-	case 2*c.Unserved >= lost:
+	switch {
+	case 2*c.Unserved >= lost(c):
 		return "Most others find no free proxy. The log of the server says why."
-	case 2*(c.Bans+c.RateLimits) >= lost:
+	case 2*(c.Bans+c.RateLimits) >= lost(c):
 		return "Sites ban proxies or limit their rate. Crawl more slowly, or add proxies."
 	}
 	return "Most others fail at the proxy or at the site. The access log has the result of each."
 }
 
-// crawlTargets returns the targets with recent traffic or without a proxy: the latter first, then the busiest.
+// crawlTargets returns the targets with recent traffic or without a proxy: the latter first, then by their urgency.
 func (a *api) crawlTargets(s traffic.Summary, available lease.Availability) (rows []crawlTarget) {
 	recent := map[string]traffic.Counts{}
 	for name := range available.Cooling {
@@ -127,10 +142,13 @@ func (a *api) crawlTargets(s traffic.Summary, available lease.Availability) (row
 		rows = append(rows, row)
 	}
 	slices.SortFunc(rows, func(a, b crawlTarget) int {
-		return cmp.Or(cmp.Compare(a.place(), b.place()), cmp.Compare(b.recent.Requests, a.recent.Requests), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(a.place(), b.place()), cmp.Compare(b.urgency(), a.urgency()), cmp.Compare(a.Name, b.Name))
 	})
 	return rows
 }
+
+// urgency weighs lost pages so that a target that fails altogether ranks with one that works and is ten times as busy.
+func (t crawlTarget) urgency() int64 { return t.recent.Successes + 10*lost(t.recent) }
 
 func (t crawlTarget) place() int {
 	switch {

@@ -87,6 +87,19 @@ func TestPageJudgesTheCrawl(t *testing.T) {
 	}
 }
 
+func TestPageNamesTheTargetThatLosesPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 1)
+		for i := range 6 {
+			c.count(0, fmt.Sprint("busy", i, ".test"), traffic.Counts{Requests: 100, Successes: 100})
+		}
+		c.count(0, "shop.test", traffic.Counts{Requests: 90})
+		c.says("/", "is losing pages", "those of shop.test.", "Traffic shop.test 0%")
+		c.count(0, "news.test", traffic.Counts{Requests: 90})
+		c.says("/", "has the result of each. Proxies")
+	})
+}
+
 func TestPageNamesCooldowns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrawling(t, 2)
