@@ -111,7 +111,7 @@ func openGatewayProcess(ctx context.Context, o runOptions, a access, log *slog.L
 func (p *process) serveGatewayMetrics(ctx context.Context) {
 	p.log.Info("serving metrics", "url", p.metricsServer.URL()+"/metrics")
 	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
-	if err := p.metricsServer.Run(ctx, p.metricsHandler(ok)); err != nil {
+	if err := p.metricsServer.Run(ctx, metricsHandler(p.metrics.Handler(), ok)); err != nil {
 		p.log.Error("metrics are no longer served", "err", err)
 	}
 }

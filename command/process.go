@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 
 	"go.opentelemetry.io/otel/trace"
@@ -14,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/hostheader"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
@@ -171,7 +173,9 @@ func (p *process) serve(ctx context.Context, api http.Handler, parts ...func(con
 	ctx, shutdown := context.WithCancel(ctx)
 	defer shutdown()
 	if p.metricsServer != nil {
-		parts = append(parts, func(ctx context.Context) error { return p.metricsServer.Run(ctx, p.metricsHandler(api)) })
+		parts = append(parts, func(ctx context.Context) error {
+			return p.metricsServer.Run(ctx, metricsHandler(p.guardedScrape(), api))
+		})
 	}
 	partsCtx, stopParts := context.WithCancel(context.WithoutCancel(ctx))
 	failures := make([]error, len(parts))
@@ -210,12 +214,29 @@ func (p *process) serveClients(ctx context.Context, api http.Handler) error {
 }
 
 // metricsHandler answers at the metrics address. It asks for no token, because its answers hold no secrets.
-func (p *process) metricsHandler(api http.Handler) http.Handler {
+func metricsHandler(scrape, api http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", p.metrics.Handler())
+	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /healthz", api)
 	mux.Handle("GET /readyz", api)
 	return mux
+}
+
+// guardedScrape returns the handler of scrapes, which name proxies and targets. Without a token and on loopback it refuses foreign
+// names, as the API does.
+func (p *process) guardedScrape() http.Handler {
+	scrape := p.metrics.Handler()
+	_, address, _ := strings.Cut(p.metricsServer.URL(), "://")
+	if p.access.tokens != nil || p.access.anyHost || !hostheader.Loopback(address) {
+		return scrape
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !hostheader.Loopback(r.Host) && !hostheader.Allowed(p.options.allowedHosts, r.Host) {
+			http.Error(w, "without a token the server answers only requests to localhost: allow another name by --allow-host", http.StatusForbidden)
+			return
+		}
+		scrape.ServeHTTP(w, r)
+	})
 }
 
 // flushSpans exports the remaining spans, within a quarter of the shutdown timeout.

@@ -6,12 +6,41 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/secret"
 )
+
+func TestScrapesWithAForeignHost(t *testing.T) {
+	token := access{tokens: func() []secret.Text { return nil }}
+	for _, test := range []struct {
+		host   string
+		access access
+		want   int
+	}{
+		{"rebound.test", access{}, http.StatusForbidden},
+		{"localhost:9090", access{}, http.StatusOK},
+		{"fleet.test:9090", access{}, http.StatusOK},
+		{"rebound.test", access{anyHost: true}, http.StatusOK},
+		{"rebound.test", token, http.StatusOK},
+	} {
+		o := newOptions(t)
+		o.metricsListen, o.allowedHosts = "127.0.0.1:0", []string{"fleet.test"}
+		p, err := openProcess(t.Context(), o, test.access, &manifest.Configuration{}, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := httptest.NewRecorder()
+		p.guardedScrape().ServeHTTP(got, httptest.NewRequest(http.MethodGet, "http://"+test.host+"/metrics", nil))
+		if err := p.discard(); err != nil || got.Code != test.want {
+			t.Errorf("%+v: %d %.200s, %v", test, got.Code, got.Body, err)
+		}
+	}
+}
 
 // Idle connections that fill the metrics address do not block the kubelet's probes. A kubelet waits five seconds; the test allows
 // eight for a busy machine.

@@ -4,12 +4,11 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/hostheader"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -68,7 +67,7 @@ func (g *gate) refusal(r *http.Request, c auth.Client, known bool) *problem {
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
 	case g.crossOrigin(r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
-	case g.open() && !g.anyHost && !loopback(r.Host):
+	case g.open() && !g.anyHost && !hostheader.Loopback(r.Host):
 		return g.foreignHost(r)
 	}
 	return forbidden(r, c)
@@ -77,12 +76,11 @@ func (g *gate) refusal(r *http.Request, c auth.Client, known bool) *problem {
 // foreignHost returns why an open gate refuses a request that is not addressed to localhost, or nil.
 func (g *gate) foreignHost(r *http.Request) *problem {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	allows := func(name string) bool { return name == "*" || strings.EqualFold(hostOf(name), hostOf(r.Host)) }
 	switch {
 	case sensitive(r):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
-	case local != nil && local.IP.IsLoopback() && !slices.ContainsFunc(g.hosts, allows):
+	case local != nil && local.IP.IsLoopback() && !hostheader.Allowed(g.hosts, r.Host):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token the server answers only requests to localhost: allow the name of a reverse proxy by --allow-host, or set a token"}
 	}
@@ -142,23 +140,4 @@ func (g *gate) crossOrigin(r *http.Request) bool {
 // sensitive reports whether a request changes something, reads the whole state, or lists all instances or leases.
 func sensitive(r *http.Request) bool {
 	return !readOnly(r) || r.Pattern == backupRoute || r.Pattern == planRoute || r.Pattern == leasesRoute
-}
-
-// loopback reports whether hostport is localhost or a loopback address. It resolves no names: a foreign site can point its own
-// name at this machine.
-func loopback(hostport string) bool {
-	host := hostOf(hostport)
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	addr, err := netip.ParseAddr(host)
-	return err == nil && addr.IsLoopback()
-}
-
-// hostOf removes port and brackets.
-func hostOf(hostport string) string {
-	if host, _, err := net.SplitHostPort(hostport); err == nil {
-		return host
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(hostport, "["), "]")
 }

@@ -52,7 +52,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./listsource ./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./internal/hostheader ./listsource ./traffic ./internal/shortage ./internal/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
@@ -62,6 +62,8 @@ var house = rules{
 		{"./provider/providertest", "./internal/testbed/poll ./secret ./provider github.com/google/go-cmp/cmp github.com/google/go-cmp/cmp/cmpopts",
 			"a suite knows the contract that it judges and no implementation"},
 
+		{"./internal/hostheader", "",
+			"the API and the metrics refuse foreign names alike"},
 		{"./internal/follow", "",
 			"documents, tokens and certificates are followed alike, whatever they hold"},
 		{"./internal/pause", "",
@@ -182,7 +184,7 @@ var house = rules{
 			"the tiny guest reads cloud-config, and is no part of the product"},
 		{"./service", ". " + leaves + " ./store/bolt ./lease/boltlog ./metrics ./manifest ./internal/follow ./internal/pause" + tracing,
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
-		{"./command", ". " + leaves + " ./service ./gateway ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/pause ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
+		{"./command", ". " + leaves + " ./service ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/pause ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
 		{"./command/internal/remote", "./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/smallfile " +
 			"./internal/keeper ./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
