@@ -64,6 +64,17 @@ func (a *api) pageOnLeader(serve endpoint) endpoint {
 	}
 }
 
+// onLeaderIfPreferred serves a route like a page if the client prefers the leader, and otherwise on each replica.
+func (a *api) onLeaderIfPreferred(serve endpoint) endpoint {
+	preferred := a.pageOnLeader(serve)
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if r.Header.Get("Prefer") == wire.PreferLeader {
+			return preferred(w, r)
+		}
+		return serve(w, r)
+	}
+}
+
 // sameFleet refuses requests that a replica of another fleet forwards. That happens if both use one Lease name, or if this
 // process has the address of the other's former leader.
 func (a *api) sameFleet(serve endpoint) endpoint {

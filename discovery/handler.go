@@ -59,7 +59,7 @@ func New(c Config) (http.Handler, error) {
 	a.mux.HandleFunc("GET /{$}", a.showing(a.pageOnLeader(a.fleetPage)))
 	a.mux.HandleFunc("GET /proxies/{namespace}/{name}", a.showing(a.pageOnLeader(withoutQuery(a.proxyPage))))
 	for pattern, serve := range map[string]endpoint{
-		"GET /v1/proxies":                                  a.listProxies,
+		"GET /v1/proxies":                                  a.onLeaderIfPreferred(a.listProxies),
 		"GET /v1/proxies/{namespace}/{name}":               withoutQuery(a.getProxy),
 		"POST /v1/proxies/{namespace}/{name}/skip-cleanup": withoutQuery(a.skipCleanup),
 		"POST /v1/proxies/{namespace}/{name}/retry":        withoutQuery(a.retry),

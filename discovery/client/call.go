@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/internal/pause"
 )
 
@@ -33,6 +34,7 @@ type call struct {
 	wait     time.Duration // how much longer than others it may take
 	once     bool          // never repeat it
 	failFast bool          // return a 503, because the caller retries
+	leader   bool          // prefer the leader's answer
 }
 
 // do makes a call and decodes its answer. It repeats the call after a lost answer, and after the Retry-After of a 503, within
@@ -133,6 +135,9 @@ func (c *Client) request(ctx context.Context, k call) (*http.Request, error) {
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	if k.leader {
+		req.Header.Set("Prefer", wire.PreferLeader)
 	}
 	req.Header.Set("User-Agent", c.cfg.UserAgent)
 	c.authorize(req)

@@ -36,6 +36,9 @@ type Filter struct {
 	Attributes map[string]string
 	// Healthy is true for those that can be leased and false for the others. Defaults to both.
 	Healthy *bool
+	// PreferLeader has the leader of several replicas answer a list of proxies if it can, because only it knows their leases and
+	// traffic. Defaults to the replica that gets the request.
+	PreferLeader bool
 }
 
 func (f Filter) query() url.Values {
@@ -63,7 +66,7 @@ func (c *Client) ListProxiesWithWarnings(ctx context.Context, f Filter) (ProxyLi
 	var all []Proxy
 	for query := f.query(); ; {
 		var page wire.ProxyList
-		if err := c.do(ctx, call{method: http.MethodGet, path: "/v1/proxies", query: query, into: &page}); err != nil {
+		if err := c.do(ctx, call{method: http.MethodGet, path: "/v1/proxies", query: query, into: &page, leader: f.PreferLeader}); err != nil {
 			return ProxyList{}, err
 		}
 		all = append(all, page.Proxies...)

@@ -105,7 +105,9 @@ func (q *proxyQuery) excludes(p client.Proxy) bool {
 }
 
 func (q *proxyQuery) list(ctx context.Context, fleet *client.Client) (listing, error) {
-	list, err := fleet.ListProxiesWithWarnings(ctx, q.filter())
+	filter := q.filter()
+	filter.PreferLeader = q.output == wide
+	list, err := fleet.ListProxiesWithWarnings(ctx, filter)
 	if err != nil {
 		return listing{}, err
 	}

@@ -24,3 +24,7 @@ type ClientTraffic struct {
 	Name    string         `json:"name"`
 	Traffic traffic.Counts `json:"traffic"`
 }
+
+// PreferLeader is the value of the header Prefer that asks for the leader's list of proxies, which has their counts. Servers up to
+// 0.2.0 ignore it, but would refuse a parameter.
+const PreferLeader = "leader"
