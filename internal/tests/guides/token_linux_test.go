@@ -6,12 +6,14 @@ import (
 	"testing"
 )
 
-// The guide's token becomes the password in the gateway's URL, without escaping.
+// The crawler's token of the guide becomes the password in the gateway's URL, without escaping.
 func TestTokenFitsIntoURL(t *testing.T) {
 	t.Parallel()
-	export := regexp.MustCompile(`export PROXYFLEET_TOKEN=.*`).FindString(read(t, module+"/docs/one-machine.md"))
+	page := read(t, module+"/docs/one-machine.md")
+	contains(t, page, "gateway $CRAWLER_TOKEN", ":$CRAWLER_TOKEN@")
+	assignment := regexp.MustCompile(`CRAWLER_TOKEN=.*`).FindString(page)
 	for range 20 {
-		if token := run(t, ".", "sh", "-c", export+`; printf %s "$PROXYFLEET_TOKEN"`); len(token) < 32 || url.QueryEscape(token) != token {
+		if token := run(t, ".", "sh", "-c", assignment+`; printf %s "$CRAWLER_TOKEN"`); len(token) < 32 || url.QueryEscape(token) != token {
 			t.Fatalf("the token %q is short, or needs escaping", token)
 		}
 	}
