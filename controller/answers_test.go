@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -61,7 +61,7 @@ func TestConflictsEndWithoutWatch(t *testing.T) {
 	way.freeze()
 	d.declare(t, key("a"), proxy.Declaration{Spec: external().Spec, Annotations: map[string]string{"other": "wrote"}})
 	before := way.requests.Load()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	conflicts := -1
 	p, err := proxy.Update(ctx, s, key("a"), s.UpdateStatus, func(p *proxy.Proxy) error {

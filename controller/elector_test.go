@@ -168,13 +168,16 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 
 	terms := cutOff.terms.Load()
 	cut(way)
+	// The term ends by a timer that is due no later than this one. What delays this one is the machine, and not the elector.
+	due, stall := time.Now().Add(cutOff.cfg.RenewDeadline), make(chan time.Duration, 1)
+	time.AfterFunc(time.Until(due), func() { stall <- time.Since(due) })
 	poll.Until(t, "the other one leads", other.leads.Load)
 	began := time.Now()
 	lost := cutOff.lost.Load()
 	if lost == nil {
 		t.Fatal("the other one leads, and the first one still does")
 	}
-	if ahead := began.Sub(*lost); ahead < 3*time.Second { // LeaseDuration less RenewDeadline is 5s
+	if ahead := began.Sub(*lost); ahead+<-stall < 3*time.Second { // LeaseDuration less RenewDeadline is 5s
 		t.Errorf("the first one ended only %v before the other one began", ahead)
 	}
 	knows(t, cutOff, "", false)

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -59,7 +60,7 @@ func versions(all objects) map[string]string {
 // awaitNone waits until none of the objects in a text is left.
 func (b *testbed) awaitNone(documents string) {
 	b.Helper()
-	b.kubectlInput(documents, "wait", "--for=delete", "--timeout=60s", "-f", "-")
+	b.kubectlInput(documents, "wait", "--for=delete", "--timeout="+poll.Patience.String(), "-f", "-")
 }
 
 // The shipped manifests behave as docs/kubernetes.md says, on a real API server.

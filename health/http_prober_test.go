@@ -349,7 +349,7 @@ func TestDialTimeout(t *testing.T) {
 
 func TestNameThatDoesNotResolve(t *testing.T) {
 	one := target(key)
-	one.Host, one.Timeout = "proxy.invalid", patience
+	one.Host, one.Timeout = "proxy.invalid", 20*time.Second
 	r := health.HTTPProber{}.Probe(t.Context(), one)
 	// A resolver that is out of reach may take its time.
 	if r.Party != health.PartyDial && r.Party != health.PartyTimeout || !strings.Contains(r.Message, "connecting to the proxy") {

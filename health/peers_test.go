@@ -17,16 +17,16 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/secret"
 )
 
 // Peers of the prober that keep to their protocols, on loopback.
 
 // patience bounds waits that should end at once.
-const patience = 20 * time.Second
+const patience = poll.Patience
 
 // origin is a web server that proxies reach: /ok answers 204, /teapot 418. It notes the requests it gets.
 type origin struct {

@@ -86,8 +86,8 @@ func setUp(t *testing.T, p nocloud.Proxy, more ...string) (address, said string)
 	})
 	select {
 	case said = <-ready:
-	case <-time.After(time.Minute):
-		t.Fatal("squid did not start within a minute")
+	case <-time.After(poll.Patience):
+		t.Fatal("squid did not start")
 	}
 	if !strings.Contains(said, "Accepting HTTP Socket connections") {
 		t.Fatalf("the set-up failed:\n%s", said)
@@ -105,7 +105,7 @@ func get(t *testing.T, proxy string, user *url.Userinfo, target string) (int, st
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 		DisableKeepAlives: true,
 	}
-	client := http.Client{Transport: transport, Timeout: 20 * time.Second}
+	client := http.Client{Transport: transport, Timeout: poll.Patience}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, target, http.NoBody)
 	if err != nil {
 		t.Fatal(err)
@@ -201,12 +201,12 @@ func confined(t *testing.T) []string {
 // connect asks a proxy for a tunnel and returns the status of the answer.
 func connect(t *testing.T, proxy, target string) int {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", proxy, 20*time.Second)
+	conn, err := net.DialTimeout("tcp", proxy, poll.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(poll.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", target); err != nil {

@@ -291,7 +291,7 @@ func (r *clusterEnv) edits(leader, follower *server, plain string) {
 	}
 	r.apply(external("carl", "http", plain, "anna", ""))
 	leader.awaitPhases(map[string]string{"anna": "Ready", "bert": "Ready", "carl": "Ready", "cloud": leader.list()["cloud"].Phase})
-	r.kubectl("delete", "proxy", "carl", "cloud", "--timeout=60s")
+	r.kubectl("delete", "proxy", "carl", "cloud", "--timeout="+poll.Patience.String())
 	for _, s := range []*server{leader, follower} {
 		s.await(2, "Ready")
 	}

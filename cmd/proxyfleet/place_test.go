@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // planted is in every password of these tests. It must be in no log, no list and no state.
@@ -224,7 +225,7 @@ func (g *target) get(site string, through *url.URL) (from string, err error) {
 	roots.AddCert(g.secure.Certificate())
 	transport := &http.Transport{Proxy: http.ProxyURL(through), TLSClientConfig: &tls.Config{RootCAs: roots}}
 	defer transport.CloseIdleConnections()
-	crawler := &http.Client{Transport: transport, Timeout: 30 * time.Second}
+	crawler := &http.Client{Transport: transport, Timeout: poll.Patience}
 	answer, err := crawler.Get(site)
 	if err != nil {
 		return "", err

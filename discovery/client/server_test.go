@@ -58,6 +58,11 @@ func (f fixed) Release(context.Context, string) error { return f.err }
 
 func (f fixed) Report(context.Context, string, lease.Report) error { return f.err }
 
+// impatient is a context whose deadline never passes, but is always too near to wait for a Retry-After of 5 seconds.
+type impatient struct{ context.Context }
+
+func (impatient) Deadline() (time.Time, bool) { return time.Now().Add(4 * time.Second), true }
+
 // TestErrorsSurvive makes sure that the client returns the same errors as a store in the process.
 func TestErrorsSurvive(t *testing.T) {
 	sentinels := []error{
@@ -67,8 +72,7 @@ func TestErrorsSurvive(t *testing.T) {
 	for _, want := range sentinels {
 		t.Run(want.Error(), func(t *testing.T) {
 			c := serve(t, discovery.Config{Leases: fixed{err: fmt.Errorf("%w: details", want)}})
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // a server is asked again after 5
-			defer cancel()
+			ctx := impatient{t.Context()}
 			_, acquired := c.Acquire(ctx, lease.Request{})
 			_, renewed := c.Renew(ctx, "x", 0)
 			errs := map[string]error{
@@ -101,9 +105,7 @@ func TestNoMatchSurvives(t *testing.T) {
 
 func TestRetryAfterSurvives(t *testing.T) {
 	c := serve(t, discovery.Config{Leases: fixed{err: lease.ErrNotReady}})
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-	defer cancel()
-	err := c.Release(ctx, "x")
+	err := c.Release(impatient{t.Context()}, "x")
 	if e, ok := errors.AsType[*client.APIError](err); !ok || e.RetryAfter != 5*time.Second {
 		t.Errorf("error %#v", err)
 	}

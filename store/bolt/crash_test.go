@@ -338,12 +338,7 @@ func TestSecondProcess(t *testing.T) {
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "open\n" {
 		t.Fatalf("the holder says %q, %v", line, err)
 	}
-	start := time.Now()
-	_, err = Open(Config{Path: path})
-	wantError(t, err, path, "in use by another process")
-	if d := time.Since(start); d > 10*time.Second {
-		t.Errorf("it took %v to say so", d)
-	}
+	wantLocked(t, Config{Path: path})
 	if err := errors.Join(in.Close(), holder.Wait()); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -487,16 +488,24 @@ func TestFailedWriteIsForgotten(t *testing.T) {
 	}
 }
 
+// wantLocked checks in virtual time that Open gives up on a file that is in use.
+func wantLocked(t *testing.T, c Config) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		_, err := Open(c)
+		wantError(t, err, c.Path, "in use by another process")
+		if d := time.Since(start); d > time.Second {
+			t.Errorf("it took %v to say so", d)
+		}
+	})
+}
+
 func TestLocked(t *testing.T) {
 	path, _ := filled(t, 1)
 	s := openTest(t, Config{Path: path})
 	for _, timeout := range []time.Duration{0, 10 * time.Millisecond} {
-		start := time.Now()
-		_, err := Open(Config{Path: path, Timeout: timeout})
-		wantError(t, err, path, "in use by another process")
-		if d := time.Since(start); d > 5*time.Second {
-			t.Errorf("it took %v to say so", d)
-		}
+		wantLocked(t, Config{Path: path, Timeout: timeout})
 	}
 	closed(t, s)
 	closed(t, openTest(t, Config{Path: path}))

@@ -14,14 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
 // pages is the number of pages to crawl.
 const pages = 300
-
-// patience bounds every wait. It is long enough for a loaded machine.
-const patience = 90 * time.Second
 
 // Trial is a site and a fleet. The fleet is the program of the quickstart, with Managed and External proxies.
 //
@@ -100,7 +98,7 @@ spec: {mode: External, endpoint: {scheme: http, host: %s, port: %d}}
 // await waits until these proxies are ready. It runs while the site serves no caller, and on other goroutines than the test's.
 func (r *Trial) await(names ...string) {
 	var said []known
-	for end := time.Now().Add(patience); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
+	for end := time.Now().Add(poll.Patience); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		said = r.list()
 		n := 0
 		for _, p := range said {

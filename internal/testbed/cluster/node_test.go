@@ -61,7 +61,7 @@ func startAndWait() error {
 func runPod(ctx context.Context, c *Cluster, name, ref string) error {
 	_, err := c.Kubectl(ctx, "run", name, "--image="+ref)
 	if err == nil {
-		_, err = c.Kubectl(ctx, "wait", "--for=condition=Ready", "pod/"+name, "--timeout=60s")
+		_, err = c.Kubectl(ctx, "wait", "--for=condition=Ready", "pod/"+name, "--timeout="+poll.Patience.String())
 	}
 	return err
 }
@@ -83,7 +83,7 @@ func TestNode(t *testing.T) {
 	t.Run("a pod is a proxy", func(t *testing.T) { podIsProxy(t, c) })
 	t.Run("what a pod prints", func(t *testing.T) {
 		kubectl(t, c, "run", "hello", "--image="+ref, "--restart=Never", "--command", "--", "sh", "-c", "echo hello")
-		kubectl(t, c, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/hello", "--timeout=60s")
+		kubectl(t, c, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/hello", "--timeout="+poll.Patience.String())
 		if got := kubectl(t, c, "logs", "hello"); got != "hello" {
 			t.Errorf("kubectl logs: %q", got)
 		}
@@ -97,14 +97,14 @@ func TestNode(t *testing.T) {
 	})
 	t.Run("no registry is asked", func(t *testing.T) {
 		kubectl(t, c, "run", "elsewhere", "--image=docker.io/library/none:1")
-		kubectl(t, c, "wait", `--for=jsonpath={.status.containerStatuses[0].state.waiting.reason}=ErrImagePull`, "pod/elsewhere", "--timeout=60s")
+		kubectl(t, c, "wait", `--for=jsonpath={.status.containerStatuses[0].state.waiting.reason}=ErrImagePull`, "pod/elsewhere", "--timeout="+poll.Patience.String())
 	})
 	t.Run("the API server restarts", func(t *testing.T) {
 		c.StopAPI()
 		if err := c.StartAPI(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		kubectl(t, c, "delete", "pod", "elsewhere", "--timeout=60s") // the kubelet has to say that it is gone
+		kubectl(t, c, "delete", "pod", "elsewhere", "--timeout="+poll.Patience.String()) // the kubelet has to say that it is gone
 	})
 	if err := c.Node(t.Context()); err == nil {
 		t.Error("a second node has started")
@@ -137,7 +137,7 @@ func podIsProxy(t *testing.T, c *Cluster) {
 	proxy := &url.URL{Scheme: "http", Host: net.JoinHostPort(address, "3128")}
 	get := func(target string) (string, error) {
 		roots := c.authority.tls().RootCAs
-		client := http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
+		client := http.Client{Timeout: poll.Patience, Transport: &http.Transport{
 			Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}, DisableKeepAlives: true,
 		}}
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, target, http.NoBody)

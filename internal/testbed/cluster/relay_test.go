@@ -7,6 +7,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 func TestRelay(t *testing.T) {
@@ -37,7 +39,7 @@ func TestRelay(t *testing.T) {
 	says(t, beside, "passes")
 	way.Mend()
 	for name, conn := range map[string]net.Conn{"an open connection": client, "a new connection": late} {
-		if text, err := receive(conn, 6, 10*time.Second); text != "frozen" {
+		if text, err := receive(conn, 6, poll.Patience); text != "frozen" {
 			t.Errorf("mended, %s has %q, %v", name, text, err)
 		}
 	}
@@ -52,7 +54,7 @@ func TestRelay(t *testing.T) {
 	}
 	way.Cut()
 	for name, conn := range map[string]net.Conn{"an open connection": client, "another": late, "a new connection": dial(t, way)} {
-		if text, err := receive(conn, 4, 10*time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if text, err := receive(conn, 4, poll.Patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("cut, %s has %q, %v", name, text, err)
 		}
 	}
@@ -111,7 +113,7 @@ func dial(t *testing.T, r *Relay) net.Conn {
 func says(t *testing.T, conn net.Conn, text string) {
 	t.Helper()
 	send(t, conn, text)
-	if got, err := receive(conn, len(text), 10*time.Second); got != text {
+	if got, err := receive(conn, len(text), poll.Patience); got != text {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

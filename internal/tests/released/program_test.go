@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -21,7 +21,7 @@ const (
 	// root is the folder of this module, seen from this package.
 	root = "../../.."
 	// patience bounds each wait. It is long enough for a loaded machine.
-	patience = 2 * time.Minute
+	patience = poll.Patience
 )
 
 // program is the path of the current binary.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // asCommand makes the test binary run main, so that a test can kill it.
@@ -54,7 +54,7 @@ func launch(t *testing.T, args ...string) (*exec.Cmd, string) {
 
 func call(t *testing.T, method, url, body string) (status int, said cloud.Instance) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
