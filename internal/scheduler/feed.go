@@ -26,7 +26,8 @@ type feed struct {
 	// until it is replaced.
 	logins map[proxy.Key]login
 
-	watched watched
+	watched  watched
+	reported reportedExits
 }
 
 type login struct {
@@ -69,6 +70,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	}
 	f.identify(&c, p, in, source)
 	c.Exit = f.exit(p)
+	f.recallExit(&c, p)
 	f.leases.Set(c)
 }
 

@@ -3,6 +3,9 @@ package scheduler
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/netip"
+	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -31,4 +34,42 @@ func loginExit(p *proxy.Proxy, in proxy.Inputs) string {
 	e := p.Spec.Endpoint
 	user := sha256.Sum256([]byte(in.Username.Reveal()))
 	return fmt.Sprintf("%v %s:%d %x", p.Key, e.Host, e.Port, user[:2])
+}
+
+// recallExit presumes the exit at which an External proxy was last banned, while the exit URL fails. A new record of that proxy has
+// no observed exit, and would be leased for the sites that have banned it. A new instance of a Managed proxy may have any address.
+func (f *feed) recallExit(c *lease.Candidate, p *proxy.Proxy) {
+	if f.exitURL == "" || c.Exit != "" || !c.Healthy || p.Spec.Mode != proxy.External || p.Spec.Rotating {
+		return
+	}
+	if exit := f.reported.of(f.leases, c.Key); isAddress(exit) {
+		c.PresumedExit = exit
+	}
+}
+
+// isAddress reports whether an exit is an IP address or prefix, as observed ones are.
+func isAddress(exit string) bool {
+	address, _, _ := strings.Cut(exit, "/")
+	_, err := netip.ParseAddr(address)
+	return err == nil
+}
+
+// reportedExits has the exit of the latest cooldown that each proxy has started.
+type reportedExits struct {
+	read   time.Time
+	latest map[string]lease.CooldownInfo // by key
+}
+
+// of returns the exit for a key, or "". It lists the cooldowns at most once a second, because that visits every proxy.
+func (r *reportedExits) of(leases *lease.Memory, key string) string {
+	if time.Since(r.read) >= time.Second {
+		r.latest = map[string]lease.CooldownInfo{}
+		for _, c := range leases.ListCooldowns(lease.CooldownFilter{}) {
+			if c.Exit != "" && !c.Since.Before(r.latest[c.Key].Since) {
+				r.latest[c.Key] = c
+			}
+		}
+		r.read = time.Now()
+	}
+	return r.latest[key].Exit
 }

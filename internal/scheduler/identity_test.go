@@ -37,3 +37,46 @@ func TestBanFollowsTheHostOfAnInstance(t *testing.T) {
 		}
 	})
 }
+
+// The exit URL of the test's prober never answers with an address.
+func TestBanHoldsWhileTheExitOfANewRecordIsUnknown(t *testing.T) {
+	external := proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 3128}}
+	for name, c := range map[string]struct {
+		spec        proxy.Spec
+		first, next string
+		leased      bool
+	}{
+		"unknown":        {external, "198.51.100.1", "", false},
+		"unknown, IPv6":  {external, "2001:db8::/64", "", false},
+		"another one":    {external, "198.51.100.1", "198.51.100.2", true},
+		"a new instance": {proxy.Spec{Provider: "cloud"}, "198.51.100.1", "", true},
+	} {
+		feeds(t, name, func(t *testing.T, f *testFeed) {
+			acquire := func(exit string) (lease.Grant, error) {
+				f.engine.Remove(one.String())
+				f.leases.Remove(one.String())
+				f.restart()
+				f.feed.exitURL = "http://exit.test/"
+				f.put(c.spec, func(p *proxy.Proxy) {
+					serves("at "+exit, proxy.Inputs{})(p)
+					if c.spec.Mode == proxy.External {
+						p.Status.Instance.Incarnation = hasher.Incarnation(p, proxy.Inputs{})
+					}
+					p.Status.Exit = proxy.Exit{Address: exit, Incarnation: p.Status.Instance.Incarnation}
+				})
+				f.update()
+				return f.leases.Acquire(t.Context(), lease.Request{Target: "shop"})
+			}
+			g, err := acquire(c.first)
+			if err == nil {
+				err = f.leases.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := acquire(c.next); (err == nil) != c.leased {
+				t.Errorf("Acquire returned %v, want a lease: %v", err, c.leased)
+			}
+		})
+	}
+}
