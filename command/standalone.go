@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"syscall"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
@@ -23,7 +24,7 @@ type standalone struct {
 func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*standalone, error) {
 	p, set, err := openWithDocuments(ctx, o, log)
 	if err != nil {
-		return nil, err
+		return nil, withInvalidExitCode(err, o.invalidExitCode)
 	}
 	s := &standalone{process: p}
 	if err := s.open(ctx, set); err != nil {
@@ -49,13 +50,20 @@ func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*pr
 	done := logIfSlow(log, "reading the documents and lists")
 	set, _, err := o.load(o.program.Providers)
 	done()
-	if _, unreadable := errors.AsType[syscall.Errno](err); unreadable { // the file may be there at the next start
+	if err != nil {
 		return nil, nil, err
-	} else if err != nil {
-		return nil, nil, &cli.ExitError{Code: int(o.invalidExitCode), Err: err}
 	}
 	p, err := openProcess(ctx, o, a, configuration(set), log)
 	return p, set, err
+}
+
+// withInvalidExitCode gives an error of the configuration the exit code that was asked for. A file, an address or a name that the
+// system refuses may be there at the next start, and wrong flags have a code of their own.
+func withInvalidExitCode(err error, code uint8) error {
+	if errors.As(err, new(syscall.Errno)) || errors.As(err, new(*net.DNSError)) || errors.As(err, new(*cli.UsageError)) {
+		return err
+	}
+	return &cli.ExitError{Code: int(code), Err: err}
 }
 
 // open makes the service and declares the proxies of set in it.

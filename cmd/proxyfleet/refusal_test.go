@@ -44,6 +44,9 @@ func TestRefusals(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	supervised := func(flags ...string) []string {
+		return append([]string{"run", "-f", "{file}", "--invalid-exit-code", "78"}, flags...)
+	}
 	tests := []struct {
 		name     string
 		document string   // defaults to a good one
@@ -57,6 +60,14 @@ func TestRefusals(t *testing.T) {
 		{name: "not YAML", document: "kind: [Proxy", want: "{file}:1: document 1: "},
 		{name: "not YAML, for a supervisor", document: "kind: [Proxy", args: []string{"run", "-f", "{file}", "--invalid-exit-code", "78"}, code: 78, want: "{file}:1: document 1: "},
 		{name: "missing file, for a supervisor", args: []string{"run", "-f", "{dir}/nowhere.yaml", "--invalid-exit-code", "78"}, want: "nowhere.yaml: cannot be read"},
+		{name: "invalid token, for a supervisor", args: supervised("--token-file", "{dir}/phrase"), code: 78, want: "holds characters"},
+		{name: "invalid clients, for a supervisor", args: supervised("--clients-file", "{dir}/phrase"), code: 78, want: "want three words"},
+		{name: "invalid certificate, for a supervisor", args: supervised("--tls-cert-file", "{dir}/token", "--tls-key-file", "{dir}/token"), code: 78, want: "TLS certificate"},
+		{name: "missing token, for a supervisor", args: supervised("--token-file", "{dir}/nowhere"), want: "no such file"},
+		{name: "missing certificate, for a supervisor", args: supervised("--tls-cert-file", "{dir}/nowhere", "--tls-key-file", "{dir}/token"), want: "no such file"},
+		{name: "address in use, for a supervisor", args: supervised("--listen", taken.Addr().String()), want: "address already in use"},
+		{name: "gateway's address in use, for a supervisor", args: supervised("--gateway-listen", taken.Addr().String()), want: "address already in use"},
+		{name: "wrong flag, for a supervisor", args: supervised("--listen", "8090"), code: 2, want: "missing port"},
 		{name: "success for invalid documents", args: []string{"run", "-f", "{file}", "--invalid-exit-code", "0"}, code: 2, want: "must be 1 to 255"},
 		{name: "unknown kind", document: with("apiVersion: v1\nkind: Pod\n"), want: `kind: must be Proxy, ProxyPool, ProxySource, Secret or FleetConfiguration, not "Pod"`},
 		{name: "unknown field", document: proxy("prot: 3128"), want: "spec.prot: unknown field"},
@@ -149,5 +160,5 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// complaint is one error line of the program.
-var complaint = regexp.MustCompile(`^proxyfleet: [^\n]+\n$`)
+// complaint is one error line of the program. On a slow machine it follows the log lines of steps that have taken long.
+var complaint = regexp.MustCompile(`^(\{.*"msg":"starting".*\n)*proxyfleet: [^\n]+\n$`)
