@@ -117,10 +117,14 @@ func (e *envelope) search(object value, depth int) {
 		switch e.fields++; {
 		case e.fields > maxEnvelope:
 			return
-		case v.text[0] == '{' && depth < maxDepth:
-			e.search(v, depth+1)
+		case v.text[0] == '{':
+			if e.paging.readLink(v); depth < maxDepth {
+				e.search(v, depth+1)
+			}
 		case v.text[0] == '[' && v.holdsEntries():
 			e.arrays = append(e.arrays, v)
+		case v.text[0] == '[':
+			e.paging.readLinks(v)
 		case len(v.key) < maxLine:
 			e.paging.read(v.key, v.cell())
 		}

@@ -117,6 +117,25 @@ func TestPublishedFormats(t *testing.T) {
 	}
 }
 
+func TestPaging(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"_links":{"self":{"href":"/1"},"next":{"href":"/2"}}`:            "/2 true",
+		`"links":[{"rel":"next","href":"/2"},{"rel":"last","href":"/9"}]`: "/2 true",
+		`"@odata.nextLink":"/2"`:                                          "/2 true",
+		`"paging":{"next":{"after":"x"}}`:                                 " true",
+		`"next_offset":1`:                                                 " true",
+		`"totalResults":2`:                                                " true",
+		`"links":[{"rel":"self","href":"/1"},7],"next":{"href":null}`:     " false",
+		`"next_update":"12/25","more":false`:                              " false",
+	} {
+		scanner := Scanner{Known: func(Line) bool { return true }}
+		s, err := scanner.Scan([]byte(`{"data":["h:1"],` + fields + "}"))
+		if got := fmt.Sprint(s.Paging.Next, " ", s.Paging.Partial(s.Items, 1)); got != want || err != nil {
+			t.Errorf("%s: next page and Partial are %q, %v; want %q", fields, got, err, want)
+		}
+	}
+}
+
 // FuzzParse checks that no list causes a panic, or an error that quotes it.
 func FuzzParse(f *testing.F) {
 	f.Add("h:80:u:sesame\nhttp://u:sesame@[::1]:80\n#,host,port,user,pass\n1,h,80,u,\"sesame\"")

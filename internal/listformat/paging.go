@@ -1,7 +1,9 @@
 package listformat
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,17 +23,49 @@ type Paging struct {
 func (p *Paging) read(key, cell string) {
 	n, _ := strconv.Atoi(cell)
 	switch normalize(key) {
-	case "next", "nexturl", "nextlink", "nextpage", "nextpageurl":
+	case "next", "nexturl", "nexturi", "nexthref", "nextlink", "odatanextlink", "nextpage", "nextpageurl", "nextpageuri", "nextpagelink":
 		if strings.ContainsAny(cell, "/?") {
 			p.Next = cell
 		}
 		fallthrough
-	case "nextcursor", "nexttoken", "nextpagetoken", "hasmore", "hasnext", "hasnextpage":
+	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken",
+		"more", "hasmore", "hasmorepages", "hasnext", "hasnextpage", "truncated", "istruncated":
 		p.more = p.more || cell != "" && cell != "false" && cell != "0"
-	case "count", "total", "totalcount", "totalitems", "totalrecords":
+	case "count", "total", "totalcount", "totalitems", "totalrecords", "totalresults", "totalentries", "totalelements", "totalproxies":
 		p.items = max(p.items, n)
 	case "pages", "totalpages", "pagecount", "lastpage":
 		p.pages = max(p.pages, n)
+	}
+}
+
+// readLink reads an object that names the next page, by its key or by its field rel.
+func (p *Paging) readLink(object value) {
+	if object.text[0] != '{' || len(object.key)+len(object.text) > maxObject {
+		return
+	}
+	var rel, target string
+	var filled bool
+	for v := range object.members() {
+		switch cell := v.cell(); v.key {
+		case "rel":
+			rel = cell
+		case "href", "url", "uri":
+			target = cell
+		default:
+			filled = filled || cell != ""
+		}
+	}
+	if slices.Contains([]string{"next", "nextpage"}, normalize(cmp.Or(rel, object.key))) {
+		p.read("next", target)
+		p.more = p.more || filled
+	}
+}
+
+func (p *Paging) readLinks(array value) {
+	if len(array.text) <= maxObject {
+		for v := range array.members() {
+			p.readLink(v)
+		}
 	}
 }
 
