@@ -117,6 +117,21 @@ func TestPublishedFormats(t *testing.T) {
 	}
 }
 
+func TestHeadersTakeBoundedMemory(t *testing.T) {
+	tables := map[*table]bool{}
+	scanner := Scanner{Known: func(l Line) bool { tables[l.table] = true; return true }}
+	if _, err := scanner.Scan([]byte(strings.Repeat("host,port\nh,1\n", maxHeaders+1))); err != nil || len(tables) != 1 {
+		t.Errorf("a repeated header gives %d tables, and %v", len(tables), err)
+	}
+	var text []byte
+	for i := range maxHeaders + 1 {
+		text = fmt.Appendf(text, "host,port,note%d\nh,1\n", i)
+	}
+	if _, err := scanner.Scan(text); !strings.Contains(fmt.Sprint(err), "different headers") {
+		t.Errorf("too many headers: %v", err)
+	}
+}
+
 func TestPaging(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"_links":{"self":{"href":"/1"},"next":{"href":"/2"}}`:            "/2 true",

@@ -20,6 +20,7 @@ const (
 
 	maxExpanded = 2 * MaxSize // with a line for each port of a range
 	maxIgnored  = 30          // titles in the warning
+	maxHeaders  = 1000        // different ones; each entry keeps its header in memory
 )
 
 // Scanner reads lists, which share its limit.
@@ -57,6 +58,7 @@ type scan struct {
 	expanded int
 	notes    []tally
 	ignored  []string
+	headers  map[string]*table // by line
 }
 
 // note is a warning that may apply to most lines of a list, and so is given once.
@@ -75,7 +77,7 @@ func (s *Scanner) Scan(data []byte) (Summary, error) {
 	if err != nil {
 		return Summary{}, cmp.Or(Foreign(data), err)
 	}
-	before, list := s.entries, &scan{Scanner: s}
+	before, list := s.entries, &scan{Scanner: s, headers: map[string]*table{}}
 	if document, first := unwrap(text); isJSONDocument(document) {
 		err = list.readJSON(document, first)
 	} else {
@@ -95,7 +97,7 @@ func (s *scan) readLines() error {
 		if l.Number++; isComment(l.text) {
 			continue
 		}
-		if t := parseHeader(l.text); t != nil {
+		if t := s.header(l.text); t != nil {
 			l.table = t
 			s.others++
 		} else if isNumbered(l.text) || isDirective(l.text) {
@@ -110,12 +112,25 @@ func (s *scan) readLines() error {
 	return nil
 }
 
+// header is like parseHeader, but a repeated header shares its table.
+func (s *scan) header(line string) *table {
+	t := s.headers[line]
+	if t == nil {
+		if t = parseHeader(line); t != nil {
+			s.headers[line] = t
+		}
+	}
+	return t
+}
+
 func (s *scan) checkLimits() error {
 	switch limit := cmp.Or(s.MaxEntries, DefaultMaxEntries); {
 	case s.entries > limit:
 		return fmt.Errorf("exceeds the limit of %d entries, counting each port of a range: shorten it, or raise --proxies-max-entries, or maxEntries of a source outside a cluster", limit)
 	case s.others > max(limit, DefaultMaxEntries):
 		return errors.Join(fmt.Errorf("has more than %d lines without a usable proxy: remove them", s.others-1), s.firstErr)
+	case len(s.headers) > maxHeaders:
+		return fmt.Errorf("has more than %d different headers: give its rows the same columns", maxHeaders)
 	case s.expanded > maxExpanded:
 		return fmt.Errorf("is larger than %d MiB with a line for each port of its ranges: shorten them", maxExpanded>>20)
 	}
