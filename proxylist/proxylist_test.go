@@ -27,6 +27,8 @@ func TestDoubtIsOneWarning(t *testing.T) {
 		"a.example:1 u sesame\na.example:2:Sesame":         "ignored",
 		"a.example,1,u,sesame\na.example,2,u,sesame":       "header",
 		"host,port,key,ip\nh,1,sesame,::1\nh,2,sesame,::1": "key, ip",
+		"host,port,,,\nh,1,,sesame,\nh,2":                  "columns: number 4]",
+		`[{"proxy":"h:1","tag":["sesame"]},"h:2"]`:         "in tag",
 		"h:1:u:sesame\nh:1:u:other\nu:sesame@h:1":          "repeats line 1",
 		`{"next":"/?sesame","data":["h:1","h:2"]}`:         "paged",
 		`{"meta":{"total":3},"data":["h:1","h:2"]}`:        "paged",

@@ -187,7 +187,7 @@ func parseObject(text string) (fields, error) {
 		case v.key == "protocols", v.text[0] == '[' && columnOf(v.key) == schemeColumn:
 			outer.add("protocol", bestScheme(v))
 		default:
-			outer.add(v.key, v.cell())
+			outer.addField(v)
 		}
 	}
 	t := newTable(append(outer.titles, inner.titles...))
@@ -209,11 +209,23 @@ func (r *objectRow) add(title, cell string) {
 	r.titles, r.cells = append(r.titles, title), append(r.cells, cell)
 }
 
+// addField adds a field that is no object. An array gets a title without a meaning, so that it is named as ignored.
+func (r *objectRow) addField(v value) {
+	switch {
+	case v.text[0] != '[':
+		r.add(v.key, v.cell())
+	case columnOf(v.key) == typeColumn:
+		r.add(v.key, bestScheme(v))
+	default:
+		r.add("in "+v.key, "")
+	}
+}
+
 // addNested adds the attributes and credentials of an inner object, such as "geolocation". An address there is not the proxy's.
 func (r *objectRow) addNested(object value) {
 	for v := range object.members() {
 		if c := columnOf(v.key); v.text[0] != '{' && (c.isAttribute() || c == usernameColumn || c == passwordColumn) {
-			r.add(v.key, v.cell())
+			r.addField(v)
 		} else if len(r.titles) < maxIgnored {
 			r.add("in "+object.key, "")
 		}

@@ -61,15 +61,18 @@ func choose(a, b fields) (fields, error) {
 	if hostRank(a.host) < hostRank(b.host) {
 		a, b = b, a
 	}
-	rank := hostRank(a.host)
-	swapped := hostRank(a.username) > rank && onePort.hostFirst(a.username+":"+a.password).host != ""
-	switch {
+	switch rank := hostRank(a.host); {
 	case rank == noHost:
 		return fields{}, errForm
-	case rank == hostRank(b.host), swapped:
+	case rank == hostRank(b.host), a.swapped():
 		return fields{}, errAmbiguous
 	}
 	return a, nil
+}
+
+// swapped reports whether user and password look more like host and port than those do.
+func (f fields) swapped() bool {
+	return hostRank(f.username) > hostRank(f.host) && onePort.hostFirst(f.username+":"+f.password).host != ""
 }
 
 // The ranks of hosts, from the least plausible.

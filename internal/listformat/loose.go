@@ -18,7 +18,7 @@ const (
 
 var (
 	directive   = regexp.MustCompile(`^(\[ProxyList\]|\w+_chain|proxy_dns\w*|quiet_mode|chain_len|remote_dns_subnet|tcp_\w+_time_out|localnet|dnat)([ =]|$)`)
-	countryName = regexp.MustCompile(`^\p{Lu}[\p{L} .,'’()-]+$`)
+	countryName = regexp.MustCompile(`^\p{Lu}[\p{L} .,&'’()-]+$`)
 	placeholder = regexp.MustCompile(`\{\{.*\}\}|\$\{.*\}|^(<.*>|\{\w+\}|\[\w+\]|\$[A-Z_]+|%[A-Z_]+%|\*{3,}|PASSWORD|(?i:your[-_]?pass\w*))$`)
 	countryTail = regexp.MustCompile(`[,;|:][A-Z]{2}([,;|]|$)|[,;]$`)
 
@@ -71,10 +71,10 @@ func parseChain(line string) (fields, error) {
 	return fields{scheme: w[0], host: w[1], port: w[2], username: w[3], password: w[4]}, nil
 }
 
-// parseCountry parses host:port:country. Only a code becomes an attribute: a longer word could be a key.
+// parseCountry parses host:port:country and host:port:scheme. Only a code becomes an attribute: a longer word could be a key.
 func parseCountry(line string) (fields, error) {
 	i := strings.LastIndexByte(line, ':')
-	if i < 0 || !countryName.MatchString(line[i+1:]) {
+	if i < 0 || !countryName.MatchString(line[i+1:]) && !isScheme(line[i+1:]) {
 		return fields{}, errForm
 	}
 	f, err := parseAddress(line[:i])
@@ -133,13 +133,16 @@ func (f fields) withCells(cells []string) (fields, error) {
 	}
 	f = f.withRemark(cells[2:])
 	f.username, f.password, f.note = cells[0], cells[1], noHeaderNote
+	if f.swapped() {
+		return f, errors.New("may have the user before the host: add a header such as username,password,host,port")
+	}
 	return f, nil
 }
 
 // withRemark takes a leading country code and a version of SOCKS from a remark. "HTTPS" there means only that a proxy can tunnel.
 func (f fields) withRemark(words []string) fields {
 	for i, word := range words {
-		switch {
+		switch word = strings.Trim(word, "[](),;|"); {
 		case i == 0 && isCountryCode(word):
 			f.attributes = map[string]string{"country": strings.Clone(word)}
 		case f.scheme == "" && isScheme(word) && strings.EqualFold(word[:4], "sock"):

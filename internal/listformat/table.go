@@ -84,6 +84,7 @@ type table struct {
 	index     map[column]int // of the first column for each field
 	named     []attribute
 	ignored   []string // titles
+	untitled  []int    // columns that count as ignored in a row that fills them
 	// attributes are those of earlier rows, by their values. Most rows repeat one.
 	attributes map[string]map[string]string
 }
@@ -110,12 +111,33 @@ func newTable(titles []string) *table {
 			t.ignored = append(t.ignored, shownTitle(titles[i], i))
 		}
 	}
+	t.untitled = emptyTitles(titles)
 	return t
 }
 
-// shownTitle returns a title, or the number of its column if it may be data.
+func emptyTitles(titles []string) (columns []int) {
+	for i, title := range titles {
+		if title == "" && len(columns) < maxIgnored {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}
+
+// ignoredIn returns the titles of the columns that a row loses.
+func (t *table) ignoredIn(cells []string) []string {
+	titles := slices.Clip(t.ignored)
+	for _, i := range t.untitled {
+		if i < len(cells) && cells[i] != "" {
+			titles = append(titles, shownTitle("", i))
+		}
+	}
+	return titles
+}
+
+// shownTitle returns a title, or the number of its column if it is empty or may be data.
 func shownTitle(title string, i int) string {
-	if len(title) > 40 || strings.ContainsAny(title, ":@=") {
+	if title == "" || len(title) > 40 || strings.ContainsAny(title, ":@=") {
 		return "number " + strconv.Itoa(i+1)
 	}
 	return title
@@ -248,7 +270,7 @@ func (t *table) parseCells(cells []string) (fields, error) {
 	}
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
 	f.maxLeases, f.rotating = whole(row[maxLeasesColumn]), whole(row[rotatingColumn])
-	f.attributes, f.ignored = t.attributesOf(cells), t.ignored
+	f.attributes, f.ignored = t.attributesOf(cells), t.ignoredIn(cells)
 	return f, nil
 }
 
@@ -271,10 +293,18 @@ func (t *table) attributesOf(cells []string) map[string]string {
 				attributes[t.named[i].name] = strings.Clone(value) // or it would keep the whole list in memory
 			}
 		}
-		if country := cmp.Or(attributes["country"], attributes["countryName"]); country != "" {
-			attributes["country"] = country
-		}
+		settleCountry(attributes)
 		t.attributes[key] = attributes
 	}
 	return attributes
+}
+
+// settleCountry puts the code into the attribute country, which selectors use, or else the name.
+func settleCountry(attributes map[string]string) {
+	switch first, second := attributes["country"], attributes["country2"]; {
+	case first == "" && cmp.Or(second, attributes["countryName"]) != "":
+		attributes["country"] = cmp.Or(second, attributes["countryName"])
+	case !isCountryCode(first) && isCountryCode(second):
+		attributes["country"], attributes["country2"] = second, first
+	}
 }
