@@ -24,6 +24,9 @@ const maxWarnings = 10
 type content struct {
 	Time  time.Time `json:"time"`
 	Pages [][]byte  `json:"pages"`
+	// Place is the result of [Spec.place], and Downloaded reports whether that is a URL. The spec may name another one by now.
+	Place      string `json:"place"`
+	Downloaded bool   `json:"downloaded"`
 	// Addresses are those of the host names in a download, so that a restart needs no DNS.
 	Addresses map[string][]netip.Addr `json:"addresses,omitempty"`
 
@@ -36,6 +39,7 @@ type list struct {
 	warnings   []string
 	lastPage   listformat.Summary
 	time       time.Time
+	place      string
 	validators validators
 }
 
@@ -82,7 +86,7 @@ func (c *content) refuses(host string, allowInternal bool) bool {
 }
 
 func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
-	l, collector, items := &list{time: c.Time, validators: c.validators}, listformat.NewCollector(s.Scheme, s.MaxEntries), 0
+	l, collector, items := &list{time: c.Time, place: c.Place, validators: c.validators}, listformat.NewCollector(s.Scheme, s.MaxEntries), 0
 	for _, page := range c.Pages {
 		l.lastPage, err = collector.Scan(page)
 		if err := cmp.Or(listformat.Foreign(page), err); err != nil {
@@ -94,7 +98,7 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 		return nil, fmt.Errorf("the answer %w", listformat.ErrPartial)
 	}
 	entries, warnings := collector.Finish(source.Name + "\n")
-	l.entries = slices.DeleteFunc(entries, func(e listformat.Named) bool { return s.downloads() && c.refuses(e.Endpoint.Host, s.AllowInternal) })
+	l.entries = slices.DeleteFunc(entries, func(e listformat.Named) bool { return c.Downloaded && c.refuses(e.Endpoint.Host, s.AllowInternal) })
 	if n := len(entries) - len(l.entries); n > 0 {
 		err := fmt.Errorf("skipped %d of %d entries for their internal addresses: spec.allowInternal or --proxies-allow-internal accepts private ones", n, len(entries))
 		if len(l.entries) == 0 {
@@ -108,12 +112,13 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 	return l, nil
 }
 
-// checkAgainst returns why a list looks like an accident beside the last one, or nil.
+// checkAgainst returns why a list looks like an accident beside the last one, or nil. A list from another place is the
+// operator's choice: refusing it would keep the traffic on proxies that nothing names any more.
 func (l *list) checkAgainst(last *list, s Spec, allowDelete int) error {
 	lost := max(1, len(last.entries)-len(l.entries))
 	remedy := fmt.Sprintf("if that is intended, set spec.allowDelete or --allow-delete to %d", lost)
 	switch {
-	case len(last.entries) == 0, lost <= max(s.AllowDelete, allowDelete):
+	case len(last.entries) == 0, l.place != last.place, lost <= max(s.AllowDelete, allowDelete):
 		return nil
 	case 2*len(l.entries) < len(last.entries):
 		return fmt.Errorf("the list has shrunk from %d entries to %d: %s", len(last.entries), len(l.entries), remedy)

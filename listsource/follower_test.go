@@ -119,6 +119,39 @@ func TestBadDownloadKeepsTheList(t *testing.T) {
 	}
 }
 
+// restart replaces the follower, as a new process does.
+func (x *fixture) restart() {
+	x.f = newFollower(x.f.cfg, x.f.key)
+	x.f.restore(x.t.Context(), x.spec)
+}
+
+func TestListFromAnotherPlaceMayBeShorter(t *testing.T) {
+	x := newFixture(t)
+	x.download(answer(200, four))
+	for _, step := range []struct {
+		suffix  string
+		entries int
+	}{{"?key=new", 4}, {"/other", 1}} {
+		x.spec.URL = strings.TrimSuffix(x.spec.URL, "?key=new") + step.suffix
+		x.restart()
+		if s := x.download(answer(200, "127.0.0.1:9\n")); s.Entries != step.entries {
+			t.Errorf("%s: %+v, want %d entries", step.suffix, s, step.entries)
+		}
+	}
+}
+
+func TestSavedDownloadKeepsItsInternalEntriesSkipped(t *testing.T) {
+	x := newFixture(t)
+	x.download(answer(503, ""))
+	x.spec.AllowInternal = false
+	x.download(answer(200, "127.0.0.1:1\n192.0.2.1:1\n"))
+	x.spec = Spec{File: filepath.Join(t.TempDir(), "missing")}
+	x.restart()
+	if s := x.pass(); s.Entries != 1 {
+		t.Errorf("%+v, want the one public entry", s)
+	}
+}
+
 func TestConditionalRequestAndPages(t *testing.T) {
 	x := newFixture(t)
 	x.download(answer(200, four, "ETag", `"1"`))

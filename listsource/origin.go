@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
@@ -67,8 +68,19 @@ func (o *origin) read(ctx context.Context, known validators) (c *content, err er
 	if c.Time, c.validators.digest = time.Now(), string(h.Sum(nil)); c.validators.digest == known.digest {
 		return c, errNotModified
 	}
-	if o.downloads() {
+	if c.Place, c.Downloaded = o.place(parseURL(o.url.Reveal())), o.downloads(); c.Downloaded {
 		err = c.resolveHosts(ctx, o.MaxEntries)
 	}
 	return c, err
+}
+
+// place returns a hash of where the list is. It leaves out the login and the query of its URL u, if any, which change with the key.
+func (s *Spec) place(u *url.URL) string {
+	where := "file " + s.File
+	if u != nil {
+		where = "url " + u.Host + u.Path
+	} else if r := s.SecretRef; r != nil {
+		where = "secret " + r.Name + "/" + r.Key
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(where)))
 }
