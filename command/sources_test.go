@@ -38,25 +38,31 @@ func TestListFromURL(t *testing.T) {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("ENTRIES"), "50"))
 	testenv.Check(t, err)
 	upstream, dir := startVendor(t, func() {}), t.TempDir()
+	const outage = -1
 	var version atomic.Int64
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		for i, v := 0, version.Load(); i < n; i++ {
+		v := int(version.Load())
+		if v == outage {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		for i := range n + v { // each version has its own length, by which the status shows it
 			fmt.Fprintf(w, "%s:v%d-%d:sesame%[2]d\n", upstream.address, v, i)
 		}
 	}))
 	defer shop.Close()
 	gateway, state := fmt.Sprint("127.0.0.1:", testenv.ReservePort(t)), filepath.Join(dir, "state.db")
 	flags := []string{"--proxies", shop.URL + "?key=sesame", "--proxies-allow-internal", "--proxies-probe-url", "http://" + upstream.address, "--state", state}
-	settled := fmt.Sprintf(`"entries":%d,"ready":%[1]d,"leaving":0`, n)
+	settled := func(version int) string { return fmt.Sprintf(`"entries":%d,"ready":%[1]d,"leaving":0`, n+version) }
 
 	t.Run("a swap fails no request", func(t *testing.T) {
 		s := startWithFlags(t, append(flags, "--gateway-listen", gateway)...)
-		awaitPage(t, s, "/v1/sources", settled)
+		awaitPage(t, s, "/v1/sources", settled(0))
 		var crawlers sync.WaitGroup
 		defer crawlers.Wait()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		for _, login := range []string{"", "session-a:"} {
+		for _, login := range []string{"", "session=a:"} {
 			crawlers.Go(func() {
 				for ctx.Err() == nil && !t.Failed() {
 					wantDownload(t, gateway, login, "begin end")
@@ -65,11 +71,10 @@ func TestListFromURL(t *testing.T) {
 		}
 		version.Add(1)
 		s.reload()
-		awaitPage(t, s, "/v1/sources", fmt.Sprint(`"leaving":`, n))
-		awaitPage(t, s, "/v1/sources", settled)
+		awaitPage(t, s, "/v1/sources", settled(1))
 	})
 	t.Run("a restart during an outage serves the last list", func(t *testing.T) {
-		shop.Close()
+		version.Store(outage)
 		s := startWithFlags(t, flags...)
 		grant, err := s.service.Leases().Acquire(t.Context(), lease.Request{})
 		if err != nil || grant.Leases[0].Proxy.Password.Reveal() != "sesame1" {
@@ -77,7 +82,7 @@ func TestListFromURL(t *testing.T) {
 		}
 		testenv.Check(t, s.service.Leases().Release(t.Context(), grant.Leases[0].ID))
 		awaitPage(t, s, "/", "Failing")
-		awaitPage(t, s, "/v1/sources", settled)
+		awaitPage(t, s, "/v1/sources", settled(1))
 	})
 	t.Run("a document replaces the source", func(t *testing.T) {
 		list, document := filepath.Join(dir, "list.txt"), filepath.Join(dir, "fleet.yaml")
