@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"reflect"
 	"time"
@@ -20,24 +21,15 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 	case !d.acts() && reflect.DeepEqual(d.status, f.pool.Status):
 		return nil
 	}
-	err := c.writeStatus(ctx, f.pool, d.status)
-	if err != nil {
+	if err := c.writeStatus(ctx, f.pool, d.status); err != nil {
 		return err
 	}
-	write := func(event, name string, do func() error, args ...any) {
-		if ctx.Err() != nil {
-			return
-		}
-		failure := do()
-		if err = cmp.Or(err, failure); failure == nil {
-			c.cfg.Logger.InfoContext(ctx, event, append([]any{"pool", f.pool.Key, "member", name}, args...)...) //nolint:sloglint // each event is a literal below
-		}
-	}
+	w := writes{log: c.cfg.Logger.With("pool", f.pool.Key)}
 	for _, m := range d.delete {
-		write("member deleted", m.Name, func() error { return c.cfg.Members.DeleteUnchanged(ctx, m.Proxy) }, "openLeases", m.load.Open)
+		w.try(ctx, "member deleted", m.Name, func() error { return c.cfg.Members.DeleteUnchanged(ctx, m.Proxy) }, "openLeases", m.load.Open)
 	}
 	for _, m := range d.drain {
-		write("member draining", m.Name, func() error {
+		w.try(ctx, "member draining", m.Name, func() error {
 			err := c.drain(ctx, f, m)
 			if m.refused && errors.Is(err, proxy.ErrConflict) {
 				c.uncountRefusal(ctx, f.pool.Key)
@@ -46,13 +38,34 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		}, "cause", m.due)
 	}
 	for _, m := range d.update {
-		write("member edited", m.Name, func() error { return c.declare(ctx, f, placement{m.Name, m.zone()}) })
+		w.try(ctx, "member edited", m.Name, func() error { return c.declare(ctx, f, placement{m.Name, m.zone()}) })
 	}
 	for _, at := range d.create {
 		s.counted = time.Time{}
-		write("member added", at.name, func() error { return c.declare(ctx, f, at) })
+		w.try(ctx, "member added", at.name, func() error { return c.declare(ctx, f, at) })
 	}
-	return err
+	return w.err
+}
+
+// writes are the changes of members in one pass.
+type writes struct {
+	log      *slog.Logger
+	progress bool
+	err      error // the first
+}
+
+// try makes a change. One that the end of a pass interrupts is no failure if others have succeeded: a large pool takes several passes.
+func (w *writes) try(ctx context.Context, event, member string, do func() error, args ...any) {
+	if ctx.Err() != nil {
+		return
+	}
+	switch err := do(); {
+	case err == nil:
+		w.progress = true
+		w.log.InfoContext(ctx, event, append([]any{"member", member}, args...)...) //nolint:sloglint // each event is a literal in act
+	case ctx.Err() == nil || !w.progress:
+		w.err = cmp.Or(w.err, err)
+	}
 }
 
 // writeStatus replaces the status of a pool, unless more than its budget has changed since it was read.

@@ -279,6 +279,19 @@ func TestStaleCacheMakesNoExtraMachine(t *testing.T) {
 	})
 }
 
+func TestGrowthThatOutlastsAPassIsNoFailure(t *testing.T) {
+	run(t, fixed(1, 10), func(w *world) {
+		w.cause(troubles{slowPuts: true})
+		w.scale(10)
+		for range 6 {
+			w.wait(5 * time.Second)
+			w.equal("limit", w.limit(), "WithinLimits")
+		}
+		w.wait(time.Minute)
+		w.has(10, 10, 0)
+	})
+}
+
 func TestApplyingWithoutReplicasKeepsTheScale(t *testing.T) {
 	run(t, fixed(3, 5), func(w *world) {
 		w.edit(func(s *pool.Spec) { s.Replicas = nil })

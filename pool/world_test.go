@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/boltlog"
 	"github.com/proxyfleet/fleet/pool"
@@ -54,7 +55,7 @@ type world struct {
 type troubles struct {
 	full                                                []string // zones
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
-	refusesCreates                                      bool
+	refusesCreates, slowPuts                            bool
 	uncached, dead                                      string      // the name of a record
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
 }
@@ -302,6 +303,9 @@ func (m members) write(do func() error) error {
 
 func (m members) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (p *proxy.Proxy, err error) {
 	m.w.locked(func() { m.w.puts++ })
+	if m.w.trouble().slowPuts && !pause.For(ctx, 3*time.Second) {
+		return nil, ctx.Err()
+	}
 	err = m.write(func() error { p, err = m.Memory.Put(ctx, k, d, source); return err })
 	return p, err
 }
