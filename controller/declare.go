@@ -18,8 +18,25 @@ import (
 
 var _ proxy.Declarer = (*Store)(nil)
 
-// maxPuts is how often Put tries while other writers change the object.
-const maxPuts = 100
+const (
+	// maxPuts is how often Put tries while other writers change the object.
+	maxPuts = 100
+	// maxDeclarers bounds the concurrent calls of Put and Delete. The API server queues a client's requests together, so the
+	// hundreds of a long list would hold up the renewal of the leader's Lease.
+	maxDeclarers = 8
+)
+
+// takeTurn waits for a place among the declarers. After a success the caller must call endTurn.
+func (s *Store) takeTurn(ctx context.Context) error {
+	select {
+	case s.turns <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *Store) endTurn() { <-s.turns }
 
 // Put creates or changes a Proxy object. The source pool/NAME stands for the ProxyPool of that name in the proxy's namespace,
 // which must exist and becomes the owner of the object; source/NAME likewise for a ProxySource.
@@ -28,6 +45,10 @@ func (s *Store) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, sourc
 	if err := errors.Join(proxy.ValidateKey(k), proxy.Validate(d.Spec)); err != nil {
 		return nil, fmt.Errorf("%.160s: %w", k, err)
 	}
+	if err := s.takeTurn(ctx); err != nil {
+		return nil, fmt.Errorf("%v: %w", k, err)
+	}
+	defer s.endTurn()
 	for attempt := 1; ; attempt++ {
 		o, err := s.read(ctx, k)
 		if errors.Is(err, proxy.ErrNotFound) {
@@ -89,6 +110,10 @@ func (s *Store) DeleteUnchanged(ctx context.Context, p *proxy.Proxy) error {
 }
 
 func (s *Store) deleteObject(ctx context.Context, k proxy.Key, only *metav1.Preconditions) error {
+	if err := s.takeTurn(ctx); err != nil {
+		return fmt.Errorf("%v: %w", k, err)
+	}
+	defer s.endTurn()
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	request := s.proxies.Delete().Namespace(k.Namespace).Resource("proxies").Name(k.Name).Body(&metav1.DeleteOptions{Preconditions: only})

@@ -38,6 +38,7 @@ type Store struct {
 	secrets secrets
 	recent  *recent
 	derived *failureLog   // of writes of labels and of the summary
+	turns   chan struct{} // holds a value for each declarer
 	ended   chan struct{} // closed when Run returned
 
 	mu          sync.Mutex
@@ -54,7 +55,8 @@ func New(cfg Config) (*Store, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg.withDefaults(), ended: make(chan struct{}), watchers: map[*watcher]bool{}, terminating: map[proxy.Key]types.UID{}}
+	s := &Store{cfg: cfg.withDefaults(), turns: make(chan struct{}, maxDeclarers), ended: make(chan struct{}),
+		watchers: map[*watcher]bool{}, terminating: map[proxy.Key]types.UID{}}
 	if err := s.connect(); err != nil {
 		return nil, fmt.Errorf("controller: REST: %w", err)
 	}
