@@ -17,12 +17,12 @@ import (
 const runHelp = `run keeps the fleet that YAML documents or lists declare, and serves its HTTP API until it is interrupted.
 
 A list (--proxies) has an existing proxy on each line: host:port, host:port:user:pass, user:pass@host:port or
-scheme://user:pass@host:port. It may also be CSV with a header such as host,port,username,password.
+scheme://user:pass@host:port. It may also be CSV or JSON, and be named by its URL.
 With a list, or with --gateway-listen, run also serves one proxy address for the whole fleet: see "proxyfleet gateway --help".
 
-The documents have the format of kubectl apply: the kinds Proxy and Secret, and one FleetConfiguration. They are
-applied at the start and whenever a file changes; an invalid edit changes nothing. Records are kept in a state file,
-and leases in a lease file beside it, so the fleet continues after a crash.
+The documents have the format of kubectl apply: the kinds Proxy, ProxyPool, ProxySource and Secret, and one
+FleetConfiguration. They are applied at the start and whenever a file changes; an invalid edit changes nothing. Records
+are kept in a state file, and leases in a lease file beside it, so the fleet continues after a crash.
 
 The first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the process at once.
 Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts as SIGTERM.`
