@@ -42,26 +42,27 @@ func TestCapacityAndRotationOfEntries(t *testing.T) {
 	for _, c := range []struct {
 		cells     string
 		lists     manifest.Lists
-		maxLeases int32 // 0 if the line is refused
+		maxLeases int32
 		rotating  bool
+		warns     bool
 	}{
-		{",", manifest.Lists{}, 100, false},
-		{",", other, 7, true},
-		{"500.0,Yes", manifest.Lists{}, 500, true},
-		{"1,false", other, 1, false},
-		{",10 min", manifest.Lists{}, 100, false},
-		{"0,", other, 0, false},
-		{"sesame,", other, 0, false},
-		{"4294967297,", other, 0, false},
+		{",", manifest.Lists{}, 100, false, false},
+		{",", other, 7, true, false},
+		{"500.0,Yes", manifest.Lists{}, 500, true, false},
+		{"1,false", other, 1, false, false},
+		{",10 min", manifest.Lists{}, 100, false, false},
+		{"0,", other, 7, true, true},
+		{"sesame,", other, 7, true, true},
+		{"4294967297,", other, 7, true, true},
 	} {
 		c.lists.Files = []string{filepath.Join(t.TempDir(), "proxies.csv")}
 		writeFile(t, c.lists.Files[0], "host,port,user,pass,Max_Leases,rotating\n192.0.2.1,80,u,p,"+c.cells+"\n")
 		set, err := manifest.Load(manifest.Sources{Lists: c.lists})
 		if err != nil {
-			if c.maxLeases != 0 || !strings.Contains(err.Error(), "max leases") || strings.Contains(err.Error(), "sesame") {
-				t.Errorf("%q: %v", c.cells, err)
-			}
-			continue
+			t.Fatalf("%q: %v", c.cells, err)
+		}
+		if said := fmt.Sprint(set.Warnings); strings.Contains(said, "max leases") != c.warns || strings.Contains(said, "sesame") {
+			t.Errorf("%q: the warnings are %s", c.cells, said)
 		}
 		d, named := set.Proxies[proxy.Key{Namespace: "default", Name: "192-0-2-1-80-kse75l2gcg"}]
 		if !named || d.Spec.MaxLeases != c.maxLeases || d.Spec.Rotating != c.rotating {

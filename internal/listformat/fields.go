@@ -37,14 +37,10 @@ func (f fields) entry(defaultScheme proxy.Scheme) (Entry, int32, error) {
 	if strings.ContainsFunc(f.username+f.password, unicode.IsControl) {
 		return Entry{}, 0, errors.New("the user or password has a tab or another control character")
 	}
-	maxLeases, err := parseMaxLeases(f.maxLeases)
-	if err != nil {
-		return Entry{}, 0, err
-	}
 	return Entry{
 		Endpoint: proxy.Endpoint{Scheme: scheme, Host: host, Port: first},
 		Username: f.username, Password: f.password, Attributes: f.attributes,
-		MaxLeases: maxLeases, Rotating: parseYesOrNo(f.rotating),
+		MaxLeases: parseMaxLeases(f.maxLeases), Rotating: parseYesOrNo(f.rotating),
 	}, last, nil
 }
 
@@ -61,16 +57,18 @@ func parsePorts(text string) (first, last int32, err error) {
 	return int32(a), int32(b), nil
 }
 
-// parseMaxLeases returns 0 for an empty cell.
-func parseMaxLeases(cell string) (int32, error) {
+const maxLeasesNote note = "the cell of the column max leases is ignored; leave it empty, or write a number from 1 to 2147483647"
+
+// parseMaxLeases returns 0 for a cell without a valid number. Its row stays usable, as in releases that ignore the column.
+func parseMaxLeases(cell string) int32 {
 	if cell == "" {
-		return 0, nil
+		return 0
 	}
 	n, err := strconv.ParseInt(cell, 10, 32)
 	if err != nil || n < 1 {
-		return 0, errors.New("the column max leases must be empty, or a number from 1 to 2147483647")
+		return 0
 	}
-	return int32(n), nil
+	return int32(n)
 }
 
 // parseYesOrNo returns nil for other words: vendors have columns of the same title with values such as "10 min".

@@ -179,6 +179,9 @@ func (s *scan) add(l Line) error {
 	}
 	s.count(l, f.note)
 	s.count(l, doubtOf(e.Password))
+	if f.maxLeases != "" && e.MaxLeases == 0 {
+		s.count(l, maxLeasesNote)
+	}
 	for _, title := range f.ignored {
 		if len(s.ignored) < maxIgnored && !slices.Contains(s.ignored, title) {
 			s.ignored = append(s.ignored, title)
