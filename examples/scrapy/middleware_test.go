@@ -274,6 +274,32 @@ func TestFTPDoesNotBypassProxy(t *testing.T) {
 	}
 }
 
+func TestLoginOfHTTPSProxyIsNotSentInClear(t *testing.T) {
+	f := newFixture(t)
+	c := f.add("a", func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("the proxy got %q without TLS", r.Header.Get("Proxy-Authorization"))
+		w.WriteHeader(http.StatusBadRequest)
+	})
+	c.Endpoint.Scheme = "https"
+	f.store.Set(c)
+	if !strings.Contains(f.crawl("https://shop/"), "cannot use the HTTPS proxy") {
+		t.Error("the request did not fail with the reason")
+	}
+}
+
+func TestBrokenProxiesCostNoPage(t *testing.T) {
+	f := newFixture(t)
+	dead := f.add("a", http.NotFound)
+	dead.Endpoint.Port = testenv.ReservePort(t)
+	f.store.Set(dead)
+	f.add("b", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	f.add("c", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") })
+	if !strings.Contains(f.crawl("http://shop/"), "200 http://shop/") {
+		t.Error("the page was not fetched")
+	}
+	f.wantCooldowns("b", "shop")
+}
+
 func TestRateLimitTeachesThePace(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })

@@ -10,11 +10,12 @@ import json
 import logging
 import math
 import os
-import re
 import uuid
 import zlib
 from collections import OrderedDict, namedtuple
+from contextlib import suppress
 from email.utils import mktime_tz, parsedate_tz
+from importlib import import_module
 from io import BytesIO
 from time import monotonic, time
 from urllib.parse import quote
@@ -43,6 +44,15 @@ MAX_DECODED = 1 << 20  # bytes of a body that are decompressed
 MAX_ENCODINGS = 4  # layers of compression that are removed
 MAX_EXCLUDED = 100  # proxies that one call to the API may exclude
 RECHECK_SERVER = 60  # seconds after which a server that did not know "exclude" may have been upgraded
+
+# What classify_failure returns for the errors that Scrapy has since 2.15.
+OWN_ERRORS = {
+    "CannotResolveHostError": ("unusable", True),
+    "DownloadConnectionRefusedError": ("unusable", True),
+    "DownloadFailedError": ("refused", False),
+    "DownloadTimeoutError": ("refused", False),
+    "ResponseDataLossError": ("site_error", False),
+}
 
 
 class NoProxy(IgnoreRequest):
@@ -136,9 +146,9 @@ class LeaseMiddleware:
         lease = await self._acquire(page[0], attempts, avoid)
         proxy = lease["proxy"]
         name = name_of(proxy)
-        if not proxy["url"].startswith(("http://", "https://")):
+        if kind := unsupported(proxy, request):
             await self._release(lease["leaseID"])
-            raise NoProxy(f"Scrapy cannot use the SOCKS5 proxy {name}: exclude it with PROXYFLEET_SELECTOR")
+            raise NoProxy(f"Scrapy cannot use the {kind} proxy {name} for this URL: exclude it with PROXYFLEET_SELECTOR, or use the gateway")
         attempt = {"proxy": name, "rotating": proxy.get("rotating"), "evidence": None, "lease": lease["leaseID"], "page": page, "once": advice.once}
         attempt["has_body"] = bool(request.body)
         request.meta["proxyfleet_route"] = [*attempts, attempt]
@@ -276,6 +286,14 @@ class LeaseMiddleware:
             await self.fleet.deliver([*reports, ("DELETE", path_of(lease), None)], expires)
 
 
+def unsupported(proxy, request):
+    """Returns the kind of a proxy if Scrapy cannot send a request through it. It opens tunnels without TLS, so an HTTPS proxy
+    would get its login in clear."""
+    if proxy["url"].startswith("https://"):
+        return "HTTPS" if urlparse_cached(request).scheme == "https" else None
+    return None if proxy["url"].startswith("http://") else "SOCKS5"
+
+
 def may_return(attempt):
     """Reports whether a retry may use the proxy of an attempt: it has another exit then, or has waited as the site asked."""
     return attempt["rotating"] or attempt.get("reported") and attempt.get("retry_after")
@@ -367,17 +385,21 @@ def decompress(encoding, body):
             if len(decoded) >= MAX_DECODED:
                 break
         return bytes(decoded[:MAX_DECODED])
-    if encoding == b"zstd":
-        import zstandard
+    return open_zstd(body).read(MAX_DECODED) if encoding == b"zstd" else body
 
-        return zstandard.ZstdDecompressor().stream_reader(body, read_across_frames=True).read(MAX_DECODED)
-    return body
+
+def open_zstd(body):
+    """Returns a reader of a compressed body. Which module is installed depends on the versions of Scrapy and Python."""
+    for name in ("compression.zstd", "backports.zstd"):
+        with suppress(ImportError):
+            return import_module(name).ZstdFile(BytesIO(body))
+    return import_module("zstandard").ZstdDecompressor().stream_reader(body, read_across_frames=True)
 
 
 def classify_failure(exception):
     """Returns the evidence of a failure, or None if another proxy would not help, and whether the request never left."""
     if isinstance(exception, TunnelError):
-        return ("refused" if re.search(r"'status': \d+", str(exception)) else "unusable"), True
+        return "refused", True
     # Scrapy raises error.TimeoutError for a slow site too. It is a ConnectError, so it must come first.
     if isinstance(exception, (ResponseNeverReceived, error.ConnectionLost, error.ConnectionDone, error.TimeoutError, defer.TimeoutError)):
         return "refused", False
@@ -385,7 +407,9 @@ def classify_failure(exception):
         return "site_error", False
     if isinstance(exception, (error.ConnectError, error.DNSLookupError)):  # every connection is to a proxy
         return "unusable", True
-    return None, False
+    if exception.__cause__ and (known := classify_failure(exception.__cause__))[0]:  # Scrapy wraps the errors of Twisted since 2.15
+        return known
+    return OWN_ERRORS.get(type(exception).__name__, (None, False))
 
 
 # Blame by evidence. The Go package internal/blame explains these words and rules, and its test cases hold for both.

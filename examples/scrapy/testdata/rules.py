@@ -3,8 +3,9 @@
 import json
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
-from proxyfleet import History, LeaseMiddleware, classify_failure, error, judge
+from proxyfleet import History, LeaseMiddleware, ResponseFailed, TunnelError, classify_failure, decompress, error, judge
 from scrapy import Request, Spider
 from scrapy.crawler import Crawler
 
@@ -43,3 +44,21 @@ for url, want in zip(sys.argv[2::2], sys.argv[3::2], strict=True):
 
 assert classify_failure(error.TimeoutError()) == ("refused", False), "a POST that timed out may have arrived"
 assert classify_failure(error.DNSLookupError()) == ("unusable", True), "only the names of proxies are resolved"
+assert classify_failure(TunnelError("garbage")) == ("refused", True), "the proxy knew the destination"
+
+
+def own_error(name, cause=None):
+    """Returns an error as Scrapy raises it since 2.15."""
+    e = type(name, (Exception,), {})()
+    e.__cause__ = cause
+    return e
+
+
+assert classify_failure(own_error("DownloadConnectionRefusedError", error.ConnectionRefusedError())) == ("unusable", True)
+assert classify_failure(own_error("DownloadFailedError", ResponseFailed([]))) == ("site_error", False)
+assert classify_failure(own_error("DownloadTimeoutError")) == ("refused", False)
+assert classify_failure(own_error("DownloadCancelledError")) == (None, False)
+
+# Newer versions of Scrapy ask for zstd without the module zstandard.
+sys.modules.update({"zstandard": None, "compression.zstd": SimpleNamespace(ZstdFile=lambda file: file)})
+assert decompress(b"zstd", b"page") == b"page"
