@@ -30,6 +30,7 @@ type exchange struct {
 	link   *link
 	stage  atomic.Int32
 	sent   atomic.Bool
+	reused atomic.Bool  // the last connection has served a request before
 	body   *requestBody // or nil
 	finish sync.Once
 
@@ -60,7 +61,8 @@ func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *
 	x := &exchange{route: r, attempt: a}
 	x.request = req.WithContext(context.WithValue(ctx, exchangeKey{}, x))
 	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) {
+		GotConn: func(c httptrace.GotConnInfo) {
+			x.reused.Store(c.Reused)
 			x.stage.Store(waiting)
 			x.sent.Store(true)
 		},
@@ -108,6 +110,10 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
 	resp, err := x.link.transport.RoundTrip(req)
+	if err != nil && x.wasStale(err) { // net/http repeats only in HTTP/1.1
+		x.link.transport.CloseIdleConnections()
+		resp, err = x.link.transport.RoundTrip(req)
+	}
 	x.clock.Stop()
 	if err != nil {
 		return x.failed(err)
@@ -122,6 +128,13 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 	x.route.firstByte, x.route.status = time.Since(x.route.began), resp.StatusCode
 	x.stage.Store(receiving)
 	return x.readAhead()
+}
+
+// wasStale reports whether a reused connection has ended before the response. Only requests that are safe to repeat get one.
+func (x *exchange) wasStale(err error) bool {
+	_, reset := errors.AsType[*net.OpError](err)
+	closed := reset && !TimedOut(err) || errors.Is(err, io.ErrUnexpectedEOF)
+	return closed && x.reused.Load() && x.stage.Load() == waiting && x.ctx.Err() == nil
 }
 
 func (x *exchange) readAhead() *Error {

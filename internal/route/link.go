@@ -61,6 +61,9 @@ func (rt *Router) linkFor(x *exchange) *link {
 	if c := l.transport.TLSClientConfig; c != nil {
 		c.ClientSessionCache = nil // a resumed session would tie two proxies together
 	}
+	if t := l.transport; t.TLSNextProto["h2"] != nil { // it would use the connections of Base, and of all other links
+		t.TLSNextProto, t.ForceAttemptHTTP2 = nil, true
+	}
 	return l
 }
 

@@ -13,6 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/net/http2"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
@@ -121,4 +124,39 @@ func TestStaleConnectionCausesNoReport(t *testing.T) {
 			t.Errorf("reports %v", said)
 		}
 	})
+}
+
+// The site speaks HTTP/2, and closes each connection when the second request arrives.
+func TestStaleHTTP2ConnectionCausesNoReport(t *testing.T) {
+	var visitors sync.Map
+	proxies, endpoints := fleetOf(t, 1)
+	target := newTarget(t, true, func(_ http.ResponseWriter, r *http.Request) {
+		if _, again := visitors.LoadOrStore(r.RemoteAddr, true); again {
+			proxies[0].cut()
+		}
+	})
+	store := newStore(t, endpoints)
+	rt := newTransport(t, leasehttp.Config{Store: store, Retries: -1})
+	for range 3 {
+		if _, _, err := get(t, rt, target.URL); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if said := store.said(); !slices.Equal(said, slices.Repeat([]string{"a ok"}, 3)) {
+		t.Errorf("reports %v", said)
+	}
+}
+
+// Package http2 gives a transport a pool that all its clones share.
+func TestNoConnectionOfBaseIsUsed(t *testing.T) {
+	target, base := newTarget(t, true, site), trusting(t)
+	testenv.Check(t, http2.ConfigureTransport(base))
+	defer base.CloseIdleConnections()
+	_, direct, err := get(t, base, target.URL)
+	testenv.Check(t, err)
+	proxies, endpoints := fleetOf(t, 1)
+	_, body, err := get(t, newTransport(t, leasehttp.Config{Store: newStore(t, endpoints), Base: base}), target.URL)
+	if want := "HTTP/2.0 " + proxies[0].source + " "; err != nil || body != want {
+		t.Errorf("got %q, %v; want %q, and %q without a proxy", body, err, want, direct)
+	}
 }
