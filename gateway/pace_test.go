@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,6 +57,32 @@ func TestRuleHoldsInsideTunnels(t *testing.T) {
 			}), "8s")
 		})
 	}
+}
+
+// The queue is longer than one call of the store may wait.
+func TestHeldRequestsKeepTheirPlace(t *testing.T) {
+	const tunnels, turn = 8, 7 * time.Second
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		var conns []*conn
+		for range tunnels {
+			conns = append(conns, f.ask("", connect))
+			conns[len(conns)-1].pages(1)
+		}
+		testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1 / turn.Seconds()}}))
+		advance(10 * time.Second)
+		var clients sync.WaitGroup
+		for _, c := range conns {
+			clients.Go(func() {
+				for range 10 {
+					if waited := c.pages(1); waited > tunnels*turn {
+						f.Errorf("a request has waited for %v, and one round takes %v", waited, tunnels*turn)
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
 }
 
 func TestPacedTunnelFollowsTheStore(t *testing.T) {

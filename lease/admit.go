@@ -14,6 +14,7 @@ type Pacer interface {
 	// Admit waits until a target allows one more request through the proxy of an open lease, and counts that like a grant. It
 	// reports whether the target is paced; if not, it returns at once. The target defaults to that of the lease. Calls of Admit
 	// and Acquire take their turns in the order of arrival. It is safe for concurrent use, and a repetition costs another turn.
+	// A call that directly follows one whose wait has passed should continue in its place.
 	//
 	// The error is a [*NoMatch] once wait has passed, or at once, with InCooldown, if a ban or rate limit of the proxy outlasts
 	// the wait. It is [ErrNotSupported] if a remote store is too old; the caller then does not pace. Others are those of Renew.
@@ -39,7 +40,7 @@ func (m *Memory) Admit(ctx context.Context, id, target string, wait time.Duratio
 		case <-time.After(wait):
 		}
 	}
-	return true, m.giveUpTurn(t, ctx.Err())
+	return true, m.giveUpTurn(t, ctx.Err(), wait > 0)
 }
 
 // isPaced reports whether the requests through a proxy to a target need Admit.
@@ -60,17 +61,20 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*turn, error)
 	if target = cmp.Or(target, h.target); !m.isPaced(h.proxy, target) {
 		return nil, nil
 	}
-	t := &turn{id: id, since: m.waiting.arrival(now), end: now.Add(max(wait, 0)), answer: make(chan error, 1)}
+	t := &turn{id: id, since: m.arrival(h, target, now), end: now.Add(max(wait, 0)), answer: make(chan error, 1)}
 	m.lineFor(pair{h.proxy, target}).add(m, t, now)
 	m.serve(now)
 	return t, nil
 }
 
 // giveUpTurn takes a turn out of its line, unless it has just been answered.
-func (m *Memory) giveUpTurn(t *turn, cause error) error {
+func (m *Memory) giveUpTurn(t *turn, cause error, waited bool) error {
 	m.mu.Lock()
 	defer m.unlock()
 	if now := m.advance(); len(t.answer) == 0 {
+		if h := m.leases.findOpen(t.id); h != nil && waited && cause == nil {
+			h.places = append(h.keptPlaces(now), keptPlace{t.line.target, t.since, now.Add(placeMemory)})
+		}
 		t.line.finish(m, t, cmp.Or[error](cause, m.turnRefusal(t.line.pair, now)), now)
 		m.serve(now)
 	}

@@ -19,8 +19,9 @@ type held struct {
 	trials  []*cooldown // the half-open pairs that it tries
 	detour  bool        // the session has another proxy until this lease reports OK
 
-	paced    bool      // see Lease.Paced
-	admitted time.Time // of its last turn, if any
+	paced    bool        // see Lease.Paced
+	admitted time.Time   // of its last turn, if any
+	places   []keptPlace // of its turns whose wait has just passed
 
 	position      int      // in proxy.open
 	usagePosition int      // in usage.open

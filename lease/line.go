@@ -2,8 +2,12 @@ package lease
 
 import (
 	"container/list"
+	"slices"
 	"time"
 )
+
+// placeMemory is how long the place of a turn is kept for the next call.
+const placeMemory = 2 * time.Second
 
 // turn is a call of Admit that waits.
 type turn struct {
@@ -12,6 +16,29 @@ type turn struct {
 	line       *line
 	element    *list.Element
 	answer     chan error // buffered, because the sender holds the store's lock
+}
+
+// keptPlace is the arrival of a turn whose wait has passed. Callers divide a long wait into several calls, and would starve if
+// each began at the end of the line.
+type keptPlace struct {
+	target       string
+	since, until time.Time
+}
+
+func (h *held) keptPlaces(now time.Time) []keptPlace {
+	return slices.DeleteFunc(h.places, func(p keptPlace) bool { return p.until.Before(now) })
+}
+
+// arrival returns the time by which a new turn is ordered.
+func (m *Memory) arrival(h *held, target string, now time.Time) time.Time {
+	h.places = h.keptPlaces(now)
+	i := slices.IndexFunc(h.places, func(p keptPlace) bool { return p.target == target })
+	if i < 0 {
+		return m.waiting.arrival(now)
+	}
+	since := h.places[i].since
+	h.places = slices.Delete(h.places, i, i+1)
+	return since
 }
 
 // pair is a proxy and a target.
@@ -69,6 +96,9 @@ func (m *Memory) lineFor(p pair) *line {
 
 func (l *line) add(m *Memory, t *turn, now time.Time) {
 	t.line, t.element = l, l.turns.PushBack(t)
+	for e := t.element.Prev(); e != nil && e.Value.(*turn).since.After(t.since); e = t.element.Prev() {
+		l.turns.MoveBefore(t.element, e)
+	}
 	l.fire(m, now)
 }
 
