@@ -150,7 +150,7 @@ func TestStaleHTTP2ConnectionCausesNoReport(t *testing.T) {
 // Package http2 gives a transport a pool that all its clones share.
 func TestNoConnectionOfBaseIsUsed(t *testing.T) {
 	target, base := newTarget(t, true, site), trusting(t)
-	testenv.Check(t, http2.ConfigureTransport(base))
+	testenv.Check(t, http2.ConfigureTransport(base)) //nolint:staticcheck // deprecated, and still common
 	defer base.CloseIdleConnections()
 	_, direct, err := get(t, base, target.URL)
 	testenv.Check(t, err)
