@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +17,6 @@ import (
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
 	"github.com/proxyfleet/fleet/examples/provider/cloud"
 	"github.com/proxyfleet/fleet/examples/provider/cloud/cloudtest"
-	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/secret"
@@ -366,14 +364,20 @@ func TestCreateFailed(t *testing.T) {
 // await polls until Get of the known instance fails, and returns that error.
 func await(t *testing.T, p provider.Provider, classes ...provider.Class) error {
 	t.Helper()
-	var err error
-	poll.For(t, func() string {
-		if _, err = p.Get(t.Context(), known); slices.ContainsFunc(classes, func(c provider.Class) bool { return errors.Is(err, c) }) {
-			return ""
+	deadline := time.After(4 * time.Minute) // authors of providers copy this file, so it imports no internal helper
+	for {
+		_, err := p.Get(t.Context(), known)
+		for _, class := range classes {
+			if errors.Is(err, class) {
+				return err
+			}
 		}
-		return fmt.Sprintf("Get still returns %v", err)
-	})
-	return err
+		select {
+		case <-deadline:
+			t.Fatalf("Get still returns %v", err)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
 }
 
 // Another instance may take the name between the read and the delete, so the delete names the incarnation.
