@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -90,7 +91,10 @@ func leaseEnvironment(l lease.Lease, server *url.URL) []string {
 
 // warningKeeper only prints failures, because the exit code belongs to the command.
 func warningKeeper(store lease.Store, stderr io.Writer) *keeper.Keeper {
+	var printing sync.Mutex // the keeper calls from several goroutines
 	return &keeper.Keeper{Store: store, Failed: func(_ lease.Lease, call string, err error) {
+		printing.Lock()
+		defer printing.Unlock()
 		switch {
 		case keeper.Lost(err):
 			cli.PrintError(stderr, fmt.Errorf("the lease is lost, and the command goes on with the same proxy: %w", err))
