@@ -434,6 +434,7 @@ func TestRunEndsInOrder(t *testing.T) {
 				return nil
 			}}}
 		}).run()
+		synctest.Wait() // a pass waits for the start of a provider only if that is an Opener
 		s.declare("one", proxy.Spec{Provider: "hung"})
 		time.Sleep(10 * time.Second)
 		s.ends()
