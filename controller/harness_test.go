@@ -68,6 +68,7 @@ func sharedCluster(t testing.TB) *cluster.Cluster {
 // ownCluster returns a cluster that the test may stop and break.
 func ownCluster(t testing.TB) *cluster.Cluster {
 	t.Helper()
+	testenv.Long(t)
 	c, err := startCluster(t.Context())
 	if c != nil {
 		t.Cleanup(c.Close)
