@@ -87,7 +87,7 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 		h.paced = m.isPaced(h.proxy, h.target)
 	}
 	first.receivers++
-	return answer{grant: first.grant()}
+	return answer{grant: first.grant(), previous: first.previous}
 }
 
 // choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
@@ -144,7 +144,7 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 		previous = m.sessions.join(r.Session, leases[0], now)
 	}
 	if r.ID != "" {
-		m.requests.add(&answered{Request: *r, leases: slices.Clone(leases), moved: moved, receivers: 1})
+		m.requests.add(&answered{Request: *r, leases: slices.Clone(leases), moved: moved, previous: previous, receivers: 1})
 	}
 	for _, h := range leases {
 		m.log.lease(h)

@@ -526,6 +526,34 @@ func TestCallerGoesWhileTheLogIsWritten(t *testing.T) {
 	})
 }
 
+// A session returns to its proxy when all callers of a repeated request have gone, also if a repetition is the last.
+func TestRevokedRepetitionMovesNoSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, a, b := &ledger{}, proxy("a", 5), proxy("b", 5)
+		b.Attributes = map[string]string{"name": "b"}
+		m := newMemory(t, lease.Config{Log: log}, a, b)
+		c := crawler{t, m}
+		c.gets(lease.Request{Session: "s"}, "a")
+
+		log.sync = func(ctx context.Context, _ uint64) error { <-ctx.Done(); return ctx.Err() }
+		var callers sync.WaitGroup
+		for _, patience := range []time.Duration{time.Second, 2 * time.Second} {
+			callers.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				defer cancel()
+				if _, err := m.Acquire(ctx, lease.Request{ID: "r", Session: "s", Selector: b.Attributes}); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("Acquire: %v, want the deadline", err)
+				}
+			})
+			synctest.Wait()
+		}
+		callers.Wait()
+
+		log.sync = nil
+		c.gets(lease.Request{Session: "s"}, "a")
+	})
+}
+
 // TestTrialIsGivenBack: a pair whose trial was revoked is half open in the next process too, for as long as in this one.
 func TestTrialIsGivenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

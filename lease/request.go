@@ -14,7 +14,8 @@ type answered struct {
 	Request
 	leases    []*held
 	moved     bool
-	receivers int // callers that have received the answer
+	previous  *session // as in answer: any receiver may be the one that revokes the grant
+	receivers int      // callers that have received the answer
 }
 
 func (t requestTable) add(a *answered) {
