@@ -1,12 +1,15 @@
 package gateway_test
 
 import (
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -67,6 +70,44 @@ func TestBanMovesSession(t *testing.T) {
 			f.equal("open leases", f.openLeases(), 2)
 		})
 	}
+}
+
+// lateClosing is a listener whose connections close only once a channel has.
+type lateClosing struct {
+	net.Listener
+	released <-chan struct{}
+}
+
+type lateConn struct {
+	*net.TCPConn
+	released <-chan struct{}
+}
+
+func (l lateClosing) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return lateConn{c.(*net.TCPConn), l.released}, nil
+}
+
+func (c lateConn) Close() error {
+	<-c.released
+	return c.TCPConn.Close()
+}
+
+// A client sends its next request right after its report. It must see by then that its tunnel has ended, however late the
+// goroutine of that tunnel runs.
+func TestReportEndsTunnelsBeforeItsAnswer(t *testing.T) {
+	released := make(chan struct{})
+	defer close(released)
+	f := overTCP(t, func(c *gateway.Config) { c.Ports[0].Listener = lateClosing{c.Ports[0].Listener, released} })
+	f.working("a")
+	tunnel := f.ask("session=s", connect)
+	f.equal("page", tunnel.send(head("", "GET /")), 200)
+	f.equal("report", f.ask("session=s", report+"banned").resp.StatusCode, 200)
+	_ = tunnel.SetReadDeadline(time.Now().Add(poll.Patience))
+	f.equal("rest of the tunnel", tunnel.rest(), "")
 }
 
 func TestDeadDestinationMovesNoSession(t *testing.T) {

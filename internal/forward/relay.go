@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -84,6 +85,16 @@ func (t *Tunnel) Stop() {
 			_ = conn.Close()
 		}
 	}
+}
+
+// HangUp is like Stop, and shows the client the end at once, so that it sends no further request into the tunnel.
+func (t *Tunnel) HangUp() {
+	t.Stop()
+	conn := t.client.Conn
+	if secured, ok := conn.(*tls.Conn); ok { // its own CloseWrite may block
+		conn = secured.NetConn()
+	}
+	_ = halfClose(conn)
 }
 
 // Bytes returns how many bytes the client has sent and received so far.

@@ -157,7 +157,7 @@ func (t *Tunnel) close() {
 
 func (t *Tunnel) stop() {
 	t.stopped.Store(true)
-	t.relay.Stop()
+	t.relay.HangUp()
 	t.unhold()
 }
 
