@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -145,33 +146,37 @@ func signal(t testing.TB, name string) {
 func TestImageBesideCalls(t *testing.T) {
 	d := bed.TestDriver(t)
 	image := bytes.Repeat([]byte("an image"), 1<<10)
-	half, release := make(chan struct{}, 1), make(chan struct{})
-	url := libvirttest.Serve(t, "127.0.0.1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Length", fmt.Sprint(len(image)))
-		_, _ = w.Write(image[:len(image)/2])
-		w.(http.Flusher).Flush()
-		half <- struct{}{}
-		select {
-		case <-release:
-			_, _ = w.Write(image[len(image)/2:])
-		case <-r.Context().Done():
-		}
-	}))
-	config := d.Config(t, func(config map[string]any) {
-		config["images"] = []any{map[string]any{"name": "slow", "url": url, "sha256": libvirttest.Sum(image), "firmware": "bios"}}
-	})
-	asked := func(p *machines) {
+	release := make(chan struct{})
+	// Each case has its own server and counts one path, so that no late request of another case or test counts.
+	asked := func(t *testing.T, b libvirt.Budgets) (_ *machines, requests *atomic.Int32) {
 		t.Helper()
+		requests = new(atomic.Int32)
+		site := http.NewServeMux()
+		site.HandleFunc("GET /slow", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Length", fmt.Sprint(len(image)))
+			_, _ = w.Write(image[:len(image)/2])
+			w.(http.Flusher).Flush()
+			requests.Add(1)
+			select {
+			case <-release:
+				_, _ = w.Write(image[len(image)/2:])
+			case <-r.Context().Done():
+			}
+		})
+		url := libvirttest.Serve(t, "127.0.0.1", site) + "/slow"
+		p := opened(t, d.Config(t, func(config map[string]any) {
+			config["images"] = []any{map[string]any{"name": "slow", "url": url, "sha256": libvirttest.Sum(image), "firmware": "bios"}}
+		}), b)
 		if in, err := p.Create(t.Context(), driverRequest("uid-1")); err != nil || in.Reason != libvirt.ImageTransfer {
 			t.Fatalf("Create returned %+v, %v", in, err)
 		}
-		<-half
+		poll.Until(t, "half of the image is sent", func() bool { return requests.Load() > 0 })
+		return p, requests
 	}
 	t.Run("too slow", func(t *testing.T) {
 		b := longBudgets()
 		b.Image = 10 * time.Second
-		p := opened(t, config, b)
-		asked(p)
+		p, _ := asked(t, b)
 		libvirttest.Await(t, "the transfer is given up", func() (bool, error) {
 			_, err := p.Create(t.Context(), driverRequest("uid-1"))
 			if err != nil {
@@ -181,20 +186,16 @@ func TestImageBesideCalls(t *testing.T) {
 		})
 	})
 	t.Run("beside a call that hangs", func(t *testing.T) {
-		for len(half) > 0 {
-			<-half
-		}
 		b := longBudgets()
 		b.RPC = 5 * time.Second // also bounds the calls that have to succeed
-		p := opened(t, config, b)
-		asked(p)
+		p, requests := asked(t, b)
 		d.Once(hypervisor.ConnectListAllDomains, hypervisor.Swallow)
 		_, err := p.List(t.Context())
 		wantFailure(t, err, provider.ErrTransient, provider.Timeout)
 		close(release)
 		libvirttest.Made(t, p, driverRequest("uid-1"))
-		if len(half) != 0 {
-			t.Error("the image was fetched twice")
+		if n := requests.Load(); n != 1 {
+			t.Errorf("the image was fetched %d times", n)
 		}
 	})
 }

@@ -634,7 +634,7 @@ func testStuck(t *testing.T, s *server) {
 			t.Fatal(err)
 		}
 	}
-	if n := len(c.requests("DELETE")); n != 1 {
+	if n := len(c.requests("DELETE /api/v1/namespaces/" + c.namespace)); n != 1 {
 		t.Errorf("%d deletions were sent for a pod that goes", n)
 	}
 	if got, err := c.get(t, r); err != nil || got.State != provider.Terminating {
@@ -680,7 +680,7 @@ func testDeletedUnseen(t *testing.T, s *server) {
 			if err := c.p.Delete(t.Context(), ref); (provider.ClassOf(err) == provider.ErrPermanent) != test.permanent || (err != nil) != test.permanent {
 				t.Errorf("Delete returned %v", err)
 			}
-			if sent, left := len(c.requests("DELETE")), len(c.pods(t)); sent != test.sent || left != test.left {
+			if sent, left := len(c.requests("DELETE /api/v1/namespaces/"+c.namespace)), len(c.pods(t)); sent != test.sent || left != test.left {
 				t.Errorf("%d deletions were sent and %d pods are left, want %d and %d", sent, left, test.sent, test.left)
 			}
 		})
