@@ -125,15 +125,19 @@ func (m *clusterWorld) refused(r *replica) error {
 	return nil
 }
 
-// awaitSweeps waits until a leader has finished n further sweeps.
-func (r *replica) awaitSweeps(n int) {
-	r.t.Helper()
-	count := func() int {
-		n, _ := strconv.Atoi(r.metric(`proxyfleet_gc_sweep_duration_seconds_count{provider="toy"}`)) // absent before the first
-		return n
+// awaitSweeps waits until n further sweeps are finished. It counts those of both replicas, because a term can still end just
+// after an outage.
+func (m *clusterWorld) awaitSweeps(n int) {
+	m.t.Helper()
+	count := func() (sum int) {
+		for _, w := range m.ways {
+			n, _ := strconv.Atoi(w.replica.metric(`proxyfleet_gc_sweep_duration_seconds_count{provider="toy"}`)) // absent before the first
+			sum += n
+		}
+		return sum
 	}
 	want := count() + n
-	poll.Until(r.t, "the sweeps are done", func() bool { return count() >= want })
+	poll.Until(m.t, "the sweeps are done", func() bool { return count() >= want })
 }
 
 // audited checks that the fleet stays as declared, with the same instances, for several sweeps.
@@ -141,7 +145,7 @@ func (m *clusterWorld) audited(ids []int64, made int, when string) {
 	m.t.Helper()
 	leader, _ := m.leader()
 	m.calm(leader)
-	leader.awaitSweeps(2)
+	m.awaitSweeps(2)
 	m.same(ids, made, when)
 	if problem := m.unowned(); problem != "" {
 		m.t.Errorf("%s: %s", when, problem)
@@ -416,7 +420,7 @@ func (m *clusterWorld) otherUIDs() {
 	}
 	leader, follower := m.leader()
 	leader.await(count, "Ready")
-	leader.awaitSweeps(3)
+	m.awaitSweeps(3)
 	if r := follower.cli("gc"); r.code != 1 || !strings.Contains(r.stdout, fmt.Sprintf("%d listed, 0 deleted, %d held back", 2*count, count)) {
 		m.t.Errorf("a sweep that would delete half of what there is: %+v", r)
 	}
