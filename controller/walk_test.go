@@ -19,7 +19,6 @@ import (
 	fleet "github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
-	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -31,7 +30,7 @@ func TestWalk(t *testing.T) {
 	if err != nil {
 		histories = 4
 	}
-	for _, seed := range testenv.Seeds(t, histories) {
+	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newHistory(t, seed).walk() })
 	}
 }

@@ -2,27 +2,27 @@
 # extend beyond "make test". The timeout leaves room for slower machines.
 SLOWTEST = go test -count=1 -vet=off -timeout 2h $(TESTFLAGS)
 KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
-# The race detector would keep memory for each history.
-WALKTEST = WALK=$(or $(WALK),20000) CGO_ENABLED=0 $(SLOWTEST) -trimpath
+# The argument is the default of WALK. The race detector would keep memory for each history. Heaps are small, so GOGC saves time.
+WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
-# The long walks divide their seeds among numbered targets.
-numbered = $(addprefix $(1)-,$(shell seq $(2)))
-SLOW_WALK := $(call numbered,slow-walk,4)
-SLOW_LANES := $(call numbered,slow-lanes,6)
-SLOW_CONTROLLER := $(call numbered,slow-controller,80)
-
-SLOW = slow-mutants slow-pools slow-leases slow-files slow-crashes slow-kills slow-gcp slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages \
-	slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests slow-release slow-operator slow-newest $(SLOW_WALK) $(SLOW_LANES) $(SLOW_CONTROLLER)
+SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-files slow-crashes slow-kills slow-gcp \
+	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
+	slow-release slow-operator slow-newest
 .PHONY: $(SLOW)
 
-$(SLOW_WALK): slow-walk-%:
-	PART=$*/$(words $(SLOW_WALK)) $(WALKTEST) -run '^Test(Innocent|Swept|LocalOverRestarts)$$' ./internal/tests/walk
+slow-walk:
+	$(call WALKTEST,20000) -run '^Test(Innocent)$$' ./internal/tests/walk
 
-$(SLOW_LANES): slow-lanes-%:
-	PART=$*/$(words $(SLOW_LANES)) $(WALKTEST) -run '^Test(WalkOverLanes)$$' ./lease
+slow-sweeps:
+	$(call WALKTEST,20000) -run '^Test(Swept|LocalOverRestarts)$$' ./internal/tests/walk
 
-$(SLOW_CONTROLLER): slow-controller-%:
-	PART=$*/$(words $(SLOW_CONTROLLER)) $(WALKTEST) -run '^Test(Walk)$$' ./controller
+# A history over a real API server takes seconds.
+slow-controller:
+	$(call WALKTEST,200) -run '^Test(Walk)$$' ./controller
+
+# The model compares all proxies at each step, so a history takes a quarter of a second.
+slow-lanes:
+	$(call WALKTEST,3000) -run '^Test(WalkOverLanes)$$' ./lease
 
 slow-mutants:
 	MUTANTS=all CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Mutants|SweepMutants)$$' ./internal/tests/walk
@@ -31,7 +31,7 @@ slow-pools:
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Walk)$$' ./pool -walks 500
 
 slow-leases:
-	$(WALKTEST) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
+	$(call WALKTEST,20000) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -46,7 +45,7 @@ func TestWalkOverLanes(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			made, dropped := 0, 0
-			for _, n := range testenv.Seeds(t, times(t, "WALK", 3)/3) {
+			for n := range uint64(times(t, "WALK", 3) / 3) {
 				policy := []lease.Policy{leastBusy{}, fastest{}, lease.Spread{}, lease.Fastest{}}[n%4]
 				synctest.Test(t, func(t *testing.T) {
 					m := newMemory(t, lease.Config{Policy: policy})

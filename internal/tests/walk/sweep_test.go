@@ -55,8 +55,8 @@ func TestSwept(t *testing.T) {
 	for name, s := range swept {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum, seeds := tally{}, testenv.Seeds(t, histories()/3)
-			for _, seed := range seeds {
+			sum, seeds := tally{}, histories()/3
+			for seed := range uint64(seeds) {
 				one := runSwept(t, seed, s.setting, hasher, nil)
 				sum.add(one)
 				maps.DeleteFunc(one, func(kind string, _ int) bool { return s.sound[kind] || kind == collected || kind == met })
@@ -66,7 +66,7 @@ func TestSwept(t *testing.T) {
 					return
 				}
 			}
-			t.Logf("%d histories, %v", len(seeds), sum)
+			t.Logf("%d histories, %v", seeds, sum)
 			if s.sound != nil && sum[collected] == 0 {
 				t.Error("nothing was ever collected")
 			}

@@ -66,8 +66,8 @@ func TestInnocent(t *testing.T) {
 	for name, s := range innocent {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sum, seeds := tally{}, testenv.Seeds(t, histories())
-			for _, seed := range seeds {
+			sum, seeds := tally{}, histories()
+			for seed := range uint64(seeds) {
 				one := run(t, seed, s, hasher, nil)
 				sum.add(one)
 				if one.flaws() > 0 {
@@ -76,7 +76,7 @@ func TestInnocent(t *testing.T) {
 					return
 				}
 			}
-			t.Logf("%d histories, %v", len(seeds), sum)
+			t.Logf("%d histories, %v", seeds, sum)
 		})
 	}
 }
