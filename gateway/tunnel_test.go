@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -73,10 +74,16 @@ func TestKernelCopies(t *testing.T) {
 			return spliced{must(net.Dial(network, address)).(*net.TCPConn), &fromSocket}, nil
 		}
 	})
-	f.working("a")
-	c := f.ask("", "CONNECT shop.test:7")
+	f.proxy("a", func(w http.ResponseWriter, _ *http.Request) {
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+		io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+		n, _ := io.CopyN(io.Discard, c, 1<<20) // an earlier answer would end the copy in the kernel
+		fmt.Fprint(c, n)
+	})
+	c := f.ask("", connect)
 	go c.Write(make([]byte, 1<<20))
-	must(io.CopyN(io.Discard, c.in, 1<<20))
+	f.equal("bytes at the site", c.rest(), 1<<20)
 	f.equal("copied from socket to socket", fromSocket.Load(), true)
 }
 

@@ -84,25 +84,31 @@ func TestEveryKindOfProxy(t *testing.T) {
 					store := newStore(t, map[string]lease.Endpoint{"berlin": f.endpoint("berlin")})
 					rt := newTransport(t, leasehttp.Config{Store: store})
 					const requests = 3
-					for range requests {
-						resp, body, err := get(t, rt, target.URL)
-						if err != nil {
-							t.Fatal(err)
+					// net/http drops a connection whose writing goroutine runs 50 ms late, so a series may have to be repeated.
+					poll.For(t, func() string {
+						rt.CloseIdleConnections()
+						f.conns.Store(0)
+						for range requests {
+							resp, body, err := get(t, rt, target.URL)
+							if err != nil {
+								t.Fatal(err)
+							}
+							if proto := map[bool]string{false: "HTTP/1.1", true: "HTTP/2.0"}[secure]; body != proto+" 127.0.61.7 " {
+								t.Errorf("the target says %q", body)
+							}
+							if got := leasehttp.Served(resp); got != "default/berlin" {
+								t.Errorf("served by %q", got)
+							}
+							store.empty(t)
 						}
-						if proto := map[bool]string{false: "HTTP/1.1", true: "HTTP/2.0"}[secure]; body != proto+" 127.0.61.7 " {
-							t.Errorf("the target says %q", body)
+						if diff := cmp.Diff(slices.Repeat([]string{"berlin ok"}, requests), store.said()); diff != "" {
+							t.Fatalf("reports (-want +got):\n%s", diff)
 						}
-						if got := leasehttp.Served(resp); got != "default/berlin" {
-							t.Errorf("served by %q", got)
+						if got := f.conns.Load(); got != 1 {
+							return fmt.Sprintf("%d connections to the proxy for %d requests", got, requests)
 						}
-						store.empty(t)
-					}
-					if got := int(f.conns.Load()); got != 1 {
-						t.Errorf("%d connections to the proxy for %d requests", got, requests)
-					}
-					if diff := cmp.Diff(slices.Repeat([]string{"berlin ok"}, requests), store.said()); diff != "" {
-						t.Errorf("reports (-want +got):\n%s", diff)
-					}
+						return ""
+					})
 				})
 			}
 		}
