@@ -16,6 +16,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/remote"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
@@ -87,14 +88,14 @@ func oneToken() []secret.Text { return []secret.Text{secret.New("one")} }
 func TestGatewayDuringRestart(t *testing.T) {
 	t.Setenv(cli.TokenVariable, "one")
 	c := newCrawl(t)
-	args := append(listFlags(t, c.vendors...), "--gateway-listen", "off")
+	args := append(listFlags(t, c.vendors...), "--gateway-listen", "off", "--listen", fmt.Sprint("127.0.0.1:", testenv.ReservePort(t)))
 	server := startCommand(t, args...)
 	api := server.address("serving")
 	awaitHealthy(t, "http://"+api)
 	gateway := startCommand(t, "gateway", "--listen", "127.0.0.1:0", "--server", "http://"+api, "--allow-destination", c.site)
 	c.run(func() {
 		server.stop()
-		server = startCommand(t, append(args, "--listen", api)...)
+		server = startCommand(t, args...)
 	}, gateway.address("serving the gateway"))
 	gateway.stop()
 }

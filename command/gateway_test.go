@@ -118,11 +118,11 @@ func wantDownload(t *testing.T, gateway, login, want string) {
 func TestGatewayOfAList(t *testing.T) {
 	args := listFlags(t, startVendor(t, func() {}))
 	taken, err := net.Listen("tcp", defaultGatewayAddress)
-	if code, out := invoke(t, args...); code != cli.ExitFailure || !strings.Contains(out, "--gateway-listen") {
-		t.Errorf("with the default port in use: exit code %d: %s", code, out)
-	}
 	if err != nil {
 		t.Skip("another program has the default port:", err)
+	}
+	if code, out := invoke(t, args...); code != cli.ExitFailure || !strings.Contains(out, "--gateway-listen") {
+		t.Errorf("with the default port in use: exit code %d: %s", code, out)
 	}
 	taken.Close()
 	wantDownload(t, startCommand(t, args...).address("serving the gateway"), "", "begin end")

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,7 +70,7 @@ func (f *ruled) check(err error) {
 }
 
 func (f *ruled) declare(targets string, rotating bool) {
-	f.check(os.WriteFile(f.file, fmt.Appendf(nil, configurationHeader+`targets: %s
+	replaceFile(f.T, f.file, fmt.Sprintf(configurationHeader+`targets: %s
 healthCheck: {url: "http://probe.test/", expectedStatus: [200], interval: 5s, timeout: 4s, successThreshold: 1}
 ---
 apiVersion: v1
@@ -83,7 +82,7 @@ apiVersion: crawl.example.com/v1alpha1
 kind: Proxy
 metadata: {name: one}
 spec: {mode: External, rotating: %v, endpoint: {scheme: http, host: 127.0.0.1, port: %d}, credentials: {secretRef: {name: login}}}
-`, targets, rotating, f.port), 0o600))
+`, targets, rotating, f.port))
 }
 
 // lease waits for less time than a suspension lasts.
