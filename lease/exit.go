@@ -19,6 +19,7 @@ const (
 	privateExit = iota
 	presumedExit
 	observedExit
+	formerExit
 	exitKinds
 )
 
@@ -86,6 +87,9 @@ func (m *Memory) setExits(p *member, now time.Time) {
 	m.joinExit(p, observedExit, c.Exit)
 	if c.PresumedExit != c.Exit {
 		m.joinExit(p, presumedExit, c.PresumedExit)
+	}
+	if c.FormerExit != c.Exit && c.FormerExit != c.PresumedExit {
+		m.joinExit(p, formerExit, c.FormerExit)
 	}
 	for ban := range p.exits[privateExit].all {
 		if e := m.exits[c.exitName()]; e != nil && ban.outcome != Unreachable {

@@ -138,7 +138,7 @@ func (m *Memory) Set(c Candidate) {
 // replaceCandidate gives a proxy a new description, and updates its cooldowns and failures. The caller updates the index.
 func (m *Memory) replaceCandidate(p *member, c *Candidate, now time.Time) {
 	if c.Endpoint.Rotating {
-		c.Exit, c.PresumedExit = "", ""
+		c.Exit, c.PresumedExit, c.FormerExit = "", "", ""
 	}
 	replaced := p.candidate.Incarnation != c.Incarnation
 	if replaced || c.Endpoint.Rotating {

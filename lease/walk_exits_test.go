@@ -24,7 +24,7 @@ func (p *modelProxy) exit() string { return cmp.Or(p.Exit, p.PresumedExit) }
 // owners returns the keys of the pairs whose cooldowns hold for a proxy.
 func (m *model) owners(key string) []string {
 	if p := m.proxies[key]; p != nil && p.known {
-		return []string{key, p.Exit, p.PresumedExit}
+		return []string{key, p.Exit, p.PresumedExit, p.FormerExit}
 	}
 	return []string{key}
 }

@@ -272,6 +272,7 @@ func TestWalkCatchesBrokenStores(t *testing.T) {
 		"retryAfter":       {report: func(r *lease.Report) { r.RetryAfter = 0 }},
 		"rotating":         {candidate: func(c *lease.Candidate) { c.Endpoint.Rotating = false }},
 		"presumed exits":   {candidate: func(c *lease.Candidate) { c.PresumedExit = "" }},
+		"former exits":     {candidate: func(c *lease.Candidate) { c.FormerExit = "" }},
 		"probes":           {candidate: func(c *lease.Candidate) { c.Probed = time.Time{} }},
 		"filters":          {filter: func(f *lease.CooldownFilter) { f.Target = "" }},
 		"releases": {rule: func(r *lease.Rule) {

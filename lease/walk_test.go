@@ -338,7 +338,7 @@ func (m *model) set(c lease.Candidate) {
 		p.failures.until = time.Now()
 	}
 	if p.Candidate, p.known = c, true; c.Endpoint.Rotating {
-		p.Exit, p.PresumedExit = "", ""
+		p.Exit, p.PresumedExit, p.FormerExit = "", "", ""
 	}
 	m.passBans(p)
 }
@@ -671,6 +671,7 @@ func (w *walker) set() {
 		c.Incarnation = "second"
 	}
 	c.Exit, c.PresumedExit = pick(w, "", "", "exit-"+w.name()), pick(w, "", "", "exit-"+w.name())
+	c.FormerExit = pick(w, "", "", "", "exit-"+w.name())
 	c.Endpoint.Rotating = w.IntN(10) == 0
 	c.Probed = time.Now().Add(-pick(w, 0, time.Second, time.Hour))
 	w.store.Set(c)

@@ -36,15 +36,13 @@ func loginExit(p *proxy.Proxy, in proxy.Inputs) string {
 	return fmt.Sprintf("%v %s:%d %x", p.Key, e.Host, e.Port, user[:2])
 }
 
-// recallExit presumes the exit at which an External proxy was last banned, while the exit URL fails. A new record of that proxy has
+// recallExit keeps the bans of the address at which an External proxy was last banned, while the exit URL fails. A new record has
 // no observed exit, and would be leased for the sites that have banned it. A new instance of a Managed proxy may have any address.
 func (f *feed) recallExit(c *lease.Candidate, p *proxy.Proxy) {
 	if f.exitURL == "" || c.Exit != "" || !c.Healthy || p.Spec.Mode != proxy.External || p.Spec.Rotating {
 		return
 	}
-	if exit := f.reported.of(f.leases, c.Key); isAddress(exit) {
-		c.PresumedExit = exit
-	}
+	c.FormerExit = f.reported.of(f.leases, c.Key)
 }
 
 // isAddress reports whether an exit is an IP address or prefix, as observed ones are.
@@ -54,7 +52,7 @@ func isAddress(exit string) bool {
 	return err == nil
 }
 
-// reportedExits has the exit of the latest cooldown that each proxy has started.
+// reportedExits has the latest cooldown that each proxy has started at an observed exit.
 type reportedExits struct {
 	read   time.Time
 	latest map[string]lease.CooldownInfo // by key
@@ -65,7 +63,7 @@ func (r *reportedExits) of(leases *lease.Memory, key string) string {
 	if time.Since(r.read) >= time.Second {
 		r.latest = map[string]lease.CooldownInfo{}
 		for _, c := range leases.ListCooldowns(lease.CooldownFilter{}) {
-			if c.Exit != "" && !c.Since.Before(r.latest[c.Key].Since) {
+			if isAddress(c.Exit) && !c.Since.Before(r.latest[c.Key].Since) {
 				r.latest[c.Key] = c
 			}
 		}

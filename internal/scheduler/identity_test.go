@@ -38,9 +38,48 @@ func TestBanFollowsTheHostOfAnInstance(t *testing.T) {
 	})
 }
 
-// The exit URL of the test's prober never answers with an address.
+var external = proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 3128}}
+
+// renew gives the feed a new record of a proxy, as a standby has.
+func (f *testFeed) renew(spec proxy.Spec, exit string) {
+	f.leases.Remove(one.String())
+	f.restart()
+	f.feed.exitURL = "http://exit.test/" // which never answers the test's prober with an address
+	f.observe(spec, exit)
+}
+
+// observe stores the exit of a proxy, or "" for an unknown one.
+func (f *testFeed) observe(spec proxy.Spec, exit string) {
+	f.engine.Remove(one.String()) // so that it takes the exit from the status
+	f.put(spec, func(p *proxy.Proxy) {
+		serves("at "+exit, proxy.Inputs{})(p)
+		if spec.Mode == proxy.External {
+			p.Status.Instance.Incarnation = hasher.Incarnation(p, proxy.Inputs{})
+		}
+		p.Status.Exit = proxy.Exit{Address: exit, Incarnation: p.Status.Instance.Incarnation}
+	})
+	f.update()
+}
+
+func (f *testFeed) ban(t *testing.T, target string) {
+	t.Helper()
+	g, err := f.leases.Acquire(t.Context(), lease.Request{Target: target})
+	if err == nil {
+		err = f.leases.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (f *testFeed) wantLease(t *testing.T, target string, want bool) {
+	t.Helper()
+	if _, err := f.leases.Acquire(t.Context(), lease.Request{Target: target}); (err == nil) != want {
+		t.Errorf("Acquire for %s returned %v, want a lease: %v", target, err, want)
+	}
+}
+
 func TestBanHoldsWhileTheExitOfANewRecordIsUnknown(t *testing.T) {
-	external := proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 3128}}
 	for name, c := range map[string]struct {
 		spec        proxy.Spec
 		first, next string
@@ -52,31 +91,22 @@ func TestBanHoldsWhileTheExitOfANewRecordIsUnknown(t *testing.T) {
 		"a new instance": {proxy.Spec{Provider: "cloud"}, "198.51.100.1", "", true},
 	} {
 		feeds(t, name, func(t *testing.T, f *testFeed) {
-			acquire := func(exit string) (lease.Grant, error) {
-				f.engine.Remove(one.String())
-				f.leases.Remove(one.String())
-				f.restart()
-				f.feed.exitURL = "http://exit.test/"
-				f.put(c.spec, func(p *proxy.Proxy) {
-					serves("at "+exit, proxy.Inputs{})(p)
-					if c.spec.Mode == proxy.External {
-						p.Status.Instance.Incarnation = hasher.Incarnation(p, proxy.Inputs{})
-					}
-					p.Status.Exit = proxy.Exit{Address: exit, Incarnation: p.Status.Instance.Incarnation}
-				})
-				f.update()
-				return f.leases.Acquire(t.Context(), lease.Request{Target: "shop"})
-			}
-			g, err := acquire(c.first)
-			if err == nil {
-				err = f.leases.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned})
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := acquire(c.next); (err == nil) != c.leased {
-				t.Errorf("Acquire returned %v, want a lease: %v", err, c.leased)
-			}
+			f.renew(c.spec, c.first)
+			f.ban(t, "shop")
+			f.renew(c.spec, c.next)
+			f.wantLease(t, "shop", c.leased)
 		})
 	}
+}
+
+func TestBanAtAnUnknownExitDoesNotGoToTheFormerOne(t *testing.T) {
+	feeds(t, "the exit has changed", func(t *testing.T, f *testFeed) {
+		f.renew(external, "198.51.100.1")
+		f.ban(t, "shop")
+		f.renew(external, "")
+		f.ban(t, "news")
+		f.observe(external, "198.51.100.2")
+		f.wantLease(t, "news", false)
+		f.wantLease(t, "shop", true)
+	})
 }
