@@ -144,6 +144,11 @@ func TestPaging(t *testing.T) {
 		`"next_offset":1`:                                                 " true",
 		`"totalResults":2`:                                                " true",
 		`"links":[{"rel":"self","href":"/1"},7],"next":{"href":null}`:     " false",
+		`"links":[{"rel":"next","href":null,"method":"GET"}]`:             " false",
+		`"next":{"active":false}`:                                         " false",
+		`"has_more":false,"next_offset":1`:                                " false",
+		`"has_more":false,"total":2`:                                      " true",
+		`"next_offset":-1`:                                                " false",
 		`"next_update":"12/25","more":false`:                              " false",
 	} {
 		scanner := Scanner{Known: func(Line) bool { return true }}

@@ -17,7 +17,9 @@ type Paging struct {
 	Next string
 
 	more         bool
-	items, pages int // of the whole list
+	position     bool // an offset or cursor for the next page is given, as some APIs also do on the last one
+	last         bool // the document says that no page follows
+	items, pages int  // of the whole list
 }
 
 func (p *Paging) read(key, cell string) {
@@ -27,10 +29,14 @@ func (p *Paging) read(key, cell string) {
 		if strings.ContainsAny(cell, "/?") {
 			p.Next = cell
 		}
+		p.more = p.more || isSet(cell)
+	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken":
+		p.position = p.position || isSet(cell)
+	case "more", "hasmore", "hasmorepages", "hasnext", "hasnextpage":
+		p.last = p.last || cell == "false"
 		fallthrough
-	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken",
-		"more", "hasmore", "hasmorepages", "hasnext", "hasnextpage", "truncated", "istruncated":
-		p.more = p.more || cell != "" && cell != "false" && cell != "0"
+	case "truncated", "istruncated":
+		p.more = p.more || isSet(cell)
 	case "count", "total", "totalcount", "totalitems", "totalrecords", "totalresults", "totalentries", "totalelements", "totalproxies":
 		p.items = max(p.items, n)
 	case "pages", "totalpages", "pagecount", "lastpage":
@@ -38,26 +44,29 @@ func (p *Paging) read(key, cell string) {
 	}
 }
 
+// isSet reports whether a cell is none of the values with which APIs mark the end.
+func isSet(cell string) bool { return !slices.Contains([]string{"", "false", "0", "-1"}, cell) }
+
 // readLink reads an object that names the next page, by its key or by its field rel.
 func (p *Paging) readLink(object value) {
 	if object.text[0] != '{' || len(object.key)+len(object.text) > maxObject {
 		return
 	}
 	var rel, target string
-	var filled bool
+	var linked, filled bool
 	for v := range object.members() {
 		switch cell := v.cell(); v.key {
 		case "rel":
 			rel = cell
 		case "href", "url", "uri":
-			target = cell
+			target, linked = cell, true
 		default:
-			filled = filled || cell != ""
+			filled = filled || isSet(cell)
 		}
 	}
 	if slices.Contains([]string{"next", "nextpage"}, normalize(cmp.Or(rel, object.key))) {
 		p.read("next", target)
-		p.more = p.more || filled
+		p.position = p.position || filled && !linked
 	}
 }
 
@@ -70,4 +79,6 @@ func (p *Paging) readLinks(array value) {
 }
 
 // Partial reports whether the list has more than the items and pages that were read up to this page.
-func (p Paging) Partial(items, pages int) bool { return p.more || p.items > items || p.pages > pages }
+func (p Paging) Partial(items, pages int) bool {
+	return p.more || p.position && !p.last || p.items > items || p.pages > pages
+}
