@@ -130,11 +130,12 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 	return x.readAhead()
 }
 
-// wasStale reports whether a reused connection has ended before the response. Only requests that are safe to repeat get one.
+// wasStale reports whether a reused connection has ended before the response to a request that is safe to repeat. HTTP/2
+// reports a new connection as reused when it repeats a refused stream.
 func (x *exchange) wasStale(err error) bool {
 	_, reset := errors.AsType[*net.OpError](err)
 	closed := reset && !TimedOut(err) || errors.Is(err, io.ErrUnexpectedEOF)
-	return closed && x.reused.Load() && x.stage.Load() == waiting && x.ctx.Err() == nil
+	return closed && x.reused.Load() && mayShare(x.request) && x.stage.Load() == waiting && x.ctx.Err() == nil
 }
 
 func (x *exchange) readAhead() *Error {

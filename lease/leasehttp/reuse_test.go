@@ -2,10 +2,12 @@ package leasehttp_test
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -158,5 +160,39 @@ func TestNoConnectionOfBaseIsUsed(t *testing.T) {
 	_, body, err := get(t, newTransport(t, leasehttp.Config{Store: newStore(t, endpoints), Base: base}), target.URL)
 	if want := "HTTP/2.0 " + proxies[0].source + " "; err != nil || body != want {
 		t.Errorf("got %q, %v; want %q, and %q without a proxy", body, err, want, direct)
+	}
+}
+
+// The site refuses the first stream of a connection, which net/http repeats there, and closes the connection after the second.
+func TestPostIsNotRepeatedAfterARefusedStream(t *testing.T) {
+	var executed atomic.Int32
+	target := httptest.NewUnstartedServer(nil)
+	target.EnableHTTP2 = true
+	target.Config.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){"h2": func(_ *http.Server, c *tls.Conn, _ http.Handler) {
+		_, _ = io.CopyN(io.Discard, c, int64(len(http2.ClientPreface)))
+		frames := http2.NewFramer(c, c)
+		for err := frames.WriteSettings(); err == nil; {
+			var f http2.Frame
+			if f, err = frames.ReadFrame(); err != nil || f.Header().Type != http2.FrameHeaders {
+				continue
+			}
+			if f.Header().StreamID > 1 {
+				executed.Add(1)
+				return
+			}
+			err = frames.WriteRSTStream(1, http2.ErrCodeRefusedStream)
+		}
+	}}
+	target.StartTLS()
+	defer target.Close()
+	_, endpoints := fleetOf(t, 1)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, target.URL, nil)
+	testenv.Check(t, err)
+	resp, err := newTransport(t, leasehttp.Config{Store: newStore(t, endpoints)}).RoundTrip(req)
+	if err == nil {
+		resp.Body.Close()
+	}
+	if n := executed.Load(); n != 1 || err == nil {
+		t.Errorf("the site got the request %d times, and RoundTrip returned %v; want once, and an error", n, err)
 	}
 }
