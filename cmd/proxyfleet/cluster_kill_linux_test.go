@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -231,7 +230,7 @@ func (m *clusterWorld) atCall(when moment, method, hit string, act func(*replica
 	t := newTrap(when, method, func() { act(leader) })
 	m.gate.arm(t)
 	m.move(m.pick(true))
-	if !awaits(t.sprung) {
+	if !m.gate.await(t) {
 		return nil, ""
 	}
 	return leader, hit
@@ -241,22 +240,19 @@ func (m *clusterWorld) atCall(when moment, method, hit string, act func(*replica
 func (m *clusterWorld) atWrite(n int, what, name string, request func(string)) string {
 	m.t.Helper()
 	leader, _ := m.leader()
-	sprung := make(chan struct{})
-	spring := sync.OnceFunc(func() {
-		leader.fell()
-		close(sprung)
-	})
+	t := newTrap(after, "", leader.fell) // which no call matches
+	m.gate.arm(t)
 	count := 0
 	m.hear(func(changed string) {
 		if changed != name {
 			return
 		}
 		if count++; count > n { // the request itself is the first
-			spring()
+			m.gate.springs(t)
 		}
 	})
 	request(name)
-	if !awaits(sprung) {
+	if !m.gate.await(t) {
 		return ""
 	}
 	return m.killed(leader, fmt.Sprintf("write %d of a proxy that is %s", n, what))

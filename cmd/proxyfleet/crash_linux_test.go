@@ -194,6 +194,15 @@ func awaits(what <-chan struct{}) bool {
 	}
 }
 
+// await reports whether a trap has fired. After a timeout it removes the trap, so that no kill can follow the answer false.
+func (g *gate) await(t *trap) bool {
+	if !awaits(t.sprung) && g.take(t) {
+		return false
+	}
+	<-t.sprung
+	return true
+}
+
 // pick returns a proxy that is declared or not, and may be touched.
 func (m *matrix) pick(declared bool) string {
 	var names []string
@@ -280,7 +289,7 @@ func (m *matrix) atCall(when moment, method, hit string) string {
 		m.gate.arm(t)
 		m.move()
 	}
-	if !awaits(t.sprung) {
+	if !m.gate.await(t) {
 		return ""
 	}
 	return hit
@@ -319,7 +328,7 @@ func (m *matrix) atEnd(done bool) string {
 	t.hits, t.answered = named("proxy-"), func(status int) bool { return status == http.StatusNotFound }
 	m.gate.arm(t)
 	m.undeclare()
-	hit := awaits(t.sprung) && awaits(sprung)
+	hit := m.gate.await(t) && awaits(sprung)
 	stop()
 	switch {
 	case !hit:
@@ -353,7 +362,7 @@ func (m *matrix) atSweep(when moment, method string, hits func(*http.Request, cl
 	m.gate.arm(t)
 	fleet := m.s.client
 	go func() { _, _ = fleet.Sweep(m.t.Context()) }() // it dies
-	if !awaits(t.sprung) {
+	if !m.gate.await(t) {
 		return ""
 	}
 	return hit
@@ -395,7 +404,7 @@ func (m *matrix) late(back func()) string {
 	t := newTrap(late, http.MethodPost, m.kill)
 	m.gate.arm(t)
 	m.write()
-	if !awaits(t.sprung) {
+	if !m.gate.await(t) {
 		close(t.release)
 		return ""
 	}

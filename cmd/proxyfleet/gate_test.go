@@ -78,14 +78,20 @@ func (g *gate) meets(r *http.Request, body []byte) *trap {
 	return nil
 }
 
-// springs triggers a trap, unless it has fired or was removed.
-func (g *gate) springs(t *trap) bool {
+// take removes a trap, and reports whether it was still set.
+func (g *gate) take(t *trap) bool {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	armed := g.set == t
 	if armed {
 		g.set = nil
 	}
-	g.mu.Unlock()
+	return armed
+}
+
+// springs triggers a trap, unless it has fired or was removed.
+func (g *gate) springs(t *trap) bool {
+	armed := g.take(t)
 	if armed {
 		t.kill()
 		close(t.sprung)
