@@ -453,7 +453,12 @@ func TestAPIServerIsDown(t *testing.T) {
 	if live, err := s.Live(t.Context()); err != nil || len(live) != 2 {
 		t.Errorf("Live: %v, %v", live, err)
 	}
-	poll.Until(t, "it is said that it is back", func() bool { return strings.Count(log.String(), "succeed again") == 1 })
+	// A server that is starting may refuse one resource. That is a failure of its own, with its own end.
+	poll.Until(t, "it is said that it is back, at most once for each failure", func() bool {
+		text := log.String()
+		back := strings.Count(text, "succeed again")
+		return back > 0 && back <= strings.Count(text, "server fail")
+	})
 }
 
 // Without permissions the store is not ready, and logs the missing ones once. It recovers when they are granted.
@@ -468,6 +473,10 @@ func TestRightsAreMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	poll.Until(t, "the right to read proxies applies", func() bool { // the authorizer reads roles from a cache
+		_, err := c.Kubectl(t.Context(), "auth", "can-i", "watch", "proxies.crawl.example.com", "--as=system:serviceaccount:other:fleet")
+		return err == nil
+	})
 	kubeconfig, err := c.KubeconfigFor(t.Context(), "other", "fleet")
 	if err != nil {
 		t.Fatal(err)
@@ -589,10 +598,13 @@ func TestLiveIsComplete(t *testing.T) {
 	})
 	o.sees(t, numbered(many-1))
 	o.take()
-	err = d.proxies.Delete().Namespace("crawl").Resource("proxies").VersionedParams(&metav1.DeleteOptions{}, metav1.ParameterCodec).Do(t.Context()).Error()
-	if err != nil {
-		t.Fatal(err)
-	}
+	poll.For(t, func() string { // the API server deletes one after the other, and gives a request up after a minute
+		request := d.proxies.Delete().Namespace("crawl").Resource("proxies").VersionedParams(&metav1.DeleteOptions{}, metav1.ParameterCodec)
+		if err := request.Do(t.Context()).Error(); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 	poll.Until(t, "those with a finalizer are left", func() bool {
 		all, err := s.List(t.Context())
 		return err == nil && len(all) == many/10 && !slices.ContainsFunc(all, func(p *proxy.Proxy) bool { return !p.Deleting })

@@ -163,7 +163,9 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	way := newLink(t, cfg)
 	cutOff := stand(t, short(way.rest, newLease(t), "10.0.0.1:8090"))
 	poll.Until(t, "the first one leads", cutOff.leads.Load)
-	other := stand(t, short(cfg, newLease(t), "10.0.0.2:8090"))
+	lasting := short(cfg, newLease(t), "10.0.0.2:8090")
+	lasting.LeaseDuration, lasting.RenewDeadline = 2*time.Hour, time.Hour // only a release ends its term
+	other := stand(t, lasting)
 	knows(t, other, "10.0.0.1:8090", false)
 
 	terms := cutOff.terms.Load()
@@ -349,11 +351,12 @@ func TestElectorHasItsOwnConnection(t *testing.T) {
 	}
 	cfg := restOf(t, kubeconfig)
 	runStore(t, Config{REST: cfg})
-	before := relay.Open()
+	// The caches dial at the same time, and the transport closes the surplus connections in the background.
+	poll.Until(t, "the store has one connection", func() bool { return relay.Open() == 1 })
 	candidate := stand(t, short(cfg, newLease(t), "a:1"))
 	poll.Until(t, "it leads", candidate.leads.Load)
-	if n := relay.Open(); n <= before {
-		t.Errorf("there are %d connections, and were %d before the elector came", n, before)
+	if n := relay.Open(); n <= 1 {
+		t.Errorf("there are %d connections, and was one before the elector came", n)
 	}
 }
 
@@ -395,8 +398,22 @@ func TestCredentials(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	leader := stand(t, short(cfg, newLease(t), "a:1"))
 	poll.Until(t, "it leads", leader.leads.Load)
-	follower := stand(t, short(cfg, newLease(t), "b:1"))
-	poll.Until(t, "the leader knows the follower", func() bool { return leader.Verify(follower.Credential()) })
+	way := newLink(t, cfg)
+	way.answers(func(w http.ResponseWriter, r *http.Request) bool { // it stays a follower, even if a stall ends the leader's term
+		body, err := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		refused := err != nil || bytes.Contains(body, []byte("b:1_"))
+		if refused {
+			refuse(w, http.StatusConflict, "Conflict")
+		}
+		return refused
+	})
+	follower := stand(t, short(way.rest, newLease(t), "b:1"))
+	var valid string
+	poll.Until(t, "the leader knows the follower", func() bool {
+		valid = follower.Credential()
+		return leader.Verify(valid)
+	})
 	reader, err := NewElector(follower.cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -404,7 +421,6 @@ func TestCredentials(t *testing.T) {
 	if err := reader.lock.read(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	valid := follower.Credential()
 	for what, credential := range map[string]string{
 		"nothing":                        "",
 		"a cut credential":               valid[:len(valid)-4],
