@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 )
@@ -65,7 +66,7 @@ func TestCheckReady(t *testing.T) {
 	})
 	ready := []string{"listen:127.0.78.1-127.0.78.2", "listen:127.0.78.4/31", "source:127.0.79.1-127.0.79.4"}
 	wantCheck(t, p, "without proxies", ready...)
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	for i := range 4 {
 		create(t, p, request(fmt.Sprint("uid-", i), port, provider.Credentials{}))
 		wantCheck(t, p, fmt.Sprintf("with %d proxies", i+1), ready...)
@@ -87,14 +88,14 @@ func TestCheckAddressMissing(t *testing.T) {
 		"source:127.0.79.1", "source:127.0.79.2", "source:198.51.100.2 AddressMissing",
 	}
 	wantCheck(t, p, "without proxies", want...)
-	create(t, p, request("one", freePort(t), credentials()))
+	create(t, p, request("one", testenv.ReservePort(t), credentials()))
 	wantCheck(t, p, "with a proxy", want...)
 }
 
 // An address where no proxy listens yet is tried at the port that proxies ask for.
 func TestCheckPortInUse(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1-127.0.78.9", "127.0.78.11"}})
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	create(t, p, request("one", port, provider.Credentials{}))
 	const ready, more = "listen:127.0.78.1-127.0.78.9", "listen:127.0.78.11"
 	other := take(t, "127.0.78.7", port)
@@ -117,7 +118,7 @@ func TestCheckPortInUse(t *testing.T) {
 // The port that counts is the one that most proxies ask for.
 func TestCheckTriesTheUsualPort(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1-127.0.78.4"}})
-	usual, odd := freePort(t), freePort(t)
+	usual, odd := testenv.ReservePort(t), testenv.ReservePort(t)
 	create(t, p, request("one", odd, provider.Credentials{}))
 	create(t, p, request("two", usual, provider.Credentials{}))
 	create(t, p, request("three", usual, provider.Credentials{}))
@@ -133,8 +134,8 @@ func TestCheckOfATakenProxy(t *testing.T) {
 	dir := t.TempDir()
 	c := local.Config{Addresses: []string{"127.0.78.1", "127.0.78.2-127.0.78.3"}}
 	p, stop := run(t, dir, c)
-	in := create(t, p, request("one", freePort(t), provider.Credentials{}))
-	usual := freePort(t)
+	in := create(t, p, request("one", testenv.ReservePort(t), provider.Credentials{}))
+	usual := testenv.ReservePort(t)
 	create(t, p, request("two", usual, provider.Credentials{}))
 	create(t, p, request("three", usual, provider.Credentials{}))
 	stop()
@@ -152,7 +153,7 @@ func TestCheckOfATakenProxy(t *testing.T) {
 // A check neither blocks the creation of a proxy at an address, nor mistakes that proxy for another program.
 func TestCheckWhileProxiesComeAndGo(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1-127.0.78.2"}})
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	create(t, p, request("stays", port, provider.Credentials{}))
 	done := make(chan struct{})
 	var group sync.WaitGroup

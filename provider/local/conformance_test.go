@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"strconv"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/provider/providertest"
@@ -16,7 +17,7 @@ import (
 
 func TestConformance(t *testing.T) {
 	providertest.Run(t, func(t testing.TB) providertest.Harness {
-		dir, port := t.TempDir(), freePort(t)
+		dir, port := t.TempDir(), testenv.ReservePort(t)
 		return providertest.Harness{
 			Open: func(t testing.TB, fleet string) provider.Provider {
 				return open(t, provider.Environment{Fleet: fleet, StateDir: dir}, local.Config{Addresses: []string{"127.0.77.1-127.0.77.20"}})
@@ -28,6 +29,7 @@ func TestConformance(t *testing.T) {
 				}}
 			},
 			Outlives: true,
+			Settle:   poll.Patience,
 			Refused: map[string]func(*provider.Request){
 				"placement.zone":        func(r *provider.Request) { r.Placement.Zone = "europe" },
 				"placement.machineType": func(r *provider.Request) { r.Placement.MachineType = "small" },
@@ -71,23 +73,4 @@ func open(t testing.TB, env provider.Environment, c local.Config) provider.Provi
 		t.Fatal(err)
 	}
 	return p
-}
-
-// freePort returns a port that nothing listens at on any address of this host.
-func freePort(t testing.TB) int {
-	t.Helper()
-	l, err := net.Listen("tcp4", "0.0.0.0:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := strconv.Atoi(port)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
 }

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -92,13 +93,7 @@ func TestRunWaitsForWhatDeleteCut(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- p.Run(ctx) }()
-	free, err := net.Listen("tcp", "127.0.80.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.Addr().(*net.TCPAddr).Port
-	_ = free.Close()
-	r := provider.Request{Name: "proxy-a", Marks: provider.Marks{Fleet: "lab", UID: "a"}, Port: port}
+	r := provider.Request{Name: "proxy-a", Marks: provider.Marks{Fleet: "lab", UID: "a"}, Port: testenv.ReservePort(t)}
 	in, err := p.Create(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)

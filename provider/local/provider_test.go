@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/secret"
@@ -32,7 +33,7 @@ func TestRequestsFinishWhenRunEnds(t *testing.T) {
 	}))
 	defer target.Close()
 	p, stop := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1"}, AllowedDestinations: []string{"127.0.0.1"}})
-	in := create(t, p, request("one", freePort(t), provider.Credentials{}))
+	in := create(t, p, request("one", testenv.ReservePort(t), provider.Credentials{}))
 	answer := make(chan string)
 	go func() {
 		resp, err := client(t, in, nil).Get(target.URL)
@@ -72,7 +73,7 @@ func TestRestart(t *testing.T) {
 	c := local.Config{Addresses: []string{"127.0.78.1-127.0.78.9"}, AllowedDestinations: []string{"127.0.0.1"}}
 	right := credentials()
 	p, stop := run(t, dir, c)
-	in := create(t, p, request("one", freePort(t), right))
+	in := create(t, p, request("one", testenv.ReservePort(t), right))
 	stop()
 	noSecret(t, dir, right)
 	p, _ = run(t, dir, c)
@@ -121,7 +122,7 @@ func TestAddressTakenAtRestart(t *testing.T) {
 	dir := t.TempDir()
 	c := local.Config{Addresses: []string{"127.0.78.1"}}
 	p, stop := run(t, dir, c)
-	in := create(t, p, request("one", freePort(t), provider.Credentials{}))
+	in := create(t, p, request("one", testenv.ReservePort(t), provider.Credentials{}))
 	stop()
 	other, err := net.Listen("tcp", addressOf(in))
 	if err != nil {
@@ -144,7 +145,7 @@ func TestAddressTakenAtRestart(t *testing.T) {
 func TestAddressNoLongerConfigured(t *testing.T) {
 	dir := t.TempDir()
 	p, stop := run(t, dir, local.Config{Addresses: []string{"127.0.78.1-127.0.78.2"}})
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	in, stays := create(t, p, request("one", port, provider.Credentials{})), create(t, p, request("two", port, provider.Credentials{}))
 	stop()
 	p, _ = run(t, dir, local.Config{Addresses: []string{"127.0.78.2"}})
@@ -166,7 +167,7 @@ func TestForeignInstances(t *testing.T) {
 	c := local.Config{Addresses: []string{"127.0.78.1"}}
 	theirs := open(t, provider.Environment{Fleet: "another", StateDir: dir}, c)
 	stop := runUntilStopped(t, theirs)
-	r := request("one", freePort(t), provider.Credentials{})
+	r := request("one", testenv.ReservePort(t), provider.Credentials{})
 	foreign := r
 	foreign.Name, foreign.Marks.Fleet = "proxy-foreign", "another"
 	in := create(t, theirs, foreign)
@@ -187,7 +188,7 @@ func TestForeignInstances(t *testing.T) {
 
 func TestAddressesRunOut(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1-127.0.78.3"}})
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	taken, err := net.Listen("tcp", fmt.Sprintf("127.0.78.1:%d", port))
 	if err != nil {
 		t.Fatal(err)
@@ -208,7 +209,7 @@ func TestAddressesRunOut(t *testing.T) {
 	if e, ok := errors.AsType[*provider.Error](err); !ok || e.Class != provider.ErrTransient || e.Reason != "AddressUnavailable" {
 		t.Errorf("Create where the last free address is in use returned %v, want a transient AddressUnavailable", err)
 	}
-	create(t, p, request("elsewhere", freePort(t), provider.Credentials{}))
+	create(t, p, request("elsewhere", testenv.ReservePort(t), provider.Credentials{}))
 	_, err = p.Create(t.Context(), next)
 	if e, ok := errors.AsType[*provider.Error](err); !ok || e.Class != provider.ErrQuotaExceeded || e.Reason != "NoFreeAddress" {
 		t.Errorf("Create without a free address returned %v, want a quota", err)
@@ -245,7 +246,7 @@ func TestCreatesAtOnceWithCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	runUntilStopped(t, p)
-	r := request("one", freePort(t), credentials())
+	r := request("one", testenv.ReservePort(t), credentials())
 	var made [3]provider.Instance
 	var group sync.WaitGroup
 	for i := range made {
@@ -269,7 +270,7 @@ func TestCreatesAtOnceWithCredentials(t *testing.T) {
 func TestUnwritableState(t *testing.T) {
 	dir := t.TempDir()
 	p, stop := run(t, dir, local.Config{Addresses: []string{"127.0.78.1"}})
-	r := request("one", freePort(t), provider.Credentials{})
+	r := request("one", testenv.ReservePort(t), provider.Credentials{})
 	create(t, p, request("other", r.Port, provider.Credentials{})) // Run has prepared the directory by now
 	if err := p.Delete(t.Context(), provider.Ref{ID: "listeners/" + provider.Name(fleetID, "other"), UID: "other"}); err != nil {
 		t.Fatal(err)
@@ -295,7 +296,7 @@ func TestUnwritableState(t *testing.T) {
 // The address of a deleted proxy is free when Delete returns, for this provider and for others.
 func TestDeletedAddressIsFree(t *testing.T) {
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1"}})
-	r := request("one", freePort(t), provider.Credentials{})
+	r := request("one", testenv.ReservePort(t), provider.Credentials{})
 	for range 50 {
 		in := create(t, p, r)
 		if err := p.Delete(t.Context(), refOf(in)); err != nil {
@@ -332,7 +333,7 @@ func TestNewRefuses(t *testing.T) {
 
 func TestRunsOnce(t *testing.T) {
 	p, stop := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1"}})
-	create(t, p, request("one", freePort(t), provider.Credentials{}))
+	create(t, p, request("one", testenv.ReservePort(t), provider.Credentials{}))
 	runner, _ := provider.As[provider.Runner](p)
 	if err := runner.Run(t.Context()); err == nil {
 		t.Error("a second Run returned no error")

@@ -22,6 +22,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/secret"
@@ -132,7 +133,7 @@ func one(t *testing.T, edit ...func(*local.Config)) (provider.Provider, provider
 		f(&c)
 	}
 	p, _ := run(t, t.TempDir(), c)
-	return p, create(t, p, request("one", freePort(t), provider.Credentials{}))
+	return p, create(t, p, request("one", testenv.ReservePort(t), provider.Credentials{}))
 }
 
 func body(t *testing.T, resp *http.Response, err error) string {
@@ -174,7 +175,7 @@ func TestCredentials(t *testing.T) {
 	defer plain.Close()
 	p, _ := run(t, t.TempDir(), local.Config{Addresses: []string{"127.0.78.1"}, AllowedDestinations: []string{"127.0.0.1"}})
 	right := credentials()
-	in := create(t, p, request("one", freePort(t), right))
+	in := create(t, p, request("one", testenv.ReservePort(t), right))
 	for _, c := range []struct {
 		name string
 		user *url.Userinfo
@@ -282,7 +283,7 @@ func TestAllowedPort(t *testing.T) {
 
 func TestFailures(t *testing.T) {
 	_, in := one(t)
-	unused := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	unused := fmt.Sprintf("127.0.0.1:%d", testenv.ReservePort(t))
 	for _, c := range []struct {
 		name, text string
 		want       int
@@ -429,7 +430,7 @@ func TestLeavesFromItsSource(t *testing.T) {
 		SourceAddresses:     []string{"127.0.79.1-127.0.79.2"},
 		AllowedDestinations: []string{"127.0.0.1"},
 	})
-	port := freePort(t)
+	port := testenv.ReservePort(t)
 	for _, c := range []struct{ uid, host, source string }{{"one", "127.0.78.1", "127.0.79.1"}, {"two", "127.0.78.2", "127.0.79.2"}} {
 		in := create(t, p, request(c.uid, port, provider.Credentials{}))
 		if in.Host != c.host || in.Port != port {
