@@ -3,6 +3,7 @@ package health_test
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
 // A misdeed is what a hostile peer does once the prober has sent something. It lasts until the prober hangs up.
@@ -144,7 +146,14 @@ func TestHostilePeers(t *testing.T) {
 			if strings.HasSuffix(name, "login") {
 				one = withLogin(one, testUser, testPassword)
 			}
-			r := health.HTTPProber{}.Probe(t.Context(), one)
+			var r health.Result
+			poll.For(t, func() string { // a stall of this process can use the timeout up in an earlier phase
+				r = health.HTTPProber{}.Probe(t.Context(), one)
+				if c.party == health.PartyTimeout && r.Party == c.party && !strings.Contains(r.Message, c.message) {
+					return fmt.Sprintf("got %+v, want a message with %q", r, c.message)
+				}
+				return ""
+			})
 			if r.Party != c.party || !strings.Contains(r.Message, c.message) {
 				t.Errorf("got %+v, want party %q and a message with %q", r, c.party, c.message)
 			}

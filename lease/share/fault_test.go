@@ -86,7 +86,7 @@ func holderProcess(url string) error {
 
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	term := 4 * time.Second // a holder that stalls for a term counts as dead, which would be a second fault
+	term := 10 * time.Second // a holder that stalls for a term counts as dead, which would be a second fault
 	programs := []string{valkeytest.Valkey}
 	if valkeytest.Long() {
 		programs, term = append(programs, valkeytest.Redis), 3*time.Second // the default

@@ -9,6 +9,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
@@ -67,7 +68,7 @@ func TestConformance(t *testing.T) {
 			Open:     func(t testing.TB, fleet string) provider.Provider { return open(t, fleet, url, fields) },
 			Request:  requests(),
 			Outlives: true,
-			Settle:   20 * time.Second,
+			Settle:   poll.Patience,
 			Refused: map[string]func(*provider.Request){
 				"placement.zone":        func(r *provider.Request) { r.Placement.Zone = "" },
 				"placement.machineType": func(r *provider.Request) { r.Placement.MachineType = "" },

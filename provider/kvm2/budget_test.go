@@ -88,37 +88,33 @@ func TestFrozenLibvirtd(t *testing.T) {
 	in := libvirttest.Made(t, p, driverRequest("uid-1"))
 	ref, dials := libvirttest.RefOf(in), d.Relay.Calls()[hypervisor.ConnectOpen]
 
-	getting, listing := make(chan struct{}), make(chan struct{})
-	var get, list sync.Once
-	d.Judge(func(procedure uint32) hypervisor.Verdict {
-		switch procedure {
-		case hypervisor.DomainLookupByName:
-			get.Do(func() { close(getting) })
-		case hypervisor.ConnectListAllDomains:
-			list.Do(func() { close(listing) })
+	// The other call starts a machine, so its budget cannot end first.
+	starting := make(chan struct{})
+	var once sync.Once
+	d.Judge(func(procedure uint32) (v hypervisor.Verdict) {
+		if procedure == hypervisor.DomainCreate {
+			once.Do(func() { close(starting); v = hypervisor.Swallow })
 		}
-		return hypervisor.Pass
+		return v
 	})
+	other := make(chan error, 1)
+	go func() { _, err := p.Create(t.Context(), driverRequest("uid-2")); other <- err }()
+	select {
+	case <-starting:
+	case err := <-other:
+		t.Fatalf("Create returned %v before it started the machine", err)
+	}
 	signal(t, "STOP")
 	defer signal(t, "CONT")
-	errs := make(chan error, 1)
-	go func() { _, err := p.Get(t.Context(), ref); errs <- err }()
-	<-getting
-	<-time.After(2 * time.Second) // so that it is not the other call whose budget ends first
-	var other error
-	var group sync.WaitGroup
-	group.Go(func() { _, other = p.List(t.Context()) })
-	<-listing
-	wantFailure(t, <-errs, provider.ErrTransient, provider.Timeout)
-	group.Wait()
-	wantFailure(t, other, provider.ErrTransient, libvirt.ConnectionLost)
+	_, err := p.Get(t.Context(), ref)
+	wantFailure(t, err, provider.ErrTransient, provider.Timeout)
+	wantFailure(t, <-other, provider.ErrTransient, libvirt.ConnectionLost)
 
 	_, silent := p.Get(t.Context(), ref)
 	wantFailure(t, silent, provider.ErrTransient, libvirt.LibvirtSilent)
 	signal(t, "CONT")
 	d.Calm()
 	var got provider.Instance
-	var err error
 	poll.Until(t, "the provider dials again", func() bool {
 		got, err = p.Get(t.Context(), ref)
 		return !errors.Is(err, provider.ErrTransient)
@@ -132,8 +128,10 @@ func TestFrozenLibvirtd(t *testing.T) {
 	if now := d.Relay.Calls()[hypervisor.ConnectOpen]; now != dials+1 { // while it is frozen, none comes so far
 		t.Errorf("there were %d dials, and are %d", dials, now)
 	}
-	if err := p.Delete(t.Context(), ref); err != nil {
-		t.Error(err)
+	for _, in := range []provider.Instance{in, libvirttest.Made(t, p, driverRequest("uid-2"))} {
+		if err := p.Delete(t.Context(), libvirttest.RefOf(in)); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

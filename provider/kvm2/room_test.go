@@ -21,14 +21,17 @@ const (
 	seedRoom = 16 << 20
 )
 
-// imageOf announces an image of some size, and sends nothing of it.
+// imageOf announces an image of some size, and sends nothing of it. It counts one path, so that no stray request of another test
+// counts.
 func imageOf(t testing.TB, size int64, asked *atomic.Int64) string {
-	return libvirttest.Serve(t, "127.0.0.1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	site := http.NewServeMux()
+	site.HandleFunc("GET /large", func(w http.ResponseWriter, r *http.Request) {
 		asked.Add(1)
 		w.Header().Set("Content-Length", fmt.Sprint(size))
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
-	}))
+	})
+	return libvirttest.Serve(t, "127.0.0.1", site) + "/large"
 }
 
 // Image, disk and seed must fit together, before anything is made.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/pod"
@@ -105,7 +105,7 @@ func testConformance(t *testing.T, s *server) {
 			},
 			Request:  request,
 			Outlives: true,
-			Settle:   20 * time.Second,
+			Settle:   poll.Patience,
 			Refused: map[string]func(*provider.Request){
 				"placement.zone":        func(r *provider.Request) { r.Placement.Zone = "no zone" },
 				"placement.machineType": func(r *provider.Request) { r.Placement.MachineType = "small" },
