@@ -37,7 +37,7 @@ func (p *machines) create(ctx context.Context, r provider.Request) (provider.Ins
 			return provider.Instance{}, err
 		}
 	}
-	in, err := p.observe(ctx, c, g, r.Marks.UID)
+	in, err := p.observe(ctx, c, g, p.cache.get(g.VMID).planned, r.Marks.UID)
 	if errors.Is(err, provider.ErrNotFound) {
 		err = backend.Errorf(provider.ErrPermanent, provider.NameTaken,
 			"the VMID %d on %s has another owner: rename the proxy, or change minVMID or maxVMID", g.VMID, g.Node)

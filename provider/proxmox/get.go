@@ -35,7 +35,7 @@ func (p *machines) get(ctx context.Context, ref provider.Ref) (provider.Instance
 	case err != nil:
 		return provider.Instance{}, err
 	case g.exists():
-		return p.observe(ctx, c, g, ref.UID)
+		return p.observe(ctx, c, g, e.planned, ref.UID) // a List may have cleared the plan since g was read
 	case p.owns(e.planned, ref.UID):
 		return provider.Instance{}, c.createFailure(ctx, e.task)
 	}
@@ -53,11 +53,11 @@ func (c *client) createFailure(ctx context.Context, task upid) error {
 }
 
 // observe returns the instance of an existing guest, or ErrNotFound if the proxy with the UID does not own it.
-func (p *machines) observe(ctx context.Context, c *client, g guest, uid string) (provider.Instance, error) {
+func (p *machines) observe(ctx context.Context, c *client, g guest, planned marks, uid string) (provider.Instance, error) {
 	e := p.cache.get(g.VMID)
 	switch {
-	case g.undecided() && g.Lock == lockCreate && p.owns(e.planned, uid):
-		return p.marked(e.planned, provider.Provisioning, importing), nil
+	case g.undecided() && g.Lock == lockCreate && p.owns(planned, uid):
+		return p.marked(planned, provider.Provisioning, importing), nil
 	case g.undecided():
 		return provider.Instance{}, g.lockError()
 	case !p.owns(g.marks(), uid):
