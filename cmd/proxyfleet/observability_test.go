@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -38,6 +37,8 @@ func TestPrometheus(t *testing.T) {
 	metrics := s.log.find("serving metrics", "url")
 	prom := startPrometheus(t, metrics)
 	prom.await("proxyfleet_build_info")
+	s.list() // a route has no series before its first request, and a rate needs a sample from before the next one
+	prom.await(`proxyfleet_api_request_duration_seconds_count{route="GET /v1/proxies"}`)
 
 	w.declare("early", "late") // so that Prometheus sees events, and not only their sum
 	poll.For(t, func() string {
@@ -72,7 +73,7 @@ func TestPrometheus(t *testing.T) {
 	}
 	prom.await(`ALERTS{alertname="ProviderTargetDown", alertstate="firing", provider="toy", target="a"}`)
 
-	text := get(t, metrics)
+	text := s.get(metrics)
 	for _, unwanted := range []string{planted, crawled} {
 		if strings.Contains(text, unwanted) {
 			t.Errorf("the metrics hold %q", unwanted)
@@ -304,25 +305,4 @@ func (p *prometheus) ask(query string) (int, error) {
 		}
 	}
 	return numbers, nil
-}
-
-// get returns a page.
-func get(t *testing.T, url string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(body)
 }
