@@ -54,9 +54,12 @@ socks pass { from: 0.0.0.0/0 to: 0.0.0.0/0 }
 		}
 		return ""
 	})
-	if list := s.cli("get", "proxies").stdout; !strings.Contains(list, "ProbeFailed: proxy_auth: the proxy refused the credentials") {
-		t.Errorf("the refused login is not reported:\n%s", list)
-	}
+	poll.For(t, func() string { // the probe that reached the threshold may have timed out
+		if list := s.cli("get", "proxies").stdout; !strings.Contains(list, "ProbeFailed: proxy_auth: the proxy refused the credentials") {
+			return "the refused login is not reported:\n" + list
+		}
+		return ""
+	})
 	for _, name := range []string{"anna", "bert", "secure", "socks"} {
 		granted, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": name}, Wait: leaseWait})
 		if err != nil {

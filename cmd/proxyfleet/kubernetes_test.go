@@ -290,7 +290,7 @@ func (r *clusterEnv) edits(leader, follower *server, plain string) {
 		t.Errorf("the annotations are %s", annotations)
 	}
 	r.apply(external("carl", "http", plain, "anna", ""))
-	leader.awaitPhases(map[string]string{"anna": "Ready", "bert": "Ready", "carl": "Ready", "cloud": leader.list()["cloud"].Phase})
+	leader.awaitPhases(map[string]string{"anna": "Ready", "bert": "Ready", "carl": "Ready", "cloud": "Failed"})
 	r.kubectl("delete", "proxy", "carl", "cloud", "--timeout="+poll.Patience.String())
 	for _, s := range []*server{leader, follower} {
 		s.await(2, "Ready")
@@ -317,9 +317,9 @@ func (r *clusterEnv) failover(leader, follower *server) {
 	if _, err := follower.client.Renew(t.Context(), held.ID, time.Minute); err == nil {
 		t.Error("a lease of the leader that was killed can be renewed")
 	}
-	if !strings.Contains(follower.log.String(), "leases and cooldowns of the earlier leader are lost") {
-		t.Error("the log does not say that leases were lost")
-	}
+	poll.Until(t, "the log says that leases were lost", func() bool {
+		return strings.Contains(follower.log.String(), "leases and cooldowns of the earlier leader are lost")
+	})
 	for line := range strings.Lines(v.phases()) {
 		if name, phase, _ := strings.Cut(strings.TrimSpace(line), " "); phase != "Ready" {
 			t.Errorf("%s was %s", name, phase)
@@ -379,7 +379,7 @@ func (r *clusterEnv) alone() {
 	if w := s.cli("gc"); w.code == 0 || !strings.Contains(w.stderr, "--gc-allow-namespaced") {
 		t.Errorf("gc: %+v", w)
 	}
-	if !strings.Contains(s.log.String(), `"level":"WARN","msg":"garbage collection is off"`) {
-		t.Error("the log does not say that there is no garbage collection")
-	}
+	poll.Until(t, "the log says that there is no garbage collection", func() bool {
+		return strings.Contains(s.log.String(), `"level":"WARN","msg":"garbage collection is off"`)
+	})
 }

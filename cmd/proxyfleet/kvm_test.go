@@ -322,9 +322,12 @@ func lifeOfVMs(t *testing.T) {
 	for _, m := range machines {
 		v.crawl(s, m.name)
 	}
-	if list := s.cli("get", "providers"); strings.Count(list.stdout, "1/1") != len(v.kinds) {
-		t.Errorf("the host is not ready: %s%s", list.stdout, list.stderr)
-	}
+	v.eventually(func() string { // the last check may have timed out beside the booting machines
+		if list := s.cli("get", "providers"); strings.Count(list.stdout, "1/1") != len(v.kinds) {
+			return "the host is not ready: " + list.stdout + list.stderr
+		}
+		return ""
+	})
 
 	v.declare(setup("echo second"))
 	v.eventually(func() string { // the records stay until the absence is settled

@@ -116,13 +116,18 @@ func (s *server) metric(series string) string {
 	return ""
 }
 
-// get returns what a URL answers.
+// get returns what a URL answers. It repeats a request without an answer, because the metrics address closes a connection whose
+// request it has not read within two seconds.
 func (s *server) get(url string) string {
 	s.t.Helper()
-	answer, err := http.Get(url)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	var answer *http.Response
+	poll.For(s.t, func() string {
+		var err error
+		if answer, err = http.Get(url); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
 	if err != nil {
@@ -198,9 +203,7 @@ func TestDeletionLimit(t *testing.T) {
 	}
 	names := slices.Collect(maps.Values(nameOf(c, before)))
 	for _, name := range names {
-		if !strings.Contains(s.log.String(), name) {
-			t.Errorf("the log does not say that %s is held back", name)
-		}
+		poll.Until(t, "the log says that "+name+" is held back", func() bool { return strings.Contains(s.log.String(), name) })
 	}
 	if r := o.sweep(s, "--allow", "toy", "--max", "5"); r.code != 1 || len(o.instances()) != 12 {
 		t.Errorf("fewer are allowed than would go: %+v", r)
