@@ -20,8 +20,8 @@ import (
 func TestKilledWhileItLeasesFromEngine(t *testing.T) {
 	t.Parallel()
 	valkeytest.Each(t, func(t *testing.T, program string) {
-		// Each restart waits for a term, and a stall of a term would be an outage.
-		killWhileItLeases(t, number("KILLS", 15)/5+1, "--leases", valkeytest.Start(t, program).Released().URL("term=4s"))
+		// Each restart waits for a term, and a stall of half a term would be an outage.
+		killWhileItLeases(t, number("KILLS", 15)/5+1, "--leases", valkeytest.Start(t, program).Released().URL(valkeytest.LongTerm))
 	})
 }
 

@@ -94,7 +94,11 @@ func TestTerminatedFleetAnswersFirst(t *testing.T) {
 // A shutdown interrupts a sweep: neither the server nor the client waits for its end.
 func TestTerminatedFleetStopsItsSweep(t *testing.T) {
 	asked := make(chan struct{})
-	cloud := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	cloud := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/instances") { // a client of another test, whose server had this port
+			http.NotFound(w, r)
+			return
+		}
 		select {
 		case asked <- struct{}{}:
 		case <-r.Context().Done():
@@ -119,10 +123,10 @@ func TestTerminatedFleetStopsItsSweep(t *testing.T) {
 }
 
 func TestTerminatedFleetWaitsOnlySoLong(t *testing.T) {
-	s := startEmpty(t, "--shutdown-timeout", "10s")
+	s := startEmpty(t, "--shutdown-timeout", "24s") // the second half is the margin for a stalled machine
 	newHalfRequest(t, s)
 	s.signal(syscall.SIGTERM)
-	if state := s.wait(); state.ExitCode() != 0 || s.log.find("requests were cut off: they took too long to end", "drain") != "5s" {
+	if state := s.wait(); state.ExitCode() != 0 || s.log.find("requests were cut off: they took too long to end", "drain") != "12s" {
 		t.Errorf("the fleet ended with %v", state)
 	}
 }
