@@ -427,14 +427,15 @@ func (m *clusterWorld) otherUIDs() {
 	if kept := slices.DeleteFunc(m.ids(), func(id int64) bool { return !slices.Contains(old, id) }); len(kept) != count {
 		m.t.Errorf("of the instances %v whose proxies have other UIDs now there are %v", old, kept)
 	}
-	if !strings.Contains(leader.log.String(), "garbage collection is braked") {
-		m.t.Error("the log does not say that instances are held back")
-	}
+	logged := func(text string) int { return strings.Count(leader.log.String()+follower.log.String(), text) }
+	poll.Until(m.t, "the log says that instances are held back", func() bool { return logged("garbage collection is braked") > 0 })
 	if r := follower.cli("gc", "--allow", "toy", "--max", fmt.Sprint(count)); r.code != 0 {
 		m.t.Errorf("as many are allowed as would go: %+v", r)
 	}
 	poll.For(m.t, m.unowned)
-	if n := strings.Count(leader.log.String(), "deleting an instance that no record holds"); n != count { // by this sweep or the next periodic one
+	const deleting = "deleting an instance that no record holds" // by this sweep or the next periodic one
+	poll.Until(m.t, "the log has each deletion", func() bool { return logged(deleting) >= count })
+	if n := logged(deleting); n != count {
 		m.t.Errorf("%d instances were deleted, want %d", n, count)
 	}
 }
