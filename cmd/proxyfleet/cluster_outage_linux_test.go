@@ -318,6 +318,7 @@ func (m *clusterWorld) crowd() {
 	if number("KILLS", 0) > 100 {
 		externals, managed = 1000, 200
 	}
+	patience := poll.Patience + time.Duration(externals+10*managed)*time.Second/2 // a managed proxy takes some ten writes
 	begun := time.Now()
 	m.declareMany(externals, func(n int) string {
 		return external(fmt.Sprintf("crowd-e%d", n), "http", "127.0.0.1:1", "", "") + // a closed port
@@ -327,7 +328,7 @@ func (m *clusterWorld) crowd() {
 		return declared{name: fmt.Sprintf("crowd-m%d", n), provider: "toy", more: "placement: {zone: a}"}.String()
 	})
 	leader, follower := m.leader()
-	poll.Within(m.t, 5*time.Minute, func() string {
+	poll.Within(m.t, patience, func() string {
 		ready, seen := 0, 0
 		for name, p := range m.crowdOf(leader) {
 			if p.Phase == "Ready" && strings.HasPrefix(name, "crowd-m") {
@@ -349,7 +350,7 @@ func (m *clusterWorld) crowd() {
 		m.t.Fatal(err)
 	}
 	for _, r := range []*replica{leader, follower} {
-		poll.Within(m.t, 5*time.Minute, func() string {
+		poll.Within(m.t, patience, func() string {
 			if left := len(m.crowdOf(r)); left > 0 {
 				return fmt.Sprintf("%d are left", left)
 			}
