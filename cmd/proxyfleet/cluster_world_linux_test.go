@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -482,15 +483,22 @@ func (m *clusterWorld) calm(s *replica) {
 // audit stops the faults, runs one sweep, and checks every instance.
 func (m *clusterWorld) audit() {
 	m.t.Helper()
-	leader, follower := m.leader()
+	_, follower := m.leader()
 	m.calm(follower)
 	awaitAge(m.t, m.cloud, minAge)
 	ctx, cancel := context.WithTimeout(m.t.Context(), poll.Patience)
 	defer cancel()
-	plan, err := leader.client.Sweep(ctx)
-	if err != nil || len(plan.Providers) != 1 || plan.Providers[0].Braked || plan.Providers[0].Error != "" {
-		m.t.Fatalf("the sweep: %+v, %v", plan, err)
-	}
+	poll.For(m.t, func() string {
+		leader, _ := m.leader()
+		plan, err := leader.client.Sweep(ctx)
+		if refused, ok := errors.AsType[*client.APIError](err); ok && refused.Code == "not_ready" { // a stall has ended the term
+			return err.Error()
+		}
+		if err != nil || len(plan.Providers) != 1 || plan.Providers[0].Braked || plan.Providers[0].Error != "" {
+			m.t.Fatalf("the sweep: %+v, %v", plan, err)
+		}
+		return ""
+	})
 	poll.For(m.t, m.unowned)
 	m.judge()
 	for name, id := range m.still {
