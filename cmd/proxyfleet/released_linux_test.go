@@ -42,7 +42,7 @@ func TestReleasedData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.write("fleet.yaml", strings.NewReplacer("TARGET", p.target.plain.URL+"/healthz", "CLOUD", api.URL).Replace(string(documents)))
+	p.write("fleet.yaml", strings.NewReplacer("TARGET", p.target.plain.URL+"/", "CLOUD", api.URL).Replace(string(documents)))
 	incarnations, machines := p.incarnations(), cloud.History()
 
 	s := p.start("--cooldown-window", "87600h", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h")
