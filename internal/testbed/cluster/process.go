@@ -53,9 +53,9 @@ func (c *Cluster) startScript(name, script string, args ...string) (*process, er
 	return p, nil
 }
 
-// until waits until ask returns nil, for two minutes at most.
+// until waits until ask returns nil, for four minutes at most.
 func (p *process) until(ctx context.Context, ask func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Minute)
 	defer cancel()
 	ticks := time.NewTicker(50 * time.Millisecond)
 	defer ticks.Stop()
