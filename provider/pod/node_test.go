@@ -244,15 +244,20 @@ func testEvicted(t *testing.T, n *onNode) {
 		"requests": map[string]string{"ephemeral-storage": "100"}, "limits": map[string]string{"ephemeral-storage": "100"},
 	}})
 	r := asked("fleet-one", "uid-1")
-	in := n.made(t, p, r, func(in provider.Instance) bool { return in.State == provider.Stopped })
+	var in provider.Instance
+	// The kubelet reports some evicted pods as Completed: https://github.com/kubernetes/kubernetes/issues/137992
+	poll.Until(t, "a pod is stopped with another reason than Completed", func() bool {
+		in = n.made(t, p, r, func(in provider.Instance) bool { return in.State == provider.Stopped })
+		ref := provider.Ref{ID: in.ID, UID: r.Marks.UID, Incarnation: in.Incarnation}
+		if err := p.Delete(t.Context(), ref); err != nil {
+			t.Fatal(err)
+		}
+		n.gone(t, p, ref)
+		return in.Reason != "Completed"
+	})
 	if in.Reason != "Evicted" || !strings.Contains(in.Message, "ephemeral") {
 		t.Errorf("got %+v, want Evicted", in)
 	}
-	ref := provider.Ref{ID: in.ID, UID: r.Marks.UID, Incarnation: in.Incarnation}
-	if err := p.Delete(t.Context(), ref); err != nil {
-		t.Fatal(err)
-	}
-	n.gone(t, p, ref)
 }
 
 // testEvictedByAPI checks that a pod of a node that is drained goes.
