@@ -13,6 +13,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/local"
@@ -55,7 +56,7 @@ func TestLocalOverRestarts(t *testing.T) {
 			w.step()
 		}
 		w.restart(-1)
-		for range 40 {
+		for range 400 { // each pass takes a random proxy, and replacements take turns
 			w.process.threads[0].pass()
 		}
 		w.verdict(seed)
@@ -87,7 +88,7 @@ func (w *restarts) boot(left int) {
 // passes reconciles one proxy after another.
 func (w *restarts) passes(t *thread) func() {
 	r := &reconcile.Reconciler{
-		Fleet: fleetID, Store: &cache{records: w.store, t: t, floor: map[proxy.Key]int{}}, Hasher: w.hasher, Started: time.Now(),
+		Fleet: fleetID, Store: &cache{records: w.store, t: t, floor: map[proxy.Key]int{}}, Hasher: w.hasher, Health: healthy{}, Started: time.Now(),
 		Providers: map[string]provider.Provider{"a": &lossy{w.provider, t}},
 		Intervals: reconcile.Intervals{FirstRetry: time.Millisecond, LastRetry: time.Millisecond, QuotaRetry: time.Millisecond}.WithDefaults(),
 		Logger:    slog.New(slog.DiscardHandler), Tracer: noop.NewTracerProvider().Tracer(""),
@@ -95,6 +96,13 @@ func (w *restarts) passes(t *thread) func() {
 	return func() {
 		_, _ = r.Reconcile(w.t.Context(), w.keys[w.rng.IntN(len(w.keys))])
 	}
+}
+
+// healthy finds every instance healthy. Without a verdict a replaced proxy would keep the next one waiting for its turn.
+type healthy struct{}
+
+func (healthy) Snapshot(_, _ string) (health.Snapshot, bool) {
+	return health.Snapshot{Verdict: health.Healthy}, true
 }
 
 func (w *restarts) shutDown() {
