@@ -132,6 +132,12 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 // cool starts a cooldown for the report of a lease. On a rotating proxy it ends the vendor session instead. p is nil if the proxy
 // is gone.
 func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
+	if p != nil && report.Outcome != Unreachable && !m.learnsFrom(by, report) {
+		// Otherwise the end of the lease would open the pair for the other proxies of that exit.
+		if c := p.exits[formerExit].cooldownsFor(report.Target)[0]; c.triedBy(by) {
+			m.coolExit(c.exit, by, report, now)
+		}
+	}
 	switch name := by.exitName(p); {
 	case name != "" && report.Outcome != Unreachable:
 		m.coolExit(m.namedExit(name), by, report, now)
@@ -187,7 +193,7 @@ func (m *Memory) succeed(p *member, by *slot, target string, now time.Time) {
 	}
 	for _, e := range exits {
 		for _, c := range e.cooldownsFor(target) {
-			if c != nil && (c.opened || c.trial != nil && c.trial.slot == by) {
+			if c != nil && c.opened || c.triedBy(by) {
 				m.dropCooldown(c)
 				m.exitChanged(e, now)
 			}

@@ -35,6 +35,21 @@ func TestWaitersShareTheTrialOfAnExit(t *testing.T) {
 	})
 }
 
+func TestBannedTrialRenewsTheCooldownOfAFormerExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unknown := proxy("a", 9)
+		unknown.FormerExit = "192.0.2.1"
+		c := crawler{t, newMemory(t, lease.Config{}, unknown, behind("192.0.2.1", "b"))}
+		onlyA, onlyB := lease.Request{Target: "shop", Exclude: []string{"default/b"}}, lease.Request{Target: "shop", Exclude: []string{"default/a"}}
+		c.reports(c.gets(onlyB, "b"), lease.Banned, "")
+		time.Sleep(window)
+		trial := c.gets(onlyA, "a")
+		c.reports(trial, lease.Banned, "")
+		c.releases(trial)
+		c.getsNone(onlyB, lease.NoMatch{Considered: 1, InCooldown: 1, Excluded: 1, RetryAfter: 2 * window})
+	})
+}
+
 func TestUnreachableIsNoBan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(t, lease.Config{Targets: []lease.Rule{{Name: "shop"}}}, behind("192.0.2.1", "a"), behind("192.0.2.1", "b"))

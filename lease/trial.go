@@ -44,6 +44,9 @@ func (c *cooldown) setTrial(h *held) {
 	}
 }
 
+// triedBy reports whether a lease is the trial of a pair. c may be nil.
+func (c *cooldown) triedBy(t *slot) bool { return c != nil && c.trial != nil && c.trial.slot == t }
+
 // sharesTrial reports whether leases on a free proxy and on one of the others would try the same pair.
 func (p *member) sharesTrial(others []*member, target string) bool {
 	for c := range p.cooldownsFor(target) {

@@ -316,6 +316,11 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 			*l.session, l.detour = modelSession{l.key, l.incarnation, now}, false
 		}
 	case lease.Banned, lease.RateLimited:
+		if live && p.FormerExit != p.Exit && p.FormerExit != p.PresumedExit {
+			if c := m.cooldowns[pair{p.FormerExit, target}]; c != nil && c.trial == l.ID {
+				c.ban(l, r, m.rule(target))
+			}
+		}
 		m.cooldown(cmp.Or(exit, private), target).ban(l, r, m.rule(target))
 	case lease.Unreachable:
 		m.cooldown(private, target).unreachable(l, m.rule(target))
