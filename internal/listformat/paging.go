@@ -27,13 +27,13 @@ func (p *Paging) read(key, cell string) {
 	switch normalize(key) {
 	case "next", "nexturl", "nexturi", "nexthref", "nextlink", "odatanextlink", "nextpage", "nextpageurl", "nextpageuri", "nextpagelink":
 		if strings.ContainsAny(cell, "/?") {
-			p.Next = cell
+			p.Next, p.more = cell, true
 		}
-		p.more = p.more || isSet(cell)
+		fallthrough
 	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken":
 		p.position = p.position || isSet(cell)
 	case "more", "hasmore", "hasmorepages", "hasnext", "hasnextpage":
-		p.last = p.last || cell == "false"
+		p.last = p.last || cell == "false" || cell == "0"
 		fallthrough
 	case "truncated", "istruncated":
 		p.more = p.more || isSet(cell)
@@ -53,20 +53,21 @@ func (p *Paging) readLink(object value) {
 		return
 	}
 	var rel, target string
-	var linked, filled bool
+	var filled bool
 	for v := range object.members() {
 		switch cell := v.cell(); v.key {
 		case "rel":
 			rel = cell
 		case "href", "url", "uri":
-			target, linked = cell, true
+			target = cell
+		case "method", "title", "label", "type": // they describe a link, also one that leads nowhere
 		default:
 			filled = filled || isSet(cell)
 		}
 	}
 	if slices.Contains([]string{"next", "nextpage"}, normalize(cmp.Or(rel, object.key))) {
 		p.read("next", target)
-		p.position = p.position || filled && !linked
+		p.position = p.position || filled
 	}
 }
 
