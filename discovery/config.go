@@ -60,7 +60,7 @@ type Config struct {
 	Explain func(context.Context, proxy.Key) (Explanation, error)
 	// Sweeper plans and runs sweeps. Defaults to none: every route below /v1/gc then answers 501.
 	Sweeper Sweeper
-	// Ending is closed when shutdown begins. Waits, plans and sweeps then end with 503. Defaults to never.
+	// Ending is closed when shutdown begins or leadership ends. Waits, plans and sweeps then end with 503. Defaults to never.
 	Ending <-chan struct{}
 	// Name is what the status page calls the fleet. Defaults to none.
 	Name string

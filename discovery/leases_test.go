@@ -23,7 +23,7 @@ func TestWaitEndsWithTheProcess(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(ending) })
 		start := time.Now()
 		got := serve(t, handler(t, c), request(t, "POST /v1/leases", `{"waitSeconds":60}`))
-		want := failure("not_ready", "the server is shutting down and has stopped the request")
+		want := failure("not_ready", "the server is shutting down or no longer leads: try again")
 		if diff := cmp.Diff(want, plain(t, got.Body.String())); got.Code != 503 || got.Header().Get("Retry-After") != "5" || diff != "" {
 			t.Errorf("status %d, Retry-After %s (-want +got):\n%s", got.Code, got.Header().Get("Retry-After"), diff)
 		}

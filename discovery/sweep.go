@@ -132,10 +132,10 @@ func (a *api) sweepBy(w http.ResponseWriter, r *http.Request, how func(Sweeper, 
 	return nil
 }
 
-// errEnding is the error for a request that shutdown interrupts.
-var errEnding error = &problem{http.StatusServiceUnavailable, wire.NotReady, "the server is shutting down and has stopped the request"}
+// errEnding is the error for a request that the closing of Config.Ending interrupts.
+var errEnding error = &problem{http.StatusServiceUnavailable, wire.NotReady, "the server is shutting down or no longer leads: try again"}
 
-// whileRunning returns a context that also ends at shutdown, with the cause errEnding.
+// whileRunning returns a context that also ends when Config.Ending is closed, with the cause errEnding.
 func (a *api) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, end := context.WithCancelCause(ctx)
 	go func() {
