@@ -101,6 +101,7 @@ func TestGatewayDuringRestart(t *testing.T) {
 }
 
 func TestGatewayDuringChangeOfLeader(t *testing.T) {
+	testenv.Long(t)
 	c, o := newCrawl(t), newOptions(t)
 	o.gateway.listen, o.gateway.allowed = "127.0.0.1:0", []string{c.site}
 	var replicas [2]*testReplica

@@ -21,6 +21,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // vendor is a proxy that answers for every site itself. Its pages are "begin end".
@@ -153,6 +154,7 @@ func TestGatewayTLSAndPorts(t *testing.T) {
 }
 
 func TestGatewayCommandFollowsTokens(t *testing.T) {
+	testenv.Long(t)
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	replaceFile(t, tokens, "one\ntwo\n")
 	server := startCommand(t, append(listFlags(t, startVendor(t, func() {})), "--token-file", tokens, "--gateway-listen", "off")...)

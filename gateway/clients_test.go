@@ -66,6 +66,7 @@ func (f *fixture) run(program string, args ...string) string {
 }
 
 func python(t *testing.T, module string) string {
+	testenv.Long(t)
 	if _, err := os.Stat("/usr/lib/python3/dist-packages/" + module); err != nil {
 		testenv.Unavailable(t, fmt.Errorf("install the package python3-%s to run this test: %w", module, err))
 	}

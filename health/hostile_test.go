@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // A misdeed is what a hostile peer does once the prober has sent something. It lasts until the prober hangs up.
@@ -75,6 +76,7 @@ func insideTLS(t *testing.T, m misdeed) misdeed {
 // TestHostilePeers checks that a probe of a stalling peer ends by its deadline or its read limit, and names the phase. The test
 // of dial.ReadAnswer checks the limit itself.
 func TestHostilePeers(t *testing.T) {
+	testenv.Long(t)
 	const (
 		established = "HTTP/1.1 200 OK\r\n\r\n"
 		greeted     = "\x05\x00"

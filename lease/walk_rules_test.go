@@ -15,6 +15,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -258,6 +259,7 @@ func (sinceGrant) Rank(s lease.Standing) lease.Rank {
 }
 
 func TestWalkCatchesBrokenStores(t *testing.T) {
+	testenv.Long(t)
 	for ignored, store := range map[string]walked{
 		"nothing":          {},
 		"maxPerProxy":      {rule: func(r *lease.Rule) { r.MaxPerProxy = 0 }},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -79,6 +80,7 @@ func randomEdit(r *rand.Rand, parts []string, part string) []string {
 
 // Run skips what an edit has not changed. It must accept, refuse and store the same as an applier that is given whole sets.
 func TestRunAgreesWithWholeSets(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { compareEdits(t, rand.New(rand.NewPCG(seed, 0))) })

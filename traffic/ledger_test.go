@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -17,6 +18,7 @@ func batch(id, proxy, target string, requests, successes int64) traffic.Batch {
 }
 
 func TestAMillionTargets(t *testing.T) {
+	testenv.Long(t)
 	l := traffic.NewLedger()
 	for i := range 1_000_000 {
 		name := strconv.Itoa(i)

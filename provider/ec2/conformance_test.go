@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/cloudapi"
 	"github.com/proxyfleet/fleet/internal/testbed/ec2test"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/ec2"
 	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
@@ -19,6 +20,7 @@ var placement = provider.Placement{Zone: "us-east-1a", MachineType: "t3.micro", 
 func TestOwnAccount(t *testing.T) { backendtest.OwnAccount(t, ec2.New, "EC2_ACCOUNT") }
 
 func TestConformance(t *testing.T) {
+	testenv.Long(t)
 	providertest.Run(t, func(t testing.TB) providertest.Harness {
 		region := ec2test.New()
 		region.With(func(s *ec2test.State) { s.Step = time.Millisecond })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/cloudapi"
 	"github.com/proxyfleet/fleet/internal/testbed/ec2test"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/ec2"
 	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
@@ -344,6 +345,7 @@ func TestAllProblemsAreReported(t *testing.T) {
 
 // An account may describe 20 times a second, and launch twice a second after a burst of 5.
 func TestRequestsPerHour(t *testing.T) {
+	testenv.Long(t)
 	for _, proxies := range backendtest.Sizes() {
 		bubble(t, func(t *testing.T, b *bed) {
 			b.With(func(s *ec2test.State) { s.PageSize = 1000 })

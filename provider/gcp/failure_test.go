@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -173,6 +174,7 @@ func TestInsertRefused(t *testing.T) {
 
 // Get returns the error of an insert that was accepted and failed later.
 func TestCreateFailed(t *testing.T) {
+	testenv.Long(t)
 	const noRoom = `[{"help":{}},{"localizedMessage":{}},{"errorInfo":{"domain":"compute.googleapis.com","reason":"resource_availability",` +
 		`"metadatas":{"vmType":"e2-micro","attachment":"","zone":"us-central1-a","zonesAvailable":"us-central1-b,us-central1-f"}}}]`
 	quota, transient, permanent := provider.ErrQuotaExceeded, provider.ErrTransient, provider.ErrPermanent

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
 )
@@ -286,6 +287,7 @@ func TestTheZoneComesFromTheID(t *testing.T) {
 
 // An unexpected response is at most a transient error, never ErrNotFound.
 func TestStrangeAnswers(t *testing.T) {
+	testenv.Long(t)
 	tests := map[string]http.HandlerFunc{
 		"no JSON":        func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) },
 		"half an answer": func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"id": "1", `)) },

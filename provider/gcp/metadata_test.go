@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/secret"
@@ -31,6 +32,7 @@ func TestSizeOfMetadata(t *testing.T) {
 
 // Oversized metadata is refused before the old machine is deleted, even if the configuration causes it.
 func TestPlanRefusesLargeMetadata(t *testing.T) {
+	testenv.Long(t)
 	var clients []string
 	for n := range 8000 {
 		clients = append(clients, fmt.Sprintf("100.%d.%d.0/24", n/250, n%250))

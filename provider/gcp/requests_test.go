@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
@@ -52,6 +53,7 @@ const readQuota = 1500
 
 // The request rate of a running fleet, with a Get per proxy and a check every minute, and a list every ten minutes.
 func TestRequestsOfAFleetThatRuns(t *testing.T) {
+	testenv.Long(t)
 	const hour = 60 // minutes
 	for _, tt := range []struct{ proxies, minutes, most int }{{10, hour, 240}, {100, hour, 240}, {1000, 10, 400}} {
 		t.Run(fmt.Sprint(tt.proxies), func(t *testing.T) {
@@ -104,6 +106,7 @@ func total(cloud *gcptest.Server) int {
 
 // While many machines boot at once they are polled every five seconds, and still do not use up the quota.
 func TestRequestsOfAFleetThatStarts(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const count = 300
 		cloud, p := bubble(t, gcptest.Config{Boot: time.Minute, Insert: 20 * time.Second})

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -751,6 +752,7 @@ func TestBrokenChecks(t *testing.T) {
 
 // A check that waits for Run has to end by its context too.
 func TestBrokenCheckWithoutRun(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	requireCaught(t, "check-ends", func(b *broken) provider.Provider {
 		running := make(chan struct{}, 1)

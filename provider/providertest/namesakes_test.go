@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -197,6 +198,7 @@ func namesakesHarness(hasty bool) Harness {
 
 // A provider for a cloud without unique names can keep the contract.
 func TestNamesakes(t *testing.T) {
+	testenv.Long(t)
 	Run(t, func(testing.TB) Harness { return namesakesHarness(false) })
 }
 

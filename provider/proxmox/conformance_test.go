@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/cloudapi"
 	"github.com/proxyfleet/fleet/internal/testbed/pvetest"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
 	"github.com/proxyfleet/fleet/provider/providertest"
@@ -18,6 +19,7 @@ var placement = provider.Placement{Zone: "pve2", Image: pvetest.Image}
 func TestOwnAccount(t *testing.T) { backendtest.OwnAccount(t, proxmox.New, "PROXMOX_ACCOUNT") }
 
 func TestConformance(t *testing.T) {
+	testenv.Long(t)
 	providertest.Run(t, func(t testing.TB) providertest.Harness {
 		cluster := pvetest.New()
 		cluster.With(func(s *pvetest.State) { s.Step = time.Millisecond })

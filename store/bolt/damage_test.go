@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/bbolt"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -88,6 +89,7 @@ func inUse(t *testing.T, path string) (n int) {
 // A file with a damaged byte is refused, or the byte did not matter. A damaged newest meta page cannot be distinguished from one
 // whose write a crash cut off: then the state before the last write is there, in which the last record was not yet removed.
 func TestDamagedFiles(t *testing.T) {
+	testenv.Long(t)
 	made, want := filled(t, 40)
 	content, err := os.ReadFile(made)
 	if err != nil {
