@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -64,7 +65,7 @@ func listFlags(t *testing.T, vendors ...vendor) []string {
 // background is a command that runs until stop is called or the test ends.
 type background struct {
 	t    *testing.T
-	log  journal
+	log  double.Log
 	stop func()
 }
 

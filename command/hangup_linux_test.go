@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
@@ -54,7 +55,7 @@ func TestHangup(t *testing.T) {
 		{"nohup at a terminal", "nohup", true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var log journal
+			var log double.Log
 			file := newOptions(t).files[0]
 			window, tty := openTerminal(t)
 			cmd := exec.CommandContext(t.Context(), c.wrapper, os.Args[0], "-test.run=^TestHangup$")

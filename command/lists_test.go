@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -29,7 +30,7 @@ func replaceFile(t *testing.T, path, text string) {
 // invoke runs a command, and returns its exit code and all its output.
 func invoke(t *testing.T, args ...string) (int, string) {
 	t.Helper()
-	var out journal
+	var out double.Log
 	code := Program{}.Run(t.Context(), args, &out, &out)
 	return code, out.String()
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 // A program without a cluster mode neither offers nor accepts it.
@@ -25,7 +26,7 @@ func TestProgramWithoutTracing(t *testing.T) {
 	const variable = "OTEL_TRACES_EXPORTER"
 	for value, want := range map[string]bool{"": false, "none": false, "console": true} {
 		t.Setenv(variable, value)
-		var log journal
+		var log double.Log
 		s, err := openStandalone(t.Context(), newOptions(t), slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)

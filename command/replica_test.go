@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
@@ -122,7 +123,7 @@ type testReplica struct {
 	elector *fakeElector
 	store   *inMemory
 	checks  *fakeChecks
-	journal *journal
+	journal *double.Log
 	ended   chan error
 }
 
@@ -135,7 +136,7 @@ func newReplica(t *testing.T, configuration *manifest.Configuration, types map[s
 // newReplicaWith makes one with options and an access of its own.
 func newReplicaWith(t *testing.T, o runOptions, a access, configuration *manifest.Configuration, types map[string]ProviderType) *testReplica {
 	t.Helper()
-	r := &testReplica{t: t, elector: newFakeElector(), checks: &fakeChecks{}, journal: &journal{}, ended: make(chan error, 1),
+	r := &testReplica{t: t, elector: newFakeElector(), checks: &fakeChecks{}, journal: &double.Log{}, ended: make(chan error, 1),
 		store: &inMemory{Memory: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"})}}
 	log := slog.New(slog.NewTextHandler(r.journal, nil))
 	p, err := openProcess(t.Context(), o, a, configuration, log)

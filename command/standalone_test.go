@@ -10,34 +10,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
-
-// journal is a log that can be read while it is written.
-type journal struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
-}
-
-func (j *journal) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.String()
-}
 
 // newOptions returns the options of an empty fleet in its own directory.
 func newOptions(t *testing.T) runOptions {
@@ -74,7 +56,7 @@ func awaitReadiness(t *testing.T, s *standalone) {
 // A server whose state file fails reports that and exits, because it would otherwise lease from stale records. The next start
 // reopens the file.
 func TestEndsWhenTheStateFileFails(t *testing.T) {
-	var log journal
+	var log double.Log
 	o := newOptions(t)
 	s, err := openStandalone(t.Context(), o, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
@@ -103,7 +85,7 @@ func TestEndsWhenTheStateFileFails(t *testing.T) {
 
 // The same holds for the lease file, because a grant must be durable.
 func TestEndsWhenTheLeaseFileFails(t *testing.T) {
-	var log journal
+	var log double.Log
 	o := newOptions(t)
 	s, err := openStandalone(t.Context(), o, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {

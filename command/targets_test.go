@@ -17,6 +17,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -31,7 +32,7 @@ type ruled struct {
 	port      int
 	logins    sync.Map    // that the proxy has seen
 	broken    atomic.Bool // the proxy answers 502
-	log       journal
+	log       double.Log
 }
 
 func startRuled(t *testing.T, targets string, rotating bool) *ruled {

@@ -9,11 +9,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 func TestTokenFileIsReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := &journal{}
+		log := &double.Log{}
 		path := filepath.Join(t.TempDir(), "token")
 		written := os.WriteFile(path, []byte("alpha"), 0o600)
 		current, err := followTokens(path, slog.New(slog.NewTextHandler(log, nil)))

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -349,7 +350,7 @@ func TestWatchIsCut(t *testing.T) {
 	for _, name := range []string{"stays", "changes", "goes"} {
 		d.declare(t, key(name), external())
 	}
-	log := &lines{}
+	log := &double.Log{}
 	s, _ := runStore(t, Config{REST: way.rest, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	o := observe(t, s)
 	for _, name := range []string{"stays", "changes", "goes"} {
@@ -392,24 +393,6 @@ func TestWatchIsCut(t *testing.T) {
 	}
 }
 
-// lines is a log.
-type lines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 // While the API server is down, reads are answered, writes and Live fail, and retries are paced. The store recovers when the
 // server returns.
 func TestAPIServerIsDown(t *testing.T) {
@@ -417,7 +400,7 @@ func TestAPIServerIsDown(t *testing.T) {
 	cfg := restOf(t, c.Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
 	p := d.declare(t, key("a"), external())
-	log := &lines{}
+	log := &double.Log{}
 	s, _ := runStore(t, Config{REST: way.rest, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	o := observe(t, s)
 	o.sees(t, key("a"))
@@ -481,7 +464,7 @@ func TestRightsAreMissing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := &lines{}
+	log := &double.Log{}
 	s := newStore(t, Config{REST: restOf(t, kubeconfig), Logger: slog.New(slog.NewTextHandler(log, nil))})
 	if _, err := s.Get(t.Context(), key("a")); err == nil || errors.Is(err, proxy.ErrNotFound) {
 		t.Errorf("Get before anything was read: %v", err)

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 )
 
@@ -42,7 +43,7 @@ func TestFailureLog(t *testing.T) {
 			[]string{"fail all connection refused", "fail b forbidden", "succeed b"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			log := &lines{}
+			log := &double.Log{}
 			failures := newFailureLog(slog.New(slog.NewTextHandler(log, nil)), "all")
 			for _, r := range test.requests {
 				failures.logResult(t.Context(), r.about, r.err)
@@ -67,7 +68,7 @@ func knowsNothing(t *testing.T) *rest.Config {
 
 // A missing Lease is not logged. A failure to create it is logged once, with the remedy.
 func TestElectionWithoutNamespace(t *testing.T) {
-	log := &lines{}
+	log := &double.Log{}
 	cfg := short(knowsNothing(t), "fleet", "")
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	e, err := NewElector(cfg)
@@ -86,7 +87,7 @@ func TestElectionWithoutNamespace(t *testing.T) {
 
 // Where the CRDs are missing, the log and Ready say how to install them.
 func TestWithoutCRDs(t *testing.T) {
-	log := &lines{}
+	log := &double.Log{}
 	s := newStore(t, Config{REST: knowsNothing(t), Logger: slog.New(slog.NewTextHandler(log, nil))})
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -18,7 +19,7 @@ func TestTwoFleets(t *testing.T) {
 	cfg := restOf(t, sharedCluster(t).Kubeconfig())
 	way, d := newLink(t, cfg), people(t, cfg)
 	d.declare(t, key("a"), external())
-	log := &lines{}
+	log := &double.Log{}
 	ours, _ := runStore(t, Config{REST: cfg, Fleet: "ours"})
 	theirs, _ := runStore(t, Config{REST: way.rest, Fleet: "theirs", Logger: slog.New(slog.NewTextHandler(log, nil))})
 	way.freeze()

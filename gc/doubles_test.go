@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -180,8 +180,8 @@ func (l *ledger) said() []string {
 }
 
 // logged is a logger that writes without times, and what it wrote.
-func logged() (*slog.Logger, *lockedText) {
-	text := new(lockedText)
+func logged() (*slog.Logger, *logText) {
+	text := new(logText)
 	return slog.New(slog.NewTextHandler(text, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey || a.Key == "created" {
 			return slog.Attr{}
@@ -190,22 +190,9 @@ func logged() (*slog.Logger, *lockedText) {
 	}})), text
 }
 
-type lockedText struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
+type logText struct{ double.Log }
 
-func (l *lockedText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedText) lines() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Split(strings.TrimSuffix(l.b.String(), "\n"), "\n")
-}
+func (l *logText) lines() []string { return strings.Split(strings.TrimSuffix(l.String(), "\n"), "\n") }
 
 // spans is a TracerProvider that keeps what it traced.
 type spans struct {

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 const key = "default/one"
@@ -762,7 +763,7 @@ func (n *notes) seen() []string {
 
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log logged
+		var log double.Log
 		f := newFake(t)
 		f.answer(bad(health.PartyDial))
 		e := run(t, health.Config{Prober: f, Workers: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -773,7 +774,7 @@ func TestLog(t *testing.T) {
 				t.Errorf("the log is missing %q: %s", want, log.String())
 			}
 		}
-		log.Reset()
+		log.Drain()
 		e.Hurry(key)
 		tick()
 		if len(log.String()) > 0 {
@@ -795,34 +796,10 @@ func TestLog(t *testing.T) {
 	})
 }
 
-// logged is what an engine has logged. Time that passes in a bubble orders nothing, so reading it takes a lock.
-type logged struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logged) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logged) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-func (l *logged) Reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.text.Reset()
-}
-
 // TestHealthyVerdictIsLoggedWithoutAReason checks that no party is named.
 func TestHealthyVerdictIsLoggedWithoutAReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log logged
+		var log double.Log
 		e := run(t, health.Config{Prober: newFake(t), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		set(t, e, target(key))
 		tick()
@@ -836,7 +813,7 @@ func TestHealthyVerdictIsLoggedWithoutAReason(t *testing.T) {
 // TestLocalFailuresDoNotCount has probes that cannot be made, between a failure and the one that turns the verdict.
 func TestLocalFailuresDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log logged
+		var log double.Log
 		f, recorded := newFake(t), &notes{}
 		e := run(t, health.Config{Prober: f, Recorder: recorded, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		one := target(key)
@@ -848,7 +825,7 @@ func TestLocalFailuresDoNotCount(t *testing.T) {
 		tick()
 		before, probes := snapshot(t, e, key), len(recorded.seen())
 		drain(e)
-		log.Reset()
+		log.Drain()
 
 		f.answer(bad(health.PartyLocal))
 		time.Sleep(58 * time.Second)

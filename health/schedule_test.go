@@ -80,7 +80,7 @@ func TestWaitingForATickIsNotLate(t *testing.T) {
 		one := target("0")
 		one.Interval = 100 * time.Millisecond
 		set(t, s.Engine, one)
-		s.log.Reset()
+		s.log.Drain()
 		time.Sleep(2 * time.Minute)
 		if got := s.log.String(); got != "" {
 			t.Errorf("an idle engine logged: %s", got)

@@ -14,13 +14,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 // scripted is an engine whose targets are numbered, and get the results that a test writes as letters.
 type scripted struct {
 	*health.Engine
 	t   *testing.T
-	log logged
+	log double.Log
 
 	mu      sync.Mutex
 	letters string
@@ -53,7 +54,7 @@ func script(t *testing.T, n int, change func(*health.Target)) *scripted {
 		set(t, s.Engine, one)
 	}
 	tick()
-	s.log.Reset()
+	s.log.Drain()
 	return s
 }
 

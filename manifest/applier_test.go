@@ -17,6 +17,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -60,27 +61,7 @@ type fixture struct {
 	store      manifest.Store // memory, unless a test puts something in front
 	allow      int
 	applier    *manifest.Applier
-	log        journal
-}
-
-// journal is a log that can be read while it is written.
-type journal struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
-}
-
-// take returns what was logged since the last call.
-func (j *journal) take() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	defer j.text.Reset()
-	return j.text.String()
+	log        double.Log
 }
 
 func newFixture(t *testing.T, text string) *fixture {
@@ -183,7 +164,7 @@ func (f *fixture) count(want int) {
 // logged returns the entries of a level since the last call, each as its message and then its problems.
 func (f *fixture) logged(level slog.Level) (entries []string) {
 	f.t.Helper()
-	for line := range strings.Lines(f.log.take()) {
+	for line := range strings.Lines(f.log.Drain()) {
 		var e struct {
 			Level    slog.Level
 			Msg      string
@@ -231,11 +212,11 @@ func TestFollowsEdits(t *testing.T) {
 		f.wantProxies("a=one", "b=one")
 		f.edit(doc("a", "two") + doc("c", "one"))
 		f.wantProxies("a=two", "c=one")
-		if got := f.log.take(); !strings.Contains(got, `"created":1,"changed":1,"deleted":1,"waiting":0`) || strings.Contains(got, "ERROR") {
+		if got := f.log.Drain(); !strings.Contains(got, `"created":1,"changed":1,"deleted":1,"waiting":0`) || strings.Contains(got, "ERROR") {
 			f.t.Errorf("the log does not count what was done:\n%s", got)
 		}
 		f.polls(10)
-		if got := f.log.take(); got != "" {
+		if got := f.log.Drain(); got != "" {
 			f.t.Errorf("logged though nothing changed: %s", got)
 		}
 	})
@@ -252,7 +233,7 @@ func TestAnnotationsFollow(t *testing.T) {
 		if err != nil || p.Annotations[proxy.RetryAnnotation] != "2" {
 			t.Errorf("annotations are %v, %v", p.Annotations, err)
 		}
-		if got := f.log.take(); !strings.Contains(got, `"created":0,"changed":1`) {
+		if got := f.log.Drain(); !strings.Contains(got, `"created":0,"changed":1`) {
 			t.Errorf("the change is not counted:\n%s", got)
 		}
 	})
@@ -557,7 +538,7 @@ func TestStoreErrorsAreTriedAgain(t *testing.T) {
 				store.set(faults{})
 				f.polls(1)
 				f.wantProxies("b=one", "c=one")
-				if got := f.log.take(); strings.Count(got, `"created":2,"changed":0,"deleted":1,"waiting":0`) != 1 {
+				if got := f.log.Drain(); strings.Count(got, `"created":2,"changed":0,"deleted":1,"waiting":0`) != 1 {
 					t.Errorf("what was done in the end is not logged: %s", got)
 				}
 			})
@@ -765,7 +746,7 @@ func TestNoSecretIsLogged(t *testing.T) {
 			strings.Replace(secretDoc("s", planted), "stringData", "data", 1), secretDoc("t", planted),
 		} {
 			f.edit(text)
-			got := f.log.take()
+			got := f.log.Drain()
 			if !strings.Contains(got, "refused") {
 				f.t.Errorf("was not refused: %s", text)
 			}

@@ -108,7 +108,7 @@ func TestChangedPasswordCountsAsAChange(t *testing.T) {
 	bubble(t, proxies+secretDoc("s", "old"), func(t *testing.T, f *fixture) {
 		f.run()
 		f.edit(proxies + secretDoc("s", "new"))
-		if got := f.log.take(); !strings.Contains(got, `"changed":2`) || !strings.Contains(got, `"changedSecrets":1`) {
+		if got := f.log.Drain(); !strings.Contains(got, `"changed":2`) || !strings.Contains(got, `"changedSecrets":1`) {
 			t.Errorf("log: %s", got)
 		}
 	})

@@ -77,7 +77,7 @@ func TestSkippedLinesAreNamed(t *testing.T) {
 		f.isList = true
 		f.run()
 		f.count(3)
-		got := f.log.take()
+		got := f.log.Drain()
 		for _, line := range []string{":3:", ":4:", ":5:"} {
 			if !strings.Contains(got, f.file+line) || strings.Contains(got, "sesame") {
 				t.Errorf("want line %s and no password in: %s", line, got)

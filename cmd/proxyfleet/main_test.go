@@ -22,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/discovery/client"
 	examplecloud "github.com/proxyfleet/fleet/examples/provider"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -217,22 +218,7 @@ func (s *server) cli(args ...string) result {
 }
 
 // journal collects a JSON log.
-type journal struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
-}
-
-func (j *journal) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.String()
-}
+type journal struct{ double.Log }
 
 // brief returns the end of the log, without the many request lines that polling causes.
 func (j *journal) brief() string {

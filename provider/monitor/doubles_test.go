@@ -1,7 +1,6 @@
 package monitor_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 )
@@ -80,16 +79,7 @@ func hangs() (check func(context.Context) []provider.TargetStatus, release func(
 }
 
 // log keeps what a monitor wrote, a line for each record, without the time.
-type log struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
+type log struct{ double.Log }
 
 func (l *log) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -102,10 +92,7 @@ func (l *log) logger() *slog.Logger {
 
 // take returns the lines since the last call.
 func (l *log) take() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	text := strings.TrimSpace(l.buf.String())
-	l.buf.Reset()
+	text := strings.TrimSpace(l.Drain())
 	if text == "" {
 		return nil
 	}

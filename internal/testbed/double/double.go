@@ -110,16 +110,21 @@ func (l *Log) String() string {
 	return l.text.String()
 }
 
-// Take returns level and message of the lines above debug since the last call.
-func (l *Log) Take() (lines []string) {
+// Drain returns the log so far, and empties it.
+func (l *Log) Drain() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
+	defer l.text.Reset()
+	return l.text.String()
+}
+
+// Take returns level and message of the lines above debug since the last call.
+func (l *Log) Take() (lines []string) {
+	for line := range strings.Lines(l.Drain()) {
 		m := regexp.MustCompile(`level=(\w+) msg=("[^"]*"|\S+)`).FindStringSubmatch(line)
 		if m[1] != "DEBUG" {
 			lines = append(lines, m[1]+" "+strings.Trim(m[2], `"`))
 		}
 	}
-	l.text.Reset()
 	return lines
 }

@@ -1,11 +1,11 @@
 package released
 
 import (
-	"bytes"
 	"encoding/json"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 // tryLog checks the fields by which programs filter the log.
@@ -21,26 +21,11 @@ func (f *fleet) tryLog(t *testing.T) {
 }
 
 // journal collects a JSON log.
-type journal struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
-}
-
-func (j *journal) lines() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return strings.SplitAfter(j.text.String(), "\n")
-}
+type journal struct{ double.Log }
 
 // find returns a field of a line with a message, or "". The message * is any.
 func (j *journal) find(message, field string) string {
-	for _, line := range j.lines() {
+	for line := range strings.Lines(j.String()) {
 		var entry map[string]any
 		if json.Unmarshal([]byte(line), &entry) != nil || message != "*" && entry["msg"] != message {
 			continue
@@ -55,7 +40,7 @@ func (j *journal) find(message, field string) string {
 // tail returns the last lines, without those of requests: waiting makes many.
 func (j *journal) tail() string {
 	var kept []string
-	for _, line := range j.lines() {
+	for line := range strings.Lines(j.String()) {
 		if !strings.Contains(line, `"msg":"request"`) {
 			kept = append(kept, line)
 		}
