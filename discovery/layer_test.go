@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +20,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -117,11 +116,11 @@ func TestBackupTakesItsTime(t *testing.T) {
 			ended <- time.Since(stalled)
 			return errors.New("the reader is gone")
 		}
-		listener := newPipes()
+		listener := double.NewPipes(0)
 		server := &http.Server{Handler: handler(t, c), WriteTimeout: 5 * time.Second, ReadHeaderTimeout: time.Second}
 		go server.Serve(listener)
 		defer server.Close()
-		transport := &http.Transport{DialContext: listener.dial}
+		transport := &http.Transport{DialContext: listener.Dial}
 		defer transport.CloseIdleConnections()
 
 		resp, err := (&http.Client{Transport: transport}).Get("http://localhost/v1/backup")
@@ -137,41 +136,6 @@ func TestBackupTakesItsTime(t *testing.T) {
 		resp.Body.Close()
 	})
 }
-
-// pipes is a listener without sockets, so that it works in a synctest bubble.
-type pipes struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func newPipes() *pipes { return &pipes{conns: make(chan net.Conn), closed: make(chan struct{})} }
-
-func (p *pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	here, there := net.Pipe()
-	select {
-	case p.conns <- there:
-		return here, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.conns:
-		return c, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-func (p *pipes) Addr() net.Addr { return &net.IPAddr{} }
 
 // requests is a Recorder that keeps its calls.
 type requests []string

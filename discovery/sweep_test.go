@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -138,11 +139,11 @@ func TestSweepTakesItsTime(t *testing.T) {
 		s := &sweeper{takes: 4 * time.Minute}
 		c := config(t)
 		c.Sweeper = s
-		listener := newPipes()
+		listener := double.NewPipes(0)
 		server := &http.Server{Handler: handler(t, c), ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute}
 		go server.Serve(listener)
 		defer server.Close()
-		transport := &http.Transport{DialContext: listener.dial}
+		transport := &http.Transport{DialContext: listener.Dial}
 		defer transport.CloseIdleConnections()
 		sweep := func(ctx context.Context) (*http.Response, error) {
 			r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/v1/gc/sweep", nil)

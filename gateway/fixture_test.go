@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -148,41 +149,8 @@ func (f *fixture) openLeases() (open int) {
 	return open
 }
 
-// queue is a listener that accepts the connections that are put into it.
-type queue struct {
-	port   int
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func newQueue(port int) *queue {
-	return &queue{port: port, conns: make(chan net.Conn), closed: make(chan struct{})}
-}
-
-func (q *queue) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: q.port} }
-func (q *queue) Close() error   { q.once.Do(func() { close(q.closed) }); return nil }
-
-func (q *queue) Accept() (net.Conn, error) {
-	select {
-	case c := <-q.conns:
-		return c, nil
-	case <-q.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (q *queue) put(c net.Conn) error {
-	select {
-	case q.conns <- c:
-		return nil
-	case <-q.closed:
-		return syscall.ECONNREFUSED
-	}
-}
-
 func (f *fixture) listen() (l net.Listener) {
-	if l = newQueue(int(f.ports.Add(1))); !f.pipes {
+	if l = double.NewPipes(int(f.ports.Add(1))); !f.pipes {
 		l = must(net.Listen("tcp", "127.0.0.1:0"))
 	}
 	f.listeners.Store(l.Addr().String(), l)
@@ -195,9 +163,8 @@ func (f *fixture) dial(_ context.Context, network, address string) (net.Conn, er
 	case nil:
 		f.Errorf("%s was dialled, and is no proxy", address)
 		return nil, syscall.ECONNREFUSED
-	case *queue:
-		near, far := net.Pipe()
-		return near, l.put(far)
+	case *double.Pipes:
+		return l.Dial(context.Background(), network, address)
 	}
 	return net.Dial(network, address)
 }
@@ -244,7 +211,7 @@ func (f *fixture) working(names ...string) {
 
 // relayTo is a proxy behind which every host is the site, except dead.test. Port 7 echoes, between "hi " and " bye".
 func (f *fixture) relayTo(site http.HandlerFunc) http.HandlerFunc {
-	tunnels := newQueue(0)
+	tunnels := double.NewPipes(0)
 	f.serve(tunnels, site)
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Hostname() == "dead.test" {
@@ -265,10 +232,10 @@ func (f *fixture) relayTo(site http.HandlerFunc) http.HandlerFunc {
 			c.Close()
 		case "443":
 			io.WriteString(c, opened)
-			tunnels.put(tls.Server(c, f.siteTLS))
+			tunnels.Put(context.Background(), tls.Server(c, f.siteTLS))
 		default:
 			io.WriteString(c, opened)
-			tunnels.put(c)
+			tunnels.Put(context.Background(), c)
 		}
 	}
 }

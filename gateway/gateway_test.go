@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -110,8 +111,8 @@ func TestConfig(t *testing.T) {
 		tokens func() []secret.Text
 		valid  bool
 	}{
-		{gateway.Port{Listener: newQueue(1)}, nil, true},
-		{gateway.Port{Listener: newQueue(1), User: "wait=x"}, nil, false},
+		{gateway.Port{Listener: double.NewPipes(1)}, nil, true},
+		{gateway.Port{Listener: double.NewPipes(1), User: "wait=x"}, nil, false},
 		{gateway.Port{Listener: everywhere{}}, nil, false},
 		{gateway.Port{Listener: everywhere{}}, tokens, true},
 		{gateway.Port{Listener: everywhere{}, User: "x"}, tokens, false},

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
@@ -22,46 +22,15 @@ import (
 // These tests run in bubbles of virtual time, which end only when every goroutine has. Connections are pipes, and the proxies
 // at their other ends answer for every target themselves.
 
-// pipes is a listener that is dialled within the process.
-type pipes struct {
-	conns chan net.Conn
-	once  sync.Once
-	done  chan struct{}
-}
-
 // newPipes serves proxies at the other end of pipes, for as long as the test runs.
 func newPipes(t *testing.T, h http.HandlerFunc) *http.Transport {
 	t.Helper()
-	p := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
+	p := double.NewPipes(0)
 	s := &http.Server{Handler: h}
 	go func() { _ = s.Serve(p) }()
 	t.Cleanup(func() { _ = s.Close() })
-	return &http.Transport{DialContext: p.dial}
+	return &http.Transport{DialContext: p.Dial}
 }
-
-func (p *pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	here, there := net.Pipe()
-	select {
-	case p.conns <- there:
-		return here, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-p.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.conns:
-		return c, nil
-	case <-p.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Close() error   { p.once.Do(func() { close(p.done) }); return nil }
-func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
 const page = "http://www.example.com/"
 

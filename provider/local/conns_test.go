@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 // pipe returns a connection of a set and its peer.
@@ -63,30 +64,18 @@ func TestOneWayTunnel(t *testing.T) {
 	})
 }
 
-// pipes is a listener whose connections come by a channel.
-type pipes chan net.Conn
-
-func (l pipes) Accept() (net.Conn, error) {
-	if c, ok := <-l; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (l pipes) Close() error { close(l); return nil }
-
-func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
-
 // A tunnel whose destination has hung up ends after tunnelIdle, whether the client notices or not, and frees its slot.
 func TestHalfClosedTunnel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, log := newConns(), slog.New(slog.DiscardHandler)
 		near, destination := net.Pipe()
 		f := newForwarder(newGate(nil), func(context.Context, string, string) (net.Conn, error) { return s.add(near, false), nil }, log)
-		server, accepted := newServer(t.Context(), f, log), make(pipes)
+		server, accepted := newServer(t.Context(), f, log), double.NewPipes(0)
 		go func() { _ = forward.Serve(server, guardedListener{accepted, s}) }()
-		accept, client := net.Pipe()
-		accepted <- accept
+		client, err := accepted.Dial(t.Context(), "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
 		defer func() {
 			_ = server.Close()
 			s.close()

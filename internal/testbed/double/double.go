@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/proxyfleet/fleet/proxy"
@@ -128,3 +130,53 @@ func (l *Log) Take() (lines []string) {
 	}
 	return lines
 }
+
+// Pipes is a listener without sockets, so that it works in a synctest bubble.
+type Pipes struct {
+	port   int
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+// NewPipes returns a listener that claims a port of 127.0.0.1 as its address.
+func NewPipes(port int) *Pipes {
+	return &Pipes{port: port, conns: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+// Dial returns one end of a pipe once the other is accepted, whatever the address.
+func (p *Pipes) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	near, far := net.Pipe()
+	if err := p.Put(ctx, far); err != nil {
+		return nil, err
+	}
+	return near, nil
+}
+
+// Put waits until c is accepted. A closed listener refuses it.
+func (p *Pipes) Put(ctx context.Context, c net.Conn) error {
+	select {
+	case p.conns <- c:
+		return nil
+	case <-p.closed:
+		return syscall.ECONNREFUSED
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Accept implements [net.Listener].
+func (p *Pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements [net.Listener].
+func (p *Pipes) Close() error { p.once.Do(func() { close(p.closed) }); return nil }
+
+// Addr implements [net.Listener].
+func (p *Pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: p.port} }
