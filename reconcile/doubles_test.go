@@ -249,18 +249,3 @@ func (w *world) edit(t testing.TB, k proxy.Key, change func(*proxy.Spec)) {
 		t.Fatal(err)
 	}
 }
-
-// unreadable is a store that fails for a while.
-type unreadable struct {
-	proxy.Store
-	until time.Time
-}
-
-var errUnreadable = errors.New("the disk is on fire")
-
-func (s unreadable) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
-	if time.Now().Before(s.until) {
-		return nil, errUnreadable
-	}
-	return s.Store.Get(ctx, k)
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -88,7 +89,7 @@ func TestReconciledOutcomes(t *testing.T) {
 		{"an endpoint has none", outside(time.Minute), func(*world) {}, []string{`"" ok 0s`}},
 		{"an unknown format", ready(time.Minute, func(p *proxy.Proxy) { p.Status.Format = 99 }), func(*world) {}, []string{`"cloud" error 0s`}},
 		{"the store cannot be read", ready(time.Minute), func(w *world) {
-			w.reconciler.Store = unreadable{w.store, t0.Add(time.Minute)}
+			w.reconciler.Store = double.Unreadable{Store: w.store, Until: t0.Add(time.Minute)}
 		}, []string{`"" error 0s`}},
 		{"no record is no pass", named("another", ready(time.Minute)), func(*world) {}, nil},
 	}

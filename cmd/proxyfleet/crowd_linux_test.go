@@ -25,6 +25,7 @@ import (
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
 	"github.com/proxyfleet/fleet/controller"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/lease"
@@ -246,10 +247,10 @@ func (c *crowd) account() {
 // rest measures the idle fleet.
 func (c *crowd) rest(leader, follower *server) {
 	c.t.Helper()
-	c.pause(4 * c.interval) // the first latencies were those of all proxies at once
+	pause.For(c.t.Context(), 4*c.interval) // the first latencies were those of all proxies at once
 	turns, moves := c.changes()
 	busy, began := usage(c.t, leader), time.Now()
-	c.pause(c.steady)
+	pause.For(c.t.Context(), c.steady)
 	steady, took := c.asked(began, time.Now()), time.Since(began)
 	c.t.Logf("requests in %v: %v", took.Round(time.Second), steady)
 	c.t.Logf("CPU of the leader %.1f %%; memory: leader %s, follower %s", float64(usage(c.t, leader)-busy)/float64(took)*100,
@@ -325,7 +326,7 @@ func (c *crowd) again(leader, follower *server) {
 	}
 	c.lease(last)
 	t.Logf("a new replica knows all proxies after %v, and grants a lease after %v", known.Round(10*time.Millisecond), time.Since(begun).Round(10*time.Millisecond))
-	c.pause(2 * c.interval)
+	pause.For(c.t.Context(), 2*c.interval)
 	asked := c.asked(begun, time.Now())
 	t.Logf("requests of a start that finds all proxies Ready, in %v: %v; memory %s", time.Since(begun).Round(time.Second), asked, memory(t, last))
 	if turned, _ := c.changes(); turned != turns || asked.sum("events") != 0 {
@@ -383,14 +384,6 @@ func (c *crowd) parallel(workers, n int, do func(i int) error) {
 	group.Wait()
 	if c.t.Failed() {
 		c.t.FailNow()
-	}
-}
-
-// pause lets time pass in which nothing is to happen.
-func (c *crowd) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-c.t.Context().Done():
 	}
 }
 

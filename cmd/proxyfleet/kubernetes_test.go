@@ -44,6 +44,17 @@ func (r *clusterEnv) kubectl(args ...string) string {
 	return r.input("", args...)
 }
 
+// says waits until the output of kubectl contains a text.
+func (r *clusterEnv) says(text string, args ...string) {
+	r.t.Helper()
+	poll.For(r.t, func() string {
+		if said := r.kubectl(args...); !strings.Contains(said, text) {
+			return fmt.Sprintf("want %q, kubectl says %q", text, said)
+		}
+		return ""
+	})
+}
+
 func (r *clusterEnv) input(text string, args ...string) string {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), poll.Patience)

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -61,13 +60,13 @@ spec: {mode: External, endpoint: {scheme: http, host: 127.0.0.1, port: %d}, %s}
 	c.apply(fmt.Sprintf(document, "good", port, "attributes: {region: eu}"),
 		fmt.Sprintf(document, "refused", port, "healthCheck: {interval: 1h, expectedStatus: [200]}"),
 		fmt.Sprintf(document, "unresolved", port, "credentials: {secretRef: {name: absent}}"))
-	c.prints("0", "get", "pxy", "good", "--output=jsonpath={.status.observedGeneration}") // in progress for kstatus
+	c.says("0", "get", "pxy", "good", "--output=jsonpath={.status.observedGeneration}") // in progress for kstatus
 
 	s := c.enlist(0)
 	c.kubectl("wait", "--for=condition=Ready", "pxy/good", "--timeout=3m")
-	c.prints("good", "get", "pxy", "--selector=region=eu", "--field-selector=status.phase=Ready")
-	c.prints("204", "get", "pxy", "--field-selector=status.phase=Probing", "--output=wide") // the second probe is an hour away
-	c.prints("absent", "get", "pxy", "unresolved", "--output=wide")
+	c.says("good", "get", "pxy", "--selector=region=eu", "--field-selector=status.phase=Ready")
+	c.says("204", "get", "pxy", "--field-selector=status.phase=Probing", "--output=wide") // the second probe is an hour away
+	c.says("absent", "get", "pxy", "unresolved", "--output=wide")
 	c.t.Log("\n" + c.kubectl("get", "proxyfleet", "--output=wide"))
 
 	c.kubectl("delete", "proxies.crawl.example.com", "--all", "--all-namespaces")
@@ -85,17 +84,6 @@ spec:
   names: {kind: Proxy, plural: proxies}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 `
-
-// prints waits until the output of kubectl contains a text.
-func (c *crowd) prints(want string, args ...string) {
-	c.t.Helper()
-	poll.For(c.t, func() string {
-		if out := c.kubectl(args...); !strings.Contains(out, want) {
-			return fmt.Sprintf("no %q in:\n%s", want, out)
-		}
-		return ""
-	})
-}
 
 // rotateToken changes the token of one replica after the other, as their kubelets do, and then stops the leader.
 func (c *crowd) rotateToken() {

@@ -86,17 +86,6 @@ func (p *podEnv) tidy(count int) {
 	})
 }
 
-// says waits until the output of kubectl contains a text.
-func (p *podEnv) says(text string, args ...string) {
-	p.t.Helper()
-	poll.For(p.t, func() string {
-		if said := p.kubectl(args...); !strings.Contains(said, text) {
-			return fmt.Sprintf("want %q, kubectl says %q", text, said)
-		}
-		return ""
-	})
-}
-
 // serve waits until the proxies whose pods can run are Ready, with the pods and Secrets that they have, and nothing else.
 func (p *podEnv) serve(s *server, count int) {
 	p.t.Helper()

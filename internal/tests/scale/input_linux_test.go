@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 const (
@@ -45,17 +47,9 @@ func startMock(t *testing.T) *mock {
 func (m *mock) answer(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	if _, err := http.ReadRequest(bufio.NewReaderSize(conn, 512)); err == nil {
-		pause(ctx, *latency)
+		pause.For(ctx, *latency)
 		m.probes.Add(1)
 		_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n")
-	}
-}
-
-// pause lets real time pass, which other processes need, until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

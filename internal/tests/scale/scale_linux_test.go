@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -160,9 +161,9 @@ func (m *measurement) restart(cpuPerProbe time.Duration) {
 	}
 	m.until("a lease after the restart", m.lease)
 	mark("first lease after SIGKILL and a new start")
-	pause(m.t.Context(), *idle) // for the first pass over each proxy
+	pause.For(m.t.Context(), *idle) // for the first pass over each proxy
 	cpu, probes := m.server.cpu(), m.mock.probes.Load()
-	pause(m.t.Context(), *idle)
+	pause.For(m.t.Context(), *idle)
 	cpu, probes = m.server.cpu()-cpu, m.mock.probes.Load()-probes
 	m.add("idle: share of a core", "%.1f %%", 100*float64(cpu)/float64(*idle))
 	m.add("idle: beyond the probes", "%.1f %%", 100*float64(cpu-time.Duration(probes)*cpuPerProbe)/float64(*idle))
@@ -189,7 +190,7 @@ func (m *measurement) patience() time.Duration {
 
 // until polls less often in a large fleet, so that it adds little to the CPU time of the server.
 func (m *measurement) until(what string, done func() bool) {
-	for began := time.Now(); !done(); pause(m.t.Context(), 20*time.Millisecond+time.Duration(m.n)*time.Microsecond) {
+	for began := time.Now(); !done(); pause.For(m.t.Context(), 20*time.Millisecond+time.Duration(m.n)*time.Microsecond) {
 		if time.Since(began) > m.patience() {
 			m.t.Fatalf("waited %v for %s", m.patience(), what)
 		}
