@@ -14,10 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/trace"
-	"go.opentelemetry.io/otel/trace/noop"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
@@ -234,49 +232,6 @@ func TestCredentialsAreInGrantedLeasesOnly(t *testing.T) {
 	}
 }
 
-// spans is a TracerProvider that notes the spans that ended.
-type spans struct {
-	noop.TracerProvider
-	ended []string
-}
-
-type tracer struct {
-	noop.Tracer
-	spans *spans
-}
-
-type span struct {
-	noop.Span
-	spans *spans
-	text  string
-	attrs []attribute.KeyValue
-	code  codes.Code
-}
-
-func (s *spans) Tracer(string, ...trace.TracerOption) trace.Tracer { return tracer{spans: s} }
-
-func (t tracer) Start(ctx context.Context, name string, opts ...trace.SpanStartOption) (context.Context, trace.Span) {
-	c := trace.NewSpanStartConfig(opts...)
-	parent := "none"
-	if sc := trace.SpanContextFromContext(ctx); sc.IsValid() {
-		parent = sc.SpanID().String()
-	}
-	s := &span{spans: t.spans, text: fmt.Sprintf("%s %v parent=%s", name, c.SpanKind(), parent)}
-	return trace.ContextWithSpan(ctx, s), s
-}
-
-func (s *span) SetAttributes(kv ...attribute.KeyValue) { s.attrs = append(s.attrs, kv...) }
-
-func (s *span) SetStatus(code codes.Code, _ string) { s.code = code }
-
-func (s *span) End(...trace.SpanEndOption) {
-	text := s.text
-	for _, kv := range s.attrs {
-		text += fmt.Sprintf(" %s=%s", kv.Key, kv.Value.String())
-	}
-	s.spans.ended = append(s.spans.ended, text+" "+s.code.String())
-}
-
 func TestSpans(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -319,9 +274,9 @@ func TestSpans(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got := &spans{}
+			spans := tracetest.NewSpanRecorder()
 			c := config(t)
-			c.TracerProvider = got
+			c.TracerProvider = sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))
 			if test.leases != nil {
 				c.Leases = test.leases
 			}
@@ -330,7 +285,19 @@ func TestSpans(t *testing.T) {
 				r.Header.Set("Traceparent", test.parent)
 			}
 			serve(t, handler(t, c), r)
-			if diff := cmp.Diff(test.want, got.ended); diff != "" {
+			var got []string
+			for _, s := range spans.Ended() {
+				parent := "none"
+				if s.Parent().IsValid() {
+					parent = s.Parent().SpanID().String()
+				}
+				text := fmt.Sprintf("%s %v parent=%s", s.Name(), s.SpanKind(), parent)
+				for _, kv := range s.Attributes() {
+					text += fmt.Sprintf(" %s=%s", kv.Key, kv.Value.String())
+				}
+				got = append(got, text+" "+s.Status().Code.String())
+			}
+			if diff := cmp.Diff(test.want, got); diff != "" {
 				t.Errorf("spans (-want +got):\n%s", diff)
 			}
 		})

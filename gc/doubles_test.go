@@ -11,10 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/trace"
-	"go.opentelemetry.io/otel/trace/noop"
-
 	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
@@ -193,39 +189,3 @@ func logged() (*slog.Logger, *logText) {
 type logText struct{ double.Log }
 
 func (l *logText) lines() []string { return strings.Split(strings.TrimSuffix(l.String(), "\n"), "\n") }
-
-// spans is a TracerProvider that keeps what it traced.
-type spans struct {
-	noop.TracerProvider
-	ended []*span
-}
-
-type tracer struct {
-	noop.Tracer
-	spans *spans
-}
-
-type span struct {
-	noop.Span
-	spans      *spans
-	Name       string
-	Attributes map[string]int64
-	Code       codes.Code
-}
-
-func (s *spans) Tracer(string, ...trace.TracerOption) trace.Tracer { return tracer{spans: s} }
-
-func (t tracer) Start(ctx context.Context, name string, _ ...trace.SpanStartOption) (context.Context, trace.Span) {
-	s := &span{spans: t.spans, Name: name, Attributes: map[string]int64{}}
-	return trace.ContextWithSpan(ctx, s), s
-}
-
-func (s *span) SetAttributes(all ...attribute.KeyValue) {
-	for _, a := range all {
-		s.Attributes[string(a.Key)] = a.Value.AsInt64()
-	}
-}
-
-func (s *span) SetStatus(code codes.Code, _ string) { s.Code = code }
-
-func (s *span) End(...trace.SpanEndOption) { s.spans.ended = append(s.spans.ended, s) }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.opentelemetry.io/otel/codes"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/provider"
@@ -351,7 +353,7 @@ func TestRecordsThatCannotBeRead(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a, b, r, told, traced := &backend{}, &backend{}, &records{}, &ledger{}, &spans{}
+				a, b, r, told, traced := &backend{}, &backend{}, &records{}, &ledger{}, tracetest.NewSpanRecorder()
 				a.add(old("a1"), old("a2"))
 				b.add(old("b1"), old("b2"))
 				r.before = func(_ context.Context, n int) error {
@@ -361,7 +363,9 @@ func TestRecordsThatCannotBeRead(t *testing.T) {
 					}
 					return nil
 				}
-				s := sweeper(t, r, map[string]*backend{"a": a, "b": b}, func(c *gc.Config) { c.Recorder, c.TracerProvider = told, traced })
+				s := sweeper(t, r, map[string]*backend{"a": a, "b": b}, func(c *gc.Config) {
+					c.Recorder, c.TracerProvider = told, sdk.NewTracerProvider(sdk.WithSpanProcessor(traced))
+				})
 				plan, err := s.Sweep(t.Context())
 				if !errors.Is(err, gc.ErrRecords) || !errors.Is(err, errDown) {
 					t.Errorf("the error is %v", err)
@@ -375,7 +379,7 @@ func TestRecordsThatCannotBeRead(t *testing.T) {
 					}
 				}
 				diff(t, "told", c.told, told.said())
-				diff(t, "span", codes.Error, traced.ended[0].Code)
+				diff(t, "span", codes.Error, traced.Ended()[0].Status().Code)
 			})
 		})
 	}
@@ -536,7 +540,7 @@ func TestTwoFleets(t *testing.T) {
 
 func TestSpan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		traced, a, b, c := &spans{}, &backend{}, &backend{}, &backend{}
+		traced, a, b, c := tracetest.NewSpanRecorder(), &backend{}, &backend{}, &backend{}
 		a.add(old("a"), old("b"))
 		a.beforeDelete = func(_ context.Context, ref provider.Ref) error {
 			if ref.UID == "b" {
@@ -546,12 +550,18 @@ func TestSpan(t *testing.T) {
 		}
 		b.add(olds("x", 5)...)
 		c.beforeList = func(context.Context) error { return errDown }
-		s := sweeper(t, &records{}, map[string]*backend{"a": a, "b": b, "c": c}, func(c *gc.Config) { c.TracerProvider = traced })
+		s := sweeper(t, &records{}, map[string]*backend{"a": a, "b": b, "c": c}, func(c *gc.Config) {
+			c.TracerProvider = sdk.NewTracerProvider(sdk.WithSpanProcessor(traced))
+		})
 		mustSweep(t, s)
-		if len(traced.ended) != 1 || traced.ended[0].Name != "gc.sweep" || traced.ended[0].Code != codes.Unset {
-			t.Fatalf("spans: %+v", traced.ended)
+		spans := traced.Ended()
+		if len(spans) != 1 || spans[0].Name() != "gc.sweep" || spans[0].Status().Code != codes.Unset {
+			t.Fatalf("spans: %+v", spans)
 		}
-		diff(t, "attributes", map[string]int64{"gc.listed": 7, "gc.deleted": 1, "gc.failed": 1, "gc.held": 5, "gc.unreadable": 1},
-			traced.ended[0].Attributes)
+		got := map[string]int64{}
+		for _, a := range spans[0].Attributes() {
+			got[string(a.Key)] = a.Value.AsInt64()
+		}
+		diff(t, "attributes", map[string]int64{"gc.listed": 7, "gc.deleted": 1, "gc.failed": 1, "gc.held": 5, "gc.unreadable": 1}, got)
 	})
 }

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
@@ -100,46 +101,6 @@ func TestWithRecorder(t *testing.T) {
 	}
 }
 
-// spans is a TracerProvider that keeps what it traced.
-type spans struct {
-	noop.TracerProvider
-	ended []*span
-}
-
-type tracer struct {
-	noop.Tracer
-	spans *spans
-}
-
-type span struct {
-	noop.Span
-	spans      *spans
-	Name       string
-	Kind       trace.SpanKind
-	Attributes map[string]string
-	Code       codes.Code
-	Text       string
-}
-
-func (s *spans) Tracer(string, ...trace.TracerOption) trace.Tracer { return tracer{spans: s} }
-
-func (t tracer) Start(ctx context.Context, name string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
-	config := trace.NewSpanStartConfig(options...)
-	s := &span{spans: t.spans, Name: name, Kind: config.SpanKind(), Attributes: map[string]string{}}
-	s.SetAttributes(config.Attributes()...)
-	return trace.ContextWithSpan(ctx, s), s
-}
-
-func (s *span) SetAttributes(all ...attribute.KeyValue) {
-	for _, a := range all {
-		s.Attributes[string(a.Key)] = a.Value.String()
-	}
-}
-
-func (s *span) SetStatus(code codes.Code, text string) { s.Code, s.Text = code, text }
-
-func (s *span) End(...trace.SpanEndOption) { s.spans.ended = append(s.spans.ended, s) }
-
 func TestWithTracing(t *testing.T) {
 	name := map[string]string{"provider.name": "cloud"}
 	named := map[string]string{"provider.name": "cloud", "provider.instance.name": "n", "provider.instance.id": "zones/z/n"}
@@ -161,32 +122,35 @@ func TestWithTracing(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				got := new(spans)
-				callAll(t.Context(), provider.WithTracing(answer{c.err}, "cloud", got))
+				spans := tracetest.NewSpanRecorder()
+				callAll(t.Context(), provider.WithTracing(answer{c.err}, "cloud", sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))))
 				listed := counted
 				if c.err != nil {
 					listed = name
 				}
 				want := []map[string]string{named, id, id, listed}
-				if len(got.ended) != len(want) {
-					t.Fatalf("%d spans ended, want %d", len(got.ended), len(want))
+				if len(spans.Ended()) != len(want) {
+					t.Fatalf("%d spans ended, want %d", len(spans.Ended()), len(want))
 				}
 				for i, op := range []string{"create", "get", "delete", "list"} {
-					s := got.ended[i]
+					s, got := spans.Ended()[i], map[string]string{}
+					for _, a := range s.Attributes() {
+						got[string(a.Key)] = a.Value.String()
+					}
 					attributes := map[string]string{}
 					for _, m := range []map[string]string{want[i], c.extra} {
 						maps.Copy(attributes, m)
 					}
-					if diff := cmp.Diff(attributes, s.Attributes); diff != "" {
+					if diff := cmp.Diff(attributes, got); diff != "" {
 						t.Errorf("attributes of %s (-want +got):\n%s", op, diff)
 					}
-					if s.Name != "provider."+op || s.Kind != trace.SpanKindClient || s.Code != c.code {
-						t.Errorf("span %d is %s, %v, %v; want provider.%s, client, %v", i, s.Name, s.Kind, s.Code, op, c.code)
+					if s.Name() != "provider."+op || s.SpanKind() != trace.SpanKindClient || s.Status().Code != c.code {
+						t.Errorf("span %d is %s, %v, %v; want provider.%s, client, %v", i, s.Name(), s.SpanKind(), s.Status().Code, op, c.code)
 					}
-					if len(s.Text) > 1024 {
-						t.Errorf("the span of %s has a status of %d bytes", op, len(s.Text))
+					if len(s.Status().Description) > 1024 {
+						t.Errorf("the span of %s has a status of %d bytes", op, len(s.Status().Description))
 					}
-					if strings.Contains(fmt.Sprint(s.Attributes, s.Text), "hunter2") {
+					if strings.Contains(fmt.Sprint(got, s.Status().Description), "hunter2") {
 						t.Errorf("the span of %s shows a secret", op)
 					}
 				}
@@ -202,13 +166,13 @@ type seesSpan struct {
 }
 
 func (s *seesSpan) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
-	_, s.saw = trace.SpanFromContext(ctx).(*span)
+	s.saw = trace.SpanFromContext(ctx).IsRecording()
 	return provider.Instance{}, nil
 }
 
 func TestWithTracingHandsTheSpanOn(t *testing.T) {
 	p := new(seesSpan)
-	if _, err := provider.WithTracing(p, "cloud", new(spans)).Get(t.Context(), provider.Ref{}); err != nil || !p.saw {
+	if _, err := provider.WithTracing(p, "cloud", sdk.NewTracerProvider()).Get(t.Context(), provider.Ref{}); err != nil || !p.saw {
 		t.Errorf("the decorated provider saw a span: %v, %v; want true", p.saw, err)
 	}
 }

@@ -3,59 +3,45 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
-	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// traces is a Tracer that keeps what it traced: each span as its path of names, with its attributes and its error.
-type traces struct {
-	noop.Tracer
-	ended []string
+// traced makes the reconciler record its spans.
+func (w *world) traced() *tracetest.SpanRecorder {
+	spans := tracetest.NewSpanRecorder()
+	w.reconciler.Tracer = sdk.NewTracerProvider(sdk.WithSpanProcessor(spans)).Tracer("")
+	return spans
 }
 
-type span struct {
-	noop.Span
-	traces *traces
-	path   string
-	says   []string
-}
-
-func (t *traces) Start(ctx context.Context, name string, _ ...trace.SpanStartOption) (context.Context, trace.Span) {
-	s := &span{traces: t, path: name}
-	if parent, ok := trace.SpanFromContext(ctx).(*span); ok {
-		s.path = parent.path + " > " + name
+// ended returns each span that ended as its path of names, with its attributes and its error.
+func ended(spans *tracetest.SpanRecorder) (all []string) {
+	paths := map[trace.SpanID]string{}
+	for _, s := range spans.Started() {
+		paths[s.SpanContext().SpanID()] = strings.TrimPrefix(paths[s.Parent().SpanID()]+" > "+s.Name(), " > ")
 	}
-	return trace.ContextWithSpan(ctx, s), s
-}
-
-func (s *span) IsRecording() bool { return true }
-
-func (s *span) SpanContext() trace.SpanContext {
-	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}})
-}
-
-func (s *span) SetAttributes(all ...attribute.KeyValue) {
-	for _, a := range all {
-		s.says = append(s.says, string(a.Key)+"="+a.Value.String())
+	for _, s := range spans.Ended() {
+		var says []string
+		for _, a := range s.Attributes() {
+			says = append(says, string(a.Key)+"="+a.Value.String())
+		}
+		if status := s.Status(); status.Code != codes.Unset {
+			says = append(says, fmt.Sprintf("%v: %s", status.Code, status.Description))
+		}
+		all = append(all, fmt.Sprint(paths[s.SpanContext().SpanID()], " ", says))
 	}
-}
-
-func (s *span) SetStatus(code codes.Code, text string) {
-	s.says = append(s.says, fmt.Sprintf("%v: %s", code, text))
-}
-
-func (s *span) End(...trace.SpanEndOption) {
-	s.traces.ended = append(s.traces.ended, fmt.Sprint(s.path, " ", s.says))
+	return all
 }
 
 func TestSpans(t *testing.T) {
@@ -112,11 +98,11 @@ func TestSpans(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, kept := newWorld(t, test.record), &traces{}
-				w.reconciler.Tracer = kept
+				w := newWorld(t, test.record)
+				spans := w.traced()
 				test.given(w)
 				_, _ = w.reconcile()
-				if diff := cmp.Diff(test.want, kept.ended); diff != "" {
+				if diff := cmp.Diff(test.want, ended(spans)); diff != "" {
 					t.Errorf("(-want +got):\n%s", diff)
 				}
 			})
@@ -140,8 +126,8 @@ func TestSpansCostNothing(t *testing.T) {
 
 func TestOutcomeNamesTheTrace(t *testing.T) {
 	w := newWorld(t, declared())
-	w.reconciler.Tracer = &traces{}
-	if out := w.reconciler.Pass(w.ctx, Read(w.ctx, w.store, one)); out.Span.TraceID() != (trace.TraceID{1}) {
+	spans := w.traced()
+	if out := w.reconciler.Pass(w.ctx, Read(w.ctx, w.store, one)); out.Span.TraceID() != spans.Ended()[0].SpanContext().TraceID() {
 		t.Errorf("trace %v", out.Span.TraceID())
 	}
 }

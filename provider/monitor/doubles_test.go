@@ -10,9 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.opentelemetry.io/otel/trace"
-	"go.opentelemetry.io/otel/trace/noop"
-
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
@@ -97,44 +94,6 @@ func (l *log) take() []string {
 		return nil
 	}
 	return strings.Split(text, "\n")
-}
-
-// spans is a TracerProvider that keeps what ended.
-type spans struct {
-	noop.TracerProvider
-	mu    sync.Mutex
-	ended []*span
-}
-
-type tracer struct {
-	noop.Tracer
-	spans *spans
-}
-
-type span struct {
-	noop.Span
-	spans      *spans
-	Name       string
-	Attributes map[string]string
-}
-
-func (s *spans) Tracer(string, ...trace.TracerOption) trace.Tracer { return tracer{spans: s} }
-
-func (t tracer) Start(ctx context.Context, name string, _ ...trace.SpanStartOption) (context.Context, trace.Span) {
-	s := &span{spans: t.spans, Name: name, Attributes: map[string]string{}}
-	return trace.ContextWithSpan(ctx, s), s
-}
-
-func (s *span) SetAttributes(all ...attribute.KeyValue) {
-	for _, a := range all {
-		s.Attributes[string(a.Key)] = a.Value.String()
-	}
-}
-
-func (s *span) End(...trace.SpanEndOption) {
-	s.spans.mu.Lock()
-	defer s.spans.mu.Unlock()
-	s.spans.ended = append(s.spans.ended, s)
 }
 
 // sink records the results.

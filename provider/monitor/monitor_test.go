@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
@@ -385,23 +387,27 @@ func TestChecksBypassDecorators(t *testing.T) {
 // Each round is one span, and what a check does is within it.
 func TestSpan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := new(spans)
+		s := tracetest.NewSpanRecorder()
 		within := 0
 		c := checks(func(ctx context.Context) []provider.TargetStatus {
-			if _, ok := trace.SpanFromContext(ctx).(*span); ok {
+			if trace.SpanFromContext(ctx).IsRecording() {
 				within++
 			}
 			return []provider.TargetStatus{up("a"), down("b", "Broken")}
 		})
-		run(t, monitor.Config{Providers: map[string]provider.Provider{"x": c, "y": plain{}}, TracerProvider: s})
+		run(t, monitor.Config{Providers: map[string]provider.Provider{"x": c, "y": plain{}}, TracerProvider: sdk.NewTracerProvider(sdk.WithSpanProcessor(s))})
 		pass(time.Minute)
-		if len(s.ended) != 2 || within != 2 {
-			t.Fatalf("%d spans ended in two rounds, and %d checks had one; want 2 and 2", len(s.ended), within)
+		if len(s.Ended()) != 2 || within != 2 {
+			t.Fatalf("%d spans ended in two rounds, and %d checks had one; want 2 and 2", len(s.Ended()), within)
 		}
-		for _, got := range s.ended {
+		for _, got := range s.Ended() {
+			attributes := map[string]string{}
+			for _, a := range got.Attributes() {
+				attributes[string(a.Key)] = a.Value.String()
+			}
 			want := map[string]string{"providerhealth.targets": "2", "providerhealth.targets.ready": "1"}
-			if diff := cmp.Diff(want, got.Attributes); got.Name != "providerhealth.check" || diff != "" {
-				t.Errorf("the span %s (-want +got):\n%s", got.Name, diff)
+			if diff := cmp.Diff(want, attributes); got.Name() != "providerhealth.check" || diff != "" {
+				t.Errorf("the span %s (-want +got):\n%s", got.Name(), diff)
 			}
 		}
 	})
