@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/proxyfleet/fleet/auth"
-	"github.com/proxyfleet/fleet/command/internal/smallfile"
 	"github.com/proxyfleet/fleet/internal/follow"
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 // followClients returns a function for the current clients of a file, or nil without a path. An optional file has no clients

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/command/internal/smallfile"
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/authority"
 	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 // inspectFlags are the flags for the HTTPS requests that the gateway sends itself.

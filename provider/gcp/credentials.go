@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net/http"
-	"os"
 
 	"cloud.google.com/go/auth"
 	"cloud.google.com/go/auth/credentials"
 	"cloud.google.com/go/auth/httptransport"
+
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 // scope is the OAuth scope of tokens.
@@ -43,7 +43,7 @@ func (s settings) credentials(issuer *http.Client) (*auth.Credentials, error) {
 	if s.CredentialsFile == "" {
 		return credentials.DetectDefault(options)
 	}
-	data, err := readSmall(s.CredentialsFile)
+	data, err := smallfile.Read(s.CredentialsFile)
 	if err != nil {
 		return nil, err
 	}
@@ -66,17 +66,4 @@ func kindOf(data []byte) (credentials.CredType, error) {
 	}
 	return "", fmt.Errorf("its type is %.40q; want %q, %q or %q", file.Type,
 		credentials.ServiceAccount, credentials.ExternalAccount, credentials.ImpersonatedServiceAccount)
-}
-
-// readSmall reads a regular file of at most 1 MiB.
-func readSmall(path string) ([]byte, error) {
-	const most = 1 << 20
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > most {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("no file of credentials")}
-	}
-	return os.ReadFile(path)
 }

@@ -6,10 +6,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/smallfile"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/backend"
 	"github.com/proxyfleet/fleet/secret"
@@ -22,7 +22,7 @@ var (
 
 // authorization returns the header that carries the current token.
 func (c Config) authorization() (secret.Text, error) {
-	content, err := readFile(c.TokenFile)
+	content, err := smallfile.Read(c.TokenFile)
 	if err != nil {
 		return secret.Text{}, backend.Errorf(provider.ErrTransient, backend.NoCredentials, "tokenFile: %w", err)
 	}
@@ -43,7 +43,7 @@ func (c Config) tls() (*tls.Config, error) {
 	case c.CAFile == "":
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}
-	pem, err := readFile(c.CAFile)
+	pem, err := smallfile.Read(c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("caFile: %w", err)
 	}
@@ -77,12 +77,4 @@ func pinned(fingerprints []string) (*tls.Config, error) {
 // digits normalizes a fingerprint.
 func digits(fingerprint string) string {
 	return strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
-}
-
-// readFile reads a small regular file. A pipe would block.
-func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > 4<<20) {
-		return nil, fmt.Errorf("%s is not a regular file of at most 4 MiB", path)
-	}
-	return os.ReadFile(path)
 }

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/proxyfleet/fleet/command/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/smallfile"
 	"github.com/proxyfleet/fleet/secret"
 )
 

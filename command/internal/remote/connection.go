@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/command/internal/smallfile"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 // serverVariable holds the server's URL if no flag sets it.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/command/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 func TestRead(t *testing.T) {

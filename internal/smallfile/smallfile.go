@@ -1,4 +1,4 @@
-// Package smallfile reads the files that a command line names, such as tokens and certificates. It bounds their size,
+// Package smallfile reads the files that a flag or setting names, such as tokens and certificates. It bounds their size,
 // and never blocks on a pipe.
 package smallfile
 
