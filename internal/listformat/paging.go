@@ -27,13 +27,13 @@ func (p *Paging) read(key, cell string) {
 	switch normalize(key) {
 	case "next", "nexturl", "nexturi", "nexthref", "nextlink", "odatanextlink", "nextpage", "nextpageurl", "nextpageuri", "nextpagelink":
 		if strings.ContainsAny(cell, "/?") {
-			p.Next, p.more = cell, true
+			p.Next = cell
 		}
-		fallthrough
+		p.more = p.more || isSet(cell)
 	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken":
 		p.position = p.position || isSet(cell)
 	case "more", "hasmore", "hasmorepages", "hasnext", "hasnextpage":
-		p.last = p.last || cell == "false" || cell == "0"
+		p.last = p.last || cell == "false"
 		fallthrough
 	case "truncated", "istruncated":
 		p.more = p.more || isSet(cell)
