@@ -38,8 +38,8 @@ type Candidate struct {
 	// not show it. Its cooldowns still hold once Exit is known. Without either, bans belong to Key and Incarnation, and pass to the
 	// first exit of that incarnation. Defaults to none.
 	PresumedExit string
-	// FormerExit is an exit that the proxy may still have. Its cooldowns hold, and a trial that is banned renews them, but no
-	// other ban belongs to it. Defaults to none.
+	// FormerExit is an exit that the proxy may still have. Its cooldowns hold, and a banned trial renews the one of its target,
+	// but no other ban belongs to it. Defaults to none.
 	FormerExit string
 }
 

@@ -133,7 +133,7 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 // is gone.
 func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 	if p != nil && report.Outcome != Unreachable && !m.learnsFrom(by, report) {
-		// Otherwise the end of the lease would open the pair for the other proxies of that exit.
+		// Otherwise the end of the lease would open the pair for the other proxies of that exit. A pace must count a report once.
 		if c := p.exits[formerExit].cooldownsFor(report.Target)[0]; c.triedBy(by) {
 			m.coolExit(c.exit, by, report, now)
 		}
