@@ -42,6 +42,8 @@ type Rule struct {
 	// Pace is how the store answers a rate limit. Defaults to [PaceAuto] for reports with Detected, unless Cooldown or
 	// Config.CooldownWindow is set, and otherwise to [PaceFixed].
 	Pace Pace
+	// Blocked marks the block pages of the target, for the gateway and package leasehttp. Defaults to the built-in signs only.
+	Blocked Signs
 }
 
 // Pace is how a store answers reports of [RateLimited].

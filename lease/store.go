@@ -165,9 +165,13 @@ type Report struct {
 	// RetryAfter is how long the target has asked to wait, for [RateLimited] and [Banned]. It sets the length of the cooldown,
 	// between 1 second and the maximum, and does not lengthen later ones. Defaults to the store's own lengths.
 	RetryAfter time.Duration
-	// Detected marks a [RateLimited] from a client that sees every response, and also reports each success. [Memory] then learns
-	// the target's [Pace], and starts a short cooldown. A store may ignore it. Defaults to false.
+	// Detected marks a refusal that a client has inferred from responses. Such a client sees every response, and also reports each
+	// success. [Memory] then learns the target's [Pace], and starts a short cooldown, unless the outcome is [Banned] or
+	// [Unreachable] and the target has not served the proxy. A store may ignore it. Defaults to false.
 	Detected bool
+	// Took is the time from sending a request to the header of its response, for [OK]. With Request.Spread, [Memory] offers a proxy
+	// last if it is much slower than the others for the target. A store may ignore it. Defaults to unknown.
+	Took time.Duration
 }
 
 // The errors of a [Store], besides [*NoMatch] and those of the context.
