@@ -37,3 +37,11 @@ func (l readyLeases) Acquire(ctx context.Context, r lease.Request) (lease.Grant,
 	}
 	return l.Memory.Acquire(ctx, r)
 }
+
+// Signs keeps a gateway from taking the lack of rules for granted while the documents are not read yet.
+func (l readyLeases) Signs(ctx context.Context) (lease.SignTable, error) {
+	if err := l.service.Ready(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	}
+	return l.Memory.Signs(ctx)
+}

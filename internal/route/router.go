@@ -65,6 +65,7 @@ type Router struct {
 	meter    *meter
 	shortage shortage.Warner
 	tunnels  forward.Tunnels
+	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
 }
 
