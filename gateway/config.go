@@ -66,6 +66,9 @@ type Config struct {
 	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as
 	// *.example.com, which includes example.com, or *. Defaults to none.
 	Inspect []string
+	// RelayBrowsers exempts a tunnel from Inspect if its ClientHello has GREASE values. Browsers and their imitations send those, and
+	// depend on the site seeing their own handshake. Defaults to false.
+	RelayBrowsers bool
 	// CA signs the certificates of inspected hosts. Clients must trust it. Required with Inspect.
 	CA tls.Certificate
 	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.

@@ -15,13 +15,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-const (
-	// tlsHandshake is the first byte of a TLS connection.
-	tlsHandshake = 22
-	// helloTimeout is how long a silent client is expected to begin TLS, on ports other than 443. In some protocols the server
-	// speaks first.
-	helloTimeout = 2 * time.Second
-)
+// helloTimeout is how long a silent client is expected to begin TLS, on ports other than 443. In some protocols the server speaks
+// first.
+const helloTimeout = 2 * time.Second
 
 // inspector has the hosts for which the gateway ends TLS, and their certificates.
 type inspector struct {
@@ -58,8 +54,7 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	_ = c.SetReadDeadline(time.Now().Add(patience))
 	switch err := c.readAhead(); {
 	case err == nil && c.ahead[0] == tlsHandshake:
-		c.inspected = &inspection{u, to}
-		g.decrypt(c)
+		g.decrypt(c, &inspection{u, to})
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded):
 		g.relay(c, confirmed{}, u, to)
 	default:
@@ -67,30 +62,42 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	}
 }
 
-// decrypt ends the TLS of a client. The certificate is for the host of the tunnel, whatever name the handshake asks for.
-func (g *Gateway) decrypt(c *client) {
-	host := destination.Canonical(c.inspected.to.host)
-	conn := tls.Server(new(c.peer), &tls.Config{
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return g.inspector.authority.Certificate(host) },
-		NextProtos:     []string{"h2", "http/1.1"},
+// decrypt ends the TLS of a client, or relays it if the gateway does not accept its ClientHello.
+func (g *Gateway) decrypt(c *client, in *inspection) {
+	host := destination.Canonical(in.to.host)
+	greeted := &greeting{peer: c.peer}
+	conn := tls.Server(greeted, &tls.Config{
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return g.inspector.authority.Certificate(host)
+		},
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if g.cfg.RelayBrowsers && fromBrowser(hello) {
+				return nil, errDeclined
+			}
+			return nil, nil //nolint:nilnil // this configuration
+		},
+		NextProtos: []string{"h2", "http/1.1"},
 
 		SessionTicketsDisabled: true, // their key would end with this connection
 	})
-	c.peer = peer{Conn: conn}
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
-	if err := conn.HandshakeContext(g.ctx); err != nil {
+	switch err := conn.HandshakeContext(g.ctx); {
+	case err == nil:
+		_ = c.SetDeadline(time.Time{})
+		if c.peer, c.inspected = (peer{Conn: conn}), in; conn.ConnectionState().NegotiatedProtocol == "h2" {
+			g.http2.pass(c)
+		} else {
+			g.http1.pass(c)
+		}
+	case !greeted.accepted && !greeted.broken:
+		c.peer = greeted.rewound()
+		g.relay(c, confirmed{}, in.user, in.to)
+	default:
 		if g.ctx.Err() == nil && g.inspector.rejected.due() { // clients reject a certificate by an alert, or just hang up
 			g.cfg.Logger.Warn(`a client has ended the TLS handshake with the gateway: make it trust the certificate that "proxyfleet ca" prints, `+
 				"or do not inspect this host", "client", c.RemoteAddr().String(), "host", host, "err", err)
 		}
 		_ = c.Close()
-		return
-	}
-	_ = c.SetDeadline(time.Time{})
-	if conn.ConnectionState().NegotiatedProtocol == "h2" {
-		g.http2.pass(c)
-	} else {
-		g.http1.pass(c)
 	}
 }
 

@@ -1,0 +1,57 @@
+package gateway
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+)
+
+const (
+	// tlsHandshake is the first byte of a TLS connection, and of the answer of a server that accepts it.
+	tlsHandshake = 22
+	// encryptedHello is the extension that Firefox fills with GREASE. It has none of the values of RFC 8701.
+	encryptedHello = 0xfe0d
+)
+
+var errDeclined = errors.New("the gateway does not answer this ClientHello")
+
+// greeting is a client that begins TLS. Until the gateway accepts its ClientHello, it sends the client nothing and keeps what it
+// has read, so that the site can answer instead. Package tls bounds that.
+type greeting struct {
+	peer
+	read     []byte
+	accepted bool
+	broken   bool // a read has failed before that
+}
+
+func (g *greeting) Read(b []byte) (int, error) {
+	n, err := g.peer.Read(b)
+	if !g.accepted {
+		g.read, g.broken = append(g.read, b[:n]...), err != nil
+	}
+	return n, err
+}
+
+func (g *greeting) Write(b []byte) (int, error) {
+	if !g.accepted {
+		if len(b) == 0 || b[0] != tlsHandshake { // an alert
+			return 0, errDeclined
+		}
+		g.accepted, g.read = true, nil
+	}
+	return g.Conn.Write(b)
+}
+
+// rewound returns the client as it was before the first read.
+func (g *greeting) rewound() peer { return peer{g.Conn, append(g.read, g.ahead...)} }
+
+// fromBrowser reports whether a ClientHello has GREASE values, as those of browsers and their imitations do.
+func fromBrowser(hello *tls.ClientHelloInfo) bool {
+	return hasGREASE(hello.CipherSuites) || hasGREASE(hello.Extensions) || hasGREASE(hello.SupportedCurves) ||
+		hasGREASE(hello.SupportedVersions) || slices.Contains(hello.Extensions, encryptedHello)
+}
+
+// hasGREASE reports whether a list has one of the values 0x0a0a, 0x1a1a … 0xfafa.
+func hasGREASE[T ~uint16](list []T) bool {
+	return slices.ContainsFunc(list, func(v T) bool { return v&0x0f == 0x0a && v>>8 == v&0xff })
+}

@@ -1,0 +1,63 @@
+package gateway_test
+
+import (
+	"bytes"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+
+	"github.com/proxyfleet/fleet/gateway"
+)
+
+// clientHello returns the first record of a client of package tls.
+func clientHello(c *tls.Config) []byte {
+	near, far := net.Pipe()
+	defer far.Close()
+	go tls.Client(near, c).Handshake()
+	record := make([]byte, 1<<14)
+	return record[:must(far.Read(record))]
+}
+
+// greased returns a ClientHello whose first cipher suite is a GREASE value.
+func greased() []byte {
+	const firstSuite = 5 + 4 + 2 + 32 + 1 + 32 + 2
+	hello := clientHello(&tls.Config{ServerName: "shop.test"})
+	copy(hello[firstSuite:], "\x7a\x7a")
+	return hello
+}
+
+// inTwoRecords splits a ClientHello.
+func inTwoRecords(hello []byte) []byte {
+	rest := len(hello) - 5 - 20
+	return bytes.Join([][]byte{hello[:3], {0, 20}, hello[5:25], hello[:3], {byte(rest >> 8), byte(rest)}, hello[25:]}, nil)
+}
+
+func TestHellosThatAreRelayed(t *testing.T) {
+	for name, c := range map[string]struct {
+		hello             []byte
+		browsers, relayed bool
+	}{
+		"GREASE":                {greased(), true, true},
+		"GREASE in two records": {inTwoRecords(greased()), true, true},
+		"GREASE by default":     {greased(), false, false},
+		"no GREASE":             {clientHello(&tls.Config{ServerName: "shop.test"}), true, false},
+		"another protocol":      {clientHello(&tls.Config{ServerName: "shop.test", NextProtos: []string{"imap"}}), false, true},
+		"TLS 1.0":               {clientHello(&tls.Config{ServerName: "shop.test", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}), false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := inspect(t, func(config *gateway.Config) { config.RelayBrowsers = c.browsers })
+			f.proxy("a", f.relayTo(status(http.StatusOK)))
+			tunnel := f.ask("", "CONNECT shop.test:7")
+			tunnel.Write(c.hello)
+			want := []byte{22, 3, 3} // a ServerHello
+			if c.relayed {
+				want = append([]byte("hi "), c.hello...)
+			}
+			got := make([]byte, len(want))
+			must(io.ReadFull(tunnel.in, got))
+			f.equal("the answer is as expected", bytes.Equal(got, want), true)
+		})
+	}
+}
