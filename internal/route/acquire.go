@@ -64,10 +64,10 @@ func (r *Route) acquire(ctx context.Context, target string, avoid []string) (*ke
 	cfg := &r.rt.cfg
 	s := search{
 		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid) > 0,
-		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1},
+		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1, Spread: true},
 	}
 	if cfg.Gateway {
-		s.request.TTL, s.request.Spread, s.request.Transient = gatewayTTL, true, true
+		s.request.TTL, s.request.Transient = gatewayTTL, true
 	}
 	defer func() {
 		r.request.Wait = s.left()

@@ -35,7 +35,7 @@ func Example() {
 		return
 	}
 	client := &http.Client{Transport: transport}
-	for _, page := range []string{"http://www.news.test/", "http://shop.test/", "http://img.shop.test/", "ftp://shop.test/"} {
+	for _, page := range []string{"http://shop.test/", "http://www.news.test/", "http://img.shop.test/", "ftp://shop.test/"} {
 		resp, err := client.Get(page)
 		if failure, ok := errors.AsType[*leasehttp.Error](err); ok {
 			fmt.Printf("%s: the %s failed\n", page, failure.By)
@@ -50,8 +50,8 @@ func Example() {
 	}
 
 	// Output:
-	// http://www.news.test/ through default/berlin: 200 OK welcome
 	// http://shop.test/ through default/paris: 200 OK welcome
+	// http://www.news.test/ through default/berlin: 200 OK welcome
 	// http://img.shop.test/ through default/paris: 200 OK welcome
 	// ftp://shop.test/: the client failed
 }

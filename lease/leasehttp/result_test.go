@@ -91,6 +91,7 @@ func TestBanAfterRedirect(t *testing.T) {
 			})
 			_, endpoints := fleetOf(t, 2)
 			store := newStore(t, endpoints)
+			_ = store.SetTargets([]lease.Rule{{Name: "*", Policy: lease.FewestActive{}}}) // each hop begins with a
 			client := &http.Client{Transport: newTransport(t, leasehttp.Config{
 				Store: store, Classify: human.Classify,
 				Target: func(r *http.Request) string { return strings.Split(r.URL.Path, "/")[1] },

@@ -683,17 +683,11 @@ func TestRedirects(t *testing.T) {
 	store.empty(t)
 }
 
-// TestSessions checks that a session stays with its proxy, and that requests outside of it do not.
+// TestSessions checks that a session stays with its proxy, and that other requests rotate.
 func TestSessions(t *testing.T) {
 	target := newTarget(t, false, site)
 	_, endpoints := fleetOf(t, 3)
-	m, err := lease.NewMemory(lease.Config{Policy: lease.Spread{}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, e := range endpoints {
-		m.Set(lease.Candidate{Key: "default/" + name, Endpoint: e, MaxLeases: 10, Healthy: true})
-	}
+	m := newStore(t, endpoints)
 	rt := newTransport(t, leasehttp.Config{Store: m, Session: func(r *http.Request) string { return r.URL.Query().Get("user") }})
 	served := map[string]map[string]bool{}
 	for range 6 {
@@ -708,7 +702,7 @@ func TestSessions(t *testing.T) {
 			served[user][leasehttp.Served(resp)] = true
 		}
 	}
-	if len(served["anna"]) != 1 || len(served["bert"]) != 1 || len(served[""]) < 2 {
+	if len(served["anna"]) != 1 || len(served["bert"]) != 1 || len(served[""]) != 3 {
 		t.Errorf("served by %v", served)
 	}
 }
