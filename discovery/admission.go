@@ -30,17 +30,12 @@ func (a *api) admitted(next layer) layer {
 	return func(w *response, r *http.Request) {
 		a.admission.inProgress.Add(1)
 		defer a.admission.inProgress.Add(-1)
-		if a.admission.exceeds(a.admission.limit) && !essential(r.Pattern) {
+		if a.admission.exceeds(a.admission.limit) && !w.route.has(essential) {
 			a.fail(w, r, a.admission.refuse(w))
 			return
 		}
 		next(w, r)
 	}
-}
-
-// essential reports whether a route is exempt from the limit. These are quick, and waiting requests depend on releases.
-func essential(route string) bool {
-	return public(route) || route == releaseRoute || route == renewRoute || route == reportRoute
 }
 
 // mayWait reports whether another request may wait for a lease. An eighth of the limit is reserved for those that do not.

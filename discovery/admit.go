@@ -22,9 +22,6 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request) error {
 	if err := cmp.Or(checkText("target", body.Target), checkWait(body.WaitSeconds)); err != nil {
 		return err
 	}
-	if err := a.ready(w, r); err != nil {
-		return err
-	}
 	var answer wire.Admitted
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
 		answer.Paced, err = pacer.Admit(ctx, r.PathValue("id"), body.Target, wait)

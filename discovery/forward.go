@@ -43,11 +43,13 @@ type Peers interface {
 }
 
 // onLeader serves a route on the leader, and forwards it on other replicas.
-func (a *api) onLeader(longer time.Duration, serve endpoint) endpoint {
+func (a *api) onLeader(longer time.Duration) placement {
 	if a.Leader == nil {
-		return a.sameFleet(serve)
+		return a.sameFleet
 	}
-	return func(w http.ResponseWriter, r *http.Request) error { return a.forward(w, r, leaderTimeout+longer) }
+	return func(endpoint) endpoint {
+		return func(w http.ResponseWriter, r *http.Request) error { return a.forward(w, r, leaderTimeout+longer) }
+	}
 }
 
 // pageOnLeader forwards a page to the leader, and renders it locally if that fails.

@@ -45,7 +45,7 @@ func (g *gate) open() bool { return g.tokens == nil && g.clients == nil }
 func (g *gate) guarded(next layer) layer {
 	return func(w *response, r *http.Request) {
 		c, known := g.identify(r)
-		if p := g.refusal(r, c, known); p != nil {
+		if p := g.refusal(w.route, r, c, known); p != nil {
 			if p.status == http.StatusUnauthorized {
 				challenge(w, r)
 			}
@@ -57,27 +57,27 @@ func (g *gate) guarded(next layer) layer {
 }
 
 // refusal returns why a request is refused, or nil.
-func (g *gate) refusal(r *http.Request, c auth.Client, known bool) *problem {
+func (g *gate) refusal(rt route, r *http.Request, c auth.Client, known bool) *problem {
 	switch {
-	case public(r.Pattern):
+	case rt.role == public:
 		return nil
 	case !known && credential(r) == "":
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is missing from the header Authorization: Bearer TOKEN"}
 	case !known:
 		return &problem{http.StatusUnauthorized, wire.Unauthorized, "the token is wrong"}
-	case g.crossOrigin(r):
+	case g.crossOrigin(rt, r):
 		return &problem{http.StatusForbidden, wire.CrossOrigin, "web pages of other origins must not ask for this"}
 	case g.open() && !g.anyHost && !hostheader.Loopback(r.Host):
-		return g.foreignHost(r)
+		return g.foreignHost(rt, r)
 	}
-	return forbidden(r, c)
+	return forbidden(c, rt.roleFor(r))
 }
 
 // foreignHost returns why an open gate refuses a request that is not addressed to localhost, or nil.
-func (g *gate) foreignHost(r *http.Request) *problem {
+func (g *gate) foreignHost(rt route, r *http.Request) *problem {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	switch {
-	case sensitive(r):
+	case !readOnly(r) || rt.has(sensitive):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
 	case local != nil && local.IP.IsLoopback() && !hostheader.Allowed(g.hosts, r.Host):
@@ -128,16 +128,11 @@ func challenge(w http.ResponseWriter, r *http.Request) {
 
 func readOnly(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-// crossOrigin reports whether a web page of another origin sent a sensitive request. net/http alone allows every GET.
-func (g *gate) crossOrigin(r *http.Request) bool {
-	if readOnly(r) && sensitive(r) {
+// crossOrigin reports whether a web page of another origin sent a change or a sensitive request. net/http alone allows every GET.
+func (g *gate) crossOrigin(rt route, r *http.Request) bool {
+	if readOnly(r) && rt.has(sensitive) {
 		r = r.WithContext(r.Context()) // a copy
 		r.Method = http.MethodPost
 	}
 	return g.origins.Check(r) != nil
-}
-
-// sensitive reports whether a request changes something, reads the whole state, or lists all instances or leases.
-func sensitive(r *http.Request) bool {
-	return !readOnly(r) || r.Pattern == backupRoute || r.Pattern == planRoute || r.Pattern == leasesRoute
 }

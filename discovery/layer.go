@@ -20,10 +20,11 @@ const (
 // layer is a middleware handler. r.Pattern is already set to the route, or is empty if none matches.
 type layer func(w *response, r *http.Request)
 
-// response records the status of an answer.
+// response has the route of a request, and records the status of the answer.
 type response struct {
 	http.ResponseWriter
-	code int // 0: nothing was sent yet
+	route route
+	code  int // 0: nothing was sent yet
 }
 
 // WriteHeader notes and sends the first final status.

@@ -20,9 +20,6 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	if err := checkLeaseRequest(body); err != nil {
 		return err
 	}
-	if err := a.ready(w, r); err != nil {
-		return err
-	}
 	request := lease.Request{
 		ID:       clientOf(r).Scope(body.RequestID),
 		Selector: body.Selector,
@@ -156,9 +153,6 @@ func (a *api) renew(w http.ResponseWriter, r *http.Request) error {
 	if err := readBody(r, &body); err != nil {
 		return err
 	}
-	if err := a.ready(w, r); err != nil {
-		return err
-	}
 	l, err := a.Leases.Renew(r.Context(), r.PathValue("id"), wire.Duration(body.TTLSeconds))
 	if err != nil {
 		return err
@@ -176,9 +170,6 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 		return invalid("retryAfterSeconds must not be negative, but is %d", body.RetryAfterSeconds)
 	}
 	if err := checkText("target", body.Target); err != nil {
-		return err
-	}
-	if err := a.ready(w, r); err != nil {
 		return err
 	}
 	report := lease.Report{

@@ -15,30 +15,9 @@ import (
 // clientHeader has the role and the name of the client for which a replica forwards a request.
 const clientHeader = "Proxyfleet-Client"
 
-// roleFor returns the least role that allows a request, or "" if every client may send it.
-func roleFor(r *http.Request) auth.Role {
-	switch r.Pattern {
-	case "", healthzRoute, readyzRoute, "GET /v1/ca":
-		return ""
-	case "POST /v1/leases", renewRoute, reportRoute, releaseRoute, "POST /v1/leases/{id}/admit", "POST /v1/traffic":
-		return auth.Lease
-	case backupRoute:
-		return auth.Admin
-	case leasesRoute:
-		if q := r.URL.Query(); q.Has("ids") && q.Get("ids") != "false" { // an ID allows a renewal, whose answer has credentials
-			return auth.Admin
-		}
-	}
-	if readOnly(r) {
-		return auth.Read
-	}
-	return auth.Admin
-}
-
-// forbidden returns why the role of a client does not allow a request, or nil.
-func forbidden(r *http.Request, c auth.Client) *problem {
-	need := roleFor(r)
-	if need == "" || c.Role.Includes(need) {
+// forbidden returns why the role of a client does not suffice, or nil.
+func forbidden(c auth.Client, need auth.Role) *problem {
+	if need == anyRole || c.Role.Includes(need) {
 		return nil
 	}
 	return &problem{http.StatusForbidden, wire.Forbidden,
@@ -69,7 +48,7 @@ func decodeClient(header string) (auth.Client, bool) {
 // audited logs each request that needs the role admin. Their URLs hold no lease ID.
 func (a *api) audited(next layer) layer {
 	return func(w *response, r *http.Request) {
-		if roleFor(r) == auth.Admin {
+		if w.route.roleFor(r) == auth.Admin {
 			defer func() { // also if the answer is cut off
 				a.Logger.InfoContext(r.Context(), "administrative action", "client", cmp.Or(clientOf(r).Name, "(unnamed)"),
 					"address", r.RemoteAddr, "request", r.Method+" "+clip(r.URL.RequestURI(), maxMessage), "status", w.status())

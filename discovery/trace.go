@@ -15,27 +15,27 @@ import (
 func (a *api) traced(next layer) http.Handler {
 	tracer := a.TracerProvider.Tracer("github.com/proxyfleet/fleet/discovery")
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		w := &response{ResponseWriter: rw}
-		route := a.route(r)
+		pattern := a.match(r)
+		w := &response{ResponseWriter: rw, route: a.byPattern[pattern]}
 		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
-		if !public(route) {
+		if w.route.role != public {
 			var span trace.Span
-			ctx, span = tracer.Start(ctx, routeName(route), trace.WithSpanKind(trace.SpanKindServer))
-			defer func() { finish(span, r.Method, route, w.status()) }()
+			ctx, span = tracer.Start(ctx, routeName(pattern), trace.WithSpanKind(trace.SpanKindServer))
+			defer func() { finish(span, r.Method, pattern, w.status()) }()
 		}
 		routed := r.WithContext(ctx)
-		routed.Pattern = route
+		routed.Pattern = pattern
 		next(w, routed)
 	})
 }
 
-// route returns the pattern that r matches, or "". An unclean path, which the mux would redirect, matches none.
-func (a *api) route(r *http.Request) string {
+// match returns the pattern that r matches, or "". An unclean path, which the mux would redirect, matches none.
+func (a *api) match(r *http.Request) string {
 	if r.URL.EscapedPath() != path.Clean("/"+r.URL.EscapedPath()) {
 		return ""
 	}
-	_, route := a.mux.Handler(r)
-	return route
+	_, pattern := a.mux.Handler(r)
+	return pattern
 }
 
 // finish ends the span of a request.
