@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -91,12 +92,7 @@ func (f *filter) matches(p *proxy.Proxy) bool {
 	if f.healthy != nil && *f.healthy != leasable(p) {
 		return false
 	}
-	for k, want := range f.attributes {
-		if got, ok := p.Spec.Attributes[k]; !ok || got != want {
-			return false
-		}
-	}
-	return true
+	return lease.Demand{Selector: f.attributes}.Matches(p.Spec.Attributes)
 }
 
 // leasable reports whether the record of p allows leases.

@@ -44,6 +44,9 @@ func (p *member) groups(yield func(attribute) bool) {
 			return
 		}
 	}
+	if name, ok := p.attributes[countryName]; ok && !has(p.attributes, country, name) && !yield(attribute{country, name}) {
+		return
+	}
 	yield(attribute{})
 }
 
@@ -73,15 +76,6 @@ func (p *member) draw(front Rank) {
 // matches reports whether the proxy has all attributes of a selector.
 func (p *member) matches(selector map[string]string) bool {
 	return selects(selector, p.candidate.Attributes)
-}
-
-func selects(selector, attributes map[string]string) bool {
-	for k, want := range selector {
-		if has, ok := attributes[k]; !ok || has != want {
-			return false
-		}
-	}
-	return true
 }
 
 // cooldownsFor yields the cooldowns of the proxy's exits that apply to a target.

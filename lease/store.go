@@ -81,6 +81,7 @@ type Request struct {
 	// value, such as [crypto/rand.Text]. Defaults to none.
 	ID string
 	// Selector lists the attributes that a proxy must have, each with exactly that value. An empty one matches every proxy.
+	// The key "country" also matches the attribute "countryName".
 	Selector map[string]string
 	// Target is the site that the lease is for. A proxy in cooldown for it is not granted.
 	Target string

@@ -106,7 +106,7 @@ var publishedFormats = [][2]string{
 	{"// mine\n```json\n[{\"host\":\" h \",\"port\":1},7]\n```", "http h 1 /; !3"},
 	{"a.b:1 [socks5]\na.b:2 (SOCKS4)\na.b:3:socks5\na.b:4:Trinidad & Tobago", "socks5h a.b 1 /; socks5h a.b 3 /; http a.b 4 /; !2"},
 	{"jo.doe,1234,192.0.2.1,80\na.b,1", "!1; http a.b 1 /"},
-	{`[{"host":"h","port":1,"type":["SOCKS5"],"country":"Germany","geo":{"country":"DE"}}]`, "socks5h h 1 / map[country:DE country2:Germany]"},
+	{`[{"host":"h","port":1,"type":["SOCKS5"],"country":"Germany","geo":{"country":"DE"}}]`, "socks5h h 1 / map[country:DE country2:Germany countryName:Germany]"},
 	{"{session}:p@h:1", "http h 1 {session}/p"},
 }
 

@@ -299,12 +299,13 @@ func (t *table) attributesOf(cells []string) map[string]string {
 	return attributes
 }
 
-// settleCountry puts the code into the attribute country, which selectors use, or else the name.
+// settleCountry puts the code into the attribute country, or else the name. Selectors for it also match countryName.
 func settleCountry(attributes map[string]string) {
 	switch first, second := attributes["country"], attributes["country2"]; {
 	case first == "" && cmp.Or(second, attributes["countryName"]) != "":
 		attributes["country"] = cmp.Or(second, attributes["countryName"])
 	case !isCountryCode(first) && isCountryCode(second):
 		attributes["country"], attributes["country2"] = second, first
+		attributes["countryName"] = cmp.Or(attributes["countryName"], first)
 	}
 }

@@ -199,10 +199,6 @@ func (w *waiter) choose(offers []*offer) int {
 }
 
 func (w *waiter) canUse(o *offer) bool {
-	for name, value := range w.selector {
-		if o.lease.Proxy.Attributes[name] != value {
-			return false
-		}
-	}
-	return (w.full || w.target == o.lease.Target) && !slices.Contains(w.excluded, o.proxy)
+	return lease.Demand{Selector: w.selector}.Matches(o.lease.Proxy.Attributes) &&
+		(w.full || w.target == o.lease.Target) && !slices.Contains(w.excluded, o.proxy)
 }
