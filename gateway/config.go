@@ -42,7 +42,7 @@ type Config struct {
 	Store lease.Store
 	// Ports are where clients connect. At least one is required.
 	Ports []Port
-	// Tokens returns the valid passwords. It is called concurrently, for each login. Defaults to asking for no password.
+	// Tokens returns the valid passwords. It is called concurrently, for each login and each request. Defaults to asking for no password.
 	Tokens func() []secret.Text
 	// Clients returns further passwords, with names and roles, and is called like Tokens. A role must include [auth.Gateway].
 	// Sessions belong to the name. Defaults to none.

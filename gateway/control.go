@@ -27,7 +27,9 @@ type sessionState struct {
 
 // serveControl describes a session, or takes a report on it. It returns an error only if the client has had no answer.
 func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) error {
-	switch {
+	switch err := g.checkRevoked(u); {
+	case err != nil:
+		return u.rejected(err, controlHost, false)
 	case fromPage(r.Header):
 		return &refusal{status: http.StatusForbidden, kind: "http_request_denied", text: controlHost + " does not answer web pages"}
 	case u.session == "":

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -86,6 +87,22 @@ func (g *Gateway) identify(c *client, name, password string) (auth.Client, error
 		return denied(http.StatusProxyAuthRequired, "log in with a user name such as session=NAME, and any password")
 	}
 	return auth.Client{}, nil
+}
+
+// checkRevoked returns a refusal if the token of a user no longer has the name and role of its login. A tunnel logs in once, and may
+// then cause any number of leases and reports.
+func (g *Gateway) checkRevoked(u user) error {
+	o := u.owner
+	same := func(c auth.Client) bool { return c.Name == o.Name && c.Role == o.Role && c.Token.Equal(o.Token) }
+	switch {
+	case o.Token.IsZero():
+	case g.cfg.Clients != nil && slices.ContainsFunc(g.cfg.Clients(), same):
+	case g.cfg.Tokens != nil && o.Name == "" && slices.ContainsFunc(g.cfg.Tokens(), o.Token.Equal):
+	default: // not 407, which clients do not expect inside a tunnel
+		return &refusal{status: http.StatusForbidden, kind: "http_request_denied", final: true,
+			text: "the token of this connection was revoked or changed: connect again with a valid one"}
+	}
+	return nil
 }
 
 // ValidateUser returns an error that names the invalid part of a user name, or nil.

@@ -29,6 +29,7 @@ type refusal struct {
 	parameters string // further ones for Proxy-Status, each after "; "
 	upstream   string // the members of Proxy-Status before the gateway's, each before ", "
 	retryAfter time.Duration
+	final      bool // no further request on this connection can succeed
 
 	cause  string          // of status 503, as a word
 	routed bool            // the request had a route
@@ -120,6 +121,9 @@ func (g *Gateway) refuseRequest(w http.ResponseWriter, req *http.Request, err er
 	}
 	r := g.logRefusal(clientOf(req), err)
 	maps.Copy(w.Header(), r.header())
+	if r.final {
+		w.Header().Set("Connection", "close") // the server sends GOAWAY
+	}
 	w.WriteHeader(r.status)
 	fmt.Fprintln(w, r)
 }

@@ -3,10 +3,12 @@ package gateway_test
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 func (f *fixture) askAs(login, request string) *conn {
@@ -57,4 +59,50 @@ func TestAskLogin(t *testing.T) {
 		f.equal("with any password", f.askAs("session=s:any", request), "200 a")
 		f.equal("with none", f.askAs("session=s:", request), "200 a")
 	}, func(c *gateway.Config) { c.Tokens, c.AskLogin = nil, true })
+}
+
+// revocable lets a gateway accept the token of the fixture under a name, or as an unnamed one, until revoked is set.
+func revocable(named bool, revoked *atomic.Bool) func(*gateway.Config) {
+	return func(c *gateway.Config) {
+		c.Tokens = func() []secret.Text {
+			if named || revoked.Load() {
+				return []secret.Text{secret.New("another")}
+			}
+			return []secret.Text{secret.New(token)}
+		}
+		c.Clients = func() []auth.Client {
+			if !named {
+				return nil
+			}
+			role := map[bool]auth.Role{false: auth.Gateway, true: auth.Read}[revoked.Load()]
+			return []auth.Client{{Name: "shop", Role: role, Token: secret.New(token)}}
+		}
+	}
+}
+
+func TestRevokedTokenGetsNoFurtherLease(t *testing.T) {
+	for _, named := range []bool{false, true} {
+		var revoked atomic.Bool
+		eachVersion(t, "", func(v visitor) {
+			v.working("a")
+			revoked.Store(false)
+			v.equal("before", v.read(v.Get(shop)), "200 a")
+			revoked.Store(true)
+			refused := v.read(v.Get(shop))
+			v.equal("on the open connection", refused, 403)
+			v.contains(refused.body, "revoked")
+		}, revocable(named, &revoked))
+	}
+}
+
+func TestRevokedTokenMakesNoReport(t *testing.T) {
+	var revoked atomic.Bool
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		f.equal("the session", f.ask("session=s", get), "200 a")
+		control := f.ask("session=s", "CONNECT proxyfleet.invalid:80")
+		revoked.Store(true)
+		f.equal("the report", control.send("POST /banned HTTP/1.1\r\nHost: proxyfleet.invalid\r\n\r\n"), 403)
+		f.equal("reports", &f.store.reports, "")
+	}, revocable(true, &revoked))
 }

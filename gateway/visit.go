@@ -24,6 +24,9 @@ type visit struct {
 
 // begin returns the visit of a user, and the context for its route. The caller must end it.
 func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (context.Context, visit, error) {
+	if err := g.checkRevoked(u); err != nil {
+		return ctx, visit{}, u.rejected(err, to.String(), tunnel)
+	}
 	r, err := g.router.Begin(u.request(to))
 	if err != nil {
 		if g.crowded.due() {
