@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // Pacer is a [Store] that also paces the requests within a lease, such as those of a connection that is kept alive.
@@ -91,7 +93,7 @@ func (m *Memory) turnRefusal(p pair, now time.Time) *NoMatch {
 // serveTurns admits the waiting requests for a target that its limits allow, of those that arrived until a time.
 func (m *Memory) serveTurns(target string, until, now time.Time) {
 	for ready := m.turns.ready[target]; ready != nil && m.rates.delay(target, now) == 0; ready = m.turns.ready[target] {
-		l, _ := ready.first()
+		l, _ := ready.First()
 		t := l.first()
 		if t.since.After(until) {
 			return
@@ -99,7 +101,7 @@ func (m *Memory) serveTurns(target string, until, now time.Time) {
 		switch h, err := m.usable(t.id); {
 		case err != nil:
 			l.finish(m, t, err, now)
-		case l.coolsUntil().After(later(t.end, now)):
+		case l.coolsUntil().After(timeline.Later(t.end, now)):
 			l.finish(m, t, m.turnRefusal(l.pair, now), now)
 		case l.freeAt().After(now):
 			l.sleep(m)

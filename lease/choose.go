@@ -66,7 +66,7 @@ func (x *index) refusal(l *lane, r *Request, now time.Time) *NoMatch {
 	}
 	e := &NoMatch{Considered: len(l.entries) - excluded, Unhealthy: counts[unhealthy], AtCapacity: counts[atCapacity] + counts[paced],
 		InCooldown: counts[inCooldown], Eligible: counts[none], Paced: counts[paced], Excluded: excluded}
-	if free := l.blocked.nextExcept(0, func(e *entry) bool { return r.excludes(e.proxy) }); !free.IsZero() {
+	if free := l.blocked.NextExcept(func(e *entry) bool { return r.excludes(e.proxy) }); !free.IsZero() {
 		e.RetryAfter = free.Sub(now)
 	}
 	return e

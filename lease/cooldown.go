@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 const (
@@ -37,18 +39,17 @@ type cooldown struct {
 	retryAfter time.Duration // length of the window, if the report has set it
 	memory     time.Duration // the cooldown stays at least this long after its window; not logged
 
-	change   time.Time // when the window ends or, after that, when the cooldown is deleted
-	position int
+	change time.Time // when the window ends or, after that, when the cooldown is deleted
+	timeline.Position
 }
 
-func (c *cooldown) due() time.Time  { return c.change }
-func (c *cooldown) heapIndex() *int { return &c.position }
+func (c *cooldown) Due() time.Time { return c.change }
 
 // fire ends the window, or deletes the cooldown.
 func (c *cooldown) fire(m *Memory, now time.Time) {
 	if c.change.Equal(c.until) {
 		c.idleFrom(c.until)
-		m.timers.put(c)
+		m.timers.Put(c)
 	} else {
 		m.dropCooldown(c)
 	}
@@ -174,7 +175,7 @@ func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
 		m.activeCooldowns++
 	}
 	c.key = by.granted.Key
-	m.timers.put(c)
+	m.timers.Put(c)
 	m.exitBlocked(e, now)
 	m.log.cooldown(c)
 }
@@ -211,7 +212,7 @@ func (m *Memory) newCooldown(e *exit, target string) *cooldown {
 
 // dropCooldown deletes a cooldown. The caller updates the index.
 func (m *Memory) dropCooldown(c *cooldown) {
-	m.timers.drop(c)
+	m.timers.Drop(c)
 	if !c.opened {
 		m.activeCooldowns--
 	}

@@ -1,27 +1,30 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
 
 // expiry orders the open leases by expiry time. Leases with the same TTL expire in the order of their grants and renewals, so
 // one list per TTL makes each operation independent of the number of leases.
 type expiry struct {
 	lists map[time.Duration]*ttlList
-	order timeline[*ttlList]
+	order timeline.Timeline[*ttlList]
 }
 
 // ttlList holds the leases with one TTL. It is never empty.
 type ttlList struct {
 	ttl         time.Duration
 	first, last *held
-	position    int
+	timeline.Position
 }
 
-func (l *ttlList) due() time.Time  { return l.first.expires }
-func (l *ttlList) heapIndex() *int { return &l.position }
+func (l *ttlList) Due() time.Time { return l.first.expires }
 
 // first returns the lease that expires first, or nil.
 func (e *expiry) first() *held {
-	if l, ok := e.order.first(); ok {
+	if l, ok := e.order.First(); ok {
 		return l.first
 	}
 	return nil
@@ -38,7 +41,7 @@ func (e *expiry) add(h *held) {
 	}
 	l.last, h.list = h, l
 	if l.first == h {
-		e.order.put(l)
+		e.order.Put(l)
 	}
 }
 
@@ -60,8 +63,8 @@ func (e *expiry) drop(h *held) {
 	switch {
 	case l.first == nil:
 		delete(e.lists, l.ttl)
-		e.order.drop(l)
+		e.order.Drop(l)
 	case wasFirst:
-		e.order.put(l)
+		e.order.Put(l)
 	}
 }

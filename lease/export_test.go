@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // Remembered is the number of things that the store keeps: proxies, leases, request IDs and cooldowns.
@@ -104,9 +106,9 @@ func (m *Memory) flaw(l *lane, now time.Time) error {
 		o, free := p.obstacle(l.target, now)
 		at := int(l.at[e.index])
 		switch {
-		case l.entries[e.index] != e, e.proxy != p, o != e.obstacle, (at > 0) != (o == none), (e.position > 0) != !free.IsZero():
+		case l.entries[e.index] != e, e.proxy != p, o != e.obstacle, (at > 0) != (o == none), (e.Position != (timeline.Position{})) != !free.IsZero():
 			return fmt.Errorf("lane %q has a false entry of %s: %+v", l.key, p.candidate.Key, e)
-		case e.position > 0 && !e.free.Equal(free):
+		case e.Position != (timeline.Position{}) && !e.free.Equal(free):
 			return fmt.Errorf("%s is free at %v, not at %v", p.candidate.Key, free, e.free)
 		case at > 0 && l.order == nil && l.ready[at-1] != place{p.rank, int32(e.index)}:
 			return fmt.Errorf("lane %q has %+v in the place of %s", l.key, l.ready[at-1], p.candidate.Key)

@@ -1,6 +1,10 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
 
 const (
 	suspendAfter  = 3  // failures in a row
@@ -22,11 +26,10 @@ type failures struct {
 	suspension time.Duration // length of the latest one
 	penalty    bool          // the proxy is offered last or, from suspendAfter failures on, not at all
 	until      time.Time     // end of the penalty or, after that, of the series
-	position   int
+	timeline.Position
 }
 
-func (f *failures) due() time.Time  { return f.until }
-func (f *failures) heapIndex() *int { return &f.position }
+func (f *failures) Due() time.Time { return f.until }
 
 func (p *member) demoted() bool   { return p.failures != nil && p.failures.penalty }
 func (p *member) suspended() bool { return p.demoted() && p.failures.count >= suspendAfter }
@@ -60,7 +63,7 @@ func (m *Memory) fail(p *member, by *slot, now time.Time) {
 		f.suspension = min(max(2*f.suspension, minSuspension), maxSuspension)
 	}
 	f.penalty, f.until = true, now.Add(max(f.suspension, minSuspension))
-	m.timers.put(f)
+	m.timers.Put(f)
 	m.rerank(p, now)
 }
 
@@ -90,12 +93,12 @@ func (p *member) recovered(c *Candidate) bool {
 
 func (m *Memory) endPenalty(f *failures, at time.Time) {
 	f.penalty, f.until = false, at.Add(maxSuspension)
-	m.timers.put(f)
+	m.timers.Put(f)
 }
 
 func (m *Memory) forgetFailures(p *member) {
 	if p.failures != nil {
-		m.timers.drop(p.failures)
+		m.timers.Drop(p.failures)
 		p.failures = nil
 	}
 }

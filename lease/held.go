@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // held is an open lease.
@@ -23,14 +25,13 @@ type held struct {
 	admitted time.Time   // of its last turn, if any
 	places   []keptPlace // of its turns whose wait has just passed
 
-	position      int      // in proxy.open
-	usagePosition int      // in usage.open
-	list          *ttlList // the leases with the same TTL
-	prev, next    *held    // in list
+	timeline.Position                   // in proxy.open
+	usagePosition     timeline.Position // in usage.open
+	list              *ttlList          // the leases with the same TTL
+	prev, next        *held             // in list
 }
 
-func (h *held) due() time.Time  { return h.expires }
-func (h *held) heapIndex() *int { return &h.position }
+func (h *held) Due() time.Time { return h.expires }
 
 func (h *held) lease() Lease {
 	session := h.id
@@ -48,7 +49,7 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h.transient = r.Transient
 	m.expiry.add(h)
 	m.beginTrial(h, now)
-	p.open.put(h)
+	p.open.Put(h)
 	rule := m.rules.of(r.Target)
 	m.countUsage(h, rule)
 	m.charge(p, r.Target, rule, now)
@@ -118,9 +119,9 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	h.ttl = cmp.Or(ttl, h.ttl)
 	h.expires = now.Add(h.ttl)
 	m.expiry.add(h)
-	p.open.put(h)
+	p.open.Put(h)
 	if h.usage != nil {
-		h.usage.open.put(counted{h})
+		h.usage.open.Put(counted{h})
 	}
 	m.log.lease(h)
 	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
@@ -159,9 +160,9 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 		m.waiting.freed(p)
 	}
 	m.expiry.drop(h)
-	p.open.drop(h)
+	p.open.Drop(h)
 	if h.usage != nil {
-		h.usage.open.drop(counted{h})
+		h.usage.open.Drop(counted{h})
 		m.usageFell(h.usage)
 	}
 	p.ended, p.used = at, m.uses

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"math/rand/v2"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // lane holds the proxies that match a selector, with their state for one target: ready ones by rank, and blocked ones by the
@@ -13,11 +15,11 @@ type lane struct {
 	key     string
 	front   Rank // of the proxy chosen last
 	entries []*entry
-	ready   []place          // a 4-ary heap
-	at      []int32          // position of each entry in ready, from 1; 0 if it is not there
-	blocked timeline[*entry] // entries that come free at a known time
-	counts  [obstacles]int   // entries per obstacle
-	queues  timeline[*queue] // waiting requests, oldest first
+	ready   []place                   // a 4-ary heap
+	at      []int32                   // position of each entry in ready, from 1; 0 if it is not there
+	blocked timeline.Timeline[*entry] // entries that come free at a known time
+	counts  [obstacles]int            // entries per obstacle
+	queues  timeline.Timeline[*queue] // waiting requests, oldest first
 
 	shared  attribute     // names its group
 	element *list.Element // in index.order
@@ -34,17 +36,16 @@ type place struct {
 
 // entry is a proxy in a lane.
 type entry struct {
-	lane       *lane
-	proxy      *member
-	obstacle   obstacle
-	index      int       // in lane.entries
-	proxyIndex int       // in proxy.entries
-	free       time.Time // when it comes free, if that is known
-	position   int       // in lane.blocked
+	lane              *lane
+	proxy             *member
+	obstacle          obstacle
+	index             int       // in lane.entries
+	proxyIndex        int       // in proxy.entries
+	free              time.Time // when it comes free, if that is known
+	timeline.Position           // in lane.blocked
 }
 
-func (e *entry) due() time.Time  { return e.free }
-func (e *entry) heapIndex() *int { return &e.position }
+func (e *entry) Due() time.Time { return e.free }
 
 // addProxy adds a proxy to a lane other than that of all proxies.
 func (l *lane) addProxy(p *member, now time.Time) {
@@ -64,7 +65,7 @@ func (l *lane) add(e *entry, now time.Time) {
 func (l *lane) remove(e *entry) {
 	l.counts[e.obstacle]--
 	l.clearReady(e)
-	l.blocked.drop(e)
+	l.blocked.Drop(e)
 	end := len(l.entries) - 1
 	last := l.entries[end]
 	l.entries[e.index], l.at[e.index] = last, l.at[end]
@@ -83,15 +84,15 @@ func (l *lane) update(e *entry, now time.Time) {
 	l.counts[o]++
 	e.obstacle = o
 	if o == none {
-		l.blocked.drop(e)
+		l.blocked.Drop(e)
 		l.setReady(e)
 		return
 	}
 	l.clearReady(e)
 	if e.free = free; free.IsZero() {
-		l.blocked.drop(e)
+		l.blocked.Drop(e)
 	} else {
-		l.blocked.put(e)
+		l.blocked.Put(e)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // placeMemory is how long the place of a turn is kept for the next call.
@@ -51,7 +53,7 @@ type pair struct {
 func (p pair) coolsUntil() (until time.Time) {
 	for c := range p.proxy.cooldownsFor(p.target) {
 		if c.outcome != Unreachable {
-			until = later(until, c.until)
+			until = timeline.Later(until, c.until)
 		}
 	}
 	return until
@@ -60,7 +62,7 @@ func (p pair) coolsUntil() (until time.Time) {
 // freeAt returns when the pair allows a request.
 func (p pair) freeAt() time.Time {
 	if u := p.proxy.usage[p.target]; u != nil {
-		return later(u.next, p.coolsUntil())
+		return timeline.Later(u.next, p.coolsUntil())
 	}
 	return p.coolsUntil()
 }
@@ -68,23 +70,22 @@ func (p pair) freeAt() time.Time {
 // turnTable holds the calls of Admit that wait.
 type turnTable struct {
 	lines map[pair]*line
-	ready map[string]*timeline[*line] // by target; none is empty
-	woken []string                    // targets with lines that serve has not seen yet
+	ready map[string]*timeline.Timeline[*line] // by target; none is empty
+	woken []string                             // targets with lines that serve has not seen yet
 }
 
 // line holds the turns of a pair in the order of arrival. It sleeps in Memory.timers while the pair is known to be blocked, and is
 // in turnTable.ready otherwise, so that the cost of a turn does not depend on the number of lines.
 type line struct {
 	pair
-	turns    list.List
-	asleep   bool
-	at       time.Time // when it wakes, or else when its first turn arrived
-	position int
+	turns  list.List
+	asleep bool
+	at     time.Time // when it wakes, or else when its first turn arrived
+	timeline.Position
 }
 
-func (l *line) due() time.Time  { return l.at }
-func (l *line) heapIndex() *int { return &l.position }
-func (l *line) first() *turn    { return l.turns.Front().Value.(*turn) }
+func (l *line) Due() time.Time { return l.at }
+func (l *line) first() *turn   { return l.turns.Front().Value.(*turn) }
 
 // lineFor returns the line of a pair, and creates it if there is none. The caller adds a turn.
 func (m *Memory) lineFor(p pair) *line {
@@ -116,24 +117,24 @@ func (l *line) fire(m *Memory, _ time.Time) {
 		return
 	}
 	if m.turns.ready[l.target] == nil {
-		m.turns.ready[l.target] = new(timeline[*line])
+		m.turns.ready[l.target] = new(timeline.Timeline[*line])
 	}
 	l.asleep, l.at = false, l.first().since
-	m.turns.ready[l.target].put(l)
+	m.turns.ready[l.target].Put(l)
 	m.turns.woken = append(m.turns.woken, l.target)
 }
 
 func (l *line) sleep(m *Memory) {
 	l.unlist(m)
 	l.asleep, l.at = true, l.freeAt()
-	m.timers.put(l)
+	m.timers.Put(l)
 }
 
 func (l *line) unlist(m *Memory) {
 	if l.asleep {
-		m.timers.drop(l)
+		m.timers.Drop(l)
 	} else if ready := m.turns.ready[l.target]; ready != nil {
-		if ready.drop(l); ready.Len() == 0 {
+		if ready.Drop(l); ready.Len() == 0 {
 			delete(m.turns.ready, l.target)
 		}
 	}

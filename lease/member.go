@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // notifyInterval is the minimum time between two calls of Config.Failed for one proxy.
@@ -15,7 +17,7 @@ type member struct {
 	candidate *Candidate // never changed, only replaced
 	known     bool       // false once it was removed
 	freed     bool       // it is in waitQueue.proxies
-	open      timeline[*held]
+	open      timeline.Timeline[*held]
 	inline    [2]*held // initial storage of open
 	exits     [exitKinds]exitLink
 	usage     map[string]*usage // by target
@@ -120,18 +122,18 @@ func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 	}
 	var cooling, pacing time.Time
 	for c := range p.cooldownsFor(target) {
-		cooling = later(cooling, c.blockedUntil(now))
+		cooling = timeline.Later(cooling, c.blockedUntil(now))
 	}
 	if u := p.usage[target]; u != nil {
 		pacing = u.blockedUntil()
 	}
 	switch {
 	case p.suspended():
-		return unhealthy, later(p.failures.until, later(cooling, pacing))
+		return unhealthy, timeline.Later(p.failures.until, timeline.Later(cooling, pacing))
 	case p.open.Len() >= p.candidate.MaxLeases:
-		return atCapacity, p.vacancy(later(cooling, pacing))
+		return atCapacity, p.vacancy(timeline.Later(cooling, pacing))
 	case !cooling.IsZero():
-		return inCooldown, later(cooling, pacing)
+		return inCooldown, timeline.Later(cooling, pacing)
 	case !pacing.IsZero():
 		return paced, pacing
 	}
@@ -154,5 +156,5 @@ func (p *member) vacancy(blocked time.Time) time.Time {
 	if p.candidate.MaxLeases < 1 || p.open.Len() > p.candidate.MaxLeases {
 		return time.Time{} // one lease less is not enough
 	}
-	return later(blocked, p.open.items[0].expires)
+	return timeline.Later(blocked, p.open.Next())
 }

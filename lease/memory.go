@@ -7,6 +7,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
@@ -38,7 +40,7 @@ type Memory struct {
 	turns    turnTable
 	requests requestTable
 	sessions sessionTable
-	timers   timeline[timer]
+	timers   timeline.Timeline[timer]
 	waiting  waitQueue
 	alarm    alarm // calls advance while requests wait
 	outage   outageWatch
@@ -56,7 +58,7 @@ var _ Store = (*Memory)(nil)
 
 // timer is state that changes at a known time.
 type timer interface {
-	timed
+	timeline.Item
 	// fire makes the change. It must remove the timer from m.timers, or move it to a later time.
 	fire(m *Memory, now time.Time)
 }
@@ -79,7 +81,7 @@ func NewMemory(c Config) (*Memory, error) {
 		jitter:    withJitter,
 		ownWindow: ownWindow,
 		paces:     paceTable{byTarget: map[string]*pace{}},
-		turns:     turnTable{lines: map[pair]*line{}, ready: map[string]*timeline[*line]{}},
+		turns:     turnTable{lines: map[pair]*line{}, ready: map[string]*timeline.Timeline[*line]{}},
 		rates:     rateLimiter{byTarget: map[string]*nextGrant{}},
 		members:   map[string]*member{},
 		exits:     map[string]*exit{},
@@ -188,7 +190,7 @@ func (m *Memory) advance() time.Time {
 		m.end(h, h.expires, "expired")
 	}
 	m.leases.forget(now, &m.log)
-	for t, ok := m.timers.first(); ok && !t.due().After(now); t, ok = m.timers.first() {
+	for t, ok := m.timers.First(); ok && !t.Due().After(now); t, ok = m.timers.First() {
 		t.fire(m, now)
 	}
 	m.sessions.expire(now)
@@ -273,7 +275,7 @@ func (m *Memory) rerank(p *member, now time.Time) {
 
 func (m *Memory) newMember(key string) *member {
 	p := &member{candidate: &Candidate{Key: key}}
-	p.open.items = p.inline[:0]
+	p.open = timeline.In(p.inline[:])
 	m.members[key] = p
 	return p
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 const (
@@ -31,9 +33,9 @@ func (m *Memory) watchOutage(refusal *NoMatch, now time.Time) {
 	}
 	at := now.Add(probeRound) // its proxies may fail while it waits
 	if refusal.isOutage() {
-		at = later(now.Add(time.Millisecond), m.outage.asked.Add(probeRound)) // one round serves a burst of requests
+		at = timeline.Later(now.Add(time.Millisecond), m.outage.asked.Add(probeRound)) // one round serves a burst of requests
 	}
-	m.outage.alarm.set(earlier(m.outage.alarm.at, at), now)
+	m.outage.alarm.set(timeline.Earlier(m.outage.alarm.at, at), now)
 }
 
 // probeForWaiters runs one round.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 const (
@@ -28,7 +30,7 @@ type pace struct {
 	reported time.Time
 	round    round
 	proxies  map[string]tally // those that the target has served, by key
-	position int
+	timeline.Position
 }
 
 // round is what has happened since the last slowdown.
@@ -44,8 +46,7 @@ type round struct {
 // tally counts the pages of a proxy in one round.
 type tally struct{ round, pages int }
 
-func (p *pace) due() time.Time  { return p.reported.Add(paceTTL) }
-func (p *pace) heapIndex() *int { return &p.position }
+func (p *pace) Due() time.Time { return p.reported.Add(paceTTL) }
 
 // note records the time of a report, and returns for how long the crawl has been served since the previous one.
 func (p *pace) note(refusal bool, now time.Time) (serving time.Duration) {
@@ -89,19 +90,19 @@ func (p *pace) countRefusal(proxy string, now time.Time) {
 // paceTable holds the learned paces.
 type paceTable struct {
 	byTarget map[string]*pace
-	order    timeline[*pace]
+	order    timeline.Timeline[*pace]
 	proxies  int // in all paces
 }
 
 // trim forgets the paces that have expired or exceed the bounds.
 func (t *paceTable) trim(now time.Time) {
-	for p, ok := t.order.first(); ok && (!p.due().After(now) || t.order.Len() > maxPaces || t.proxies > maxPacedProxies); p, ok = t.order.first() {
+	for p, ok := t.order.First(); ok && (!p.Due().After(now) || t.order.Len() > maxPaces || t.proxies > maxPacedProxies); p, ok = t.order.First() {
 		t.remove(p)
 	}
 }
 
 func (t *paceTable) remove(p *pace) {
-	t.order.drop(p)
+	t.order.Drop(p)
 	t.proxies -= len(p.proxies)
 	delete(t.byTarget, p.target)
 }
@@ -143,7 +144,7 @@ func (m *Memory) slowDown(c *cooldown, by *slot, now time.Time) {
 	if p.note(true, now); m.lastRequest(by).After(p.slowed) && !c.stillLimited() {
 		p.countRefusal(by.granted.Key, now)
 	}
-	m.paces.order.put(p)
+	m.paces.order.Put(p)
 }
 
 // speedUp passes a success to the pace of its target, if there is one.
@@ -155,7 +156,7 @@ func (m *Memory) speedUp(by *slot, target string, now time.Time) {
 	before := len(p.proxies)
 	p.countPage(by.granted.Key, now)
 	m.paces.proxies += len(p.proxies) - before
-	if m.paces.order.put(p); p.interval() < max(m.rules.of(target).Interval/2, minInterval) {
+	if m.paces.order.Put(p); p.interval() < max(m.rules.of(target).Interval/2, minInterval) {
 		m.paces.remove(p)
 	}
 }
@@ -165,7 +166,7 @@ func (m *Memory) lastRequest(t *slot) time.Time {
 	if t.open == nil {
 		return t.forget.Add(-m.config.CooldownWindow)
 	}
-	return later(t.open.since, t.open.admitted)
+	return timeline.Later(t.open.since, t.open.admitted)
 }
 
 // forgetPaces forgets the paces of some targets. The caller adjusts the limits.

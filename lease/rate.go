@@ -1,6 +1,10 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
 
 // maxCatchUp is how much lateness of the alarm waiting requests may make up for. Without it, high rates could not be reached.
 const maxCatchUp = 10 * time.Millisecond
@@ -8,19 +12,18 @@ const maxCatchUp = 10 * time.Millisecond
 // rateLimiter enforces Rule.Rate. It has an entry for each target that must wait for its next grant.
 type rateLimiter struct {
 	byTarget map[string]*nextGrant
-	order    timeline[*nextGrant]
+	order    timeline.Timeline[*nextGrant]
 }
 
 // nextGrant is the earliest time of the next grant for a target.
 type nextGrant struct {
-	target   string
-	rate     float64
-	at       time.Time
-	position int
+	target string
+	rate   float64
+	at     time.Time
+	timeline.Position
 }
 
-func (n *nextGrant) due() time.Time  { return n.at }
-func (n *nextGrant) heapIndex() *int { return &n.position }
+func (n *nextGrant) Due() time.Time { return n.at }
 
 // delay returns how long a grant for a target must wait.
 func (l *rateLimiter) delay(target string, now time.Time) time.Duration {
@@ -41,13 +44,13 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 		l.byTarget[target] = n
 	}
 	n.rate = rate
-	n.at = later(n.at, now.Add(-maxCatchUp)).Add(time.Duration(float64(time.Second) / rate))
-	l.order.put(n)
+	n.at = timeline.Later(n.at, now.Add(-maxCatchUp)).Add(time.Duration(float64(time.Second) / rate))
+	l.order.Put(n)
 }
 
 // expire calls serve for each target whose time has come, and deletes its entry unless serve has used up that time.
 func (l *rateLimiter) expire(now time.Time, serve func(target string)) {
-	for n, ok := l.order.first(); ok && !n.at.After(now); n, ok = l.order.first() {
+	for n, ok := l.order.First(); ok && !n.at.After(now); n, ok = l.order.First() {
 		if serve(n.target); !n.at.After(now) {
 			l.remove(n)
 		}
@@ -66,11 +69,11 @@ func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
 			continue
 		}
 		n.at, n.rate = now.Add(time.Duration(float64(n.at.Sub(now))*(n.rate/rate))), rate
-		l.order.put(n)
+		l.order.Put(n)
 	}
 }
 
 func (l *rateLimiter) remove(n *nextGrant) {
-	l.order.drop(n)
+	l.order.Drop(n)
 	delete(l.byTarget, n.target)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // restore loads the log. The first call of advance ends what has expired in the meantime.
@@ -59,7 +61,9 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 			r.Ended = onThisClock(r.Ended, now, 0)
 		}
 	}
-	slices.SortFunc(records, func(a, b Record) int { return later(a.Expires, a.Ended).Compare(later(b.Expires, b.Ended)) })
+	slices.SortFunc(records, func(a, b Record) int {
+		return timeline.Later(a.Expires, a.Ended).Compare(timeline.Later(b.Expires, b.Ended))
+	})
 	for _, r := range records {
 		t, ok := m.leases.claim(r.Lease)
 		if !ok {
@@ -73,7 +77,7 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 		h := m.leases.hold(t, m.restored(r))
 		h.ttl, h.expires = r.TTL, r.Expires
 		m.expiry.add(h)
-		h.proxy.open.put(h)
+		h.proxy.open.Put(h)
 		m.countUsage(h, m.rules.of(h.target))
 		m.restoreRequest(h, r)
 	}
@@ -122,7 +126,7 @@ func (m *Memory) restoreCooldown(r Record, now time.Time) {
 		m.activeCooldowns--
 	}
 	if c.setTrial(m.leases.findOpen(r.Trial)); c.trial == nil {
-		m.timers.put(c)
+		m.timers.Put(c)
 	}
 }
 

@@ -1,6 +1,10 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
 
 // session is a series of requests that should go through one proxy.
 type session struct {
@@ -9,8 +13,8 @@ type session struct {
 	last             string // ID of its latest lease
 	forget           time.Time
 	logged           time.Time // when to forget it according to the log; not before forget
-	position         int
-	vendor           *vendorSession // nil until it uses a rotating proxy
+	timeline.Position
+	vendor *vendorSession // nil until it uses a rotating proxy
 }
 
 // vendorSession is the name under which a rotating proxy keeps a session on one address. The leases with that name share it, so
@@ -31,13 +35,12 @@ func (s *session) vendorFor(id string) *vendorSession {
 	return s.vendor
 }
 
-func (s *session) due() time.Time  { return s.forget }
-func (s *session) heapIndex() *int { return &s.position }
+func (s *session) Due() time.Time { return s.forget }
 
 // sessionTable holds the sessions.
 type sessionTable struct {
 	byName map[string]*session
-	expiry timeline[*session]
+	expiry timeline.Timeline[*session]
 	ttl    time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
 	log    *logBuffer
 }
@@ -100,7 +103,7 @@ func (t *sessionTable) undoJoin(previous *session, id string) {
 // extend keeps a session for longer. For a transient lease it logs a later time, so that most renewals write nothing.
 func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 	s.forget = now.Add(t.ttl)
-	t.expiry.put(s)
+	t.expiry.Put(s)
 	switch {
 	case !transient:
 		s.logged = s.forget
@@ -113,13 +116,13 @@ func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 }
 
 func (t *sessionTable) expire(now time.Time) {
-	for s, ok := t.expiry.first(); ok && !s.forget.After(now); s, ok = t.expiry.first() {
+	for s, ok := t.expiry.First(); ok && !s.forget.After(now); s, ok = t.expiry.First() {
 		t.remove(s)
 	}
 }
 
 func (t *sessionTable) remove(s *session) {
-	t.expiry.drop(s)
+	t.expiry.Drop(s)
 	delete(t.byName, s.name)
 	t.log.add(Record{Session: s.name, Gone: true})
 }
@@ -127,5 +130,5 @@ func (t *sessionTable) remove(s *session) {
 func (t *sessionTable) restore(r Record, now time.Time) {
 	s := &session{name: r.Session, key: r.Key, incarnation: r.Incarnation, forget: onThisClock(r.Until, now, t.ttl)}
 	t.byName[s.name] = s
-	t.expiry.put(s)
+	t.expiry.Put(s)
 }

@@ -10,7 +10,7 @@ func (m *Memory) beginTrial(h *held, now time.Time) {
 	for c := range h.proxy.cooldownsFor(h.target) {
 		if !c.opened && c.trial == nil {
 			c.setTrial(h)
-			m.timers.drop(c)
+			m.timers.Drop(c)
 			m.log.cooldown(c)
 			m.exitBlocked(c.exit, now)
 		}
@@ -28,7 +28,7 @@ func (m *Memory) endTrial(h *held, at time.Time, used bool) {
 		c.setTrial(nil)
 		c.opened = used
 		c.idleFrom(at)
-		m.timers.put(c)
+		m.timers.Put(c)
 		m.log.cooldown(c)
 		m.exitChanged(c.exit, at)
 	}

@@ -3,26 +3,27 @@ package lease
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // usage enforces Rule.MaxPerProxy and Rule.Interval for a pair of proxy and target. It exists while the pair has open leases or
 // its interval runs.
 type usage struct {
-	proxy    *member
-	target   string
-	rule     *rule
-	open     timeline[counted]
-	next     time.Time // end of the interval; zero once it has passed
-	position int
+	proxy  *member
+	target string
+	rule   *rule
+	open   timeline.Timeline[counted]
+	next   time.Time // end of the interval; zero once it has passed
+	timeline.Position
 }
 
-func (u *usage) due() time.Time  { return u.next }
-func (u *usage) heapIndex() *int { return &u.position }
+func (u *usage) Due() time.Time { return u.next }
 
 // counted is a lease in usage.open.
 type counted struct{ *held }
 
-func (c counted) heapIndex() *int { return &c.usagePosition }
+func (c counted) Pos() *timeline.Position { return &c.usagePosition }
 
 // withJitter lengthens an interval by up to a tenth, so that a target sees no fixed rhythm.
 func withJitter(interval time.Duration) time.Duration { return interval + rand.N(interval/10+1) }
@@ -30,14 +31,14 @@ func withJitter(interval time.Duration) time.Duration { return interval + rand.N
 // blockedUntil returns until when the rule forbids another lease, or the zero time if it allows one.
 func (u *usage) blockedUntil() time.Time {
 	if limit := u.rule.MaxPerProxy; limit > 0 && u.open.Len() >= limit {
-		return later(u.next, u.open.next())
+		return timeline.Later(u.next, u.open.Next())
 	}
 	return u.next
 }
 
 // fire ends the interval.
 func (u *usage) fire(m *Memory, now time.Time) {
-	m.timers.drop(u)
+	m.timers.Drop(u)
 	u.next = time.Time{}
 	m.usageFell(u)
 	m.index.update(u.proxy, now)
@@ -50,7 +51,7 @@ func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
 	if l.interval > 0 {
 		u := m.usageOf(p, target, r)
 		u.next = now.Add(m.jitter(l.interval))
-		m.timers.put(u)
+		m.timers.Put(u)
 	}
 	m.rates.charge(target, l.rate, now)
 }
@@ -59,7 +60,7 @@ func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
 func (m *Memory) countUsage(h *held, r *rule) {
 	if r.limitsProxies() {
 		h.usage = m.usageOf(h.proxy, h.target, r)
-		h.usage.open.put(counted{h})
+		h.usage.open.Put(counted{h})
 	}
 }
 
@@ -89,7 +90,7 @@ func (m *Memory) usageFell(u *usage) {
 // adjustUsage applies new rules to the open leases, and shortens running intervals that exceed them.
 func (m *Memory) adjustUsage(now time.Time) {
 	for _, p := range m.members {
-		for _, h := range p.open.items {
+		for _, h := range p.open.Items() {
 			m.countUsage(h, m.rules.of(h.target))
 		}
 		for _, u := range p.usage {
@@ -98,7 +99,7 @@ func (m *Memory) adjustUsage(now time.Time) {
 				u.fire(m, now)
 			} else if limit := now.Add(interval); u.next.After(limit) {
 				u.next = limit
-				m.timers.put(u)
+				m.timers.Put(u)
 			}
 		}
 		if len(p.usage) > 0 {

@@ -51,7 +51,7 @@ func (m *Memory) View(key string) View {
 	if p.suspended() {
 		v.SuspendedUntil = p.failures.until
 	}
-	for _, h := range p.open.items {
+	for _, h := range p.open.Items() {
 		v.Leases = append(v.Leases, Open{h.target, h.since, h.expires})
 	}
 	for _, e := range p.exits {
@@ -78,7 +78,7 @@ func (m *Memory) OpenLeases(key string) map[string]Open {
 		return nil
 	}
 	open := make(map[string]Open, p.open.Len())
-	for _, h := range p.open.items {
+	for _, h := range p.open.Items() {
 		open[h.id] = Open{h.target, h.since, h.expires}
 	}
 	return open

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // await waits, without the lock, for the answer to a queued request.
@@ -95,7 +97,7 @@ func (m *Memory) answerRepetitions(id string, now time.Time) {
 func (m *Memory) setAlarm(now time.Time) {
 	var next time.Time
 	if m.waiting.count+len(m.turns.lines) > 0 {
-		next = earlier(m.expiry.order.next(), earlier(m.timers.next(), m.rates.order.next()))
+		next = timeline.Earlier(m.expiry.order.Next(), timeline.Earlier(m.timers.Next(), m.rates.order.Next()))
 	}
 	m.alarm.set(next, now)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // waitQueue holds the requests that wait for a proxy, and decides which of them is tried next. It grants nothing itself.
@@ -23,18 +25,17 @@ type waitQueue struct {
 // queue holds the waiting requests with the same selector, target, count and exclusions, in the order of arrival. It is attached
 // to the lane of its selector, or to the lane of all proxies if the index is full.
 type queue struct {
-	key      string
-	selector map[string]string
-	target   string
-	session  string // if it has the requests of one session only
-	lane     *lane
-	position int // in lane.queues
-	waiters  list.List
+	key               string
+	selector          map[string]string
+	target            string
+	session           string // if it has the requests of one session only
+	lane              *lane
+	timeline.Position // in lane.queues
+	waiters           list.List
 }
 
-func (q *queue) head() *waiter   { return q.waiters.Front().Value.(*waiter) }
-func (q *queue) due() time.Time  { return q.head().since }
-func (q *queue) heapIndex() *int { return &q.position }
+func (q *queue) head() *waiter  { return q.waiters.Front().Value.(*waiter) }
+func (q *queue) Due() time.Time { return q.head().since }
 
 // waiter is a waiting request.
 type waiter struct {
@@ -77,7 +78,7 @@ func (wq *waitQueue) queueFor(r Request, now time.Time) *queue {
 }
 
 func (wq *waitQueue) dropQueue(q *queue) {
-	q.lane.queues.drop(q)
+	q.lane.queues.Drop(q)
 	if delete(wq.byTarget[q.target], q.key); len(wq.byTarget[q.target]) == 0 {
 		delete(wq.byTarget, q.target)
 	}
@@ -107,7 +108,7 @@ func (wq *waitQueue) add(r Request, bySession bool, now time.Time) *waiter {
 
 // arrival returns the time of a new request. Each is later than the previous one.
 func (wq *waitQueue) arrival(now time.Time) time.Time {
-	wq.latest = later(now, wq.latest.Add(1))
+	wq.latest = timeline.Later(now, wq.latest.Add(1))
 	return wq.latest
 }
 
@@ -133,7 +134,7 @@ func (wq *waitQueue) attach(q *queue) {
 	if !wq.index.kept(q.lane) {
 		q.lane = wq.index.all
 	}
-	q.lane.queues.put(q)
+	q.lane.queues.Put(q)
 }
 
 // fail answers all requests with an error.
@@ -216,7 +217,7 @@ func (wq *waitQueue) serveProxy(p *member, now time.Time, try func(*waiter) bool
 			break
 		}
 		if w := q.head(); !p.suits(&w.request, now) || !try(w) {
-			q.lane.queues.drop(q)
+			q.lane.queues.Drop(q)
 			refused = append(refused, q)
 		}
 	}
@@ -229,9 +230,9 @@ func (wq *waitQueue) serveProxy(p *member, now time.Time, try func(*waiter) bool
 
 // oldest returns the queue with the oldest request in the lanes of a proxy, or nil.
 func (wq *waitQueue) oldest(p *member) *queue {
-	oldest, _ := wq.index.all.queues.first()
+	oldest, _ := wq.index.all.queues.First()
 	for _, e := range p.entries {
-		if q, ok := e.lane.queues.first(); ok && (oldest == nil || q.due().Before(oldest.due())) {
+		if q, ok := e.lane.queues.First(); ok && (oldest == nil || q.Due().Before(oldest.Due())) {
 			oldest = q
 		}
 	}
