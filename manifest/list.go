@@ -54,10 +54,9 @@ func (l *Lists) spec(e *listformat.Entry) proxy.Spec {
 	}
 }
 
-// accept validates the parsed line of e, and names it regardless of its password.
+// accept validates the parsed line of e.
 func (l *Lists) accept(e *listEntry, entry *listformat.Entry) error {
-	e.Entry = entry
-	e.knownEntry = knownEntry{name: e.DeriveName("", false), hasCredentials: e.Username != "" || e.Password != ""}
+	e.Entry, e.hasCredentials = entry, entry.Username != "" || entry.Password != ""
 	return proxy.Validate(l.spec(e.Entry))
 }
 
@@ -66,11 +65,12 @@ func (b *builder) addLists(files []file, settings *Lists) {
 	entries := b.scanLists(files, settings)
 	b.listLabels = map[string]string{proxy.CredentialsLabel: "true"}
 	b.listAnnotations = map[string]string{proxy.ListedAnnotation: "true"}
-	first := b.separateByPassword(entries, settings)
-	for _, e := range entries {
+	for i, name := range b.nameEntries(entries, settings) {
+		e := entries[i]
+		e.name, e.byPassword = name.Text, name.ByPassword
 		other, twice := b.set.places[e.key()]
-		if !twice && first[e.name] != e {
-			other, twice = first[e.name].place(), true
+		if !twice && name.First != i {
+			other, twice = entries[name.First].place(), true
 		}
 		if twice {
 			b.warnings.add(e.place(), fmt.Errorf("skipped: repeats %v", other))
@@ -126,24 +126,17 @@ func (b *builder) ensureParsed(e *listEntry, settings *Lists) bool {
 	return e.Entry != nil
 }
 
-// separateByPassword renames the entries that differ only in their passwords, because some vendors select the exit address by a
-// part of the password. It returns the first entry with each name.
-func (b *builder) separateByPassword(entries []*listEntry, settings *Lists) (first map[string]*listEntry) {
-	first, shared := make(map[string]*listEntry, len(entries)), map[string]bool{}
-	for _, e := range entries {
-		if other := first[e.name]; other == nil {
-			first[e.name] = e
-		} else if b.ensureParsed(other, settings) && b.ensureParsed(e, settings) && other.Password != e.Password {
-			shared[e.name] = true
-		}
+// nameEntries returns the name of each entry. It parses a known line only if another has its name.
+func (b *builder) nameEntries(entries []*listEntry, settings *Lists) []listformat.Name {
+	names := make([]listformat.Name, len(entries))
+	for i, e := range entries {
+		names[i].Text = e.name
 	}
-	for _, e := range entries {
-		if shared[e.name] && e.Entry != nil {
-			e.name, e.byPassword = e.DeriveName("", true), true
-			first[e.name] = cmp.Or(first[e.name], e)
-		}
-	}
-	return first
+	listformat.AssignNames(names, "", func(i int) *listformat.Entry {
+		b.ensureParsed(entries[i], settings)
+		return entries[i].Entry
+	})
+	return names
 }
 
 // addEntry adds a proxy, and a Secret of the same name if it has credentials. It copies their strings, each of which would keep

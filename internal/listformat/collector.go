@@ -51,26 +51,17 @@ func (c *Collector) warn(line int, err error) {
 	c.warnings = append(c.warnings, err)
 }
 
-// Finish returns the entries without repetitions, named by [Entry.DeriveName], and the first warnings. It is called once.
+// Finish returns the entries without repetitions, named by [AssignNames], and the first warnings. It is called once.
 func (c *Collector) Finish(salt string) (entries []Named, warnings []error) {
-	passwords, shared := map[string]string{}, map[string]bool{}
+	names := make([]Name, len(c.entries))
+	AssignNames(names, salt, func(i int) *Entry { return c.entries[i].Entry })
 	for i, e := range c.entries {
-		name := e.DeriveName(salt, false)
-		if other, ok := passwords[name]; ok && other != e.Password {
-			shared[name] = true
-		}
-		c.entries[i].Name, passwords[name] = name, e.Password
-	}
-	lines := map[string]int{}
-	for _, e := range c.entries {
-		if shared[e.Name] {
-			e.Name = e.DeriveName(salt, true)
-		}
-		if first, ok := lines[e.Name]; ok {
-			c.warn(e.Line, fmt.Errorf("skipped: repeats line %d", first))
+		if first := names[i].First; first != i {
+			c.warn(e.Line, fmt.Errorf("skipped: repeats line %d", c.entries[first].Line))
 			continue
 		}
-		lines[e.Name], entries = e.Line, append(entries, e)
+		e.Name = names[i].Text
+		entries = append(entries, e)
 	}
 	if more := c.warned - maxWarnings; more > 0 {
 		c.warnings = append(c.warnings, fmt.Errorf("there are %d more warnings", more))

@@ -5,8 +5,6 @@ package listformat
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base32"
 	"errors"
 	"fmt"
 	"strconv"
@@ -32,23 +30,6 @@ type Entry struct {
 	// MaxLeases is 0, and Rotating is nil, unless the line has a value.
 	MaxLeases int32
 	Rotating  *bool
-}
-
-// DeriveName returns a name such as 192-0-2-7-8080-k3jd82mqpa. Leases and cooldowns are stored under it, so its derivation must
-// not change.
-func (e *Entry) DeriveName(salt string, withPassword bool) string {
-	port := strconv.Itoa(int(e.Endpoint.Port))
-	id := salt + string(e.Endpoint.Scheme) + "\n" + e.Endpoint.Host + "\n" + port + "\n" + e.Username
-	if withPassword {
-		id += "\n" + e.Password
-	}
-	sum := sha256.Sum256([]byte(id))
-	name := make([]byte, 0, 64)
-	host := strings.ToLower(e.Endpoint.Host[:min(len(e.Endpoint.Host), 40)])
-	for part := range strings.FieldsFuncSeq(host, func(r rune) bool { return strings.ContainsRune("-_.:%", r) }) {
-		name = append(append(name, part...), '-')
-	}
-	return string(name) + port + "-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:10])[:10])
 }
 
 // Line is a line, or an element of a JSON array, that should hold an entry. It must not be printed.
