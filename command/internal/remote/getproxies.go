@@ -139,20 +139,12 @@ func (q *proxyQuery) one(namespace, name string) func(context.Context, *client.C
 }
 
 func (q *proxyQuery) listing(document any, proxies ...client.Proxy) listing {
-	l := listing{document: document}
-	l.header = q.row([]string{"NAMESPACE", "NAME", "PHASE", "PROVIDER", "ADDRESS", "LATENCY", "LEASES", "INSTANCE", "ATTRIBUTES", "EXIT", "REASON"},
-		trafficTitles())
+	columns := proxyColumns()
+	l := listing{document: document, header: q.header(columns)}
 	counts := map[string]int{}
 	for _, p := range proxies {
 		counts[p.Phase]++
-		cells := []string{p.Namespace, p.Name, p.Phase, cmp.Or(p.Provider, p.Mode), address(p), latency(p),
-			fmt.Sprintf("%s/%d", openLeases(p), p.MaxLeases), cmp.Or(p.InstanceID, "-"), cmp.Or(formatAttributes(p.Attributes), "-"),
-			cmp.Or(p.Exit, "-"), why(p)}
-		counted := trafficCells(p.Traffic, p.Traffic.Attempts())
-		l.items = append(l.items, item{
-			key: row(p.Namespace, p.Name), name: p.Namespace + "/" + p.Name, state: row(cells...), rows: [][]string{q.row(cells, counted)},
-			gone: q.row([]string{p.Namespace, p.Name, "-", "-", "-", "-", "-", "-", "-", "-", "no longer listed"}, counted),
-		})
+		l.items = append(l.items, q.item(columns, p))
 	}
 	l.summary = fmt.Sprintf("%d proxies: %s", len(proxies), formatCounts(counts))
 	if n := countExits(proxies); n > 0 {
@@ -170,17 +162,6 @@ func countExits(proxies []client.Proxy) int {
 	}
 	delete(exits, "")
 	return len(exits)
-}
-
-// row returns those of all cells that the flags ask for.
-func (q *proxyQuery) row(cells, counted []string) []string {
-	const instance, reason = 7, 10
-	if q.output != wide {
-		cells = slices.Concat(cells[:instance], cells[reason:])
-	} else {
-		cells = slices.Concat(cells[:reason], counted, cells[reason:])
-	}
-	return q.withNamespace(cells[0], cells[1:])
 }
 
 // openLeases formats the number of open leases, which only the leader has.
