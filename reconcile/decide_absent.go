@@ -101,10 +101,11 @@ func recordIntent(f *facts, s *status) {
 	if last.Hash == f.desired.hash && !retryRequested(f) {
 		attempt = last.Attempt + 1
 	}
+	planned := f.now.Add(f.observing) // or a slow Get would use up the deadline of each Create
 	s.clearEndpoint()
 	s.Instance = proxy.Instance{
 		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.id), Hash: f.desired.hash, Retiring: last.Retiring,
-		Attempt: attempt, Planned: proxy.At(f.now), Asked: f.record.Annotations[proxy.RetryAnnotation],
+		Attempt: attempt, Planned: proxy.At(planned), Asked: f.record.Annotations[proxy.RetryAnnotation],
 	}
 	s.setAccount(accountIn(f.desired.fullID(), s.Instance.ID))
 	s.Instance.Retry = nextAttempt(f, s.Instance, nil)

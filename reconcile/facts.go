@@ -11,8 +11,9 @@ import (
 
 // facts are all that decide knows. They are plain values, so decide cannot reach the store, a provider or the clock.
 type facts struct {
-	now       time.Time // when the pass began
-	started   time.Time // when the process began
+	now       time.Time     // when the pass began
+	observing time.Duration // how long it took to gather the facts
+	started   time.Time     // when the process began
 	intervals Intervals
 	canceled  bool // the context of the pass has ended
 

@@ -391,6 +391,32 @@ func TestCallsOverrun(t *testing.T) {
 	}
 }
 
+// A Get that takes longer than a Create may does not shorten the Create that follows it.
+func TestCreateAfterSlowGet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, declared())
+		w.cloud.create = func(context.Context, provider.Request) (provider.Instance, error) {
+			return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrTransient}
+		}
+		_, _ = w.reconcile()
+		time.Sleep(time.Hour)
+
+		call, left := delaysOf(w.cloud).Call, time.Duration(0)
+		w.cloud.get = func(context.Context) (provider.Instance, error) {
+			time.Sleep(call + time.Second)
+			return provider.Instance{}, &provider.Error{Op: "get", Class: provider.ErrNotFound}
+		}
+		w.cloud.create = func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
+			deadline, _ := ctx.Deadline()
+			left = time.Until(deadline)
+			return there(provider.Running, "i-1"), nil
+		}
+		if _, err := w.reconcile(); err != nil || left != call {
+			t.Errorf("Create has %v, want %v: %v", left, call, err)
+		}
+	})
+}
+
 // TestImageTransfer polls a provider that transfers an image. Each poll repeats the same create, and all count as the first
 // attempt. The progress message stays until a poll has a newer one.
 func TestImageTransfer(t *testing.T) {

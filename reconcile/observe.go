@@ -31,7 +31,7 @@ func (r *Reconciler) observe(ctx context.Context, s Snapshot) *facts {
 		r.observeInstance(ctx, f, prov)
 	}
 	r.observeHealth(f) // last, because the provider may take long
-	f.canceled = ctx.Err() != nil
+	f.canceled, f.observing = ctx.Err() != nil, time.Since(f.now)
 	return f
 }
 
