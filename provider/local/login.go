@@ -20,7 +20,7 @@ type login struct {
 	Hash       []byte `json:"hash"`
 }
 
-// iterations makes a hash take some tens of milliseconds. That is moderate, because it is paid per instance at every start, the file
+// iterations makes a hash take some tens of milliseconds. That is moderate, because it is paid per login at every start, the file
 // is readable only by its owner, and passwords are usually generated.
 const iterations = 100_000
 
@@ -30,16 +30,14 @@ const iterations = 100_000
 // compute the slow hash one at a time.
 type gate struct {
 	login *login // nil if no login is required
-	key   [32]byte
+	key   digestKey
 	known atomic.Pointer[[sha256.Size]byte]
 	turn  chan struct{}
 }
 
 // newGate returns the gate of a login that was read from a file.
 func newGate(l *login) *gate {
-	g := &gate{login: l, turn: make(chan struct{}, 1)}
-	_, _ = rand.Read(g.key[:])
-	return g
+	return &gate{login: l, key: newDigestKey(), turn: make(chan struct{}, 1)}
 }
 
 // newGateFor returns the gate for credentials, with a new login that takes that many iterations.
@@ -49,7 +47,7 @@ func newGateFor(c provider.Credentials, iterations int) (*gate, error) {
 	}
 	l := &login{Salt: make([]byte, 16), Iterations: iterations}
 	_, _ = rand.Read(l.Salt)
-	pair := []byte(c.Username.Reveal() + ":" + c.Password.Reveal())
+	pair := pairOf(c)
 	var err error
 	if l.Hash, err = l.stretch(pair); err != nil {
 		return nil, err
@@ -57,6 +55,11 @@ func newGateFor(c provider.Credentials, iterations int) (*gate, error) {
 	g := newGate(l)
 	g.remember(pair)
 	return g, nil
+}
+
+// pairOf returns credentials as Basic authentication sends them.
+func pairOf(c provider.Credentials) []byte {
+	return []byte(c.Username.Reveal() + ":" + c.Password.Reveal())
 }
 
 // admits reports whether a request with that Proxy-Authorization header may pass.
@@ -96,15 +99,23 @@ func (l *login) stretch(pair []byte) ([]byte, error) {
 	return hash, nil
 }
 
-func (g *gate) remember(pair []byte) { g.known.Store(new(g.digest(pair))) }
+func (g *gate) remember(pair []byte) { g.known.Store(new(g.key.digest(pair))) }
 
 func (g *gate) matches(known *[sha256.Size]byte, pair []byte) bool {
-	digest := g.digest(pair)
+	digest := g.key.digest(pair)
 	return hmac.Equal(known[:], digest[:])
 }
 
-func (g *gate) digest(pair []byte) [sha256.Size]byte {
-	mac := hmac.New(sha256.New, g.key[:])
+// digestKey makes fast digests of credentials that mean nothing outside this process.
+type digestKey [32]byte
+
+func newDigestKey() (k digestKey) {
+	_, _ = rand.Read(k[:])
+	return k
+}
+
+func (k digestKey) digest(pair []byte) [sha256.Size]byte {
+	mac := hmac.New(sha256.New, k[:])
 	mac.Write(pair)
 	return [sha256.Size]byte(mac.Sum(nil))
 }

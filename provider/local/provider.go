@@ -39,13 +39,13 @@ const drainTime = 5 * time.Second
 
 // listeners is the provider.
 type listeners struct {
-	fleet      string
-	log        *slog.Logger
-	settings   settings
-	host       *host
-	records    records
-	iterations int           // of the logins of new instances
-	opened     chan struct{} // closed when Run has opened the existing listeners
+	fleet    string
+	log      *slog.Logger
+	settings settings
+	host     *host
+	records  records
+	gates    *gates
+	opened   chan struct{} // closed when Run has opened the existing listeners
 
 	mu        sync.Mutex
 	held      *os.File // the lock of the state directory, while Run is under way
@@ -88,14 +88,14 @@ func open(env provider.Environment, raw json.RawMessage, iterations int) (provid
 		return nil, err
 	}
 	p := &listeners{
-		fleet:      env.Fleet,
-		log:        env.Logger,
-		settings:   s,
-		host:       newHost(s.pool),
-		records:    records{env.StateDir},
-		iterations: iterations,
-		opened:     make(chan struct{}),
-		instances:  map[string]*instance{},
+		fleet:     env.Fleet,
+		log:       env.Logger,
+		settings:  s,
+		host:      newHost(s.pool),
+		records:   records{env.StateDir},
+		gates:     newGates(iterations),
+		opened:    make(chan struct{}),
+		instances: map[string]*instance{},
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
@@ -113,8 +113,9 @@ func (p *listeners) load() error {
 		return fmt.Errorf("instances of the local provider: %w", err)
 	}
 	clear(p.instances)
+	stored := storedGates{}
 	for _, r := range all {
-		p.instances[r.Name] = &instance{record: r, gate: newGate(r.Login)}
+		p.instances[r.Name] = &instance{record: r, gate: stored.of(r.Login)}
 	}
 	return nil
 }
@@ -282,7 +283,7 @@ func (p *listeners) Create(ctx context.Context, r provider.Request) (provider.In
 	if found || err != nil {
 		return existing, err
 	}
-	gate, err := newGateFor(r.Credentials, p.iterations) // takes a while, and so comes before the mutex
+	gate, err := p.gates.of(r.Credentials) // may take a while, and so comes before the mutex
 	if err != nil {
 		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrPermanent, Err: err}
 	}

@@ -46,7 +46,7 @@ var reveals = []reveal{
 	{"nocloud/proxy.go", "Proxy.salt", "salts the hash with the user's name"},
 	{"nocloud/combine.go", "Combine", "joins two documents that are secret into one that is"},
 	{"nocloud/combine.go", "boundaryOf", "digests the documents, so that what separates them is in neither"},
-	{"provider/local/login.go", "newGateFor", "digests the credentials, which is all that the proxy keeps of them"},
+	{"provider/local/login.go", "pairOf", "gives the credentials to the digests, which are all that the proxy keeps of them"},
 	{"provider/gcp/metadata.go", "settings.metadata", "puts what sets up the proxy, and the user's cloud-init, into the metadata of a machine"},
 	{"provider/ec2/plan.go", "settings.userData", "puts the same into the user data of an instance"},
 	{"provider/proxmox/client.go", "client.send", "shows the API its token"},
