@@ -103,6 +103,9 @@ func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	bounded, cancel := context.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
 	defer cancel()
 	grant, err := rt.cfg.Store.Acquire(bounded, s.request)
+	if s.route.session != nil { // its lease outlasts the request, whose context refers to the client's connection and buffers
+		ctx = context.Background() //nolint:contextcheck // see above
+	}
 	for _, granted := range grant.Leases {
 		if l := rt.keeper.Keep(ctx, granted); chosen == nil && !s.route.excludes(granted) {
 			chosen = l

@@ -41,7 +41,7 @@ func VerdictOnFailure(party string) Verdict {
 // classifyFailure returns the verdict and the evidence of an attempt without a response.
 func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
 	cfg, usual := &x.route.rt.cfg, VerdictOnFailure(e.By)
-	if cfg.Classify == nil {
+	if usual.Retry = usual.Retry && !e.final; cfg.Classify == nil {
 		return usual, e.evidence
 	}
 	own := cfg.Classify(nil, nil, cfg.Export(e))

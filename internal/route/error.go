@@ -28,6 +28,7 @@ type Error struct {
 	ProxyStatus []string
 
 	evidence blame.Evidence
+	final    bool // no other proxy can do better
 }
 
 // Error returns the failed step and the cause.

@@ -109,10 +109,10 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 		// net/http waits for a read of the body that is under way, whatever happens: closing it ends the read.
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
-	resp, err := x.link.transport.RoundTrip(req)
+	resp, err := x.roundTrip(req)
 	if err != nil && x.wasStale(err) { // net/http repeats only in HTTP/1.1
 		x.link.transport.CloseIdleConnections()
-		resp, err = x.link.transport.RoundTrip(req)
+		resp, err = x.roundTrip(req)
 	}
 	x.clock.Stop()
 	if err != nil {
@@ -217,6 +217,9 @@ func (x *exchange) failed(err error) *Error {
 		return x.route.failed(Error{By: Client, Doing: "reading the body of the request"}, err)
 	case dialling:
 		return x.route.failed(dialFailure(dialErr), dialErr)
+	}
+	if e := x.unfit(err); e != nil {
+		return e
 	}
 	return x.route.failed(x.stageFailure(err), err)
 }

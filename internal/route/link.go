@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/dial"
@@ -23,6 +24,7 @@ type link struct {
 	key       linkKey // zero if the link is not reused
 	transport *http.Transport
 	usage     dial.Usage
+	dials     atomic.Int32 // for the current request
 
 	mu     sync.Mutex
 	conn   net.Conn
@@ -38,33 +40,62 @@ type linkKey struct {
 	url                string // of the proxy, with its login
 	tls                lease.TLS
 	scheme, host       string // of the site
-	session            string // a site must not see two sessions on one connection
+	address            string // see Request.Address
+	client, session    string // a site must not see two of either on one connection
 }
 
 // linkFor returns an idle link for an exchange, or a new one.
 func (rt *Router) linkFor(x *exchange) *link {
-	granted, req := x.attempt.lease, x.request
-	proxyURL := granted.Proxy.RevealURL()
+	granted, req, asked := &x.attempt.lease.Lease, x.request, &x.route.request
 	var key linkKey
 	if rt.cfg.Reuse.allows(granted.Proxy) && mayShare(req) {
-		key = linkKey{x.attempt.Proxy, granted.Incarnation, proxyURL.String(), granted.Proxy.TLS, req.URL.Scheme, req.URL.Host, x.route.request.Session}
+		key = linkKey{
+			x.attempt.Proxy, granted.Incarnation, granted.Proxy.RevealURL().String(), granted.Proxy.TLS,
+			req.URL.Scheme, req.URL.Host, asked.Address, asked.Client, asked.Session,
+		}
 		if l := rt.pool.take(key); l != nil {
 			return l
 		}
 	}
-	l := &link{key: key, transport: rt.cfg.Base.Clone()}
-	l.transport.Proxy, l.transport.DialContext = nil, l.dial
-	if x.relayed() {
+	l := &link{key: key}
+	l.replace(x.newTransport())
+	return l
+}
+
+// newTransport returns a transport that shares nothing with any other.
+func (x *exchange) newTransport() *http.Transport {
+	rt := x.route.rt
+	t := rt.cfg.Base.Clone()
+	if t.Proxy = nil; x.relayed() {
+		proxyURL := x.attempt.lease.Proxy.RevealURL()
 		proxyURL.Scheme = "http" // the dialer adds TLS
-		l.transport.Proxy = http.ProxyURL(proxyURL)
+		t.Proxy = http.ProxyURL(proxyURL)
 	}
-	if c := l.transport.TLSClientConfig; c != nil {
+	if c := t.TLSClientConfig; c != nil {
 		c.ClientSessionCache = nil // a resumed session would tie two proxies together
 	}
-	if t := l.transport; t.TLSNextProto["h2"] != nil { // it would use the connections of Base, and of all other links
+	switch {
+	case rt.http1Only.Get(x.request.URL.Host):
+		t.TLSNextProto, t.ForceAttemptHTTP2, t.TLSClientConfig.NextProtos = nil, false, []string{"http/1.1"}
+	case t.TLSNextProto["h2"] != nil: // it would use the connections of Base, and of all other links
 		t.TLSNextProto, t.ForceAttemptHTTP2 = nil, true
 	}
-	return l
+	return t
+}
+
+// replace gives the link another transport, and closes the connection of the previous one.
+func (l *link) replace(t *http.Transport) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conn != nil {
+		dial.Abort(l.conn)
+	}
+	l.transport, t.DialContext = t, l.dial
+}
+
+func (l *link) roundTrip(req *http.Request) (*http.Response, error) {
+	l.dials.Store(0)
+	return l.transport.RoundTrip(req)
 }
 
 // mayShare reports whether a request may share a connection. It must be safe to repeat if that is stale, and must not log the
@@ -76,8 +107,11 @@ func mayShare(r *http.Request) bool {
 
 func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	x, _ := ctx.Value(exchangeKey{}).(*exchange)
+	if l.dials.Add(1) > maxDials {
+		return nil, errRedialing
+	}
 	_, end := x.route.rt.span(x.ctx, "dial", x.attempt.Proxy)
-	conn, err := x.dial(address)
+	conn, err := x.dial(cmp.Or(x.route.request.Address, address))
 	end(err != nil)
 	if err != nil {
 		return nil, err

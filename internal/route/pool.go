@@ -33,8 +33,10 @@ func (r Reuse) allows(e lease.Endpoint) bool {
 	return !e.Rotating && r != "off" && (r == "all" || net.ParseIP(e.Host) != nil)
 }
 
-// pool keeps idle links for reuse. A link serves only a request that has leased its proxy. The zero value is ready.
+// pool keeps idle links for reuse. A link serves only a request that has leased its proxy.
 type pool struct {
+	limit int
+
 	mu      sync.Mutex
 	all     list.List          // of *link, oldest first
 	byProxy map[string][]*link // likewise
@@ -62,7 +64,7 @@ func (p *pool) put(l *link) {
 	defer p.mu.Unlock()
 	if same := p.byProxy[l.key.proxy]; len(same) >= maxIdlePerProxy {
 		p.remove(same[0]).close()
-	} else if p.all.Len() >= maxIdle {
+	} else if p.all.Len() >= p.limit {
 		p.closeOldest()
 	}
 	if p.byProxy == nil {

@@ -17,10 +17,14 @@ type Request struct {
 	Selector map[string]string
 	Target   string
 	Session  string
-	// Client is the name under which the route is counted.
+	// Client is the name under which the route is counted. Two clients share no connection.
 	Client string
 	// Wait is the time to wait for free proxies, over all attempts.
 	Wait time.Duration
+	// Address is the host and port that proxies are asked for, if that is not the host of an https URL.
+	Address string
+	// Unfit, if set, is told why the site may work only in a tunnel.
+	Unfit func(reason string)
 }
 
 // Route is the way of one request. One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.

@@ -8,6 +8,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -43,6 +45,8 @@ type Config struct {
 	// ProxyTLS is used towards https proxies, where their endpoints say nothing else. It may be nil.
 	ProxyTLS *tls.Config
 	Reuse    Reuse
+	// MaxIdle lowers the number of connections that are kept for reuse, unless it is 0.
+	MaxIdle int
 	// Classify is the caller's own judgement of HTTP attempts, or nil.
 	Classify func(resp *http.Response, body []byte, err error) Verdict
 	// Export converts errors for Classify and for the caller. If it is nil, they get the [*Error].
@@ -67,6 +71,8 @@ type Router struct {
 	tunnels  forward.Tunnels
 	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
+
+	http1Only recent.Map[string, bool] // by the host of a URL
 }
 
 // New returns a router.
@@ -76,6 +82,7 @@ func New(c Config) *Router {
 	}
 	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), meter: newMeter(c)}
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
 	rt.sessions.byKey = map[string]*Session{}
 	return rt
 }

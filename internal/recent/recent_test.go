@@ -1,0 +1,32 @@
+package recent
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func unset(v int) bool { return v == 0 }
+
+func TestEntriesExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Map[string, int]
+		if !m.Set("a", 1, time.Minute, unset) || m.Set("a", 2, time.Hour, unset) || m.Get("a") != 1 {
+			t.Errorf("got %d, want the first value", m.Get("a"))
+		}
+		time.Sleep(time.Minute)
+		if m.Get("a") != 0 || !m.Set("a", 3, time.Minute, unset) {
+			t.Error("the entry has not expired")
+		}
+	})
+}
+
+func TestSizeIsBounded(t *testing.T) {
+	var m Map[int, int]
+	for i := range maxEntries + 10 {
+		m.Set(i, 1, time.Hour, unset)
+	}
+	if len(m.entries) != maxEntries || m.Get(maxEntries+9) != 1 {
+		t.Errorf("got %d entries, want %d with the newest", len(m.entries), maxEntries)
+	}
+}
