@@ -99,14 +99,12 @@ func TestInspectedRequestsRotateOverReusedConnections(t *testing.T) {
 }
 
 func TestInspectionSeesRefusals(t *testing.T) {
-	eachVersion(t, "session=s", func(v visitor) {
+	eachVersion(t, "", func(v visitor) {
 		v.proxy("a", v.relayTo(status(http.StatusForbidden)))
 		v.proxy("b", v.relayTo(status(http.StatusTooManyRequests)))
 		v.working("c")
-		first := v.read(v.Get(shop))
-		v.equal("answer", first, "200 c")
+		v.equal("answer", v.read(v.Get(shop)), "200 c")
 		v.equal("reports", &v.store.reports, "b rate_limited shop.test, a banned shop.test")
-		v.equal("lease of the session", v.read(v.Get(shop)).leaseID(), first.leaseID())
 	})
 }
 

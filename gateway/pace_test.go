@@ -165,7 +165,7 @@ func TestSessionIsPacedForEachTarget(t *testing.T) {
 
 func TestCooldownsAfterRateLimits(t *testing.T) {
 	for want, limited := range map[string]func(*fixture){
-		"2s":    func(f *fixture) { f.ask("session=s", get) },
+		"2s":    func(f *fixture) { f.ask("session=s,wait=0s", get) },
 		"10m0s": func(f *fixture) { f.ask("session=s", report+"rate_limited") },
 		"30s":   func(f *fixture) { f.ask("session=s", report+"rate_limited", "Retry-After: 30") },
 	} {

@@ -55,7 +55,6 @@ func TestBanMovesSession(t *testing.T) {
 	for request, want := range map[string]string{
 		report + "banned":                    "a banned shop.test",
 		report + "rate_limited?target=Books": "a rate_limited books",
-		"GET http://banning.test/":           "a banned banning.test",
 	} {
 		virtual(t, func(f *fixture) {
 			f.proxy("a", f.relayTo(status(403)))

@@ -45,8 +45,14 @@ func (r *Route) avoided() []string {
 		return nil
 	case first:
 		return r.advice.AvoidFirst
+	case sticky && r.last().fault == lease.RateLimited: // nor does a rate limit
+		return nil
 	}
-	return append(slices.Clip(r.advice.AvoidLater), r.last().Proxy) // which is not excluded if it rotates
+	avoid := slices.Clone(r.advice.AvoidLater)
+	for _, a := range r.attempts { // a proxy that rotates or cools down is not excluded
+		avoid = append(avoid, a.Proxy)
+	}
+	return avoid
 }
 
 // search is the series of calls by which a route gets one lease.
@@ -56,6 +62,7 @@ type search struct {
 	avoid   []string
 	end     time.Time
 	probing bool    // the next call does not wait: its answer shows whether waiting can help
+	paused  bool    // it has waited for the rate of the target outside of the store
 	waiter  *waiter // or nil
 }
 
@@ -116,6 +123,7 @@ func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	if chosen == nil {
 		return nil, cmp.Or(err, errOnlyExcluded)
 	}
+	s.route.detour = s.request.Session != "" && len(s.request.Exclude) > 0 && !grant.Moved
 	return chosen, nil
 }
 
@@ -150,6 +158,10 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 	if r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
 		s.waiter = r.rt.room.enter(s.request, none, r.session)
 	}
+	if none.OverRate && len(r.attempts) > 0 && !s.paused { // this refusal hides cooldowns, which may outlast the wait
+		s.paused = true
+		return none.RetryAfter, true
+	}
 	if s.probing = false; waited {
 		return 0, true
 	}
@@ -167,5 +179,5 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
 		return true
 	}
-	return r.last().reported && none.InCooldown > 0 && none.RetryAfter > 0 && none.RetryAfter < s.left()
+	return none.InCooldown > 0 && none.RetryAfter > 0 && none.RetryAfter < s.left()
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -46,15 +45,7 @@ func (r *Route) concludeHTTP(x *exchange) {
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x.request)
 	}
-	switch e := x.attempt.Evidence; {
-	case r.session == nil, e == blame.None:
-	case e.Succeeded():
-		if r.session.adopt(r); r.session.confirm(x.attempt.lease) && e == blame.Redirected {
-			r.report(x.attempt, lease.OK) // the store needs a success to move the session
-		}
-	default:
-		r.session.countFailure(r.attempts[0].lease, e != blame.Refused && x.failure == nil)
-	}
+	r.settleRequest(x.failure == nil)
 }
 
 // pageOf returns what requests have in common that a site should answer alike.

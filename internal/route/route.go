@@ -38,6 +38,7 @@ type Route struct {
 	advice   blame.Advice
 	attempts []*attempt
 	excluded []string // proxies that further attempts do not use
+	detour   bool     // the store has not moved the session to the proxy of the last grant
 	end      func()   // ends the last attempt, or nil
 }
 
@@ -47,7 +48,7 @@ type attempt struct {
 	lease      *keeper.Lease
 	unclear    bool          // the request has left, and neither site nor proxy has turned it down
 	retryAfter time.Duration // that the site has asked for
-	reported   bool
+	fault      lease.Outcome // that was reported, if any
 	released   atomic.Bool
 	flow       flow
 }
@@ -97,11 +98,8 @@ func (r *Route) run(ctx context.Context, url string, try func(context.Context, *
 		retry := try(trying, a)
 		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
 		r.judge()
-		if !retry || ctx.Err() != nil || !r.mayRetry(a) {
+		if !retry || ctx.Err() != nil || !r.planRetry(a) {
 			return nil
-		}
-		if heldBack := a.reported && a.retryAfter > 0; !heldBack && !a.Rotating {
-			r.excluded = append(r.excluded, a.Proxy)
 		}
 		a.release() // retries that kept their leases could wait for each other
 		r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
@@ -130,14 +128,13 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	return a, nil
 }
 
+// mayRetry reports whether another attempt may do better. [Route.planRetry] decides.
 func (r *Route) mayRetry(a *attempt) bool {
 	switch {
 	case len(r.attempts) > r.rt.cfg.Retries:
 		return false
-	case !a.Evidence.Ambiguous(), a.reported && !a.Rotating:
+	case !a.Evidence.Ambiguous(), a.fault != "" && !a.Rotating:
 		return true
-	case r.session != nil && a.unclear && !a.Rotating && r.session.insistsOn(a.lease):
-		return false
 	}
 	return !r.advice.Once
 }
@@ -152,8 +149,8 @@ func (r *Route) judge() {
 		last.Past.Fetched, last.Past.Outdone = false, false
 	}
 	for i, fault := range blame.Judge(r.evidence()) {
-		if a := r.attempts[i]; fault != "" && !a.reported {
-			a.reported = true
+		if a := r.attempts[i]; fault != "" && a.fault == "" {
+			a.fault = fault
 			r.report(a, fault)
 		}
 	}

@@ -72,6 +72,8 @@ type Router struct {
 	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
 
+	unanswered streaks
+
 	http1Only recent.Map[string, bool] // by the host of a URL
 }
 

@@ -13,9 +13,6 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// maxUnanswered is how many requests in a row may fail to reach their site before a session doubts its proxy.
-const maxUnanswered = 3
-
 // ErrNoLease means that a session has no lease to report on.
 var ErrNoLease = errors.New("the session has no proxy to report on")
 
@@ -29,19 +26,18 @@ type Session struct {
 	routes atomic.Int32 // changed by the table
 	expiry *time.Timer  // guarded by the table; runs while there are no routes
 
-	mu         sync.Mutex
-	current    *keeper.Lease // or nil; the session is one of its users
-	trial      *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
-	banned     *keeper.Lease // the last lease that it has left after a ban
-	proxy      string        // of the latest current
-	target     string        // of the last ban, or else of the first lease; further leases are for it
-	failed     []string      // the proxy that the next lease avoids, if any
-	moved      bool          // the store does not know yet that current works
-	unanswered int           // requests in a row on current
-	dead       []string      // the destinations of the last tunnels in a row that ended on current without an answer
-	used       time.Time
-	tunnels    map[*Tunnel]struct{}
-	failure    string
+	mu      sync.Mutex
+	current *keeper.Lease // or nil; the session is one of its users
+	trial   *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
+	banned  *keeper.Lease // the last lease that it has left after a ban
+	proxy   string        // of the latest current
+	target  string        // of the last ban, or else of the first lease; further leases are for it
+	failed  []string      // the proxy that the next lease avoids, if any
+	moved   bool          // the store does not know yet that current works
+	dead    []string      // the destinations of the last tunnels in a row that ended on current without an answer
+	used    time.Time
+	tunnels map[*Tunnel]struct{}
+	failure string
 }
 
 // State returns the lease of the session, which is zero if there is none, and the text of the last failure.
@@ -83,7 +79,7 @@ func (s *Session) update(change func()) {
 	if replaced && s.current == nil {
 		s.rt.room.remove(s)
 	} else if replaced {
-		s.proxy, s.unanswered, s.failed = s.current.Proxy.FullName(), 0, nil
+		s.proxy, s.failed = s.current.Proxy.FullName(), nil
 		s.target, s.dead = cmp.Or(s.target, s.current.Target), nil
 		s.rt.room.add(s)
 	}
@@ -117,7 +113,7 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 		if s.current != nil {
 			s.trial = l
 		} else if l.Share() {
-			s.current, s.moved = l, len(avoid) > 0
+			s.current, s.moved = l, r.detour
 		}
 	})
 	return l, true, nil
@@ -169,7 +165,7 @@ func (s *Session) adopt(r *Route) {
 func (s *Session) confirm(l *keeper.Lease) (first bool) {
 	s.update(func() {
 		if s.current == l {
-			first, s.moved, s.unanswered, s.dead = s.moved, false, 0, nil
+			first, s.moved, s.dead = s.moved, false, nil
 		}
 	})
 	return first
@@ -194,24 +190,11 @@ func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
 	})
 }
 
-// insistsOn reports whether a request that has left through a lease must not be repeated through another. One failure is too
-// little reason to show the site the cookies of the session from another address.
-func (s *Session) insistsOn(l *keeper.Lease) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.current == l && s.unanswered < maxUnanswered-1
-}
-
-// countFailure records a failed request. The fault may be the site's, so a series of unanswered ones only ends the
-// lease. The store then grants the same proxy again, unless it knows that the proxy is dead.
-func (s *Session) countFailure(l *keeper.Lease, answered bool) {
+// giveUp ends the lease after a series of unanswered requests, unless tunnels use it. The fault may be the site's, so the store
+// grants the same proxy again unless it knows that the proxy is dead.
+func (s *Session) giveUp(l *keeper.Lease) {
 	s.update(func() {
-		if s.current != l {
-			return
-		}
-		if s.unanswered++; answered {
-			s.unanswered = 0
-		} else if s.unanswered >= maxUnanswered && len(s.tunnels) == 0 {
+		if s.current == l && len(s.tunnels) == 0 {
 			s.current = nil
 		}
 	})

@@ -128,21 +128,15 @@ func (t *Tunnel) connect(client forward.End) {
 	rt.meter.open(f)
 }
 
-// conclude reports no success as a rule, because the answer inside may be a ban. The store needs one to move a session.
+// conclude reports no success as a rule, because the answer inside may be a ban.
 func (t *Tunnel) conclude(e blame.Evidence) {
 	r := t.route
 	if r.last().Evidence = e; r.session != nil && e == blame.Served {
-		r.session.adopt(r)
+		r.session.adopt(r) // before a report takes the session off its lease
 	}
 	r.judge()
 	r.conclude()
-	switch s := r.session; {
-	case s == nil:
-	case e == blame.Refused:
-		s.countDeadTunnel(r.last().lease, t.to)
-	case s.confirm(r.last().lease):
-		r.report(r.last(), lease.OK)
-	}
+	r.settleTunnel(t.to)
 }
 
 func (t *Tunnel) close() {

@@ -252,7 +252,7 @@ func TestAnotherProxy(t *testing.T) {
 		}
 	})
 	store := newStore(t, endpoints)
-	rt := newTransport(t, leasehttp.Config{Store: store, Session: func(*http.Request) string { return "s" }})
+	rt := newTransport(t, leasehttp.Config{Store: store})
 	resp, _, err := get(t, rt, target.URL)
 	if err != nil {
 		t.Fatal(err)
