@@ -14,7 +14,8 @@ import (
 func TestRulesAndPacesOfAList(t *testing.T) {
 	for flag, learns := range map[string]bool{"--lease-ttl=10m": true, "--cooldown-window=10m": false} {
 		server := startCommand(t, append(listFlags(t, startVendor(t, func() {})), "--gateway-listen=off", flag,
-			"--rule", "shop.test,interval=200ms,maxPerProxy=2", "--rule", "www.example.com,rate=0.5,pace=fixed,count=leases")...)
+			"--rule", "shop.test,interval=200ms,maxPerProxy=2,blockedText=Sorry, no",
+			"--rule", "www.example.com,rate=0.5,pace=fixed,count=leases")...)
 		url := "http://" + server.address("serving")
 		fleet, err := client.New(client.Config{BaseURL: url})
 		testenv.Check(t, err)
@@ -24,6 +25,9 @@ func TestRulesAndPacesOfAList(t *testing.T) {
 		_, out := invoke(t, "get", "targets", "--server", url)
 		if !strings.Contains(out, "interval=200ms,maxPerProxy=2") || !strings.Contains(out, "rate=0.5") || strings.Contains(out, "news.test") != learns {
 			t.Errorf("with %s:\n%s", flag, out)
+		}
+		if !strings.Contains(out, `blockedText="Sorry, no"`) {
+			t.Errorf("the sign is not listed:\n%s", out)
 		}
 		if !strings.Contains(server.log.String(), "www.example.com") {
 			t.Error("there is no warning about a rule that never matches")

@@ -80,6 +80,7 @@ func TestForwarding(t *testing.T) {
 		{"GET /v1/proxies/default/berlin/explain", ``},
 		{"GET /v1/proxies/default/missing/explain", ``},
 		{"GET /v1/targets", ``},
+		{"GET /v1/signs", ``},
 		{"GET /v1/cooldowns?target=a", ``},
 		{"DELETE /v1/cooldowns?proxy=a", ``},
 		{"GET /v1/providers?a;b", ``},

@@ -169,11 +169,15 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	if body.RetryAfterSeconds < 0 {
 		return invalid("retryAfterSeconds must not be negative, but is %d", body.RetryAfterSeconds)
 	}
+	if body.TookMillis < 0 || body.TookMillis > wire.MaxTookMillis {
+		return invalid("tookMillis must be 0 to %d, not %d", wire.MaxTookMillis, body.TookMillis)
+	}
 	if err := checkText("target", body.Target); err != nil {
 		return err
 	}
 	report := lease.Report{
 		Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds), Detected: body.Detected,
+		Took: time.Duration(body.TookMillis) * time.Millisecond,
 	}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)
 	if errors.Is(err, lease.ErrInvalidResult) {

@@ -61,6 +61,7 @@ func (a *api) routes() []route {
 		{"POST /v1/leases/{id}/report", auth.Lease, essential | whenReady, leader, a.report},
 		{"DELETE /v1/leases/{id}", auth.Lease, essential, leader, a.release},
 		{"POST /v1/traffic", auth.Lease, ordinary, leader, a.addTraffic},
+		{"GET /v1/signs", auth.Lease, whenReady, leader, a.listSigns},
 
 		{"GET /{$}", auth.Read, webPage | takesQuery, a.pageOnLeader, a.fleetPage},
 		{"GET /proxies/{namespace}/{name}", auth.Read, webPage, a.pageOnLeader, a.proxyPage},

@@ -39,7 +39,10 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 		return byName[name]
 	}
 	for _, r := range store.Rules() {
-		row(r.Name).Rule = &wire.TargetRule{IntervalSeconds: r.Interval.Seconds(), Rate: r.Rate, MaxPerProxy: r.MaxPerProxy}
+		row(r.Name).Rule = &wire.TargetRule{
+			IntervalSeconds: r.Interval.Seconds(), Rate: r.Rate, MaxPerProxy: r.MaxPerProxy,
+			BlockedStatus: r.Blocked.Status, BlockedHeader: r.Blocked.Header, BlockedRedirect: r.Blocked.Redirect, BlockedText: r.Blocked.Text,
+		}
 	}
 	for _, p := range store.Paces() {
 		row(p.Target).Learned = &wire.Pace{
@@ -55,4 +58,21 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 	}
 	names := slices.Sorted(maps.Keys(byName))
 	return wire.TargetList{At: instant(time.Now()), Targets: showEach(names, func(name string) wire.TargetInfo { return *byName[name] })}
+}
+
+func (a *api) listSigns(w http.ResponseWriter, r *http.Request) error {
+	store, ok := a.Leases.(lease.SignStore)
+	if !ok {
+		return NotOffered("the lease store of this server does not show its signs")
+	}
+	table, err := store.Signs(r.Context())
+	if err != nil {
+		return err
+	}
+	list := wire.SignList{Rules: map[string]wire.Signs{}}
+	for name, signs := range table {
+		list.Rules[name] = wire.Signs(signs)
+	}
+	writeJSON(w, http.StatusOK, list)
+	return nil
 }

@@ -84,6 +84,7 @@ func ValidateRules(rules []Rule) error {
 		check(unsetOrWithin(r.Cooldown, 0, maxRuleTime), "cooldown: must be between 0 and a year, not %v", r.Cooldown)
 		check(unsetOrWithin(r.CooldownFactor, 1, 1000), "cooldownFactor: must be 1 to 1000, not %v", r.CooldownFactor)
 		check(unsetOrWithin(r.MaxCooldown, r.Cooldown, maxRuleTime), "maxCooldown: must be between cooldown and a year, not %v", r.MaxCooldown)
+		r.Blocked.validate(check)
 	}
 	return errors.Join(problems...)
 }

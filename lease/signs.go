@@ -3,6 +3,8 @@ package lease
 import (
 	"context"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Signs mark a response as a refusal. One sign that matches is enough. The zero value matches nothing.
@@ -15,6 +17,32 @@ type Signs struct {
 	Redirect string
 	// Text occurs in the beginning of the body, after decompression. Defaults to none.
 	Text string
+}
+
+// maxSign bounds each text of [Signs], in bytes.
+const maxSign = 256
+
+// validate calls check for each condition on the signs.
+func (s Signs) validate(check func(ok bool, format string, args ...any)) {
+	check(s.Status == 0 || 200 < s.Status && s.Status <= 999,
+		"blockedStatus: must be one status from 201 to 999, not %d; mark a block page with status 200 by blockedText", s.Status)
+	name, value, _ := strings.Cut(s.Header, ":")
+	check(s.Header == "" || isHeaderName(name) && !strings.ContainsFunc(value, unicode.IsControl),
+		`blockedHeader: must be the name of a header, or "Name: text", not %.64q`, s.Header)
+	check(s.Redirect == "" || s.Redirect[0] == '/' && !strings.ContainsAny(s.Redirect, "?#"),
+		"blockedRedirect: must be the beginning of a path, such as /captcha, without host and query, not %.64q", s.Redirect)
+	check(s.Text == "" || strings.TrimSpace(s.Text) != "", "blockedText: must not be blank: give words that only the block page has")
+	for _, field := range [][2]string{{"blockedHeader", s.Header}, {"blockedRedirect", s.Redirect}, {"blockedText", s.Text}} {
+		valid := !strings.ContainsRune(field[1], utf8.RuneError) // decoders put it in place of invalid bytes
+		check(valid && len(field[1]) <= maxSign, "%s: must be UTF-8 of at most %d bytes: a part of it is enough", field[0], maxSign)
+	}
+}
+
+// isHeaderName reports whether a text is a token of RFC 9110.
+func isHeaderName(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool {
+		return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
+	})
 }
 
 // SignStore is a [Store] that shows the signs of its rules.

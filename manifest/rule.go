@@ -3,34 +3,74 @@ package manifest
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // ParseRule reads a rule from one line: its name, and other fields of [Target] after commas, as in
 // "example.com,interval=200ms,maxPerProxy=2". The warning is set if clients with their default settings never match the name.
+//
+// The values of blockedHeader, blockedRedirect and blockedText may have spaces, commas and equals signs. Such a value ends before
+// the next ",WORD=", unless it is in double quotes, with the escapes of Go.
 func ParseRule(text string) (rule lease.Rule, warning string, err error) {
-	fields := map[string]any{}
-	for part := range strings.SplitSeq("name="+text, ",") {
-		name, value, _ := strings.Cut(strings.TrimSpace(part), "=")
-		if value == "" || strings.ContainsAny(value, "= ") || fields[name] != nil {
-			return rule, "", errors.New("want NAME,FIELD=VALUE,... with each field once, such as example.com,interval=200ms")
-		}
-		fields[name] = value
-		if number, err := strconv.ParseFloat(value, 64); err == nil && name != "name" {
-			fields[name] = number
-		}
+	fields, err := ruleFields(text)
+	if err != nil {
+		return rule, "", err
 	}
 	c := Configuration{Targets: make([]Target, 1)}
 	problems := decode(fields, &c.Targets[0])
 	withoutPath := strings.NewReplacer("targets[0].", "", "\n", "; ")
 	if err := errors.Join(append(problems, c.validateTargets()...)...); err != nil {
-		return rule, "", errors.New(withoutPath.Replace(err.Error()))
+		message := withoutPath.Replace(err.Error())
+		if t := c.Targets[0]; t.BlockedHeader+t.BlockedRedirect+t.BlockedText != "" && strings.Contains(message, "unknown field") {
+			message += `; put a text that has ",WORD=" in double quotes`
+		}
+		return rule, "", errors.New(message)
 	}
 	for _, w := range c.targetWarnings() {
 		warning = withoutPath.Replace(fmt.Sprint(w))
 	}
 	return c.Rules()[0], warning, nil
+}
+
+// nextField matches the beginning of each field after the name. It includes unknown ones, so that a misspelt field is an error and
+// not the end of a text.
+var nextField = regexp.MustCompile(`,\s*[A-Za-z]+=`)
+
+// ruleFields returns the fields of a line as those of a document.
+func ruleFields(line string) (map[string]any, error) {
+	fields := map[string]any{}
+	for rest := "name=" + line; rest != ""; rest = strings.TrimPrefix(rest, ",") {
+		var name, value string
+		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
+		isText := slices.Contains([]string{"blockedHeader", "blockedRedirect", "blockedText"}, name)
+		value, rest = cutValue(rest, isText)
+		if value == "" || !isText && strings.ContainsAny(value, "=, ") || fields[name] != nil {
+			return nil, errors.New("want NAME,FIELD=VALUE,... with each field once, such as example.com,interval=200ms")
+		}
+		fields[name] = value
+		if number, err := strconv.ParseFloat(value, 64); err == nil && name != "name" && !isText {
+			fields[name] = number
+		}
+	}
+	return fields, nil
+}
+
+// cutValue splits a line before its next field.
+func cutValue(line string, isText bool) (value, rest string) {
+	if quoted, err := strconv.QuotedPrefix(line); err == nil && isText && line[0] == '"' {
+		if between, rest := cutValue(line[len(quoted):], false); between == "" {
+			value, _ = strconv.Unquote(quoted)
+			return value, rest
+		}
+	}
+	if at := nextField.FindStringIndex(line); at != nil {
+		line, rest = line[:at[0]], line[at[0]:]
+	}
+	return strings.TrimRightFunc(line, unicode.IsSpace), rest
 }

@@ -32,6 +32,11 @@ type Target struct {
 	Count string `json:"count,omitempty"`
 	// Pace is auto or fixed.
 	Pace string `json:"pace,omitempty"`
+	// These are the fields of [lease.Signs].
+	BlockedStatus   int    `json:"blockedStatus,omitempty"`
+	BlockedHeader   string `json:"blockedHeader,omitempty"`
+	BlockedRedirect string `json:"blockedRedirect,omitempty"`
+	BlockedText     string `json:"blockedText,omitempty"`
 }
 
 // Rules returns the targets as rules for a lease store.
@@ -43,6 +48,7 @@ func (c *Configuration) Rules() []lease.Rule {
 			Name: t.Name, MaxPerProxy: t.MaxPerProxy, Interval: time.Duration(t.Interval), Rate: t.Rate,
 			Cooldown: time.Duration(t.Cooldown), CooldownFactor: t.CooldownFactor, MaxCooldown: time.Duration(t.MaxCooldown),
 			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy, CountLeases: t.Count == "leases", Pace: lease.Pace(t.Pace),
+			Blocked: lease.Signs{Status: t.BlockedStatus, Header: t.BlockedHeader, Redirect: t.BlockedRedirect, Text: t.BlockedText},
 		})
 	}
 	return rules

@@ -60,3 +60,54 @@ func TestTargetThatClientsNeverSend(t *testing.T) {
 		}
 	}
 }
+
+func TestSignsInDocument(t *testing.T) {
+	set, err := loadTarget(t, `name: a, blockedStatus: 999, blockedHeader: "X-Block: yes", blockedRedirect: /captcha, blockedText: "Sorry, no"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := lease.Signs{Status: 999, Header: "X-Block: yes", Redirect: "/captcha", Text: "Sorry, no"}
+	if got := set.Configuration.Rules()[0].Blocked; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestSignsInLine(t *testing.T) {
+	for fields, want := range map[string]lease.Signs{
+		"blockedText=Verify you are human":               {Text: "Verify you are human"},
+		"blockedText=Sorry, no entry, blockedStatus=418": {Text: "Sorry, no entry", Status: 418},
+		"blockedText=1020":                               {Text: "1020"},
+		`blockedText=<div id="captcha">`:                 {Text: `<div id="captcha">`},
+		`blockedText="error":"blocked","code":7`:         {Text: `"error":"blocked","code":7`},
+		`blockedText="a=1, b=\"2\"",blockedRedirect=/c`:  {Text: `a=1, b="2"`, Redirect: "/c"},
+		"blockedHeader=Set-Cookie: bot=1; Secure":        {Header: "Set-Cookie: bot=1; Secure"},
+	} {
+		for _, line := range []string{"a,rate=2," + fields, "a," + fields + ",rate=2"} {
+			if got, _, err := manifest.ParseRule(line); err != nil || got != (lease.Rule{Name: "a", Rate: 2, Blocked: want}) {
+				t.Errorf("%s: got %+v, %v", line, got, err)
+			}
+		}
+	}
+}
+
+func TestInvalidSigns(t *testing.T) {
+	for fields, want := range map[string]string{
+		"blockedStatus=200":                       "by blockedText",
+		"blockedStatus=1000":                      "201 to 999",
+		"blockedStatus=403,503":                   "NAME,FIELD",
+		"blockedHeader=X-Block=yes":               `"Name: text"`,
+		"blockedHeader=: yes":                     `"Name: text"`,
+		"blockedRedirect=https://a/captcha":       "such as /captcha",
+		"blockedRedirect=/login?bot":              "without host and query",
+		"blockedText=":                            "NAME,FIELD",
+		`blockedText=" "`:                         "blank",
+		"blockedText=\xff":                        "UTF-8",
+		"blockedText=" + strings.Repeat("x", 257): "256 bytes",
+		"blockedText=a,blockedText=b":             "once",
+		"blockedText=a,intervall=1s":              "intervall: unknown field; put a text",
+	} {
+		if _, _, err := manifest.ParseRule("a," + fields); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", fields, err, want)
+		}
+	}
+}

@@ -32,26 +32,10 @@ func (n notice) call() call {
 	return call{method: http.MethodPost, path: path + "/report", body: n.report}
 }
 
-// deliver sends the notice. An older server refuses the newer fields of a report, and gets it again without them.
-func (n notice) deliver(send func(call) error) error {
-	for {
-		err := send(n.call())
-		switch refused, ok := errors.AsType[*APIError](err); {
-		case !ok || refused.Code != wire.InvalidRequest:
-			return err
-		case n.report.Detected:
-			n.report.Detected = false
-		case n.report.RetryAfterSeconds > 0:
-			n.report.RetryAfterSeconds = 0
-		default:
-			return err
-		}
-	}
-}
-
 // notify sends a notice, and adds it to the backlog if the server is unavailable.
 func (c *Client) notify(ctx context.Context, n notice) error {
-	err := n.deliver(func(k call) error { return c.do(ctx, k) })
+	err := c.dialect.deliver(n, func(k call) error { return c.do(ctx, k) })
+	n.report.TookMillis = 0 // so that the successes of one lease take one place in the backlog
 	if unavailable(err) && c.backlog.add(n) {
 		return fmt.Errorf("%w (retrying in the background)", err)
 	}
@@ -72,7 +56,8 @@ func (c *Client) Flush(ctx context.Context) error { return c.backlog.wait(ctx) }
 
 // backlog retries notices in order, one at a time, so that an unavailable server gets one request per interval.
 type backlog struct {
-	send func(context.Context, call) ([]byte, error)
+	send    func(context.Context, call) ([]byte, error)
+	dialect *dialect
 
 	mu sync.Mutex
 	// lastExpiry is when the last lease granted or renewed so far ends. As an upper bound for each lease, it saves a table
@@ -114,7 +99,7 @@ func (b *backlog) add(n notice) bool {
 func (b *backlog) drain() {
 	for n, ok := b.first(); ok; n, ok = b.first() {
 		ctx, cancel := context.WithTimeout(context.Background(), backlogTimeout)
-		err := n.deliver(func(k call) error {
+		err := b.dialect.deliver(n, func(k call) error {
 			_, err := b.send(ctx, k)
 			return err
 		})

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
@@ -84,7 +83,7 @@ func (c Config) validate() error {
 type Client struct {
 	cfg     Config
 	backlog *backlog
-	refused *atomic.Pointer[time.Time] // when the server last refused Exclude or Spread
+	dialect *dialect
 }
 
 var _ lease.Store = (*Client)(nil)
@@ -94,7 +93,7 @@ func New(c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	client := &Client{cfg: c.withDefaults(), refused: new(atomic.Pointer[time.Time])}
-	client.backlog = &backlog{send: client.once}
+	client := &Client{cfg: c.withDefaults(), dialect: new(dialect)}
+	client.backlog = &backlog{send: client.once, dialect: client.dialect}
 	return client, nil
 }

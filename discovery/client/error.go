@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -38,11 +37,6 @@ func (e *APIError) Unwrap() error { return e.err }
 // notReady reports whether the server asked for a later attempt.
 func (e *APIError) notReady() bool {
 	return e.Status == http.StatusServiceUnavailable && e.RetryAfter > 0
-}
-
-// refusesField reports whether the server does not know a field of the request. Released servers say so only in the message.
-func (e *APIError) refusesField() bool {
-	return e.Code == wire.InvalidRequest && strings.HasPrefix(e.Message, "unknown field")
 }
 
 // apiError makes an error of an answer.

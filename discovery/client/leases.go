@@ -19,8 +19,6 @@ const (
 	longestWait = time.Minute
 	// shortestPause is the minimum time between two attempts if the server does not wait.
 	shortestPause = time.Second
-	// recheckFields is how long the client omits fields that the server has refused. The server may be upgraded meanwhile.
-	recheckFields = time.Minute
 )
 
 // Acquire asks for leases. A request without an ID gets a random one, so that it can be repeated when its answer is lost. TTL and
@@ -58,12 +56,12 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 
 // acquireCompatibly asks without Exclude and Spread if the server does not know them.
 func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	if at := c.refused.Load(); (len(r.Exclude) > 0 || r.Spread) && (at == nil || time.Since(*at) >= recheckFields) {
+	if (len(r.Exclude) > 0 || r.Spread) && c.dialect.exclude.known() {
 		grant, err := c.acquire(ctx, r)
-		if answered, ok := errors.AsType[*APIError](err); !ok || !answered.refusesField() {
+		if !refusesField(err) {
 			return grant, err
 		}
-		c.refused.Store(new(time.Now()))
+		c.dialect.exclude.refuse()
 	}
 	r.Exclude, r.Spread = nil, false
 	return c.acquire(ctx, r)
@@ -137,13 +135,17 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	return c.notify(ctx, notice{leaseID: id, release: true})
 }
 
-// Report reports the outcome of using a lease.
+// Report reports the outcome of using a lease. A server up to 0.3.0 gets no Took, and takes a detected ban like any other. One up
+// to 0.2.0 gets no Detected, and 0.1.0 no RetryAfter.
 func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
 	report := wire.ReportRequest{
 		Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0)), Detected: r.Detected,
+	}
+	if r.Took > 0 {
+		report.TookMillis = min(max(r.Took.Milliseconds(), 1), wire.MaxTookMillis)
 	}
 	return c.notify(ctx, notice{leaseID: id, report: report})
 }

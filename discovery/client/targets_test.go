@@ -61,3 +61,30 @@ func TestPacingWithReleasedServer(t *testing.T) {
 		t.Errorf("the server got %s", got)
 	}
 }
+
+func TestSignsSurvive(t *testing.T) {
+	signs := lease.Signs{Status: 999, Header: "X-Block: yes", Redirect: "/captcha", Text: "Sorry, <b>"}
+	store, err := lease.NewMemory(lease.Config{Targets: []lease.Rule{{Name: "*", Blocked: signs}, {Name: "news"}}})
+	testenv.Check(t, err)
+	c := serve(t, discovery.Config{Leases: store})
+	if table, err := c.Signs(t.Context()); table.Of("shop") != signs || table.Of("news") != (lease.Signs{}) {
+		t.Errorf("got %v, %v", table, err)
+	}
+	list, err := c.ListTargets(t.Context())
+	testenv.Check(t, err)
+	want := client.TargetRule{BlockedStatus: signs.Status, BlockedHeader: signs.Header, BlockedRedirect: signs.Redirect, BlockedText: signs.Text}
+	if got := *list.Targets[0].Rule; got != want {
+		t.Errorf("the rule is listed as %+v", got)
+	}
+}
+
+func TestServersWithoutSigns(t *testing.T) {
+	released := over(t, func(*http.Request) (*http.Response, error) {
+		return answer(http.StatusNotFound, `{"error":"not_found"}`), nil
+	})
+	for _, c := range []*client.Client{released, serve(t, discovery.Config{Leases: fixed{}})} {
+		if _, err := c.Signs(t.Context()); !errors.Is(err, lease.ErrNotSupported) {
+			t.Errorf("got %v", err)
+		}
+	}
+}

@@ -96,12 +96,12 @@ func (c *client) receive(m valkey.PubSubMessage) {
 }
 
 // ask sends a call once. The error wraps lease.ErrNotReady if no holder has answered.
-func (c *client) ask(ctx context.Context, q call) (lease.Grant, error) {
+func (c *client) ask(ctx context.Context, q call) (result, error) {
 	sent := time.Now()
 	replies := c.register(&q)
 	if err := c.send(ctx, q); err != nil && ctx.Err() == nil {
 		c.unregister(q)
-		return lease.Grant{}, err
+		return result{}, err
 	}
 	select {
 	case r, ok := <-replies:
@@ -111,11 +111,11 @@ func (c *client) ask(ctx context.Context, q call) (lease.Grant, error) {
 	case <-time.After(time.Until(sent.Add(q.Request.Wait).Add(c.address.Term))):
 	case <-ctx.Done():
 		go c.abandon(context.WithoutCancel(ctx), q, replies)
-		return lease.Grant{}, ctx.Err()
+		return result{}, ctx.Err()
 	}
 	c.unregister(q)
 	_ = c.send(ctx, call{ID: q.ID, Method: withdraw}) // if this fails, the call ends with its wait
-	return lease.Grant{}, fmt.Errorf("%w: no holder has answered", lease.ErrNotReady)
+	return result{}, fmt.Errorf("%w: no holder has answered", lease.ErrNotReady)
 }
 
 // abandon withdraws a call whose caller has gone, and releases a grant that was on its way. If that fails, the leases expire.

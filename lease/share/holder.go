@@ -109,7 +109,7 @@ type tenure struct {
 }
 
 // execute answers a call. The error wraps lease.ErrNotReady if the caller should ask the next holder.
-func (t *tenure) execute(ctx context.Context, c call) (lease.Grant, error) {
+func (t *tenure) execute(ctx context.Context, c call) (result, error) {
 	bound, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer t.onEnd(cancel)()
@@ -126,7 +126,17 @@ func (t *tenure) execute(ctx context.Context, c call) (lease.Grant, error) {
 	return g, err
 }
 
-func (t *tenure) dispatch(ctx context.Context, c call) (lease.Grant, error) {
+func (t *tenure) dispatch(ctx context.Context, c call) (r result, err error) {
+	if c.Method == signs {
+		r.signs, err = t.store.Signs(ctx)
+	} else {
+		r.Grant, err = t.onLeases(ctx, c)
+	}
+	return r, err
+}
+
+// onLeases makes a call whose result fits into a grant.
+func (t *tenure) onLeases(ctx context.Context, c call) (lease.Grant, error) {
 	switch c.Method {
 	case acquire:
 		return t.store.Acquire(ctx, c.Request)

@@ -14,7 +14,8 @@ const (
 	renew    = "renew"
 	release  = "release"
 	report   = "report"
-	admit    = "admit"    // with Target and Wait of the Request; the reply has an empty lease if the target is paced
+	admit    = "admit" // with Target and Wait of the Request; the reply has an empty lease if the target is paced
+	signs    = "signs"
 	withdraw = "withdraw" // cancels the call with the same ID
 )
 
@@ -36,13 +37,20 @@ type callID struct {
 	Number uint64
 }
 
+// result is what the holder's store has returned for a call.
+type result struct {
+	lease.Grant
+	signs lease.SignTable
+}
+
 // reply is the holder's answer to a call, in JSON.
 type reply struct {
 	Number  uint64
-	Leases  []sentLease    `json:",omitzero"`
-	Moved   bool           `json:",omitzero"`
-	NoMatch *lease.NoMatch `json:",omitzero"`
-	Failure *holderError   `json:",omitzero"`
+	Leases  []sentLease     `json:",omitzero"`
+	Moved   bool            `json:",omitzero"`
+	Signs   lease.SignTable `json:",omitzero"`
+	NoMatch *lease.NoMatch  `json:",omitzero"`
+	Failure *holderError    `json:",omitzero"`
 }
 
 type sentLease struct {
@@ -58,8 +66,8 @@ type sentLease struct {
 	Draining          bool   `json:",omitzero"`
 }
 
-func grantReply(g lease.Grant, received time.Time, keys *keyring, publicKey []byte) reply {
-	r := reply{Moved: g.Moved}
+func resultReply(g result, received time.Time, keys *keyring, publicKey []byte) reply {
+	r := reply{Moved: g.Moved, Signs: g.signs}
 	for _, l := range g.Leases {
 		proxy, err := keys.seal(l.Proxy, publicKey)
 		if err != nil {
@@ -85,18 +93,18 @@ func errorReply(err error) reply {
 }
 
 // result returns what the holder's store has returned.
-func (r reply) result(sent time.Time, keys *keyring) (lease.Grant, error) {
+func (r reply) result(sent time.Time, keys *keyring) (result, error) {
 	switch {
 	case r.NoMatch != nil:
-		return lease.Grant{}, r.NoMatch
+		return result{}, r.NoMatch
 	case r.Failure != nil:
-		return lease.Grant{}, r.Failure
+		return result{}, r.Failure
 	}
-	g := lease.Grant{Moved: r.Moved}
+	g := result{lease.Grant{Moved: r.Moved}, r.Signs}
 	for _, l := range r.Leases {
 		proxy, err := keys.open(l.Proxy)
 		if err != nil {
-			return lease.Grant{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
+			return result{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}
 		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
 			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining})

@@ -110,7 +110,7 @@ func (s *server) answer(ctx context.Context, c call) {
 	received := time.Now()
 	switch g, err := s.tenure.execute(ctx, c); {
 	case err == nil:
-		s.send(ctx, c, grantReply(g, received, s.keys, c.PublicKey))
+		s.send(ctx, c, resultReply(g, received, s.keys, c.PublicKey))
 	case ctx.Err() != nil:
 		s.send(ctx, c, errorReply(lease.ErrNotReady))
 	default:

@@ -103,7 +103,8 @@ func (s *Store) Acquire(ctx context.Context, r lease.Request) (lease.Grant, erro
 	if c.soleReceiver {
 		c.Request.ID = rand.Text()
 	}
-	return s.do(ctx, c)
+	g, err := s.do(ctx, c)
+	return g.Grant, err
 }
 
 // Renew implements [lease.Store].
@@ -133,8 +134,14 @@ func (s *Store) Admit(ctx context.Context, id, target string, wait time.Duration
 	return len(g.Leases) > 0, err
 }
 
+// Signs implements [lease.SignStore] with the rules of the holder.
+func (s *Store) Signs(ctx context.Context) (lease.SignTable, error) {
+	r, err := s.do(ctx, call{Method: signs})
+	return r.signs, err
+}
+
 // do repeats a call until a holder answers it. The contract of lease.Store makes every repetition safe.
-func (s *Store) do(ctx context.Context, c call) (g lease.Grant, err error) {
+func (s *Store) do(ctx context.Context, c call) (g result, err error) {
 	waitEnd := time.Now().Add(max(c.Request.Wait, 0))
 	for ctx.Err() == nil {
 		c.Request.Wait = max(time.Until(waitEnd), 0)
@@ -148,5 +155,5 @@ func (s *Store) do(ctx context.Context, c call) (g lease.Grant, err error) {
 		}
 		pause.For(ctx, s.address.Retry()) // the loop checks ctx
 	}
-	return lease.Grant{}, ctx.Err()
+	return result{}, ctx.Err()
 }

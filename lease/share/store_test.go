@@ -28,7 +28,12 @@ func want(t testing.TB, want, err error) {
 // run runs a store until stop is called or the test ends. One without proxies is only a client.
 func run(t testing.TB, url string, proxies ...lease.Candidate) (s *share.Store, stop func()) {
 	t.Helper()
-	s, err := share.New(share.Config{Log: valkeylog.Config{URL: url}, ClientOnly: len(proxies) == 0})
+	return runWith(t, share.Config{Log: valkeylog.Config{URL: url}, ClientOnly: len(proxies) == 0}, proxies...)
+}
+
+func runWith(t testing.TB, c share.Config, proxies ...lease.Candidate) (s *share.Store, stop func()) {
+	t.Helper()
+	s, err := share.New(c)
 	want(t, nil, err)
 	for _, p := range proxies {
 		s.Set(p)
@@ -115,6 +120,19 @@ func TestPaceIsShared(t *testing.T) {
 	}
 	if l, err := other.Renew(ctx, id, 0); !l.Paced {
 		t.Errorf("renewed %+v, %v", l, err)
+	}
+}
+
+func TestSignsAreThoseOfTheHolder(t *testing.T) {
+	t.Parallel()
+	url, signs := valkeytest.Start(t, valkeytest.Valkey).Released().URL(valkeytest.LongTerm), lease.Signs{Status: 999, Text: "Sorry"}
+	holder, _ := runWith(t, share.Config{Log: valkeylog.Config{URL: url}, Lease: lease.Config{Targets: []lease.Rule{{Name: "*.shop", Blocked: signs}}}})
+	poll.Until(t, "a holder", holder.Holds)
+	client, _ := run(t, url)
+	for _, s := range []lease.SignStore{holder, client} {
+		if table, err := s.Signs(t.Context()); table.Of("eu.shop") != signs {
+			t.Errorf("got %v, %v", table, err)
+		}
 	}
 }
 

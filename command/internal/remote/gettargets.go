@@ -24,7 +24,7 @@ func newGetTargets(c *connection) *cobra.Command {
 the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.
 
 The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
-is the number of healthy proxies that are not in cooldown for the target.`,
+is the number of healthy proxies that are not in cooldown for the target. SIGNS are the marks of block pages in the rule.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,20 +39,20 @@ is the number of healthy proxies that are not in cooldown for the target.`,
 }
 
 func targetListing(list client.TargetList) listing {
-	l := listing{document: list, header: slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles()),
-		empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
+	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(), []string{"SIGNS"})
+	l := listing{document: list, header: header, empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
 	for _, t := range list.Targets {
 		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
 		usable := "-"
 		if t.UsableProxies != nil {
 			usable = fmt.Sprint(*t.UsableProxies)
 		}
-		counts := trafficCells(t.Traffic, t.Traffic.Requests)
+		last := append(trafficCells(t.Traffic, t.Traffic.Requests), formatSigns(t.Rule))
 		cells := func(learned string) []string {
-			return append([]string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}, counts...)
+			return append([]string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}, last...)
 		}
 		learned := formatInterval(pace.IntervalSeconds)
-		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(counts...),
+		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(last...),
 			rows: [][]string{cells(learned)}, gone: cells("ended")})
 	}
 	return l
@@ -74,6 +74,21 @@ func formatRule(r *client.TargetRule) string {
 		limits = append(limits, fmt.Sprint("maxPerProxy=", r.MaxPerProxy))
 	}
 	return cmp.Or(strings.Join(limits, ","), "unlimited")
+}
+
+// formatSigns returns the signs of a rule, which may be nil, as --rule takes them.
+func formatSigns(r *client.TargetRule) string {
+	r = cmp.Or(r, &client.TargetRule{})
+	var signs []string
+	if r.BlockedStatus > 0 {
+		signs = append(signs, fmt.Sprint("blockedStatus=", r.BlockedStatus))
+	}
+	for _, field := range [][2]string{{"blockedHeader", r.BlockedHeader}, {"blockedRedirect", r.BlockedRedirect}, {"blockedText", r.BlockedText}} {
+		if field[1] != "" {
+			signs = append(signs, fmt.Sprintf("%s=%q", field[0], field[1]))
+		}
+	}
+	return cmp.Or(strings.Join(signs, ","), "-")
 }
 
 func formatInterval(seconds float64) string {

@@ -89,7 +89,8 @@ func (t *table) total(limit int) int {
 // hide leaves out minor columns, so that the others stay readable on a narrow screen.
 func (t *table) hide() {
 	const readable = 24
-	for _, title := range []string{"SLOWED", "REFUSED AT", "GRANTED", "LAST CHECK", "LATENCY", "ADDRESS", "LEASES", "REPORTED", "IN A ROW", "EXIT", "REPORT"} {
+	for _, title := range []string{"SLOWED", "REFUSED AT", "SIGNS", "GRANTED", "LAST CHECK", "LATENCY", "ADDRESS", "LEASES", "REPORTED", "IN A ROW",
+		"EXIT", "REPORT"} {
 		if t.width > 0 && t.total(readable) > t.width {
 			t.hidden = append(t.hidden, title)
 		}

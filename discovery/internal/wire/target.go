@@ -36,11 +36,30 @@ type TargetInfo struct {
 	UsableProxies *int `json:"usableProxies,omitempty"`
 }
 
-// TargetRule has the limits of a rule. Zero is no limit.
+// TargetRule has the limits and signs of a rule. Zero is none.
 type TargetRule struct {
 	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
 	Rate            float64 `json:"rate,omitempty"`
 	MaxPerProxy     int     `json:"maxPerProxy,omitempty"`
+
+	BlockedStatus   int    `json:"blockedStatus,omitempty"`
+	BlockedHeader   string `json:"blockedHeader,omitempty"`
+	BlockedRedirect string `json:"blockedRedirect,omitempty"`
+	BlockedText     string `json:"blockedText,omitempty"`
+}
+
+// SignList is the answer to a request for signs.
+type SignList struct {
+	// Rules holds the signs by the name of their rule. It is empty if no rule has any.
+	Rules map[string]Signs `json:"rules"`
+}
+
+// Signs mark a response as a refusal.
+type Signs struct {
+	Status   int    `json:"blockedStatus,omitempty"`
+	Header   string `json:"blockedHeader,omitempty"`
+	Redirect string `json:"blockedRedirect,omitempty"`
+	Text     string `json:"blockedText,omitempty"`
 }
 
 // Pace is what the server has learned from the rate limits of a target.

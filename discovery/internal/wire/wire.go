@@ -181,9 +181,14 @@ type ReportRequest struct {
 	Target string `json:"target,omitempty"`
 	// RetryAfterSeconds is how long the target has asked to wait.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
-	// Detected lets the server learn the pace of the target. Servers up to 0.2.0 do not know it.
+	// Detected marks a refusal that the client has inferred. Servers up to 0.2.0 do not know it.
 	Detected bool `json:"detected,omitempty"`
+	// TookMillis is the time to the header of a successful response. Servers up to 0.3.0 do not know it.
+	TookMillis int64 `json:"tookMillis,omitempty"`
 }
+
+// MaxTookMillis is the highest TookMillis of a report: a day.
+const MaxTookMillis = 24 * 60 * 60 * 1000
 
 // Seconds returns d in whole seconds, rounded away from zero, so that a TTL never shrinks and a negative one stays negative.
 func Seconds(d time.Duration) int64 {

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+)
+
+// recheckFields is how long the client omits fields that the server has refused. The server may be upgraded meanwhile.
+const recheckFields = time.Minute
+
+// dialect remembers the fields that an older server does not know, so that not every call is sent twice.
+type dialect struct {
+	exclude                    field // and spread
+	took, detected, retryAfter field
+}
+
+// field is a field of a request that was added after the first release.
+type field struct{ refused atomic.Pointer[time.Time] }
+
+func (f *field) refuse() { f.refused.Store(new(time.Now())) }
+
+func (f *field) known() bool {
+	at := f.refused.Load()
+	return at == nil || time.Since(*at) >= recheckFields
+}
+
+// refusesField reports whether the server does not know a field of the request. Released servers say so only in the message.
+func refusesField(err error) bool {
+	e, ok := errors.AsType[*APIError](err)
+	return ok && e.Code == wire.InvalidRequest && strings.HasPrefix(e.Message, "unknown field")
+}
+
+// deliver sends a notice. An older server refuses the newer fields of a report, and gets it again without them.
+func (d *dialect) deliver(n notice, send func(call) error) error {
+	for {
+		n.report = d.translate(n.report)
+		err := send(n.call())
+		if !refusesField(err) || !d.dropNewest(n.report) {
+			return err
+		}
+	}
+}
+
+// translate returns a report without the fields that the server has refused.
+func (d *dialect) translate(r wire.ReportRequest) wire.ReportRequest {
+	if !d.took.known() {
+		r.TookMillis = 0
+	}
+	if !d.detected.known() {
+		r.Detected = false
+	}
+	if !d.retryAfter.known() {
+		r.RetryAfterSeconds = 0
+	}
+	return r
+}
+
+// dropNewest marks the newest field of a refused report as unknown, and reports whether there is one.
+func (d *dialect) dropNewest(r wire.ReportRequest) bool {
+	switch {
+	case r.TookMillis > 0:
+		d.took.refuse()
+	case r.Detected:
+		d.detected.refuse()
+	case r.RetryAfterSeconds > 0:
+		d.retryAfter.refuse()
+	default:
+		return false
+	}
+	return true
+}

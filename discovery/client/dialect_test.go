@@ -1,0 +1,88 @@
+package client_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// reported is a lease store that passes reports on.
+type reported struct {
+	fixed
+	reports chan lease.Report
+}
+
+func (s reported) Report(_ context.Context, _ string, r lease.Report) error {
+	s.reports <- r
+	return nil
+}
+
+func TestReportsSurvive(t *testing.T) {
+	store := reported{reports: make(chan lease.Report, 1)}
+	c := serve(t, discovery.Config{Leases: store})
+	check := func(sent, want lease.Report) {
+		testenv.Check(t, c.Report(t.Context(), "L", sent))
+		if got := <-store.reports; got != want {
+			t.Errorf("%+v arrives as %+v", sent, got)
+		}
+	}
+	for _, outcome := range []lease.Outcome{lease.RateLimited, lease.Banned, lease.Unreachable} {
+		r := lease.Report{Outcome: outcome, Target: "shop", RetryAfter: time.Minute, Detected: true}
+		check(r, r)
+	}
+	for sent, want := range map[time.Duration]time.Duration{-1: 0, 1: time.Millisecond, time.Second: time.Second, 1 << 62: 24 * time.Hour} {
+		check(lease.Report{Outcome: lease.OK, Took: sent}, lease.Report{Outcome: lease.OK, Took: want})
+	}
+}
+
+// A released server refuses each newer field once a minute, and gets the rest of every report.
+func TestReportsToReleasedServers(t *testing.T) {
+	for _, test := range []struct {
+		release string
+		unknown []string
+		ban     string
+	}{
+		{"0.3.0", []string{"tookMillis"}, "map[detected:true result:banned retryAfterSeconds:1]"},
+		{"0.2.0", []string{"tookMillis", "detected"}, "map[result:banned retryAfterSeconds:1]"},
+		{"0.1.0", []string{"tookMillis", "detected", "retryAfterSeconds"}, "map[result:banned]"},
+	} {
+		t.Run(test.release, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var got []string
+				unknown, refusals := test.unknown, 0
+				c := over(t, func(r *http.Request) (*http.Response, error) {
+					var body map[string]any
+					err := json.NewDecoder(r.Body).Decode(&body)
+					if slices.ContainsFunc(unknown, func(name string) bool { return body[name] != nil }) {
+						refusals++
+						return answer(http.StatusBadRequest, `{"error":"invalid_request","message":"unknown field"}`), err
+					}
+					got = append(got, fmt.Sprint(body))
+					return answer(http.StatusNoContent, ""), err
+				})
+				success := lease.Report{Outcome: lease.OK, Took: time.Second}
+				for range 5 {
+					testenv.Check(t, c.Report(t.Context(), "L", success))
+					testenv.Check(t, c.Report(t.Context(), "L", lease.Report{Outcome: lease.Banned, RetryAfter: time.Second, Detected: true}))
+				}
+				if want := slices.Repeat([]string{"map[result:ok]", test.ban}, 5); !slices.Equal(got, want) || refusals != len(unknown) {
+					t.Errorf("after %d refusals the server has %v", refusals, got)
+				}
+				unknown, got = nil, nil
+				time.Sleep(time.Minute)
+				if err := c.Report(t.Context(), "L", success); fmt.Sprint(got) != "[map[result:ok tookMillis:1000]]" {
+					t.Errorf("after an upgrade the server gets %v (%v)", got, err)
+				}
+			})
+		})
+	}
+}
