@@ -166,7 +166,7 @@ func TestSessionIsPacedForEachTarget(t *testing.T) {
 func TestCooldownsAfterRateLimits(t *testing.T) {
 	for want, limited := range map[string]func(*fixture){
 		"2s":    func(f *fixture) { f.ask("session=s,wait=0s", get) },
-		"10m0s": func(f *fixture) { f.ask("session=s", report+"rate_limited") },
+		"10m0s": func(f *fixture) { f.ask("session=s", report+"banned") },
 		"30s":   func(f *fixture) { f.ask("session=s", report+"rate_limited", "Retry-After: 30") },
 	} {
 		virtual(t, func(f *fixture) {

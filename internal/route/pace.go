@@ -21,6 +21,9 @@ func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, e
 		if err != nil || granted && l.Target == target {
 			return l, err
 		}
+		if s.takeUnjudged(l, target) {
+			r.presumeServed(l)
+		}
 		end := time.Now().Add(r.request.Wait)
 		err = l.Admit(ctx, target, r.request.Wait)
 		if r.request.Wait = max(0, time.Until(end)); err == nil {
@@ -45,6 +48,7 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 		return nil
 	}
 	if !t.requests.Multiplexed() {
+		r.presumeServed(l)
 		began := time.Now()
 		err := l.Admit(ctx, target, forward.IdleTimeout)
 		if r.last().flow.held.Add(time.Since(began).Milliseconds()); err == nil {

@@ -1,14 +1,9 @@
 package route
 
 import (
-	"sync"
-
 	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/lease"
 )
-
-// maxUnanswered is how many requests in a row may fail to reach their site before a session doubts its proxy.
-const maxUnanswered = 3
 
 // planRetry reports whether another attempt follows one that has been judged, and excludes its proxy if that must not be used.
 func (r *Route) planRetry(a *attempt) bool {
@@ -30,51 +25,5 @@ func (r *Route) insistsOn(a *attempt) bool {
 	if a.Evidence != blame.Refused {
 		return a.Evidence != blame.None
 	}
-	return a.unclear && r.rt.unanswered.get(r.request, a.Proxy) < maxUnanswered-1
-}
-
-// streaks counts, for each session, the requests in a row that got no answer through its proxy. It has no entry for a session
-// that works. The zero value is ready, and safe for concurrent use.
-type streaks struct {
-	mu        sync.Mutex
-	bySession map[string]streak
-}
-
-type streak struct {
-	proxy  string
-	length int
-}
-
-func (t *streaks) get(r Request, proxy string) int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if s := t.bySession[sessionKey(r)]; s.proxy == proxy {
-		return s.length
-	}
-	return 0
-}
-
-// add counts a request, and reports whether the streak is complete. The next request then begins another.
-func (t *streaks) add(r Request, proxy string) (complete bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.bySession == nil || len(t.bySession) >= maxSessions {
-		t.bySession = map[string]streak{}
-	}
-	key := sessionKey(r)
-	s := t.bySession[key]
-	if s.proxy != proxy || s.length == maxUnanswered {
-		s = streak{proxy: proxy}
-	}
-	s.length++
-	t.bySession[key] = s
-	return s.length == maxUnanswered
-}
-
-func (t *streaks) end(r Request) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.bySession) > 0 {
-		delete(t.bySession, sessionKey(r))
-	}
+	return a.unclear && r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}) < maxUnanswered-1
 }

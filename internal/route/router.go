@@ -1,10 +1,3 @@
-// Package route is the one path that a request takes through the fleet, whether it is a tunnel or an HTTP request, and whether it
-// comes from package gateway or leasehttp:
-//
-//	lease → dial, or reuse → attempt → blame → report, count → release
-//
-// route.go has that loop. acquire.go leases, with the help of session.go and room.go. tunnel.go and exchange.go are the two
-// kinds of attempts. count.go counts each request, meter.go its bytes, and outbox.go delivers both.
 package route
 
 import (
@@ -72,7 +65,8 @@ type Router struct {
 	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
 
-	unanswered streaks
+	unanswered recent.Map[sessionProxy, int]  // requests in a row
+	reporters  recent.Map[clientTarget, bool] // clients that report rate limits themselves
 
 	http1Only recent.Map[string, bool] // by the host of a URL
 }

@@ -16,8 +16,8 @@ import (
 // ErrNoLease means that a session has no lease to report on.
 var ErrNoLease = errors.New("the session has no proxy to report on")
 
-// Session shares one lease among the routes that name it. It moves when its proxy is at fault, or when another proxy has
-// succeeded in its place. The zero value is a session without a lease.
+// Session shares one lease among the routes of a gateway that name it. The package comment has its states. The zero value is a
+// session without a lease.
 type Session struct {
 	rt   *Router
 	key  string
@@ -26,18 +26,24 @@ type Session struct {
 	routes atomic.Int32 // changed by the table
 	expiry *time.Timer  // guarded by the table; runs while there are no routes
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	tenure
 	current *keeper.Lease // or nil; the session is one of its users
-	trial   *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
-	banned  *keeper.Lease // the last lease that it has left after a ban
-	proxy   string        // of the latest current
-	target  string        // of the last ban, or else of the first lease; further leases are for it
-	failed  []string      // the proxy that the next lease avoids, if any
-	moved   bool          // the store does not know yet that current works
-	dead    []string      // the destinations of the last tunnels in a row that ended on current without an answer
+	detour  *keeper.Lease // shared by the routes for which current has failed, so that they agree on its successor
+	refused *keeper.Lease // the last lease that it has left after a ban or rate limit
+	target  string        // of that refusal, or else of the first lease; further leases are for it
 	used    time.Time
 	tunnels map[*Tunnel]struct{}
 	failure string
+}
+
+// tenure is what a session knows about its latest lease. The next lease resets it.
+type tenure struct {
+	proxy       string
+	leaving     bool     // the next lease avoids the proxy
+	unconfirmed bool     // the store has not moved the session to the proxy yet
+	dead        []string // the destinations of the last tunnels in a row that ended without an answer
+	unjudged    string   // the target of the last tunnel that ended with an answer, until the next request
 }
 
 // State returns the lease of the session, which is zero if there is none, and the text of the last failure.
@@ -50,15 +56,22 @@ func (s *Session) State() (l lease.Lease, failure string) {
 	return l, s.failure
 }
 
-// Report reports on the lease of the session. The error is [ErrNoLease] or that of the store; the session moves in spite of the latter.
+// Report takes a client's report on the lease of the session. A rate limit teaches the pace like one that a route has seen, but
+// also moves the session. The error is [ErrNoLease] or that of the store; the session moves in spite of the latter.
 func (s *Session) Report(client string, r lease.Report) error {
+	r.Detected = r.Outcome == lease.RateLimited
 	s.mu.Lock()
 	l := s.current
+	if l != nil {
+		s.leaving, s.unjudged = s.leaving || r.Detected, ""
+	}
 	s.mu.Unlock()
 	if l == nil {
 		return ErrNoLease
 	}
-	r.Target = cmp.Or(r.Target, l.Target)
+	if r.Target = cmp.Or(r.Target, l.Target); r.Detected {
+		s.rt.reporters.Set(clientTarget{client, r.Target}, true, settleMemory, always)
+	}
 	return s.rt.report(client, l, s, r)
 }
 
@@ -79,8 +92,8 @@ func (s *Session) update(change func()) {
 	if replaced && s.current == nil {
 		s.rt.room.remove(s)
 	} else if replaced {
-		s.proxy, s.failed = s.current.Proxy.FullName(), nil
-		s.target, s.dead = cmp.Or(s.target, s.current.Target), nil
+		s.tenure = tenure{proxy: s.current.Proxy.FullName(), unconfirmed: s.unconfirmed}
+		s.target = cmp.Or(s.target, s.current.Target)
 		s.rt.room.add(s)
 	}
 	s.mu.Unlock()
@@ -103,7 +116,10 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 		return l, false, nil
 	}
 	s.mu.Lock()
-	target, avoid := cmp.Or(s.target, r.request.Target), slices.Concat(s.failed, r.avoided())
+	target, avoid := cmp.Or(s.target, r.request.Target), r.avoided()
+	if s.leaving {
+		avoid = append(slices.Clip(avoid), s.proxy)
+	}
 	s.mu.Unlock()
 	l, err := r.acquire(ctx, target, avoid)
 	if err != nil {
@@ -111,9 +127,9 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 	}
 	s.update(func() {
 		if s.current != nil {
-			s.trial = l
+			s.detour = l
 		} else if l.Share() {
-			s.current, s.moved = l, r.detour
+			s.current, s.unconfirmed = l, r.detour
 		}
 	})
 	return l, true, nil
@@ -125,8 +141,8 @@ func (s *Session) share(r *Route) (l *keeper.Lease) {
 		switch {
 		case s.current == nil:
 		case r.excludes(s.current.Lease):
-			if s.trial != nil && !r.excludes(s.trial.Lease) && s.trial.Share() {
-				l = s.trial
+			if s.detour != nil && !r.excludes(s.detour.Lease) && s.detour.Share() {
+				l = s.detour
 			}
 		case s.current.Share():
 			l = s.current
@@ -151,12 +167,12 @@ func (s *Session) takeTurn(ctx context.Context, r *Route) error {
 	}
 }
 
-// adopt moves the session to the lease with which a route has succeeded, if that was its trial.
+// adopt moves the session to the lease with which a route has succeeded, if that was its detour.
 func (s *Session) adopt(r *Route) {
 	l := r.last().lease
 	s.update(func() {
-		if l == s.trial && (s.current == nil || r.excludes(s.current.Lease)) && l.Share() {
-			s.current, s.trial, s.moved = l, nil, true
+		if l == s.detour && (s.current == nil || r.excludes(s.current.Lease)) && l.Share() {
+			s.current, s.detour, s.unconfirmed = l, nil, true
 		}
 	})
 }
@@ -165,26 +181,27 @@ func (s *Session) adopt(r *Route) {
 func (s *Session) confirm(l *keeper.Lease) (first bool) {
 	s.update(func() {
 		if s.current == l {
-			first, s.moved, s.dead = s.moved, false, nil
+			first, s.unconfirmed, s.dead = s.unconfirmed, false, nil
 		}
 	})
 	return first
 }
 
-// leaveAfter takes the session off a lease after a fault. A ban also closes the tunnels, which a browser would keep using.
+// leaveAfter takes the session off a lease after a fault. A refusal also closes the tunnels, which a browser would keep
+// using. After a rate limit the next lease may be on the same proxy: the store decides that.
 func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
 	s.update(func() {
-		if s.trial == l {
-			s.trial = nil
+		if s.detour == l {
+			s.detour = nil
 		}
 		if s.current != l {
 			return
 		}
 		switch s.current = nil; r.Outcome {
 		case lease.Failed, lease.Unreachable:
-			s.failed = []string{s.proxy}
+			s.leaving = true
 		default:
-			s.target, s.banned = r.Target, l
+			s.target, s.refused = r.Target, l
 			s.stopTunnels()
 		}
 	})

@@ -3,6 +3,7 @@ package route
 import (
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/blame"
 	"github.com/proxyfleet/fleet/internal/keeper"
 )
 
@@ -10,13 +11,30 @@ import (
 func (s *Session) addTunnel(t *Tunnel) {
 	s.update(func() {
 		s.tunnels[t] = struct{}{}
-		if t.route.last().lease == s.banned {
+		if t.route.last().lease == s.refused {
 			t.stop()
 		}
 	})
 }
 
-func (s *Session) removeTunnel(t *Tunnel) { s.update(func() { delete(s.tunnels, t) }) }
+func (s *Session) removeTunnel(t *Tunnel) {
+	s.update(func() {
+		delete(s.tunnels, t)
+		if a := t.route.last(); a.lease == s.current && a.Evidence == blame.Served {
+			s.unjudged = t.route.request.Target
+		}
+	})
+}
+
+// takeUnjudged reports, once, whether a tunnel to a target has ended on a lease, and the client has not reported on it since.
+func (s *Session) takeUnjudged(l *keeper.Lease, target string) (found bool) {
+	s.update(func() {
+		if found = l == s.current && target == s.unjudged; found {
+			s.unjudged = ""
+		}
+	})
+	return found
+}
 
 // stopTunnels is called with s.mu held.
 func (s *Session) stopTunnels() {

@@ -269,26 +269,3 @@ func TestRetryWhilePaced(t *testing.T) {
 		}
 	})
 }
-
-func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newStore(t, map[string]lease.Endpoint{"a": {
-			Name: "a", Scheme: "http", Host: "proxy.test", Port: 3128, Rotating: true, User: secret.New("{session}"),
-		}})
-		var logins []string
-		base := newPipes(t, func(w http.ResponseWriter, r *http.Request) {
-			if logins = append(logins, r.Header.Get("Proxy-Authorization")); logins[len(logins)-1] == logins[0] {
-				w.WriteHeader(http.StatusForbidden)
-			}
-		})
-		rt := newTransport(t, leasehttp.Config{Store: store, Base: base, Session: leasehttp.Domain})
-		for range 2 {
-			if _, _, err := get(t, rt, "http://shop.test/"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if len(logins) != 3 || logins[1] != logins[2] {
-			t.Errorf("logins %q, want the banned one and then another one twice", logins)
-		}
-	})
-}

@@ -1,0 +1,50 @@
+// Package route is the one path that a request takes through the fleet, whether it is a tunnel or an HTTP request, and whether it
+// comes from package gateway or leasehttp:
+//
+//	lease → dial, or reuse → attempt → blame → report, count → release
+//
+// route.go has that loop, and retry.go decides whether it goes round again. acquire.go leases, with the help of session.go and
+// room.go. tunnel.go and exchange.go are the two kinds of attempts. count.go counts each request, meter.go its bytes, and outbox.go
+// delivers both.
+//
+// # Sessions
+//
+// Each decision about a session has one owner:
+//
+//	which proxy it has, and whether a request waits for that one or moves   the store (lease/session.go)
+//	for how long a request is willing to wait for it                        acquire.go
+//	whether a request is repeated, and whether through another proxy        retry.go
+//	what the end of a request or tunnel says about the proxy                settle.go
+//	when the lease that the connections of a gateway share is given up      session.go
+//
+// A route never chooses a proxy. It can only exclude one, and report. If it excludes the proxy of the session while that is
+// usable, the store grants a detour, and moves the session only when that lease reports a success.
+//
+// In leasehttp each request has its own lease. In a gateway a [Session] shares one, and has these states:
+//
+//	state      event                                            next state
+//	unleased   a route takes the turn, and the store grants     leased
+//	leased     a route finds the lease lost or draining         unleased
+//	           a fault is reported, by a route or the client    unleased; a ban or rate limit closes the tunnels
+//	           the store admits no request within its wait      unleased
+//	           three requests in a row get no answer            unleased, unless it has tunnels
+//	           it is idle, and another request needs room       unleased; the tunnels are closed
+//	           a route excludes the proxy, and gets a detour    comparing
+//	comparing  the site answers through the detour              leased, on that proxy
+//	           the routes of the detour end without an answer   leased, as before
+//	any        a minute passes without a route                  forgotten here, but not by the store
+//
+// To give up a lease is not to move: the store grants the same proxy again if it can. Routes keep the lease that they have.
+//
+// # Locks
+//
+// A goroutine takes locks from left to right:
+//
+//	Session.turn → Session.mu → room.mu, or the lock of a keeper.Lease
+//	sessionTable.mu
+//	streamedBody.mu → pool.mu → link.mu
+//	streamedBody.mu, outbox.turn → meter.mu
+//
+// The end of a body reports its attempt, so streamedBody.mu also precedes Session.mu. All other locks are leaves. The room copies
+// its holders before it calls them. The store is called with no lock held but the two turns and streamedBody.mu.
+package route
