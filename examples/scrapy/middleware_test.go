@@ -67,12 +67,27 @@ func (f *fixture) add(name string, h http.HandlerFunc) lease.Candidate {
 // crawl runs the example spider, returns its output, and checks that it has released all leases.
 func (f *fixture) crawl(urls ...string) string {
 	f.Helper()
+	return f.run(func(fleet string) []string {
+		return append([]string{"-B", "crawl.py", "--fleet", fleet, "--wait", "0"}, urls...)
+	})
+}
+
+// fetch gets URLs one after the other, with settings in JSON, and returns the status and the proxy of each.
+func (f *fixture) fetch(settings string, urls ...string) string {
+	f.Helper()
+	output := f.run(func(fleet string) []string {
+		return append([]string{"-B", "-m", "testdata.pages", fleet, settings}, urls...)
+	})
+	return strings.TrimSuffix(output, "; ")
+}
+
+func (f *fixture) run(args func(fleet string) []string) string {
+	f.Helper()
 	server := httptest.NewServer(f.api)
 	defer server.Close()
 	ctx, cancel := context.WithTimeout(f.Context(), 3*time.Minute)
 	defer cancel()
-	args := append([]string{"-B", "crawl.py", "--fleet", server.URL, "--wait", "0"}, urls...)
-	output, err := exec.CommandContext(ctx, testenv.Python(f, "scrapy"), args...).CombinedOutput()
+	output, err := exec.CommandContext(ctx, testenv.Python(f, "scrapy"), args(server.URL)...).CombinedOutput()
 	f.Logf("%s", output)
 	if err != nil {
 		f.Fatal(err)
@@ -181,10 +196,11 @@ func TestRetryAfterAndBadGateway(t *testing.T) {
 		}
 	}
 
+	f = newFixture(t)
 	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 	f.add("b", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") })
 	f.crawl("http://shop/")
-	f.wantCooldowns("a", "seconds", "date", "shop")
+	f.wantCooldowns("a", "shop")
 	f.wantCooldowns("b")
 }
 

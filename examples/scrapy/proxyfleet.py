@@ -23,6 +23,7 @@ from urllib.parse import quote
 import tldextract
 from scrapy import http, signals
 from scrapy.core.downloader.handlers.http11 import TunnelError
+from scrapy.downloadermiddlewares.httpcache import HttpCacheMiddleware
 from scrapy.exceptions import IgnoreRequest, NotConfigured
 from scrapy.responsetypes import responsetypes
 from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
@@ -43,7 +44,14 @@ CLOSE_TIMEOUT = 10  # seconds for which a closing spider waits for these
 MAX_DECODED = 1 << 20  # bytes of a body that are decompressed
 MAX_ENCODINGS = 4  # layers of compression that are removed
 MAX_EXCLUDED = 100  # proxies that one call to the API may exclude
-RECHECK_SERVER = 60  # seconds after which a server that did not know "exclude" may have been upgraded
+RECHECK_SERVER = 60  # seconds after which a server that did not know a field may have been upgraded
+MAX_TOOK = 86_400_000  # milliseconds that a report may name
+
+# The fields of calls that the first release does not know, the newest first.
+NEWER_FIELDS = ("staySeconds", "tookMillis", "spread", "exclude", "detected", "retryAfterSeconds")
+
+# The headers by which Cloudflare, AWS WAF and Vercel mark a challenge, whatever its status.
+CHALLENGES = {"cf-mitigated": {b"challenge"}, "x-amzn-waf-action": {b"challenge", b"captcha"}, "x-vercel-mitigated": {b"challenge", b"deny"}}
 
 # What classify_failure returns for the errors that Scrapy has since 2.15.
 OWN_ERRORS = {
@@ -71,7 +79,7 @@ class LeaseMiddleware:
         if not url:
             raise NotConfigured("PROXYFLEET_URL is not set")
         self.fleet = Fleet(reactor, url, settings.get("PROXYFLEET_TOKEN") or os.environ.get("PROXYFLEET_TOKEN"))
-        self.reactor = reactor
+        self.crawler, self.reactor = crawler, reactor
         self.selector = settings.getdict("PROXYFLEET_SELECTOR")
         self.ttl = settings.getint("PROXYFLEET_TTL") or min(3600, settings.getint("DOWNLOAD_TIMEOUT") + 120)
         self.wait = settings.getfloat("PROXYFLEET_WAIT", 60)
@@ -83,6 +91,8 @@ class LeaseMiddleware:
         self.history = History()
         self.held = {}  # when each open lease expires, by ID
         crawler.signals.connect(self.spider_closed, signal=signals.spider_closed)
+        if settings.getbool("HTTPCACHE_ENABLED"):
+            crawler.signals.connect(self.keep_from_cache, signal=signals.response_downloaded)
 
     @classmethod
     def from_crawler(cls, crawler):
@@ -92,6 +102,10 @@ class LeaseMiddleware:
 
     async def process_request(self, request, spider=None):
         answer = request.meta.pop("proxyfleet_answer", None)
+        if (cached := self._cached(request)) is not None:
+            await self._conclude(request)
+            request.meta.update(proxyfleet_proxy=None, proxyfleet_outcome=None)
+            return cached
         try:
             await self._begin(request)
         except NoProxy as e:
@@ -106,16 +120,24 @@ class LeaseMiddleware:
     async def process_response(self, request, response, spider=None):
         if request.meta.pop("proxyfleet_lease", None) is None:  # a middleware has answered
             return response
+        if request.meta.pop("proxyfleet_uncached", False):
+            del request.meta["dont_cache"]
+        if "cached" in response.flags:  # the cache has replaced what the proxy got
+            request.meta["proxyfleet_outcome"] = None
+            await self._finish(request)
+            await self._conclude(request)
+            return response
         evidence, again = self._classify(request, response)
         request.meta["proxyfleet_outcome"] = "failed" if response.status == 407 else OUTCOMES.get(evidence)
         attempt = request.meta["proxyfleet_route"][-1]
         attempt["evidence"] = attempt["classified"] = evidence
+        attempt["took"] = request.meta.get("download_latency")
         if evidence in ("forbidden", "banned", "limited"):
             attempt["retry_after"] = retry_after(response)
         if evidence == "banned" and "proxyfleet_hops" in request.meta:
             attempt["evidence"] = "forbidden"  # after a redirect, the ban may be that of another site
         await self._finish(request)
-        if again and request.method in IDEMPOTENT and self._may_retry(request):
+        if again and request.method in IDEMPOTENT and self._may_retry(request, never_left=False):
             return self._retry(request, response.status, save(response) if evidence in AMBIGUOUS else None)
         await self._conclude(request)
         return response
@@ -126,7 +148,7 @@ class LeaseMiddleware:
         evidence, never_left = classify_failure(exception)
         request.meta["proxyfleet_route"][-1]["evidence"] = evidence
         await self._finish(request)
-        if evidence and (never_left or request.method in IDEMPOTENT) and self._may_retry(request):
+        if evidence and (never_left or request.method in IDEMPOTENT) and self._may_retry(request, never_left):
             return self._retry(request, exception)
         await self._conclude(request)
         return None
@@ -136,6 +158,24 @@ class LeaseMiddleware:
             await self._release(lease)
         await self.fleet.close()
 
+    def keep_from_cache(self, response, request):
+        """Keeps the cache, which sees a response before this middleware, from storing a refusal and answering the retries with it."""
+        if "proxyfleet_lease" in request.meta and not request.meta.get("dont_cache") and self._classify(request, response)[1]:
+            request.meta.update(dont_cache=True, proxyfleet_uncached=True)
+
+    def _cached(self, request):
+        """Returns the fresh response in Scrapy's cache, or None. To leave that to the cache would let a request go out without a
+        proxy if the entry expires in between."""
+        cache = next((m for m in self.crawler.engine.downloader.middleware.middlewares if isinstance(m, HttpCacheMiddleware)), None)
+        if cache is None or request.meta.get("dont_cache") or not cache.policy.should_cache_request(request):
+            return None
+        response = cache.storage.retrieve_response(self.crawler.spider, request)
+        if response is None or not cache.policy.is_cached_response_fresh(response, request):
+            return None
+        response.flags.append("cached")
+        self.crawler.stats.inc_value("httpcache/hit")
+        return response
+
     async def _begin(self, request):
         """Leases a proxy for another attempt."""
         if urlparse_cached(request).scheme == "ftp":
@@ -143,14 +183,15 @@ class LeaseMiddleware:
         attempts, page = request.meta.get("proxyfleet_route", []), (self._target(request), request.url)
         advice = self.history.advise(*page)
         avoid = [*advice.avoid_later, attempts[-1]["proxy"]] if attempts else advice.avoid_first
-        lease = await self._acquire(page[0], attempts, avoid)
+        session = request.meta.get("proxyfleet_session")
+        lease = await self._acquire(page[0], session, attempts, avoid if session is None else [])  # a suspicion moves no session
         proxy = lease["proxy"]
         name = name_of(proxy)
         if kind := unsupported(proxy, request):
             await self._release(lease["leaseID"])
             raise NoProxy(f"Scrapy cannot use the {kind} proxy {name} for this URL: exclude it with PROXYFLEET_SELECTOR, or use the gateway")
         attempt = {"proxy": name, "rotating": proxy.get("rotating"), "evidence": None, "lease": lease["leaseID"], "page": page, "once": advice.once}
-        attempt["has_body"] = bool(request.body)
+        attempt.update(has_body=bool(request.body), in_session=session is not None)
         request.meta["proxyfleet_route"] = [*attempts, attempt]
         request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
         request.meta["proxyfleet_proxy"] = name
@@ -190,7 +231,7 @@ class LeaseMiddleware:
         """Treats a page that refuses every proxy after a redirect as a block page. The refusal is that of the last other target
         that redirected, or else of the last redirect, for the proxy that it saw."""
         hop = next((hop for hop in reversed(hops) if hop["page"][0] != last["page"][0]), hops[-1])
-        refused = [{**hop, "evidence": last["classified"], "retry_after": last["retry_after"]}]
+        refused = [{**hop, "evidence": last["classified"], "classified": last["classified"], "retry_after": last["retry_after"]}]
         calls = self._reports(refused)
         self.history.record(*hop["page"], refused)
         await self.fleet.deliver(calls, monotonic() + self.ttl)
@@ -214,6 +255,10 @@ class LeaseMiddleware:
             return "banned", True
         if status in self.ban_statuses:
             return ("banned" if self.own_ban_statuses else "forbidden"), True
+        if is_challenge(response):  # it may be about the client, so it proves no more than a 403
+            return "forbidden", True
+        if status == 503 and retry_after(response):
+            return "limited", True
         if relayed and (status == 402 or 502 <= status < 600 and status != 505):  # vendors use these, but so do sites
             return "refused", True
         if status >= 500:
@@ -226,11 +271,12 @@ class LeaseMiddleware:
         body = decode(response)
         return any(text in body for text in self.ban_texts)
 
-    def _may_retry(self, request):
+    def _may_retry(self, request, never_left):
         attempts = request.meta["proxyfleet_route"]
         last = attempts[-1]
         explained = last["evidence"] not in AMBIGUOUS or last.get("reported") and not last["rotating"]
-        return len(attempts) <= self.retries and (explained or not attempts[0]["once"])
+        may_compare = not attempts[0]["once"] and (never_left or not last.get("in_session"))  # sites bind cookies to addresses
+        return len(attempts) <= self.retries and (explained or may_compare)
 
     def _retry(self, request, reason, answer=None):
         logger.debug("%s is sent again: %s through %s", request, reason, request.meta["proxyfleet_proxy"])
@@ -238,11 +284,13 @@ class LeaseMiddleware:
         again.meta.update(proxyfleet_reason=str(reason), proxyfleet_answer=answer)
         return again
 
-    async def _acquire(self, target, attempts, avoid):
+    async def _acquire(self, target, session, attempts, avoid):
         """Leases a proxy that the attempts do not rule out, and one of avoid only if no other is free."""
         deadline = monotonic() + self.wait
         tried = [a["proxy"] for a in attempts if not may_return(a)]
-        body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1}
+        body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1, "spread": True}
+        if session is not None:
+            body.update(session=str(session), staySeconds=math.ceil(self.wait))
         probing = attempts or avoid  # such a call does not wait: its answer shows whether waiting can help
         while True:
             began = monotonic()
@@ -296,7 +344,8 @@ def unsupported(proxy, request):
 
 def may_return(attempt):
     """Reports whether a retry may use the proxy of an attempt: it has another exit then, or has waited as the site asked."""
-    return attempt["rotating"] or attempt.get("reported") and attempt.get("retry_after")
+    waits = attempt.get("retry_after") or attempt.get("in_session") and attempt["evidence"] == "limited"
+    return attempt["rotating"] or attempt.get("reported") and waits
 
 
 def worth_waiting(refusal, attempts, count, seconds):
@@ -325,6 +374,10 @@ def is_proxy_error(response):
     return response.status == 407 or squid or b"error=" in status or response.status >= 400 and server.startswith(b"tinyproxy/")
 
 
+def is_challenge(response):
+    return any((response.headers.get(name) or b"").strip().lower() in values for name, values in CHALLENGES.items())
+
+
 def retry_after(response):
     """Returns the seconds in the Retry-After header, at least 1, or None if there is no valid one."""
     value, date = ((response.headers.get(name) or b"").decode("latin-1").strip() for name in ("Retry-After", "Date"))
@@ -350,8 +403,10 @@ def path_of(lease):
 
 def report_call(attempt, outcome):
     report = {"result": outcome}
-    if outcome == "rate_limited":
-        report["detected"] = True  # the fleet then learns the pace of the target
+    if outcome in ("rate_limited", "banned", "unreachable") and attempt.get("classified") != "banned":
+        report["detected"] = True  # inferred, unlike the user's own signs; the fleet then learns the pace of the target
+    if outcome == "ok" and attempt.get("took"):
+        report["tookMillis"] = min(max(1, round(1000 * attempt["took"])), MAX_TOOK)
     if attempt.get("retry_after"):
         report["retryAfterSeconds"] = attempt["retry_after"]
     return "POST", path_of(attempt["lease"]) + "/report", report
@@ -572,17 +627,12 @@ class Fleet:
         self.agent = Agent(reactor, connectTimeout=10, pool=self.pool)
         self.pending = set()  # deliveries that are retried in the background
         self.closes = math.inf  # when they stop
-        self.excludes_from = 0  # when to send "exclude" again
+        self.unknown = {}  # until when to omit each field that the server has refused
 
     async def acquire(self, body, exclude, wait):
-        """Asks for leases. Servers up to 0.2.0 refuse the field "exclude", and are asked without it."""
+        """Asks for leases."""
         body = {**body, "waitSeconds": wait, "requestID": str(uuid.uuid4())}
-        if exclude and monotonic() >= self.excludes_from:
-            status, answer = await self.call("POST", "/v1/leases", {**body, "exclude": exclude[:MAX_EXCLUDED]}, wait)
-            if status != 400 or not answer.get("message", "").startswith("unknown field"):
-                return status, answer
-            self.excludes_from = monotonic() + RECHECK_SERVER
-        return await self.call("POST", "/v1/leases", body, wait)
+        return await self.call("POST", "/v1/leases", {**body, "exclude": exclude[:MAX_EXCLUDED]} if exclude else body, wait)
 
     async def deliver(self, calls, deadline):
         """Makes calls in order. While the server is unavailable, it retries them in the background until the deadline."""
@@ -604,18 +654,12 @@ class Fleet:
         """Removes from the list the calls that the server answers, and reports whether it is empty."""
         while calls:
             try:
-                status, _ = await self._once(*calls[0], wait=0)
+                status, _ = await self._compatibly(*calls[0], wait=0)
             except Exception:  # a network error, or an answer that is not JSON
                 return False
             if status >= 500:
                 return False
-            _, _, body = calls[0]
-            if status == 400 and body and "detected" in body:
-                del body["detected"]  # servers up to 0.2.0 do not know the field
-            elif status == 400 and body and "retryAfterSeconds" in body:
-                del body["retryAfterSeconds"]  # a server of 0.1.0 does not know the field
-            else:
-                del calls[0]
+            del calls[0]
         return True
 
     async def call(self, method, path, body=None, wait=0):
@@ -624,11 +668,21 @@ class Fleet:
         problem = None
         for _ in range(3):
             try:
-                return await self._once(method, path, body, wait)
+                return await self._compatibly(method, path, body, wait)
             except Exception as e:  # a network error, or an answer that is not JSON
                 problem = e
         logger.warning("The fleet cannot be reached: %s %s", method, type(problem).__name__)
         return 0, {"message": f"the fleet cannot be reached: {type(problem).__name__}"}
+
+    async def _compatibly(self, method, path, body, wait):
+        """Makes a call without the fields that an older server does not know."""
+        while True:
+            body = body and {name: value for name, value in body.items() if monotonic() >= self.unknown.get(name, 0)}
+            status, answer = await self._once(method, path, body, wait)
+            newest = next((name for name in NEWER_FIELDS if name in (body or ())), None)
+            if status != 400 or not newest or not answer.get("message", "").startswith("unknown field"):
+                return status, answer
+            self.unknown[newest] = monotonic() + RECHECK_SERVER
 
     async def _once(self, method, path, body, wait):
         producer = FileBodyProducer(BytesIO(json.dumps(body).encode())) if body is not None else None

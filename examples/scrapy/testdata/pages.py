@@ -1,0 +1,41 @@
+"""pages.py FLEET SETTINGS URL... fetches URLs one after the other. The fragment of a URL names its session."""
+
+import json
+import sys
+
+import scrapy
+from scrapy.crawler import CrawlerProcess
+
+fleet, settings, *urls = sys.argv[1:]
+
+
+class Pages(scrapy.Spider):
+    name = "pages"
+
+    async def start(self):
+        for request in self.start_requests():
+            yield request
+
+    def start_requests(self):
+        if urls:
+            url, _, session = urls.pop(0).partition("#")
+            yield scrapy.Request(url, dont_filter=True, meta={"proxyfleet_session": session or None})
+
+    def parse(self, response):
+        print(response.status, response.meta["proxyfleet_proxy"], *response.flags, end="; ")
+        yield from self.start_requests()
+
+
+process = CrawlerProcess(
+    {
+        "DOWNLOADER_MIDDLEWARES": {"proxyfleet.LeaseMiddleware": 740},
+        "PROXYFLEET_URL": fleet,
+        "HTTPERROR_ALLOW_ALL": True,
+        "RETRY_ENABLED": False,
+        "TELNETCONSOLE_ENABLED": False,
+        "LOG_LEVEL": "ERROR",
+        **json.loads(settings),
+    }
+)
+process.crawl(Pages)
+process.start()
