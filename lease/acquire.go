@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 // answer is the result of a request. A grant in it is not durable yet.
@@ -30,7 +32,9 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	}
 	a, w := m.answerOrEnqueue(&r)
 	if w != nil {
+		begun := time.Now()
 		a = m.await(ctx, w)
+		m.config.Recorder.LeaseWaited(time.Since(begun))
 	}
 	if a.err != nil {
 		return Grant{}, a.err
@@ -47,13 +51,11 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	switch {
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)
-		m.setAlarm(now) // the grant may have started a delay for waiting requests
 		return a, nil
 	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
-		w := m.waiting.add(*r, rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
-		m.setAlarm(now)
+		w := m.waiting.addRequest(r, rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
 		m.watchOutage(refusal, now)
 		return answer{}, w
 	}
@@ -81,7 +83,7 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 		return answer{err: ErrRequestMismatch}
 	}
 	for _, h := range first.leases {
-		if h.restored && m.leased(h.slot) == nil {
+		if h.restored && m.members.ofLease(h.slot) == nil {
 			return answer{err: ErrNotReady} // the proxy has not been set since the start
 		}
 		h.paced = m.isPaced(h.proxy, h.target)
@@ -93,20 +95,25 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 // choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
 func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 	if delay := m.rates.delay(r.Target, now); delay > 0 {
-		refusal := m.index.refusal(m.index.laneFor(scope{selector: r.Selector}, now), r, now)
+		refusal := noMatch(m.index.Census(r.Selector, r.Exclude, now), now)
 		refusal.OverRate, refusal.RetryAfter = true, delay
 		return nil, refusal
 	}
-	var preferred *member
-	if p := m.proxyOf(m.sessions.byName[r.Session]); p != nil && p.matches(r.Selector) && !r.excludes(p) {
-		switch o, free := p.obstacle(r.Target, now); {
-		case o == none:
-			preferred = p
-		case o == paced && r.count() == 1:
+	var preferred *index.Node[*member]
+	if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && p.node.Matches(r.Selector) && !r.excludes(p) {
+		switch o, free := p.Obstacle(r.Target, now); {
+		case o == index.None:
+			preferred = &p.node
+		case o == index.Paced && r.count() == 1:
 			return nil, &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: free.Sub(now)}
 		}
 	}
-	return m.index.choose(r, m.orderFor(r), preferred, now)
+	q := index.Query[*member]{Selector: r.Selector, Target: r.Target, Exclude: r.Exclude, Count: r.count(), Order: m.orderFor(r)}
+	proxies, census := m.index.Choose(&q, preferred, now)
+	if proxies == nil {
+		return nil, noMatch(census, now)
+	}
+	return proxies, nil
 }
 
 // orderFor returns the order in which a request is offered proxies, or nil for the store's policy.
@@ -118,19 +125,11 @@ func (m *Memory) orderFor(r *Request) *order {
 	return o
 }
 
-// proxyOf returns the proxy of a session, or nil if the session is nil or its proxy is gone.
-func (m *Memory) proxyOf(s *session) *member {
-	if s == nil {
-		return nil
-	}
-	return m.instance(s.key, s.incarnation)
-}
-
 // grant opens a lease on each proxy, and records the session and the ID of the request.
 func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	s := m.sessions.byName[r.Session]
-	detour := r.detours(m.proxyOf(s), now)
-	moved := s != nil && !detour && m.proxyOf(s) != proxies[0]
+	detour := r.detours(m.members.ofSession(s), now)
+	moved := s != nil && !detour && m.members.ofSession(s) != proxies[0]
 	leases := m.scratch[:0]
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
@@ -184,8 +183,7 @@ func (m *Memory) revoke(a answer) {
 		if i == 0 && a.previous != nil {
 			m.sessions.undoJoin(a.previous, l.ID)
 		}
-		m.endTrial(h, now, false)
+		m.cooldowns.endTrial(h, now, false)
 		m.end(h, now, "released")
 	}
-	m.serve(now)
 }

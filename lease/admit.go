@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
@@ -30,19 +31,11 @@ func (m *Memory) Admit(ctx context.Context, id, target string, wait time.Duratio
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	t, err := m.queueTurn(id, target, wait)
-	if t == nil {
+	w, err := m.queueTurn(id, target, wait)
+	if w == nil {
 		return false, err
 	}
-	if wait > 0 {
-		select {
-		case err := <-t.answer:
-			return true, err
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
-	}
-	return true, m.giveUpTurn(t, ctx.Err(), wait > 0)
+	return true, m.await(ctx, w).err
 }
 
 // isPaced reports whether the requests through a proxy to a target need Admit.
@@ -51,8 +44,8 @@ func (m *Memory) isPaced(p *member, target string) bool {
 	return !r.CountLeases && m.limitsFor(p, target, r) != limits{}
 }
 
-// queueTurn returns the turn of a request, which may have its answer already, or nil if the target is not paced.
-func (m *Memory) queueTurn(id, target string, wait time.Duration) (*turn, error) {
+// queueTurn returns the waiter for the turn of a request, which may have its answer already, or nil if the target is not paced.
+func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, error) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
@@ -63,53 +56,82 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*turn, error)
 	if target = cmp.Or(target, h.target); !m.isPaced(h.proxy, target) {
 		return nil, nil
 	}
-	t := &turn{id: id, since: m.arrival(h, target, now), end: now.Add(max(wait, 0)), answer: make(chan error, 1)}
-	m.lineFor(pair{h.proxy, target}).add(m, t, now)
-	m.serve(now)
-	return t, nil
-}
-
-// giveUpTurn takes a turn out of its line, unless it has just been answered.
-func (m *Memory) giveUpTurn(t *turn, cause error, waited bool) error {
-	m.mu.Lock()
-	defer m.unlock()
-	if now := m.advance(); len(t.answer) == 0 {
-		if h := m.leases.findOpen(t.id); h != nil && waited && cause == nil {
-			h.places = append(h.keptPlaces(now), keptPlace{t.line.target, t.since, now.Add(placeMemory)})
-		}
-		t.line.finish(m, t, cmp.Or[error](cause, m.turnRefusal(t.line.pair, now)), now)
-		m.serve(now)
+	w := &waiter{request: Request{Target: target, Wait: wait}, lease: id, end: now.Add(max(wait, 0)), since: h.takePlace(target, now)}
+	if w.since.IsZero() {
+		w.since = m.waiting.arrival(now)
 	}
-	return <-t.answer
+	m.waiting.addTurn(w, h.proxy)
+	return w, nil
 }
 
-func (m *Memory) turnRefusal(p pair, now time.Time) *NoMatch {
+// tryTurn is try for a turn whose target's rate allows a request.
+func (m *Memory) tryTurn(w *waiter, now time.Time) bool {
+	p := pair{w.queue.pinned, w.request.Target}
+	h, err := m.usable(w.lease)
+	switch {
+	case err != nil:
+	case p.coolsUntil().After(timeline.Later(w.end, now)):
+		err = p.refusal(&m.rates, now)
+	case p.freeAt().After(now):
+		return false
+	default:
+		h.admitted = now
+		m.charge(p.proxy, p.target, m.rules.of(p.target), now)
+	}
+	m.reply(w, answer{err: err}, now)
+	return true
+}
+
+// coolsUntil returns the end of the pair's last ban or rate limit.
+func (p pair) coolsUntil() (until time.Time) {
+	for c := range p.proxy.cooldownsFor(p.target) {
+		if c.outcome != Unreachable {
+			until = timeline.Later(until, c.until)
+		}
+	}
+	return until
+}
+
+// freeAt returns when the pair allows a turn.
+func (p pair) freeAt() time.Time {
+	if u := p.proxy.usage[p.target]; u != nil {
+		return timeline.Later(u.next, p.coolsUntil())
+	}
+	return p.coolsUntil()
+}
+
+// refusal returns why the pair allows no turn.
+func (p pair) refusal(rates *rateLimiter, now time.Time) *NoMatch {
 	if cooling := p.coolsUntil(); cooling.After(now) {
 		return &NoMatch{Considered: 1, InCooldown: 1, RetryAfter: cooling.Sub(now)}
 	}
-	return &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: max(p.freeAt().Sub(now), m.rates.delay(p.target, now))}
+	return &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: max(p.freeAt().Sub(now), rates.delay(p.target, now))}
 }
 
-// serveTurns admits the waiting requests for a target that its limits allow, of those that arrived until a time.
-func (m *Memory) serveTurns(target string, until, now time.Time) {
-	for ready := m.turns.ready[target]; ready != nil && m.rates.delay(target, now) == 0; ready = m.turns.ready[target] {
-		l, _ := ready.First()
-		t := l.first()
-		if t.since.After(until) {
-			return
-		}
-		switch h, err := m.usable(t.id); {
-		case err != nil:
-			l.finish(m, t, err, now)
-		case l.coolsUntil().After(timeline.Later(t.end, now)):
-			l.finish(m, t, m.turnRefusal(l.pair, now), now)
-		case l.freeAt().After(now):
-			l.sleep(m)
-		default:
-			h.admitted = now
-			m.charge(l.proxy, target, m.rules.of(target), now)
-			m.index.update(l.proxy, now)
-			l.finish(m, t, nil, now)
-		}
+// placeMemory is how long the place of a turn is kept for the next call.
+const placeMemory = 2 * time.Second
+
+// keptPlace is the arrival of a turn whose wait has passed. Callers divide a long wait into several calls, and would starve if
+// each began at the end of the queue.
+type keptPlace struct {
+	target       string
+	since, until time.Time
+}
+
+func (h *held) keptPlaces(now time.Time) []keptPlace {
+	return slices.DeleteFunc(h.places, func(p keptPlace) bool { return p.until.Before(now) })
+}
+
+func (h *held) keepPlace(w *waiter, now time.Time) {
+	h.places = append(h.keptPlaces(now), keptPlace{w.request.Target, w.since, now.Add(placeMemory)})
+}
+
+// takePlace returns the arrival that was kept for a target, or the zero time.
+func (h *held) takePlace(target string, now time.Time) (since time.Time) {
+	h.places = h.keptPlaces(now)
+	if i := slices.IndexFunc(h.places, func(p keptPlace) bool { return p.target == target }); i >= 0 {
+		since = h.places[i].since
+		h.places = slices.Delete(h.places, i, i+1)
 	}
+	return since
 }

@@ -45,17 +45,6 @@ type cooldown struct {
 
 func (c *cooldown) Due() time.Time { return c.change }
 
-// fire ends the window, or deletes the cooldown.
-func (c *cooldown) fire(m *Memory, now time.Time) {
-	if c.change.Equal(c.until) {
-		c.idleFrom(c.until)
-		m.timers.Put(c)
-	} else {
-		m.dropCooldown(c)
-	}
-	m.exitChanged(c.exit, now)
-}
-
 // blockedUntil returns until when the pair cannot be leased, or the zero time if it can.
 func (c *cooldown) blockedUntil(now time.Time) time.Time {
 	switch {
@@ -141,20 +130,17 @@ func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 	}
 	switch name := by.exitName(p); {
 	case name != "" && report.Outcome != Unreachable:
-		m.coolExit(m.namedExit(name), by, report, now)
+		m.coolExit(m.cooldowns.namedExit(name), by, report, now)
 	case p == nil:
 	case !p.candidate.Endpoint.Rotating:
-		m.coolExit(p.private(), by, report, now)
+		m.coolExit(m.cooldowns.privateExit(p), by, report, now)
 	case by.vendor != nil:
 		by.vendor.refused = true
 	}
 }
 
 func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
-	c := e.cooldowns[report.Target]
-	if c == nil {
-		c = m.newCooldown(e, report.Target)
-	}
+	c := m.cooldowns.ensure(e, report.Target)
 	c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
 		return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
 	})
@@ -167,94 +153,5 @@ func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
 		}
 		c.memory = restMemory
 	}
-	wasOpen := c.opened
-	if !c.start(by.id, report, r, now) {
-		return
-	}
-	if wasOpen {
-		m.activeCooldowns++
-	}
-	c.key = by.granted.Key
-	m.timers.Put(c)
-	m.exitBlocked(e, now)
-	m.log.cooldown(c)
-}
-
-// succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
-// from the trial or on an open pair, because any other may be older than the ban. p is nil if the proxy is gone.
-func (m *Memory) succeed(p *member, by *slot, target string, now time.Time) {
-	exits := []*exit{m.exits[by.exitName(p)], nil}
-	if p != nil {
-		exits[1] = p.exits[privateExit].exit
-	}
-	if by.open != nil {
-		for _, c := range by.open.trials {
-			exits = append(exits, c.exit)
-		}
-	}
-	for _, e := range exits {
-		for _, c := range e.cooldownsFor(target) {
-			if c != nil && c.opened || c.triedBy(by) {
-				m.dropCooldown(c)
-				m.exitChanged(e, now)
-			}
-		}
-	}
-}
-
-func (m *Memory) newCooldown(e *exit, target string) *cooldown {
-	c := &cooldown{target: target}
-	c.attach(e)
-	m.activeCooldowns++
-	m.index.restrict(target, 1)
-	return c
-}
-
-// dropCooldown deletes a cooldown. The caller updates the index.
-func (m *Memory) dropCooldown(c *cooldown) {
-	m.timers.Drop(c)
-	if !c.opened {
-		m.activeCooldowns--
-	}
-	c.setTrial(nil)
-	m.index.restrict(c.target, -1)
-	m.detach(c)
-}
-
-// moveCooldown passes a cooldown to an exit that has proxies. Of two for one target, the one that ends later stays. The caller
-// updates the index.
-func (m *Memory) moveCooldown(c *cooldown, to *exit) {
-	if other := to.cooldowns[c.target]; other != nil {
-		if !c.until.After(other.until) {
-			m.dropCooldown(c)
-			return
-		}
-		m.dropCooldown(other)
-	}
-	m.detach(c)
-	c.attach(to)
-	m.log.cooldown(c)
-}
-
-func (c *cooldown) attach(e *exit) {
-	if e.cooldowns == nil {
-		e.cooldowns = map[string]*cooldown{}
-	}
-	c.exit, e.cooldowns[c.target] = e, c
-}
-
-// detach takes a cooldown out of its exit and out of the log.
-func (m *Memory) detach(c *cooldown) {
-	key, _ := c.owner()
-	m.log.add(Record{Key: key, Target: c.target, Gone: true})
-	delete(c.exit.cooldowns, c.target)
-	m.forgetExitIfUnused(c.exit)
-}
-
-// owner returns Record.Key and Record.Incarnation.
-func (c *cooldown) owner() (key, incarnation string) {
-	if c.exit.name != "" {
-		return exitPrefix + c.exit.name, c.key
-	}
-	return c.key, c.exit.proxies[0].candidate.Incarnation
+	m.cooldowns.start(c, by, report, r, now)
 }

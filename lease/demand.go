@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 const (
@@ -26,7 +28,9 @@ type Demand struct {
 }
 
 // Matches reports whether the requests accept a proxy with these attributes.
-func (d Demand) Matches(attributes map[string]string) bool { return selects(d.Selector, attributes) }
+func (d Demand) Matches(attributes map[string]string) bool {
+	return index.Matches(d.Selector, attributes)
+}
 
 // demandTable holds what [Memory.Demand] needs besides the wait queue.
 type demandTable struct {
@@ -46,7 +50,7 @@ type unmet struct {
 // a proxy can start now. Each call replaces the previous one.
 func (m *Memory) Expect(attributes, starting []map[string]string) {
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	m.demand.expected, m.demand.starting = attributes, starting
 }
 
@@ -61,15 +65,20 @@ func (t *demandTable) helps(r *Request, e *NoMatch) bool {
 }
 
 func selectsAny(selector map[string]string, all []map[string]string) bool {
-	return slices.ContainsFunc(all, func(attributes map[string]string) bool { return selects(selector, attributes) })
+	return slices.ContainsFunc(all, func(attributes map[string]string) bool { return index.Matches(selector, attributes) })
 }
 
 // refuse records a refusal that goes to the caller, and returns it as the answer.
 func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 	m.config.Recorder.LeaseRefused(e.reason())
-	t := &m.demand
+	m.demand.record(r, e)
+	return answer{err: e}
+}
+
+// record remembers a refusal that an expected proxy would prevent, and says in it whether one is starting.
+func (t *demandTable) record(r *Request, e *NoMatch) {
 	if !t.helps(r, e) {
-		return answer{err: e}
+		return
 	}
 	if e.Starting = e.AtCapacity == 0 && selectsAny(r.Selector, t.starting); e.Starting && e.RetryAfter == 0 {
 		e.RetryAfter = startingRetry
@@ -78,26 +87,26 @@ func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 		t.refused = map[string]unmet{}
 	}
 	if len(t.refused) < maxRefusals {
-		key := scope{selector: r.Selector, target: r.Target}.appendKey(nil)
-		t.refused[string(key)] = unmet{Request: Request{Selector: maps.Clone(r.Selector), Target: r.Target, Count: r.Count}, NoMatch: *e}
+		key := index.Key(r.Selector, r.Target)
+		t.refused[key] = unmet{Request: Request{Selector: maps.Clone(r.Selector), Target: r.Target, Count: r.Count}, NoMatch: *e}
 	}
-	return answer{err: e}
 }
 
 // Demand returns the requests that wait for an expected proxy, and those that were refused for lack of one since the last call.
 func (m *Memory) Demand() (all []Demand) {
 	m.mu.Lock()
 	defer m.unlock()
+	now := m.advance()
 	if len(m.demand.expected) == 0 {
 		return nil
 	}
-	requests := slices.AppendSeq(m.unmetWaiters(m.advance()), maps.Values(m.demand.refused))
+	requests := slices.AppendSeq(m.unmetWaiters(now), maps.Values(m.demand.refused))
 	clear(m.demand.refused)
 	var open map[string]int
 	for _, u := range requests {
 		limit := m.rules.of(u.Target).MaxPerProxy
 		if u.Paced > 0 && open == nil {
-			open = m.openByTarget()
+			open = m.expiry.countBy(func(h *held) string { return h.target })
 		}
 		if byInterval := u.Paced > 0 && (limit == 0 || open[u.Target] < u.Paced*limit); !byInterval {
 			all = append(all, Demand{Selector: u.Selector, Waiting: u.waiting, Proxies: u.AtCapacity + u.count(), MaxPerProxy: limit})
@@ -107,23 +116,11 @@ func (m *Memory) Demand() (all []Demand) {
 }
 
 func (m *Memory) unmetWaiters(now time.Time) (all []unmet) {
-	for _, queues := range m.waiting.byTarget {
-		for _, q := range queues {
-			r := &q.head().request
-			if _, refusal := m.choose(r, now); refusal != nil && m.demand.helps(r, refusal) {
-				all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count()})
-			}
+	for q := range m.waiting.requests {
+		r := &q.head().request
+		if _, refusal := m.choose(r, now); refusal != nil && m.demand.helps(r, refusal) {
+			all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count()})
 		}
 	}
 	return all
-}
-
-func (m *Memory) openByTarget() map[string]int {
-	open := map[string]int{}
-	for _, l := range m.expiry.lists {
-		for h := l.first; h != nil; h = h.next {
-			open[h.target]++
-		}
-	}
-	return open
 }

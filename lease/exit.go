@@ -1,7 +1,5 @@
 package lease
 
-import "time"
-
 // exitPrefix begins Record.Key for the cooldowns of a named exit. Earlier releases and all logs take that for the key of a proxy,
 // so they keep the record.
 const exitPrefix = "@exit/"
@@ -12,6 +10,7 @@ type exit struct {
 	name      string
 	proxies   []*member
 	cooldowns map[string]*cooldown // by target
+	touched   bool                 // it is in touched.exits
 }
 
 // The positions in member.exits.
@@ -52,14 +51,6 @@ func (e *exit) all(yield func(*cooldown) bool) {
 	}
 }
 
-// private returns the private exit of a proxy, and creates it if there is none. The caller adds a cooldown.
-func (p *member) private() *exit {
-	if p.exits[privateExit].exit == nil {
-		p.exits[privateExit].exit = &exit{proxies: []*member{p}}
-	}
-	return p.exits[privateExit].exit
-}
-
 // linkTo returns the link of a proxy to an exit, or nil.
 func (p *member) linkTo(e *exit) *exitLink {
 	for i := range p.exits {
@@ -70,45 +61,54 @@ func (p *member) linkTo(e *exit) *exitLink {
 	return nil
 }
 
-// namedExit returns an exit, and creates it if there is none. The caller adds a proxy or a cooldown.
-func (m *Memory) namedExit(name string) *exit {
-	e := m.exits[name]
+// privateExit returns the private exit of a proxy that is about to get a cooldown.
+func (t *cooldownTable) privateExit(p *member) *exit {
+	link := &p.exits[privateExit]
+	if link.exit == nil {
+		link.exit = &exit{proxies: []*member{p}}
+		t.private[link.exit] = struct{}{}
+	}
+	return link.exit
+}
+
+// namedExit returns an exit that is about to get a proxy or a cooldown.
+func (t *cooldownTable) namedExit(name string) *exit {
+	e := t.named[name]
 	if e == nil {
 		e = &exit{name: name}
-		m.exits[name] = e
+		t.named[name] = e
 	}
 	return e
 }
 
-// setExits links a proxy to the exits of its candidate, and passes its private bans to them. The caller updates the index for p.
-func (m *Memory) setExits(p *member, now time.Time) {
+// setExits links a proxy to the exits of its candidate, and passes its private bans to them.
+func (t *cooldownTable) setExits(p *member) {
 	c := p.candidate
-	m.leaveExits(p)
-	m.joinExit(p, observedExit, c.Exit)
+	t.leaveExits(p)
+	t.joinExit(p, observedExit, c.Exit)
 	if c.PresumedExit != c.Exit {
-		m.joinExit(p, presumedExit, c.PresumedExit)
+		t.joinExit(p, presumedExit, c.PresumedExit)
 	}
 	if c.FormerExit != c.Exit && c.FormerExit != c.PresumedExit {
-		m.joinExit(p, formerExit, c.FormerExit)
+		t.joinExit(p, formerExit, c.FormerExit)
 	}
 	for ban := range p.exits[privateExit].all {
-		if e := m.exits[c.exitName()]; e != nil && ban.outcome != Unreachable {
-			m.moveCooldown(ban, e)
-			m.exitChanged(e, now)
+		if e := t.named[c.exitName()]; e != nil && ban.outcome != Unreachable {
+			t.move(ban, e)
 		}
 	}
 }
 
-func (m *Memory) joinExit(p *member, kind int, name string) {
+func (t *cooldownTable) joinExit(p *member, kind int, name string) {
 	if name != "" {
-		e := m.namedExit(name)
+		e := t.namedExit(name)
 		p.exits[kind] = exitLink{e, len(e.proxies)}
 		e.proxies = append(e.proxies, p)
 	}
 }
 
 // leaveExits takes a proxy out of its named exits.
-func (m *Memory) leaveExits(p *member) {
+func (t *cooldownTable) leaveExits(p *member) {
 	for kind := presumedExit; kind < exitKinds; kind++ {
 		e, at := p.exits[kind].exit, p.exits[kind].at
 		if e == nil {
@@ -119,34 +119,32 @@ func (m *Memory) leaveExits(p *member) {
 		e.proxies[at], last.linkTo(e).at = last, at
 		e.proxies[end] = nil
 		e.proxies, p.exits[kind] = e.proxies[:end], exitLink{}
-		m.forgetExitIfUnused(e)
+		t.forgetExitIfUnused(e)
 	}
 }
 
-func (m *Memory) forgetExitIfUnused(e *exit) {
+func (t *cooldownTable) forgetExitIfUnused(e *exit) {
 	switch {
 	case len(e.cooldowns) > 0:
 	case e.name == "":
 		e.proxies[0].exits[privateExit] = exitLink{}
-		m.forgetIfUnused(e.proxies[0])
+		delete(t.private, e)
 	case len(e.proxies) == 0:
-		delete(m.exits, e.name)
+		delete(t.named, e.name)
 	}
 }
 
-// exitChanged updates the proxies of an exit after a change of its cooldowns that may have freed them.
-func (m *Memory) exitChanged(e *exit, now time.Time) {
-	m.exitBlocked(e, now)
-	for _, p := range e.proxies {
-		m.waiting.freed(p)
+// exits yields the named exits and the private ones.
+func (t *cooldownTable) exits(yield func(*exit) bool) {
+	for _, e := range t.named {
+		if !yield(e) {
+			return
+		}
 	}
-}
-
-// exitBlocked updates the proxies of an exit after a change of its cooldowns that frees none.
-func (m *Memory) exitBlocked(e *exit, now time.Time) {
-	for _, p := range e.proxies {
-		m.index.update(p, now)
-		m.waiting.mayMove(p)
+	for e := range t.private {
+		if !yield(e) {
+			return
+		}
 	}
 }
 

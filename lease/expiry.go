@@ -68,3 +68,14 @@ func (e *expiry) drop(h *held) {
 		e.order.Put(l)
 	}
 }
+
+// countBy returns the number of open leases for each value of a property.
+func (e *expiry) countBy(property func(*held) string) map[string]int {
+	counts := map[string]int{}
+	for _, l := range e.lists {
+		for h := l.first; h != nil; h = h.next {
+			counts[property(h)]++
+		}
+	}
+	return counts
+}

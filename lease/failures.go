@@ -31,22 +31,29 @@ type failures struct {
 
 func (f *failures) Due() time.Time { return f.until }
 
-func (p *member) demoted() bool   { return p.failures != nil && p.failures.penalty }
-func (p *member) suspended() bool { return p.demoted() && p.failures.count >= suspendAfter }
+// Demoted reports whether the proxy has a penalty.
+func (p *member) Demoted() bool   { return p.failures != nil && p.failures.penalty }
+func (p *member) suspended() bool { return p.Demoted() && p.failures.count >= suspendAfter }
 
-// fire ends the penalty, or the series.
-func (f *failures) fire(m *Memory, now time.Time) {
-	if !f.penalty {
-		m.forgetFailures(f.proxy)
-		return
+// failureTable holds the series of failures, which are in member.failures.
+type failureTable struct {
+	order   timeline.Timeline[*failures]
+	touched *touched
+}
+
+// expire ends the penalties and the series whose time is over.
+func (t *failureTable) expire(now time.Time) {
+	for f := range t.order.Until(now) {
+		if f.penalty {
+			t.endPenalty(f, f.until)
+		} else {
+			t.forget(f.proxy)
+		}
 	}
-	m.endPenalty(f, f.until)
-	m.rerank(f.proxy, now)
-	m.waiting.freed(f.proxy)
 }
 
 // fail records that a lease has reported a failure of its proxy.
-func (m *Memory) fail(p *member, by *slot, now time.Time) {
+func (t *failureTable) fail(p *member, by *slot, now time.Time) {
 	if by.failed {
 		return // a repeated report
 	}
@@ -63,42 +70,48 @@ func (m *Memory) fail(p *member, by *slot, now time.Time) {
 		f.suspension = min(max(2*f.suspension, minSuspension), maxSuspension)
 	}
 	f.penalty, f.until = true, now.Add(max(f.suspension, minSuspension))
-	m.timers.Put(f)
-	m.rerank(p, now)
+	t.order.Put(f)
+	t.touched.proxy(p)
 }
 
 // worked ends the series of failures, because a target has answered through the proxy. It does not end a suspension: the
 // answer may be older.
-func (m *Memory) worked(p *member, now time.Time) {
-	if p.failures != nil && !p.suspended() {
-		m.forgetFailures(p)
-		m.rerank(p, now)
+func (t *failureTable) worked(p *member) {
+	if !p.suspended() {
+		t.forget(p)
 	}
 }
 
 // countRelease ends a series of failures for clients that report no successes. One release proves nothing, because its report
 // may still come.
-func (m *Memory) countRelease(h *held, now time.Time) {
+func (t *failureTable) countRelease(h *held) {
 	if f := h.proxy.failures; f != nil && !h.failed {
 		if f.released++; f.released >= forgetAfter {
-			m.worked(h.proxy, now)
+			t.worked(h.proxy)
 		}
 	}
 }
 
-// recovered reports whether an update of the proxy ends its penalty.
-func (p *member) recovered(c *Candidate) bool {
-	return p.demoted() && c.Healthy && (!p.candidate.Healthy || c.Probed.After(p.failures.last))
+// update ends the series of a proxy that is about to be replaced, or the penalty of one that has recovered.
+func (t *failureTable) update(p *member, next *Candidate, now time.Time) {
+	switch {
+	case p.candidate.Incarnation != next.Incarnation:
+		t.forget(p)
+	case p.Demoted() && next.Healthy && (!p.candidate.Healthy || next.Probed.After(p.failures.last)):
+		t.endPenalty(p.failures, now)
+	}
 }
 
-func (m *Memory) endPenalty(f *failures, at time.Time) {
+func (t *failureTable) endPenalty(f *failures, at time.Time) {
 	f.penalty, f.until = false, at.Add(maxSuspension)
-	m.timers.Put(f)
+	t.order.Put(f)
+	t.touched.proxy(f.proxy)
 }
 
-func (m *Memory) forgetFailures(p *member) {
+func (t *failureTable) forget(p *member) {
 	if p.failures != nil {
-		m.timers.Drop(p.failures)
+		t.order.Drop(p.failures)
 		p.failures = nil
+		t.touched.load(p)
 	}
 }

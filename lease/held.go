@@ -48,20 +48,20 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
 	h.transient = r.Transient
 	m.expiry.add(h)
-	m.beginTrial(h, now)
+	m.cooldowns.beginTrial(h)
 	p.open.Put(h)
 	rule := m.rules.of(r.Target)
-	m.countUsage(h, rule)
+	m.usage.count(h, rule)
 	m.charge(p, r.Target, rule, now)
 	h.paced = m.isPaced(p, r.Target)
 	rule.stats.Grants++
 	m.grants++
 	m.uses++
-	p.granted, p.used = m.grants, m.uses
-	if !p.demoted() {
-		m.lastGrantedRank = p.rank
+	p.granted, p.used, p.drawn = m.grants, m.uses, false
+	if !p.Demoted() {
+		m.lastGrantedRank = Rank(p.node.Rank)
 	}
-	m.rerank(p, now)
+	m.touched.load(p)
 	m.config.Recorder.LeaseGranted()
 	return h
 }
@@ -99,7 +99,7 @@ func (m *Memory) usable(id string) (*held, error) {
 		return nil, m.stopped
 	case h == nil:
 		return nil, ErrUnknown
-	case m.leased(h.slot) == nil:
+	case m.members.ofLease(h.slot) == nil:
 		return nil, ErrProxyGone
 	}
 	return h, nil
@@ -127,11 +127,10 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
 		m.sessions.extend(h.session, h.transient, now)
 	}
-	m.index.update(p, now) // the proxy now comes free at another time
+	m.touched.load(p) // the proxy now comes free at another time
 	for _, c := range h.trials {
-		m.exitBlocked(c.exit, now)
+		m.touched.exit(c.exit)
 	}
-	m.serve(now)
 	return h.lease(), nil
 }
 
@@ -147,30 +146,22 @@ func (m *Memory) Release(ctx context.Context, id string) error {
 func (m *Memory) release(id string, now time.Time) {
 	if h := m.leases.findOpen(id); h != nil {
 		m.uses++
-		m.countRelease(h, now)
+		m.failures.countRelease(h)
 		m.end(h, now, "released")
-		m.serve(now)
 	}
 }
 
 // end ends an open lease at a time that may be in the past.
 func (m *Memory) end(h *held, at time.Time, how string) {
 	p := h.proxy
-	if p.open.Len() >= p.candidate.MaxLeases {
-		m.waiting.freed(p)
-	}
 	m.expiry.drop(h)
 	p.open.Drop(h)
-	if h.usage != nil {
-		h.usage.open.Drop(counted{h})
-		m.usageFell(h.usage)
-	}
-	p.ended, p.used = at, m.uses
-	m.endTrial(h, at, true)
+	m.usage.uncount(h)
+	p.ended, p.used, p.drawn = at, m.uses, false
+	m.cooldowns.endTrial(h, at, true)
 	m.requests.remove(h, &m.log)
 	m.log.end(h, at)
 	m.leases.end(h, at.Add(m.config.CooldownWindow))
-	m.rerank(p, at)
-	m.forgetIfUnused(p)
+	m.touched.load(p)
 	m.config.Recorder.LeaseEnded(how)
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -14,70 +15,58 @@ const notifyInterval = 5 * time.Second
 
 // member is a proxy within the store. A removed one stays while it has open leases or private cooldowns, in case it is set again.
 type member struct {
+	node      index.Node[*member]
 	candidate *Candidate // never changed, only replaced
+	indexed   *Candidate // the one that the index has
 	known     bool       // false once it was removed
-	freed     bool       // it is in waitQueue.proxies
-	open      timeline.Timeline[*held]
-	inline    [2]*held // initial storage of open
-	exits     [exitKinds]exitLink
-	usage     map[string]*usage // by target
-	failures  *failures         // nil if there are none
-	notified  time.Time         // when Config.Failed was last called
-	asked     time.Time         // when Config.Probe was last called
+	mark      mark
+	offered   bool // it is in waitQueue.offered
+	drawn     bool // front and random are newer than its leases and its penalty
 
-	rank    Rank
+	open     timeline.Timeline[*held]
+	inline   [2]*held // initial storage of open
+	exits    [exitKinds]exitLink
+	usage    map[string]*usage // by target
+	failures *failures         // nil if there are none
+	turns    map[string]*queue // pinned to it, by target
+	notified time.Time         // when Config.Failed was last called
+	asked    time.Time         // when Config.Probe was last called
+
 	granted uint64
 	used    uint64
 	ended   time.Time
 	front   Rank
 	random  float64
-
-	own        entry             // in the lane of all proxies
-	entries    []*entry          // in the other lanes
-	attributes map[string]string // under which the index has it
-	name       string            // under which index.names has it
-	namesake   namesake
 }
 
-// groups yields the attributes whose groups have the proxy.
-func (p *member) groups(yield func(attribute) bool) {
-	for k, v := range p.attributes {
-		if a := (attribute{k, v}); a != (attribute{}) && !yield(a) {
-			return
-		}
-	}
-	if name, ok := p.attributes[countryName]; ok && !has(p.attributes, country, name) && !yield(attribute{country, name}) {
-		return
-	}
-	yield(attribute{})
+// The types of the index, for the store's proxies.
+type (
+	lane  = index.Lane[*member]
+	order = index.Order[*member]
+)
+
+// newOrder returns the order of a policy other than the store's.
+func newOrder(policy Policy, id int) *order {
+	return &order{ID: id, Rank: func(p *member, front index.Rank) index.Rank { return p.rankBy(policy, Rank(front), rand.Float64()) }}
 }
 
-// dropEntry removes an entry from p.entries.
-func (p *member) dropEntry(e *entry) {
-	last := p.entries[len(p.entries)-1]
-	p.entries[e.proxyIndex], last.proxyIndex = last, e.proxyIndex
-	p.entries[len(p.entries)-1] = nil
-	p.entries = p.entries[:len(p.entries)-1]
+// rerank updates the rank under the store's policy. The inputs of random policies change only with its leases or its penalty.
+func (p *member) rerank(policy Policy, front Rank) {
+	if !p.drawn {
+		p.front, p.random = front, rand.Float64()
+	}
+	p.drawn = !p.Demoted()
+	p.node.Rank = p.rankBy(policy, p.front, p.random)
 }
 
 // rankBy returns the rank of the proxy under a policy. A demoted proxy comes after all others.
-func (p *member) rankBy(policy Policy, front Rank, random float64) Rank {
-	if p.demoted() {
-		return Rank{A: math.MaxUint64, B: p.used}
+func (p *member) rankBy(policy Policy, front Rank, random float64) index.Rank {
+	if p.Demoted() {
+		return index.Rank{A: math.MaxUint64, B: p.used}
 	}
-	return policy.Rank(Standing{
+	return index.Rank(policy.Rank(Standing{
 		Candidate: p.candidate, Active: p.open.Len(), Granted: p.granted, Ended: p.ended, Used: p.used, Front: front, Random: random,
-	})
-}
-
-// draw renews the inputs of random policies.
-func (p *member) draw(front Rank) {
-	p.front, p.random = front, rand.Float64()
-}
-
-// matches reports whether the proxy has all attributes of a selector.
-func (p *member) matches(selector map[string]string) bool {
-	return selects(selector, p.candidate.Attributes)
+	}))
 }
 
 // cooldownsFor yields the cooldowns of the proxy's exits that apply to a target.
@@ -102,23 +91,11 @@ func (p *member) shouldNotify(now time.Time) bool {
 	return true
 }
 
-// obstacle is what keeps a proxy from being granted.
-type obstacle int
-
-const (
-	none obstacle = iota
-	unhealthy
-	atCapacity
-	inCooldown
-	paced     // by the rule of the target
-	obstacles // how many there are
-)
-
-// obstacle returns the first obstacle to a lease for a target, and when the proxy comes free, or the zero time if that is
-// unknown.
-func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
+// Obstacle defines "free". It returns the first obstacle to a lease for a target, and when the proxy comes free, or the zero time if
+// that is unknown.
+func (p *member) Obstacle(target string, now time.Time) (index.Obstacle, time.Time) {
 	if !p.candidate.Healthy {
-		return unhealthy, time.Time{}
+		return index.Unhealthy, time.Time{}
 	}
 	var cooling, pacing time.Time
 	for c := range p.cooldownsFor(target) {
@@ -129,26 +106,20 @@ func (p *member) obstacle(target string, now time.Time) (obstacle, time.Time) {
 	}
 	switch {
 	case p.suspended():
-		return unhealthy, timeline.Later(p.failures.until, timeline.Later(cooling, pacing))
+		return index.Unhealthy, timeline.Later(p.failures.until, timeline.Later(cooling, pacing))
 	case p.open.Len() >= p.candidate.MaxLeases:
-		return atCapacity, p.vacancy(timeline.Later(cooling, pacing))
+		return index.AtCapacity, p.vacancy(timeline.Later(cooling, pacing))
 	case !cooling.IsZero():
-		return inCooldown, timeline.Later(cooling, pacing)
+		return index.InCooldown, timeline.Later(cooling, pacing)
 	case !pacing.IsZero():
-		return paced, pacing
+		return index.Paced, pacing
 	}
-	return none, time.Time{}
-}
-
-// isFree reports whether nothing keeps the proxy from a lease for a target.
-func (p *member) isFree(target string, now time.Time) bool {
-	o, _ := p.obstacle(target, now)
-	return o == none
+	return index.None, time.Time{}
 }
 
 // suits reports whether the proxy matches a request and is free for it.
 func (p *member) suits(r *Request, now time.Time) bool {
-	return p.matches(r.Selector) && !r.excludes(p) && p.isFree(r.Target, now)
+	return p.node.Matches(r.Selector) && !r.excludes(p) && p.node.IsFree(r.Target, now)
 }
 
 // vacancy returns when a proxy at capacity comes free by itself, given until when other obstacles block it.
@@ -157,4 +128,56 @@ func (p *member) vacancy(blocked time.Time) time.Time {
 		return time.Time{} // one lease less is not enough
 	}
 	return timeline.Later(blocked, p.open.Next())
+}
+
+// memberTable holds the proxies by key.
+type memberTable map[string]*member
+
+// ensure returns the proxy with a key. A new one is not offered until it is set.
+func (t memberTable) ensure(key string) *member {
+	p := t[key]
+	if p == nil {
+		p = &member{candidate: &Candidate{Key: key}}
+		p.node.Proxy, p.node.Key, p.open = p, key, timeline.In(p.inline[:])
+		t[key] = p
+	}
+	return p
+}
+
+// forgetIfUnused deletes a removed proxy once nothing refers to it.
+func (t memberTable) forgetIfUnused(p *member) {
+	if p.open.Len() == 0 && p.exits[privateExit].exit == nil && len(p.usage) == 0 {
+		delete(t, p.candidate.Key)
+	}
+}
+
+// instance returns a proxy, or nil if that incarnation is gone.
+func (t memberTable) instance(key, incarnation string) *member {
+	p := t[key]
+	if p == nil || !p.known || p.candidate.Incarnation != incarnation {
+		return nil
+	}
+	return p
+}
+
+// ofSession returns the proxy of a session, or nil if the session is nil or its proxy is gone.
+func (t memberTable) ofSession(s *session) *member {
+	if s == nil {
+		return nil
+	}
+	return t.instance(s.key, s.incarnation)
+}
+
+// ofLease returns the proxy of a lease, or nil if that incarnation is gone. It gives a restored lease its endpoint.
+func (t memberTable) ofLease(s *slot) *member {
+	p := t.instance(s.granted.Key, s.granted.Incarnation)
+	if p != nil && s.restored {
+		name := s.granted.exitName()
+		s.granted, s.restored = p.candidate, false
+		if name != p.candidate.exitName() {
+			s.granted = new(*p.candidate)
+			s.granted.Exit, s.granted.PresumedExit = "", name
+		}
+	}
+	return p
 }

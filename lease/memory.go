@@ -8,13 +8,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
 //
 // It has no goroutines, and timers only while a request waits. Each method first ends what has expired, so its result depends
-// on the monotonic clock and not on a cleanup. Only Acquire waits for anything other than the log.
+// on the monotonic clock and not on a cleanup. Only Acquire and Admit wait for anything other than the log.
 //
 // A grant, a refusal, a release and a change of health cost O(log n) for n proxies, however many of them are unavailable. The
 // first request with a selector or target may visit every proxy that has the rarest attribute of the selector. Frequent ones get
@@ -27,27 +28,29 @@ type Memory struct {
 	ownWindow bool   // the configuration has set CooldownWindow
 	jitter    func(interval time.Duration) time.Duration
 
-	mu       sync.Mutex
-	stopped  error              // set when the log has failed
-	members  map[string]*member // the proxies, by key
-	exits    map[string]*exit   // the named ones
-	index    index              // finds free proxies in the order of the policy
-	leases   leaseTable         // open and recently ended leases, by ID
-	expiry   expiry             // open leases, by expiry time
-	rules    ruleSet
-	rates    rateLimiter
-	paces    paceTable
-	turns    turnTable
-	requests requestTable
-	sessions sessionTable
-	timers   timeline.Timeline[timer]
-	waiting  waitQueue
-	alarm    alarm // calls advance while requests wait
-	outage   outageWatch
-	demand   demandTable
-	log      logBuffer
+	mu        sync.Mutex
+	now       time.Time // of the operation that holds the lock
+	stopped   error     // set when the log has failed
+	members   memberTable
+	leases    leaseTable // open and recently ended leases, by ID
+	expiry    expiry     // open leases, by expiry time
+	requests  requestTable
+	sessions  sessionTable
+	rules     ruleSet
+	cooldowns cooldownTable
+	failures  failureTable
+	usage     usageTable
+	rates     rateLimiter
+	paces     paceTable
+	demand    demandTable
+	log       logBuffer
 
-	activeCooldowns int // cooling or half open
+	touched touched               // what index and waiting do not know yet
+	index   *index.Index[*member] // finds free proxies in the order of the policy
+	waiting waitQueue
+	alarm   alarm // calls advance while there are waiters
+	outage  outageWatch
+
 	grants          uint64
 	uses            uint64 // grants and ends; see Standing.Used
 	lastGrantedRank Rank
@@ -56,19 +59,12 @@ type Memory struct {
 
 var _ Store = (*Memory)(nil)
 
-// timer is state that changes at a known time.
-type timer interface {
-	timeline.Item
-	// fire makes the change. It must remove the timer from m.timers, or move it to a later time.
-	fire(m *Memory, now time.Time)
-}
-
 // NewMemory returns a store with the contents of its log and no proxies. The error lists all problems of the configuration,
 // or comes from the log.
 func NewMemory(c Config) (*Memory, error) {
 	var spread *order
 	if c.Policy == nil {
-		spread = &order{Spread{}, -1} // rules number theirs from 0
+		spread = newOrder(Spread{}, -1) // rules number theirs from 0
 	}
 	ownWindow := c.CooldownWindow != 0
 	c = c.withDefaults()
@@ -81,11 +77,8 @@ func NewMemory(c Config) (*Memory, error) {
 		jitter:    withJitter,
 		ownWindow: ownWindow,
 		paces:     paceTable{byTarget: map[string]*pace{}},
-		turns:     turnTable{lines: map[pair]*line{}, ready: map[string]*timeline.Timeline[*line]{}},
-		rates:     rateLimiter{byTarget: map[string]*nextGrant{}},
-		members:   map[string]*member{},
-		exits:     map[string]*exit{},
-		index:     newIndex(),
+		members:   memberTable{},
+		index:     index.New[*member](),
 		leases:    newLeaseTable(),
 		expiry:    expiry{lists: map[time.Duration]*ttlList{}},
 		requests:  requestTable{},
@@ -93,7 +86,11 @@ func NewMemory(c Config) (*Memory, error) {
 	}
 	m.rules = m.newRuleSet(c.Targets)
 	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, log: &m.log}
-	m.waiting = newWaitQueue(&m.index)
+	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
+	m.failures = failureTable{touched: &m.touched}
+	m.usage = usageTable{index: m.index, touched: &m.touched}
+	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
+	m.waiting = newWaitQueue(m.index, &m.rates)
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {
@@ -107,54 +104,25 @@ func (m *Memory) Set(c Candidate) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	p := m.members[c.Key]
-	if p == nil {
-		p = m.newMember(c.Key)
-	}
+	p := m.members.ensure(c.Key)
 	c.Key = p.candidate.Key // one copy of the string is enough
 	c.Healthy = c.Healthy && !c.Draining
-	moves := !p.known || !maps.Equal(p.candidate.Attributes, c.Attributes)
-	if moves {
-		c.Attributes = m.index.intern(c.Attributes)
-	} else {
+	if p.known && maps.Equal(p.candidate.Attributes, c.Attributes) {
 		c.Attributes = p.candidate.Attributes
+	} else {
+		c.Attributes = m.index.Intern(c.Attributes)
 	}
 	c.Endpoint.Attributes = c.Attributes
-	if !p.known {
-		p.draw(m.lastGrantedRank)
-	}
-	p.known = true
-	m.replaceCandidate(p, &c, now)
-	m.index.names.set(p)
-	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
-	if moves {
-		m.index.add(p, now)
-	} else {
-		m.index.update(p, now)
-	}
-	m.waiting.freed(p)
-	m.waiting.mayMove(p)
-	m.serve(now)
-}
-
-// replaceCandidate gives a proxy a new description, and updates its cooldowns and failures. The caller updates the index.
-func (m *Memory) replaceCandidate(p *member, c *Candidate, now time.Time) {
 	if c.Endpoint.Rotating {
 		c.Exit, c.PresumedExit, c.FormerExit = "", "", ""
 	}
-	replaced := p.candidate.Incarnation != c.Incarnation
-	if replaced || c.Endpoint.Rotating {
-		for cooldown := range p.exits[privateExit].all {
-			m.dropCooldown(cooldown)
-		}
+	if p.candidate.Incarnation != c.Incarnation || c.Endpoint.Rotating {
+		m.cooldowns.dropPrivate(p)
 	}
-	if replaced {
-		m.forgetFailures(p)
-	} else if p.recovered(c) {
-		m.endPenalty(p.failures, now)
-	}
-	p.candidate = c
-	m.setExits(p, now)
+	m.failures.update(p, &c, now)
+	p.candidate, p.known = &c, true
+	m.cooldowns.setExits(p)
+	m.touched.proxy(p)
 }
 
 // Remove removes a proxy. Its open leases cannot be renewed, but count towards MaxLeases if the key is set again before they
@@ -162,25 +130,19 @@ func (m *Memory) replaceCandidate(p *member, c *Candidate, now time.Time) {
 func (m *Memory) Remove(key string) {
 	m.mu.Lock()
 	defer m.unlock()
-	now := m.advance()
-	p := m.members[key]
-	if p == nil || !p.known {
-		return
+	m.advance()
+	if p := m.members[key]; p != nil && p.known {
+		m.cooldowns.leaveExits(p)
+		m.failures.forget(p)
+		p.known, p.drawn = false, false
+		m.touched.proxy(p)
 	}
-	m.index.remove(p)
-	m.index.names.remove(p)
-	m.leaveExits(p)
-	p.known = false
-	m.forgetFailures(p)
-	m.forgetIfUnused(p)
-	m.waiting.mayMove(p)
-	m.serve(now)
 }
 
-// advance applies all changes that are due, serves the waiting requests, and returns the current time. Every operation calls
-// it first.
+// advance applies all changes that are due, settles, and returns the current time. Every operation calls it first.
 func (m *Memory) advance() time.Time {
 	now := time.Now()
+	m.now = now
 	var last time.Time
 	for h := m.expiry.first(); h != nil && !h.expires.After(now); h = m.expiry.first() {
 		if h.expires.After(last) { // leases that expire together count as one use
@@ -190,19 +152,30 @@ func (m *Memory) advance() time.Time {
 		m.end(h, h.expires, "expired")
 	}
 	m.leases.forget(now, &m.log)
-	for t, ok := m.timers.First(); ok && !t.Due().After(now); t, ok = m.timers.First() {
-		t.fire(m, now)
-	}
+	m.cooldowns.expire(now)
+	m.failures.expire(now)
+	m.usage.expire(now)
 	m.sessions.expire(now)
 	m.paces.trim(now)
-	m.serve(now)
+	m.settle(now)
 	return now
 }
 
-// unlock appends the changes of the operation to the log, and unlocks the store.
+// nextChange returns when advance next has a change that may concern a waiter, or the zero time.
+func (m *Memory) nextChange() (next time.Time) {
+	for _, t := range [...]time.Time{
+		m.expiry.order.Next(), m.cooldowns.order.Next(), m.failures.order.Next(), m.usage.order.Next(), m.rates.order.Next(),
+	} {
+		next = timeline.Earlier(next, t)
+	}
+	return next
+}
+
+// unlock ends an operation that has begun with advance: it settles, appends the changes to the log, and unlocks the store.
 func (m *Memory) unlock() {
+	defer m.mu.Unlock()
+	m.settle(m.now)
 	m.log.flush()
-	m.mu.Unlock()
 }
 
 // awaitLog waits until the log has room for a grant or a renewal, and refuses it during an outage.
@@ -234,55 +207,8 @@ func (m *Memory) stopIfFinal(ctx context.Context, err error) error {
 		return err
 	}
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	m.stopped = ErrNotReady
 	m.waiting.fail(ErrNotReady)
 	return fmt.Errorf("%w: its log failed: %w", ErrNotReady, err)
-}
-
-// instance returns a proxy, or nil if that incarnation is gone.
-func (m *Memory) instance(key, incarnation string) *member {
-	p := m.members[key]
-	if p == nil || !p.known || p.candidate.Incarnation != incarnation {
-		return nil
-	}
-	return p
-}
-
-// leased returns the proxy of a lease, or nil if that incarnation is gone. It gives a restored lease its endpoint.
-func (m *Memory) leased(t *slot) *member {
-	p := m.instance(t.granted.Key, t.granted.Incarnation)
-	if p != nil && t.restored {
-		name := t.granted.exitName()
-		t.granted, t.restored = p.candidate, false
-		if name != p.candidate.exitName() {
-			t.granted = new(*p.candidate)
-			t.granted.Exit, t.granted.PresumedExit = "", name
-		}
-	}
-	return p
-}
-
-// rerank updates the rank and the index entries of a proxy after its leases or its failures have changed.
-func (m *Memory) rerank(p *member, now time.Time) {
-	if !p.known {
-		return
-	}
-	p.draw(m.lastGrantedRank)
-	p.rank = p.rankBy(m.config.Policy, p.front, p.random)
-	m.index.update(p, now)
-}
-
-func (m *Memory) newMember(key string) *member {
-	p := &member{candidate: &Candidate{Key: key}}
-	p.open = timeline.In(p.inline[:])
-	m.members[key] = p
-	return p
-}
-
-// forgetIfUnused deletes a removed proxy once nothing refers to it.
-func (m *Memory) forgetIfUnused(p *member) {
-	if !p.known && p.open.Len() == 0 && p.exits[privateExit].exit == nil && len(p.usage) == 0 {
-		delete(m.members, p.candidate.Key)
-	}
 }

@@ -3,6 +3,8 @@ package lease
 import (
 	"fmt"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 // NoMatch is the error of a request that found no proxy. It counts every proxy that matches the selector once, under the
@@ -30,6 +32,17 @@ type NoMatch struct {
 	Excluded int
 	// Starting reports whether a pool starts a matching proxy, so that waiting can help even if none was considered.
 	Starting bool
+}
+
+// noMatch returns the refusal for a census.
+func noMatch(c index.Census, now time.Time) *NoMatch {
+	e := &NoMatch{Unhealthy: c.Counts[index.Unhealthy], AtCapacity: c.Counts[index.AtCapacity] + c.Counts[index.Paced],
+		InCooldown: c.Counts[index.InCooldown], Eligible: c.Counts[index.None], Paced: c.Counts[index.Paced], Excluded: c.Excluded}
+	e.Considered = e.Unhealthy + e.AtCapacity + e.InCooldown + e.Eligible
+	if !c.Next.IsZero() {
+		e.RetryAfter = c.Next.Sub(now)
+	}
+	return e
 }
 
 // Error says how many proxies were considered and why they were not free.

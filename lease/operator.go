@@ -36,7 +36,7 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 	var list []CooldownInfo
 	m.mu.Lock()
 	now := m.advance()
-	for c := range m.selectCooldowns(f) {
+	for c := range m.cooldowns.selected(f, m.members[f.Key]) {
 		if !c.opened {
 			list = append(list, CooldownInfo{c.view(now), c.key, c.since, c.outcome, c.steps, c.exit.name})
 		}
@@ -62,48 +62,26 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	before, paces := m.activeCooldowns, len(m.paces.byTarget)
-	changed := map[*exit]bool{}
-	for c := range m.selectCooldowns(f) {
-		m.dropCooldown(c)
-		changed[c.exit] = true
+	before := m.cooldowns.active
+	for c := range m.cooldowns.selected(f, m.members[f.Key]) {
+		m.cooldowns.drop(c)
 	}
-	for e := range changed {
-		m.exitChanged(e, now)
-	}
-	m.forgetPaces(func(target string) bool { return f.Key == "" && cmp.Or(f.Target, target) == target })
-	if len(m.paces.byTarget) < paces {
+	if m.forgetPaces(func(target string) bool { return f.Key == "" && cmp.Or(f.Target, target) == target }) {
 		m.adjustLimits(now)
 	}
-	m.wakeLines(now)
-	m.serve(now)
-	return before - m.activeCooldowns
+	return before - m.cooldowns.active
 }
 
-func (m *Memory) selectCooldowns(f CooldownFilter) iter.Seq[*cooldown] {
-	p := cmp.Or(m.members[f.Key], &member{})
+// selected yields the cooldowns of a filter. p is the proxy with its key, or nil.
+func (t *cooldownTable) selected(f CooldownFilter, p *member) iter.Seq[*cooldown] {
 	return func(yield func(*cooldown) bool) {
-		for e := range m.allExits {
+		for e := range t.exits {
 			for c := range e.all {
-				ofProxy := f.Key == "" || f.Key == c.key || p.linkTo(e) != nil
+				ofProxy := f.Key == "" || f.Key == c.key || p != nil && p.linkTo(e) != nil
 				if ofProxy && (f.Target == "" || f.Target == c.target) && !yield(c) {
 					return
 				}
 			}
-		}
-	}
-}
-
-// allExits yields the named exits and the private ones.
-func (m *Memory) allExits(yield func(*exit) bool) {
-	for _, e := range m.exits {
-		if !yield(e) {
-			return
-		}
-	}
-	for _, p := range m.members {
-		if e := p.exits[privateExit].exit; e != nil && !yield(e) {
-			return
 		}
 	}
 }
@@ -143,7 +121,7 @@ func (m *Memory) targetStats() (all []TargetStats) {
 	}
 	cooling := map[*rule][]string{}
 	counted := map[*rule]*exit{} // the last one; the cooldowns of an exit come in a row
-	for c := range m.selectCooldowns(CooldownFilter{}) {
+	for c := range m.cooldowns.selected(CooldownFilter{}, nil) {
 		if r := m.rules.of(c.target); !c.opened && r != m.rules.fallback && counted[r] != c.exit {
 			counted[r] = c.exit
 			for _, p := range c.exit.proxies {

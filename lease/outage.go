@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -50,21 +51,19 @@ func (m *Memory) nextProbes() (keys []string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	if m.outage.alarm.at = (time.Time{}); m.waiting.count == 0 {
+	if m.outage.alarm.at = (time.Time{}); len(m.waiting.byLane) == 0 {
 		return nil
 	}
 	m.outage.alarm.set(now.Add(probeRound), now)
 	sampled := map[*lane]bool{}
-	for _, queues := range m.waiting.byTarget { // in random order, so that each gets its turn
-		for _, q := range queues {
-			if len(keys) == probesPerRound || sampled[q.lane] {
-				continue
-			}
-			r := &q.head().request
-			if _, refusal := m.choose(r, now); refusal != nil && refusal.isOutage() {
-				sampled[q.lane], m.outage.asked = true, now
-				keys = pickProbes(keys, q.lane, r, now)
-			}
+	for q := range m.waiting.requests { // in random order, so that each gets its turn
+		if len(keys) == probesPerRound || sampled[q.lane] {
+			continue
+		}
+		r := &q.head().request
+		if _, refusal := m.choose(r, now); refusal != nil && refusal.isOutage() {
+			sampled[q.lane], m.outage.asked = true, now
+			keys = pickProbes(keys, q.lane, r, now)
 		}
 	}
 	return keys
@@ -74,10 +73,10 @@ func (m *Memory) nextProbes() (keys []string) {
 // most of a list may never have worked.
 func pickProbes(keys []string, l *lane, r *Request, now time.Time) []string {
 	var sample []*member
-	first := rand.IntN(len(l.entries))
-	for i := range min(len(l.entries), probeSample) {
-		e := l.entries[(first+i)%len(l.entries)]
-		if p := e.proxy; e.obstacle == unhealthy && now.Sub(p.asked) >= probePause && p.matches(r.Selector) && !r.excludes(p) {
+	first := rand.IntN(l.Len())
+	for i := range min(l.Len(), probeSample) {
+		p, obstacle := l.At((first + i) % l.Len())
+		if obstacle == index.Unhealthy && now.Sub(p.asked) >= probePause && p.node.Matches(r.Selector) && !r.excludes(p) {
 			sample = append(sample, p)
 		}
 	}

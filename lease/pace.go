@@ -121,7 +121,7 @@ func (m *Memory) limitsFor(p *member, target string, r *rule) limits {
 		return limits{r.Interval, r.Rate}
 	}
 	interval := max(r.Interval, learned.interval())
-	healthy := max(1, len(m.index.all.entries)-m.index.all.counts[unhealthy])
+	healthy := max(1, m.index.Healthy())
 	return limits{interval, min(float64(healthy)/interval.Seconds(), cmp.Or(r.Rate, maxRate))}
 }
 
@@ -169,14 +169,16 @@ func (m *Memory) lastRequest(t *slot) time.Time {
 	return timeline.Later(t.open.since, t.open.admitted)
 }
 
-// forgetPaces forgets the paces of some targets. The caller adjusts the limits.
-func (m *Memory) forgetPaces(selected func(target string) bool) {
+// forgetPaces forgets the paces of some targets, and reports whether there were any.
+func (m *Memory) forgetPaces(selected func(target string) bool) (found bool) {
 	for target, p := range m.paces.byTarget {
 		if selected(target) {
 			m.paces.remove(p)
-			m.waiting.freedTarget(target)
+			m.touched.target(target)
+			found = true
 		}
 	}
+	return found
 }
 
 // LearnedPace is what the store has learned from the rate limits of a target.

@@ -13,6 +13,7 @@ const maxCatchUp = 10 * time.Millisecond
 type rateLimiter struct {
 	byTarget map[string]*nextGrant
 	order    timeline.Timeline[*nextGrant]
+	touched  *touched
 }
 
 // nextGrant is the earliest time of the next grant for a target.
@@ -50,7 +51,7 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 
 // expire calls serve for each target whose time has come, and deletes its entry unless serve has used up that time.
 func (l *rateLimiter) expire(now time.Time, serve func(target string)) {
-	for n, ok := l.order.First(); ok && !n.at.After(now); n, ok = l.order.First() {
+	for n := range l.order.Until(now) {
 		if serve(n.target); !n.at.After(now) {
 			l.remove(n)
 		}
@@ -63,6 +64,7 @@ func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
 		if paces.byTarget[n.target] != nil {
 			continue
 		}
+		l.touched.target(n.target)
 		rate := rules.of(n.target).Rate
 		if rate == 0 {
 			l.remove(n)

@@ -40,30 +40,28 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	if r.Target = cmp.Or(r.Target, t.target); r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
-	switch p := m.leased(t); {
+	switch p := m.members.ofLease(t); {
 	case p == nil && t.exitName(p) == "":
 	case r.Outcome != Failed:
 		m.reportOnTarget(p, t, r, now)
 	case p != nil:
-		m.fail(p, t, now)
-		m.waiting.mayMove(p)
+		m.failures.fail(p, t, now)
 		if p.shouldNotify(now) {
 			failed = p.candidate.Key
 		}
 	}
-	m.serve(now)
 	return failed, nil
 }
 
 // reportOnTarget applies any outcome but Failed. p is nil if the proxy is gone.
 func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
-		m.worked(p, now)
+		m.failures.worked(p)
 	}
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
 		m.speedUp(t, r.Target, now)
-		m.succeed(p, t, r.Target, now)
+		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
 			m.follow(t.open, now)
 		}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 // requestTable makes requests idempotent. It holds the answer to each request with an ID while all its leases are open.
@@ -75,19 +77,13 @@ func (r *Request) same(other *Request) bool {
 func (r *Request) count() int { return max(r.Count, 1) }
 
 // excludes reports whether the request excludes a proxy. Acquire has sorted the names.
-func (r *Request) excludes(p *member) bool {
-	if len(r.Exclude) == 0 {
-		return false
-	}
-	_, found := slices.BinarySearch(r.Exclude, p.name)
-	return found
-}
+func (r *Request) excludes(p *member) bool { return p.node.Among(r.Exclude) }
 
 // detours reports whether only an exclusion takes the request from the proxy of its session, which may be nil.
 func (r *Request) detours(p *member, now time.Time) bool {
-	if p == nil || !r.excludes(p) || !p.matches(r.Selector) {
+	if p == nil || !r.excludes(p) || !p.node.Matches(r.Selector) {
 		return false
 	}
-	o, _ := p.obstacle(r.Target, now)
-	return o == none || o == paced || o == atCapacity // the session's own lease may fill the proxy
+	o, _ := p.Obstacle(r.Target, now)
+	return o == index.None || o == index.Paced || o == index.AtCapacity // the session's own lease may fill the proxy
 }

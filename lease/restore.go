@@ -36,7 +36,8 @@ func (m *Memory) restore() error {
 		return err
 	}
 	for _, r := range cooldowns {
-		m.restoreCooldown(r, now)
+		e, key := m.restoredExit(r)
+		m.cooldowns.restore(e, key, r, m.leases.findOpen(r.Trial), now)
 	}
 	if log, ok := m.config.Log.(interface{ OnFull(expire func()) }); ok {
 		log.OnFull(m.expireRecords)
@@ -74,11 +75,11 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 			m.leases.keep(t, r.Ended.Add(m.config.CooldownWindow))
 			continue
 		}
-		h := m.leases.hold(t, m.restored(r))
+		h := m.leases.hold(t, m.members.ensure(r.Key))
 		h.ttl, h.expires = r.TTL, r.Expires
 		m.expiry.add(h)
 		h.proxy.open.Put(h)
-		m.countUsage(h, m.rules.of(h.target))
+		m.usage.count(h, m.rules.of(h.target))
 		m.restoreRequest(h, r)
 	}
 	m.leases.ready()
@@ -110,9 +111,9 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 	}
 }
 
-func (m *Memory) restoreCooldown(r Record, now time.Time) {
-	e, key := m.restoredExit(r)
-	c := m.newCooldown(e, r.Target)
+// restore loads a cooldown, given the key of the proxy that was reported, and its trial or nil.
+func (t *cooldownTable) restore(e *exit, key string, r Record, trial *held, now time.Time) {
+	c := t.ensure(e, r.Target)
 	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
 	c.key, c.since, c.outcome, c.retryAfter = key, r.Since, r.Outcome, r.RetryAfter
 	if r.Change.Equal(r.Until) {
@@ -123,29 +124,21 @@ func (m *Memory) restoreCooldown(r Record, now time.Time) {
 		c.change = onThisClock(r.Change, now, max(r.RetryAfter, r.Window))
 	}
 	if c.opened {
-		m.activeCooldowns--
+		t.active--
 	}
-	if c.setTrial(m.leases.findOpen(r.Trial)); c.trial == nil {
-		m.timers.Put(c)
+	if c.setTrial(trial); trial == nil {
+		t.order.Put(c)
 	}
 }
 
 // restoredExit returns the exit of a cooldown's record, and the key of the proxy that was reported.
 func (m *Memory) restoredExit(r Record) (e *exit, key string) {
 	if name, ok := strings.CutPrefix(r.Key, exitPrefix); ok && name != "" {
-		return m.namedExit(name), r.Incarnation
+		return m.cooldowns.namedExit(name), r.Incarnation
 	}
-	p := m.restored(r)
+	p := m.members.ensure(r.Key)
 	p.candidate.Incarnation = r.Incarnation // cooldowns belong to the newest incarnation; leases may be older
-	return p.private(), r.Key
-}
-
-// restored returns the proxy of a record. It is not offered until Set is called.
-func (m *Memory) restored(r Record) *member {
-	if p := m.members[r.Key]; p != nil {
-		return p
-	}
-	return m.newMember(r.Key)
+	return m.cooldowns.privateExit(p), r.Key
 }
 
 // onThisClock converts a time of an earlier process to the monotonic clock. The result is at most longest from now, in case the

@@ -101,14 +101,8 @@ func unsetOrWithin[T time.Duration | float64](v, low, high T) bool {
 // rule is a Rule with its defaults filled in.
 type rule struct {
 	Rule
-	order *order // nil for the store's policy
+	order *order // nil for the store's policy; rules with equal policies share it, and thereby their lanes
 	stats TargetStats
-}
-
-// order is a policy other than the store's. Rules with equal policies share it, and thereby their lanes.
-type order struct {
-	Policy
-	id int
 }
 
 // limitsProxies reports whether the rule needs a usage for each proxy.
@@ -136,7 +130,7 @@ type ruleSet struct {
 
 func (m *Memory) newRuleSet(rules []Rule) ruleSet {
 	s := ruleSet{byName: map[string]*rule{}, bySuffix: map[string]*rule{}, fallback: m.newRule(Rule{})}
-	var orders []*order
+	var ordered []*rule // the first with each policy
 	for _, given := range rules {
 		r := m.newRule(given)
 		s.byName[r.Name] = r
@@ -147,11 +141,11 @@ func (m *Memory) newRuleSet(rules []Rule) ruleSet {
 			continue
 		}
 		// A policy need not be comparable.
-		id := slices.IndexFunc(orders, func(o *order) bool { return reflect.DeepEqual(o.Policy, r.Policy) })
-		if id < 0 {
-			id, orders = len(orders), append(orders, &order{r.Policy, len(orders)})
+		if i := slices.IndexFunc(ordered, func(other *rule) bool { return reflect.DeepEqual(other.Policy, r.Policy) }); i >= 0 {
+			r.order = ordered[i].order
+		} else {
+			r.order, ordered = newOrder(r.Policy, len(ordered)), append(ordered, r)
 		}
-		r.order = orders[id]
 	}
 	return s
 }
@@ -199,27 +193,16 @@ func (m *Memory) SetTargets(rules []Rule) error {
 		}
 	}
 	m.rules = next
-	m.index.dropOrdered()
+	m.index.DropOrders()
 	m.forgetPaces(func(target string) bool { return m.rules.of(target).Pace == PaceFixed })
 	m.adjustLimits(now)
-	for target := range m.waiting.byTarget {
-		m.waiting.freedTarget(target)
-	}
-	m.serve(now)
 	return nil
-}
-
-// adjustLimits applies changed rules and paces to what is running. The caller serves the waiting requests.
-func (m *Memory) adjustLimits(now time.Time) {
-	m.rates.adjust(&m.rules, &m.paces, now)
-	m.adjustUsage(now)
-	m.wakeLines(now)
 }
 
 // Rules returns the rules in force, with the lengths of their cooldowns filled in, sorted by name.
 func (m *Memory) Rules() []Rule {
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	var all []Rule
 	for _, name := range slices.Sorted(maps.Keys(m.rules.byName)) {
 		all = append(all, m.rules.byName[name].Rule)

@@ -79,8 +79,8 @@ func (m *Memory) follow(h *held, now time.Time) {
 	if h == nil || !h.detour || m.sessions.byName[h.session.name] != h.session {
 		return
 	}
-	if left := m.proxyOf(h.session); left != nil {
-		m.waiting.mayMove(left)
+	if left := m.members.ofSession(h.session); left != nil {
+		m.touched.proxy(left) // the session's requests may wait for it
 	}
 	h.detour = false
 	h.session.moveTo(h)
@@ -116,7 +116,7 @@ func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 }
 
 func (t *sessionTable) expire(now time.Time) {
-	for s, ok := t.expiry.First(); ok && !s.forget.After(now); s, ok = t.expiry.First() {
+	for s := range t.expiry.Until(now) {
 		t.remove(s)
 	}
 }

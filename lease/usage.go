@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -36,36 +37,38 @@ func (u *usage) blockedUntil() time.Time {
 	return u.next
 }
 
-// fire ends the interval.
-func (u *usage) fire(m *Memory, now time.Time) {
-	m.timers.Drop(u)
-	u.next = time.Time{}
-	m.usageFell(u)
-	m.index.update(u.proxy, now)
-	m.forgetIfUnused(u.proxy)
-}
-
-// charge counts one request against the interval and the rate of its target. The caller updates the index.
+// charge counts one request against the interval and the rate of its target.
 func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
 	l := m.limitsFor(p, target, r)
 	if l.interval > 0 {
-		u := m.usageOf(p, target, r)
-		u.next = now.Add(m.jitter(l.interval))
-		m.timers.Put(u)
+		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval)))
 	}
 	m.rates.charge(target, l.rate, now)
 }
 
-// countUsage adds an open lease to the usage of its pair, if the rule needs one.
-func (m *Memory) countUsage(h *held, r *rule) {
-	if r.limitsProxies() {
-		h.usage = m.usageOf(h.proxy, h.target, r)
-		h.usage.open.Put(counted{h})
+// adjustLimits applies changed rules and paces to the open leases, and shortens the running delays that exceed them.
+func (m *Memory) adjustLimits(now time.Time) {
+	m.rates.adjust(&m.rules, &m.paces, now)
+	for _, p := range m.members {
+		for _, h := range p.open.Items() {
+			m.usage.count(h, m.rules.of(h.target))
+		}
+		for target, u := range p.usage {
+			r := m.rules.of(target)
+			m.usage.adjust(u, r, m.limitsFor(p, target, r).interval, now)
+		}
 	}
 }
 
-// usageOf returns the usage of a pair, and creates it if there is none. The caller adds a lease or starts the interval.
-func (m *Memory) usageOf(p *member, target string, r *rule) *usage {
+// usageTable holds the usages, which are in member.usage.
+type usageTable struct {
+	order   timeline.Timeline[*usage] // those whose interval runs
+	index   *index.Index[*member]
+	touched *touched
+}
+
+// ensure returns the usage of a pair that is about to get a lease or an interval.
+func (t *usageTable) ensure(p *member, target string, r *rule) *usage {
 	if p.usage == nil {
 		p.usage = map[string]*usage{}
 	}
@@ -73,37 +76,66 @@ func (m *Memory) usageOf(p *member, target string, r *rule) *usage {
 	if u == nil {
 		u = &usage{proxy: p, target: target, rule: r}
 		p.usage[target] = u
-		m.index.restrict(target, 1)
+		t.index.Restrict(target, 1)
 	}
+	t.touched.load(p)
 	return u
 }
 
-// usageFell wakes the requests for the target, and deletes the usage if it is empty. The caller updates the index.
-func (m *Memory) usageFell(u *usage) {
-	m.waiting.freedTarget(u.target)
-	if u.open.Len() == 0 && u.next.IsZero() {
-		delete(u.proxy.usage, u.target)
-		m.index.restrict(u.target, -1)
+// count adds an open lease to the usage of its pair, if the rule needs one.
+func (t *usageTable) count(h *held, r *rule) {
+	if r.limitsProxies() {
+		h.usage = t.ensure(h.proxy, h.target, r)
+		h.usage.open.Put(counted{h})
 	}
 }
 
-// adjustUsage applies new rules to the open leases, and shortens running intervals that exceed them.
-func (m *Memory) adjustUsage(now time.Time) {
-	for _, p := range m.members {
-		for _, h := range p.open.Items() {
-			m.countUsage(h, m.rules.of(h.target))
-		}
-		for _, u := range p.usage {
-			u.rule = m.rules.of(u.target)
-			if interval := m.limitsFor(p, u.target, u.rule).interval; interval == 0 {
-				u.fire(m, now)
-			} else if limit := now.Add(interval); u.next.After(limit) {
-				u.next = limit
-				m.timers.Put(u)
-			}
-		}
-		if len(p.usage) > 0 {
-			m.index.update(p, now)
-		}
+// uncount takes an ending lease out of its usage, if it has one.
+func (t *usageTable) uncount(h *held) {
+	if h.usage != nil {
+		h.usage.open.Drop(counted{h})
+		t.touched.target(h.target) // turns do not count as leases
+		t.dropIfEmpty(h.usage)
+	}
+}
+
+func (t *usageTable) startInterval(p *member, target string, r *rule, end time.Time) {
+	u := t.ensure(p, target, r)
+	u.next = end
+	t.order.Put(u)
+}
+
+func (t *usageTable) endInterval(u *usage) {
+	t.order.Drop(u)
+	u.next = time.Time{}
+	t.touched.pair(u.proxy, u.target)
+	t.dropIfEmpty(u)
+}
+
+// expire ends the intervals whose time is over.
+func (t *usageTable) expire(now time.Time) {
+	for u := range t.order.Until(now) {
+		t.endInterval(u)
+	}
+}
+
+// adjust gives a usage another rule, and shortens its running interval to the one in force.
+func (t *usageTable) adjust(u *usage, r *rule, interval time.Duration, now time.Time) {
+	if u.rule = r; interval == 0 {
+		t.endInterval(u)
+		return
+	}
+	if limit := now.Add(interval); u.next.After(limit) {
+		u.next = limit
+		t.order.Put(u)
+	}
+	t.touched.pair(u.proxy, u.target)
+}
+
+func (t *usageTable) dropIfEmpty(u *usage) {
+	t.touched.load(u.proxy)
+	if u.open.Len() == 0 && u.next.IsZero() {
+		delete(u.proxy.usage, u.target)
+		t.index.Restrict(u.target, -1)
 	}
 }

@@ -89,7 +89,7 @@ func (m *Memory) Cooldowns() int {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
-	return m.activeCooldowns
+	return m.cooldowns.active
 }
 
 // Active returns the number of open leases of a proxy.
@@ -106,7 +106,7 @@ func (m *Memory) Active(key string) int {
 // Offered reports whether a proxy is set and healthy, so that it can be leased now or when it comes free.
 func (m *Memory) Offered(key string) bool {
 	m.mu.Lock()
-	defer m.unlock()
+	defer m.mu.Unlock()
 	p := m.members[key]
 	return p != nil && p.known && p.candidate.Healthy
 }
@@ -116,11 +116,5 @@ func (m *Memory) Counts() map[string]int {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
-	counts := map[string]int{}
-	for _, l := range m.expiry.lists {
-		for h := l.first; h != nil; h = h.next {
-			counts[h.granted.Key]++
-		}
-	}
-	return counts
+	return m.expiry.countBy(func(h *held) string { return h.granted.Key })
 }

@@ -2,43 +2,43 @@ package lease
 
 import (
 	"context"
-	"slices"
 	"time"
-
-	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
-// await waits, without the lock, for the answer to a queued request.
+// await waits, without the lock, for the answer of a waiter.
 func (m *Memory) await(ctx context.Context, w *waiter) answer {
-	begun := time.Now()
+	if w.request.Wait <= 0 {
+		return m.stopWaiting(w, nil)
+	}
 	timeout := time.NewTimer(w.request.Wait)
 	defer timeout.Stop()
-	var a answer
 	select {
-	case a = <-w.answer:
+	case a := <-w.answer:
+		return a
 	case <-ctx.Done():
-		a = m.stopWaiting(w, ctx.Err())
+		return m.stopWaiting(w, ctx.Err())
 	case <-timeout.C:
-		a = m.stopWaiting(w, nil)
+		return m.stopWaiting(w, nil)
 	}
-	m.config.Recorder.LeaseWaited(time.Since(begun))
-	return a
 }
 
-// stopWaiting removes a request from the queue, unless it has just been answered. If err is nil it tries the request once more,
-// to learn why it is refused.
+// stopWaiting removes a waiter, unless it has just been answered. If err is nil its wait has passed, and it learns why.
 func (m *Memory) stopWaiting(w *waiter, err error) answer {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	select {
-	case a := <-w.answer:
-		return a
-	default:
+	if len(w.answer) > 0 {
+		return <-w.answer
 	}
 	m.dequeue(w, now)
 	if err != nil {
 		return answer{err: err}
+	}
+	if p := w.queue.pinned; p != nil {
+		if h := m.leases.findOpen(w.lease); h != nil && w.request.Wait > 0 {
+			h.keepPlace(w, now)
+		}
+		return answer{err: pair{p, w.request.Target}.refusal(&m.rates, now)}
 	}
 	a, refusal := m.tryGrant(&w.request, now)
 	if refusal != nil {
@@ -49,57 +49,37 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 
 func (m *Memory) dequeue(w *waiter, now time.Time) {
 	m.waiting.remove(w)
-	m.rules.of(w.request.Target).stats.Waited += max(now.Sub(w.since), 0)
+	if w.queue.pinned == nil {
+		m.rules.of(w.request.Target).stats.Waited += max(now.Sub(w.since), 0)
+	}
 }
 
-// serve grants what has come free to the waiting requests. Every operation that can free a proxy calls it last.
-func (m *Memory) serve(now time.Time) {
-	try := func(w *waiter) bool {
-		m.serveTurns(w.request.Target, w.since, now)
-		answered := m.tryWaiter(w, now)
-		if answered {
-			m.answerRepetitions(w.request.ID, now)
-		}
-		return answered
-	}
-	m.waiting.serve(now, try)
-	m.rates.expire(now, func(target string) {
-		m.waiting.serveTarget(target, try)
-		m.serveTurns(target, m.waiting.latest, now)
-	})
-	for _, target := range m.turns.woken {
-		m.serveTurns(target, m.waiting.latest, now)
-	}
-	m.turns.woken = m.turns.woken[:0]
-	m.setAlarm(now)
-}
-
-// tryWaiter answers a waiting request if it can be granted, and reports whether it did.
-func (m *Memory) tryWaiter(w *waiter, now time.Time) bool {
-	a, refusal := m.tryGrant(&w.request, now)
-	if refusal != nil {
-		return false
-	}
+// reply gives a waiter its answer.
+func (m *Memory) reply(w *waiter, a answer, now time.Time) {
 	m.dequeue(w, now)
 	m.log.flush() // the receiver waits for these records
 	w.answer <- a
-	return true
 }
 
-// answerRepetitions answers the waiting requests with the ID of one that was granted.
+// try answers a waiter unless it must wait longer, and reports whether it did.
+func (m *Memory) try(w *waiter, now time.Time) bool {
+	if w.queue.pinned != nil {
+		return m.tryTurn(w, now)
+	}
+	a, refusal := m.tryGrant(&w.request, now)
+	if refusal == nil {
+		m.reply(w, a, now)
+		m.answerRepetitions(w.request.ID, now)
+	}
+	return refusal == nil
+}
+
+// answerRepetitions answers the waiting requests with an ID, if that has leases.
 func (m *Memory) answerRepetitions(id string, now time.Time) {
-	for _, w := range slices.Clone(m.waiting.byID[id]) {
-		m.tryWaiter(w, now)
+	for len(m.waiting.byID[id]) > 0 && m.requests[id] != nil {
+		w := m.waiting.byID[id][0]
+		m.reply(w, m.repeat(m.requests[id], &w.request), now)
 	}
-}
-
-// setAlarm schedules a call of advance for the next change, if a request waits.
-func (m *Memory) setAlarm(now time.Time) {
-	var next time.Time
-	if m.waiting.count+len(m.turns.lines) > 0 {
-		next = timeline.Earlier(m.expiry.order.Next(), timeline.Earlier(m.timers.Next(), m.rates.order.Next()))
-	}
-	m.alarm.set(next, now)
 }
 
 func (m *Memory) onAlarm() {

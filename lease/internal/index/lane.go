@@ -1,29 +1,28 @@
-package lease
+package index
 
 import (
 	"container/list"
-	"math/rand/v2"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
-// lane holds the proxies that match a selector, with their state for one target: ready ones by rank, and blocked ones by the
+// Lane holds the proxies that match a selector, with their state for one target: ready ones by rank, and blocked ones by the
 // time at which they come free.
-type lane struct {
-	scope
+type Lane[P Proxy[P]] struct {
+	scope[P]
 	key     string
 	front   Rank // of the proxy chosen last
-	entries []*entry
-	ready   []place                   // a 4-ary heap
-	at      []int32                   // position of each entry in ready, from 1; 0 if it is not there
-	blocked timeline.Timeline[*entry] // entries that come free at a known time
-	counts  [obstacles]int            // entries per obstacle
-	queues  timeline.Timeline[*queue] // waiting requests, oldest first
+	entries []*entry[P]
+	ready   []place                      // a 4-ary heap
+	at      []int32                      // position of each entry in ready, from 1; 0 if it is not there
+	blocked timeline.Timeline[*entry[P]] // entries that come free at a known time
+	counts  [Obstacles]int               // entries per obstacle
 
 	shared  attribute     // names its group
-	element *list.Element // in index.order
+	element *list.Element // in Index.order
 	used    bool          // since shrink last visited it
+	pins    int           // calls of Pin without Unpin
 	idle    int           // updates since its last use
 }
 
@@ -35,34 +34,40 @@ type place struct {
 }
 
 // entry is a proxy in a lane.
-type entry struct {
-	lane              *lane
-	proxy             *member
-	obstacle          obstacle
+type entry[P Proxy[P]] struct {
+	lane              *Lane[P]
+	node              *Node[P]
+	obstacle          Obstacle
 	index             int       // in lane.entries
-	proxyIndex        int       // in proxy.entries
+	nodeIndex         int       // in node.entries
 	free              time.Time // when it comes free, if that is known
 	timeline.Position           // in lane.blocked
 }
 
-func (e *entry) Due() time.Time { return e.free }
+func (e *entry[P]) Due() time.Time { return e.free }
+
+// Len returns the number of proxies.
+func (l *Lane[P]) Len() int { return len(l.entries) }
+
+// At returns one of the proxies, which have no particular order, and its obstacle.
+func (l *Lane[P]) At(i int) (P, Obstacle) { return l.entries[i].node.Proxy, l.entries[i].obstacle }
 
 // addProxy adds a proxy to a lane other than that of all proxies.
-func (l *lane) addProxy(p *member, now time.Time) {
-	e := &entry{lane: l, proxy: p, proxyIndex: len(p.entries)}
+func (l *Lane[P]) addProxy(p *Node[P], now time.Time) {
+	e := &entry[P]{lane: l, node: p, nodeIndex: len(p.entries)}
 	p.entries = append(p.entries, e)
 	l.add(e, now)
 }
 
-func (l *lane) add(e *entry, now time.Time) {
-	e.index, e.obstacle = len(l.entries), unhealthy
+func (l *Lane[P]) add(e *entry[P], now time.Time) {
+	e.index, e.obstacle = len(l.entries), Unhealthy
 	l.entries = append(l.entries, e)
 	l.at = append(l.at, 0)
-	l.counts[unhealthy]++
+	l.counts[Unhealthy]++
 	l.update(e, now)
 }
 
-func (l *lane) remove(e *entry) {
+func (l *Lane[P]) remove(e *entry[P]) {
 	l.counts[e.obstacle]--
 	l.clearReady(e)
 	l.blocked.Drop(e)
@@ -78,12 +83,12 @@ func (l *lane) remove(e *entry) {
 }
 
 // update moves an entry to where the state of its proxy puts it.
-func (l *lane) update(e *entry, now time.Time) {
-	o, free := e.proxy.obstacle(l.target, now)
+func (l *Lane[P]) update(e *entry[P], now time.Time) {
+	o, free := e.node.Proxy.Obstacle(l.target, now)
 	l.counts[e.obstacle]--
 	l.counts[o]++
 	e.obstacle = o
-	if o == none {
+	if o == None {
 		l.blocked.Drop(e)
 		l.setReady(e)
 		return
@@ -96,13 +101,13 @@ func (l *lane) update(e *entry, now time.Time) {
 	}
 }
 
-func (l *lane) proxy(p place) *member { return l.entries[p.index].proxy }
+func (l *Lane[P]) node(p place) *Node[P] { return l.entries[p.index].node }
 
 // setReady inserts an entry into the heap, or moves it to its new rank.
-func (l *lane) setReady(e *entry) {
-	this := place{e.proxy.rank, int32(e.index)}
+func (l *Lane[P]) setReady(e *entry[P]) {
+	this := place{e.node.Rank, int32(e.index)}
 	if l.order != nil {
-		this.rank = e.proxy.rankBy(l.order.Policy, l.front, rand.Float64())
+		this.rank = l.order.Rank(e.node.Proxy, l.front)
 	}
 	at := int(l.at[e.index]) - 1
 	if at < 0 {
@@ -113,7 +118,7 @@ func (l *lane) setReady(e *entry) {
 }
 
 // clearReady removes an entry from the heap, if it is there.
-func (l *lane) clearReady(e *entry) {
+func (l *Lane[P]) clearReady(e *entry[P]) {
 	at := int(l.at[e.index]) - 1
 	if at < 0 {
 		return
@@ -128,7 +133,7 @@ func (l *lane) clearReady(e *entry) {
 }
 
 // sift stores an element in the heap, starting at a vacant position.
-func (l *lane) sift(at int, this place) {
+func (l *Lane[P]) sift(at int, this place) {
 	for at > 0 && l.before(this, l.ready[(at-1)/4]) {
 		l.set(at, l.ready[(at-1)/4])
 		at = (at - 1) / 4
@@ -145,7 +150,7 @@ func (l *lane) sift(at int, this place) {
 }
 
 // least returns the position of the first in order of up to four siblings.
-func (l *lane) least(from int) int {
+func (l *Lane[P]) least(from int) int {
 	best := from
 	for i := from + 1; i < from+4 && i < len(l.ready); i++ {
 		if l.before(l.ready[i], l.ready[best]) {
@@ -155,17 +160,17 @@ func (l *lane) least(from int) int {
 	return best
 }
 
-func (l *lane) set(at int, this place) {
+func (l *Lane[P]) set(at int, this place) {
 	l.ready[at] = this
 	l.at[this.index] = int32(at + 1)
 }
 
-func (l *lane) before(p, other place) bool {
+func (l *Lane[P]) before(p, other place) bool {
 	switch {
 	case p.rank.A != other.rank.A:
 		return p.rank.A < other.rank.A
 	case p.rank.B != other.rank.B:
 		return p.rank.B < other.rank.B
 	}
-	return l.proxy(p).candidate.Key < l.proxy(other).candidate.Key
+	return l.node(p).Key < l.node(other).Key
 }

@@ -1,20 +1,20 @@
-package lease
+package index
 
 // cursor iterates over the ready proxies of a lane in order, without changing the heap. The lane must not change meanwhile.
-type cursor struct {
-	lane   *lane
+type cursor[P Proxy[P]] struct {
+	lane   *Lane[P]
 	places []int // a heap of the positions whose parents were visited; the next one is among them
 	last   int   // the position visited last, whose children are not in places yet; or -1
 }
 
 // begin starts at the first proxy of a lane.
-func (c *cursor) begin(l *lane) {
+func (c *cursor[P]) begin(l *Lane[P]) {
 	c.lane, c.last = l, -1
 	c.places = append(c.places[:0], 0)[:min(1, len(l.ready))]
 }
 
 // next returns the next proxy, or nil.
-func (c *cursor) next() *member {
+func (c *cursor[P]) next() *Node[P] {
 	if c.last >= 0 {
 		c.pushChildren(c.last)
 	}
@@ -22,10 +22,10 @@ func (c *cursor) next() *member {
 		return nil
 	}
 	c.last = c.pop()
-	return c.lane.proxy(c.lane.ready[c.last])
+	return c.lane.node(c.lane.ready[c.last])
 }
 
-func (c *cursor) pushChildren(at int) {
+func (c *cursor[P]) pushChildren(at int) {
 	for child := 4*at + 1; child <= 4*at+4 && child < len(c.lane.ready); child++ {
 		c.places = append(c.places, child)
 		i := len(c.places) - 1
@@ -37,7 +37,7 @@ func (c *cursor) pushChildren(at int) {
 }
 
 // pop removes and returns the first position in order.
-func (c *cursor) pop() int {
+func (c *cursor[P]) pop() int {
 	first := c.places[0]
 	last := len(c.places) - 1
 	moved := c.places[last]
@@ -59,4 +59,4 @@ func (c *cursor) pop() int {
 	return first
 }
 
-func (c *cursor) before(i, j int) bool { return c.lane.before(c.lane.ready[i], c.lane.ready[j]) }
+func (c *cursor[P]) before(i, j int) bool { return c.lane.before(c.lane.ready[i], c.lane.ready[j]) }

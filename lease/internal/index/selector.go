@@ -1,4 +1,4 @@
-package lease
+package index
 
 // A selector for the attribute country also accepts the value of countryName, because lists give both the code and the name.
 const (
@@ -6,8 +6,8 @@ const (
 	countryName = "countryName"
 )
 
-// selects reports whether attributes satisfy a selector.
-func selects(selector, attributes map[string]string) bool {
+// Matches reports whether attributes satisfy a selector.
+func Matches(selector, attributes map[string]string) bool {
 	for key, want := range selector {
 		if !has(attributes, key, want) && (key != country || !has(attributes, countryName, want)) {
 			return false

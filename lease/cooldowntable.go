@@ -1,0 +1,140 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+// cooldownTable holds the exits and their cooldowns.
+type cooldownTable struct {
+	named   map[string]*exit
+	private map[*exit]struct{}
+	order   timeline.Timeline[*cooldown] // all but those with a trial
+	active  int                          // cooling or half open
+	index   *index.Index[*member]
+	touched *touched
+	log     *logBuffer
+}
+
+// changed marks and logs a change of a cooldown.
+func (t *cooldownTable) changed(c *cooldown) {
+	t.touched.exit(c.exit)
+	t.log.cooldown(c)
+}
+
+// expire ends the windows whose time is over, and deletes the cooldowns that have been idle since.
+func (t *cooldownTable) expire(now time.Time) {
+	for c := range t.order.Until(now) {
+		if !c.change.Equal(c.until) {
+			t.drop(c)
+			continue
+		}
+		c.idleFrom(c.until)
+		t.order.Put(c)
+		t.touched.exit(c.exit)
+	}
+}
+
+// ensure returns the cooldown of a pair that is about to get a window.
+func (t *cooldownTable) ensure(e *exit, target string) *cooldown {
+	c := e.cooldowns[target]
+	if c == nil {
+		c = &cooldown{target: target}
+		c.attach(e)
+		t.active++
+		t.index.Restrict(target, 1)
+	}
+	return c
+}
+
+// start applies the report of a lease to a cooldown.
+func (t *cooldownTable) start(c *cooldown, by *slot, report Report, r *rule, now time.Time) {
+	wasOpen := c.opened
+	if !c.start(by.id, report, r, now) {
+		return
+	}
+	if wasOpen {
+		t.active++
+	}
+	c.key = by.granted.Key
+	t.order.Put(c)
+	t.changed(c)
+}
+
+// succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
+// from the trial or on an open pair, because any other may be older than the ban. p is nil if the proxy is gone.
+func (t *cooldownTable) succeed(p *member, by *slot, target string) {
+	exits := []*exit{t.named[by.exitName(p)], nil}
+	if p != nil {
+		exits[1] = p.exits[privateExit].exit
+	}
+	if by.open != nil {
+		for _, c := range by.open.trials {
+			exits = append(exits, c.exit)
+		}
+	}
+	for _, e := range exits {
+		for _, c := range e.cooldownsFor(target) {
+			if c != nil && c.opened || c.triedBy(by) {
+				t.drop(c)
+			}
+		}
+	}
+}
+
+// dropPrivate deletes the cooldowns that belong to a proxy alone.
+func (t *cooldownTable) dropPrivate(p *member) {
+	for c := range p.exits[privateExit].all {
+		t.drop(c)
+	}
+}
+
+func (t *cooldownTable) drop(c *cooldown) {
+	t.order.Drop(c)
+	if !c.opened {
+		t.active--
+	}
+	c.setTrial(nil)
+	t.index.Restrict(c.target, -1)
+	t.detach(c)
+}
+
+// move passes a cooldown to an exit that has proxies. Of two for one target, the one that ends later stays.
+func (t *cooldownTable) move(c *cooldown, to *exit) {
+	if other := to.cooldowns[c.target]; other != nil {
+		if !c.until.After(other.until) {
+			t.drop(c)
+			return
+		}
+		t.drop(other)
+	}
+	t.detach(c)
+	c.attach(to)
+	t.changed(c)
+}
+
+func (c *cooldown) attach(e *exit) {
+	if e.cooldowns == nil {
+		e.cooldowns = map[string]*cooldown{}
+	}
+	c.exit, e.cooldowns[c.target] = e, c
+}
+
+// detach takes a cooldown out of its exit and out of the log.
+func (t *cooldownTable) detach(c *cooldown) {
+	key, _ := c.owner()
+	t.touched.exit(c.exit)
+	t.log.add(Record{Key: key, Target: c.target, Gone: true})
+	delete(c.exit.cooldowns, c.target)
+	t.forgetExitIfUnused(c.exit)
+}
+
+// owner returns Record.Key and Record.Incarnation.
+func (c *cooldown) owner() (key, incarnation string) {
+	if c.exit.name != "" {
+		return exitPrefix + c.exit.name, c.key
+	}
+	return c.key, c.exit.proxies[0].candidate.Incarnation
+}

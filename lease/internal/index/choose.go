@@ -1,0 +1,98 @@
+package index
+
+import (
+	"slices"
+	"time"
+)
+
+// Query describes the proxies that a request needs.
+type Query[P any] struct {
+	Selector map[string]string
+	Target   string
+	// Exclude has sorted names, each once.
+	Exclude []string
+	// Count is at least 1.
+	Count int
+	// Order defaults to that of Node.Rank.
+	Order *Order[P]
+}
+
+// Census counts the proxies that match the selector of a query.
+type Census struct {
+	// Counts has the number of those with each obstacle, without the Excluded ones.
+	Counts   [Obstacles]int
+	Excluded int
+	// Next is when the first of the counted ones comes free, or the zero time if that is unknown.
+	Next time.Time
+}
+
+// Choose returns the proxies for a query: the preferred one, unless that is nil, and then the first free ones in order. The slice is
+// valid until the next call. If there are too few, it is nil and the census says why.
+func (x *Index[P]) Choose(q *Query[P], preferred *Node[P], now time.Time) ([]P, Census) {
+	x.chosen = x.chosen[:0]
+	if preferred != nil {
+		x.chosen = append(x.chosen, preferred.Proxy)
+	}
+	s := scope[P]{q.Selector, x.laneTarget(q.Target), q.Order}
+	l, exact := x.find(s, now)
+	if !exact {
+		cost := x.having(x.narrowest(q.Selector)) // of building a lane for the query
+		if cost == 0 {
+			return nil, Census{}
+		}
+		skipped := x.pick(q, l, false, cost, now)
+		if len(x.chosen) == q.Count && !worthBuilding(skipped, cost) {
+			return x.chosen, Census{}
+		}
+		l = x.build(s, now)
+	}
+	if x.pick(q, l, true, 0, now); len(x.chosen) < q.Count {
+		return nil, x.census(l, q.Exclude, now)
+	}
+	return x.chosen, Census{}
+}
+
+// pick adds proxies of a lane to x.chosen until the query has enough. In a lane that is not exact it skips those that do not suit
+// the query, and stops after maxSkipped of them.
+func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now time.Time) (skipped int) {
+	x.cursor.begin(l)
+	for len(x.chosen) < q.Count && skipped <= maxSkipped {
+		switch p := x.cursor.next(); {
+		case p == nil:
+			return skipped
+		case p.Among(q.Exclude): // a lane of its own would have it too
+		case !exact && (!p.Matches(q.Selector) || !p.IsFree(q.Target, now)):
+			skipped++
+		case x.mayJoin(p.Proxy, q.Target):
+			x.chosen = append(x.chosen, p.Proxy)
+			if !p.Proxy.Demoted() {
+				l.front = l.ready[x.cursor.last].rank
+			}
+		}
+	}
+	return skipped
+}
+
+// mayJoin reports whether a free proxy can be added to x.chosen.
+func (x *Index[P]) mayJoin(p P, target string) bool {
+	return len(x.chosen) == 0 || !slices.Contains(x.chosen, p) && !p.Conflicts(x.chosen, target)
+}
+
+// Census counts the proxies of a selector by their obstacles for the empty target.
+func (x *Index[P]) Census(selector map[string]string, exclude []string, now time.Time) Census {
+	return x.census(x.laneFor(scope[P]{selector: selector}, now), exclude, now)
+}
+
+func (x *Index[P]) census(l *Lane[P], exclude []string, now time.Time) Census {
+	c := Census{Counts: l.counts, Next: l.blocked.NextExcept(func(e *entry[P]) bool { return e.node.Among(exclude) })}
+	for _, name := range exclude {
+		for p := x.names[name]; p != nil; p = p.namesake.next {
+			if p.Matches(l.selector) {
+				o, _ := p.Proxy.Obstacle(l.target, now)
+				c.Counts[o]--
+				c.Excluded++
+			}
+		}
+	}
+	return c
+}

@@ -1,0 +1,107 @@
+package index
+
+import (
+	"slices"
+	"time"
+)
+
+// Proxy is what the index asks of a proxy. Its methods must not call the index.
+type Proxy[P any] interface {
+	comparable
+	// Obstacle returns what keeps the proxy from a lease for a target, and when that ends, or the zero time if that is unknown.
+	Obstacle(target string, now time.Time) (Obstacle, time.Time)
+	// Demoted reports whether its rank is a penalty, and so says nothing about the front of an order.
+	Demoted() bool
+	// Conflicts reports whether a free proxy must not be granted for a target together with others.
+	Conflicts(others []P, target string) bool
+}
+
+// Obstacle is the kind of reason that keeps a proxy from being granted.
+type Obstacle int
+
+// The obstacles, and their number.
+const (
+	None Obstacle = iota
+	Unhealthy
+	AtCapacity
+	InCooldown
+	Paced
+	Obstacles
+)
+
+// Rank is a place in an order: by A, then by B, then by Node.Key.
+type Rank struct{ A, B uint64 }
+
+// Order is an order other than that of Node.Rank.
+type Order[P any] struct {
+	// ID distinguishes the orders that are in use.
+	ID int
+	// Rank returns the rank of a proxy, given that of the proxy that was chosen last.
+	Rank func(p P, front Rank) Rank
+}
+
+// Node is the state that the index keeps in a proxy. It must not be copied after [Index.Set].
+type Node[P Proxy[P]] struct {
+	// Proxy and Key do not change.
+	Proxy P
+	Key   string
+	// Rank is its place in the default order, from the next Set or Update on.
+	Rank Rank
+
+	own        entry[P]    // in the lane of all proxies
+	entries    []*entry[P] // in the other lanes
+	attributes map[string]string
+	name       string
+	namesake   namesake[P]
+}
+
+// Matches reports whether the attributes of the proxy satisfy a selector.
+func (p *Node[P]) Matches(selector map[string]string) bool { return Matches(selector, p.attributes) }
+
+// Among reports whether the name of the proxy is in a sorted list.
+func (p *Node[P]) Among(names []string) bool {
+	if len(names) == 0 {
+		return false
+	}
+	_, found := slices.BinarySearch(names, p.name)
+	return found
+}
+
+// IsFree reports whether the proxy has no obstacle for a target.
+func (p *Node[P]) IsFree(target string, now time.Time) bool {
+	o, _ := p.Proxy.Obstacle(target, now)
+	return o == None
+}
+
+// Lanes yields the lanes that have the proxy.
+func (p *Node[P]) Lanes(yield func(*Lane[P]) bool) {
+	if p.own.lane == nil || !yield(p.own.lane) {
+		return
+	}
+	for _, e := range p.entries {
+		if !yield(e.lane) {
+			return
+		}
+	}
+}
+
+// groups yields the attributes whose groups have the proxy.
+func (p *Node[P]) groups(yield func(attribute) bool) {
+	for k, v := range p.attributes {
+		if a := (attribute{k, v}); a != (attribute{}) && !yield(a) {
+			return
+		}
+	}
+	if name, ok := p.attributes[countryName]; ok && !has(p.attributes, country, name) && !yield(attribute{country, name}) {
+		return
+	}
+	yield(attribute{})
+}
+
+// dropEntry removes an entry from p.entries.
+func (p *Node[P]) dropEntry(e *entry[P]) {
+	last := p.entries[len(p.entries)-1]
+	p.entries[e.nodeIndex], last.nodeIndex = last, e.nodeIndex
+	p.entries[len(p.entries)-1] = nil
+	p.entries = p.entries[:len(p.entries)-1]
+}

@@ -1,0 +1,128 @@
+package lease
+
+import "time"
+
+// touched is what has changed since the store has last settled. Code that changes what member.Obstacle or member.rankBy depend on
+// marks that here, and does nothing else about it. A mark too many costs only time.
+type touched struct {
+	proxies []*member
+	exits   []*exit
+	pairs   []pair
+}
+
+// pair is a proxy and a target.
+type pair struct {
+	proxy  *member // nil for any
+	target string
+}
+
+// mark says how much of a proxy has changed.
+type mark uint8
+
+const (
+	untouched mark = iota
+	loadTouched
+	allTouched
+)
+
+// proxy marks any change of a proxy. It is then offered to the waiters of all targets.
+func (t *touched) proxy(p *member) { t.mark(p, allTouched) }
+
+// load marks a change of a proxy's leases. That is frequent, so the proxy is offered only if it has thereby come free.
+func (t *touched) load(p *member) { t.mark(p, loadTouched) }
+
+// pair marks a change of a proxy that concerns only the waiters of one target.
+func (t *touched) pair(p *member, target string) {
+	t.load(p)
+	t.pairs = append(t.pairs, pair{p, target})
+}
+
+// target marks a change that may let a request for a target through, such as that of a limit for all proxies together.
+func (t *touched) target(name string) { t.pairs = append(t.pairs, pair{nil, name}) }
+
+// exit marks any change of all proxies with an exit.
+func (t *touched) exit(e *exit) {
+	if !e.touched {
+		e.touched = true
+		t.exits = append(t.exits, e)
+	}
+}
+
+func (t *touched) mark(p *member, m mark) {
+	if p.mark == untouched {
+		t.proxies = append(t.proxies, p)
+	}
+	p.mark = max(p.mark, m)
+}
+
+// settle brings ranks, index and waiters up to date with what is touched. Every operation begins and ends with it.
+func (m *Memory) settle(now time.Time) {
+	m.serve(now)
+	m.rates.expire(now, func(target string) {
+		m.touched.target(target)
+		m.serve(now)
+	})
+	var next time.Time
+	if m.waiting.count > 0 {
+		next = m.nextChange()
+	}
+	m.alarm.set(next, now)
+}
+
+// serve answers all waiters that can be answered. Each answer may touch more.
+func (m *Memory) serve(now time.Time) {
+	m.refresh(now)
+	m.waiting.serve(now, func(w *waiter) bool {
+		answered := m.try(w, now)
+		m.refresh(now)
+		return answered
+	})
+}
+
+// refresh updates ranks and index, wakes the waiters that the changes may concern, and clears the marks.
+func (m *Memory) refresh(now time.Time) {
+	t := &m.touched
+	for _, e := range t.exits {
+		e.touched = false
+		for _, p := range e.proxies {
+			t.proxy(p)
+		}
+	}
+	for _, p := range t.proxies {
+		if freed := m.reindex(p, now); p.mark == allTouched {
+			m.waiting.wakeProxy(p)
+		} else if freed {
+			m.waiting.offer(p)
+		}
+		p.mark = untouched
+	}
+	for _, p := range t.pairs {
+		m.waiting.wakePair(p)
+	}
+	t.proxies, t.exits, t.pairs = emptied(t.proxies), emptied(t.exits), emptied(t.pairs)
+}
+
+// reindex gives the index the current state of a proxy, and reports whether its load has ceased to be an obstacle.
+func (m *Memory) reindex(p *member, now time.Time) (freed bool) {
+	if !p.known {
+		m.index.Remove(&p.node)
+		p.indexed = nil
+		m.members.forgetIfUnused(p)
+		return false
+	}
+	p.rerank(m.config.Policy, m.lastGrantedRank)
+	if p.indexed == p.candidate {
+		return m.index.Update(&p.node, now)
+	}
+	p.indexed = p.candidate
+	m.index.Set(&p.node, p.candidate.Endpoint.FullName(), p.candidate.Attributes, now)
+	return false
+}
+
+// emptied returns a slice for reuse, which keeps no element alive.
+func emptied[T any](s []T) []T {
+	if len(s) > 0 {
+		clear(s)
+	}
+	return s[:0]
+}
