@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -53,7 +55,7 @@ type Config struct {
 	// AllowedDestinations are internal addresses that clients may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080. Defaults to none.
 	AllowedDestinations []string
 	// MaxConnections limits the connections of clients; further ones wait. Each takes two file descriptors, and up to six during
-	// a large transfer. Defaults to [DefaultMaxConnections].
+	// a large transfer. Each inspected request of HTTP/2 beyond the first of its connection counts as one. Defaults to [DefaultMaxConnections].
 	MaxConnections int
 	// Timeout is how long each proxy may take to open a tunnel or to begin a response. Defaults to [DefaultTimeout].
 	Timeout time.Duration
@@ -151,14 +153,15 @@ func (p Port) validate(hasTokens bool) error {
 func (c Config) routing() route.Config {
 	return route.Config{
 		Store: c.Store, Gateway: true, Retries: retries, DialTimeout: c.Timeout, Timeout: forward.IdleTimeout,
-		ProxyTLS: &tls.Config{RootCAs: c.ProxyRoots}, Reuse: route.Reuse(c.Reuse), Logger: c.Logger,
+		ProxyTLS: &tls.Config{RootCAs: c.ProxyRoots}, Reuse: route.Reuse(c.Reuse), MaxIdle: c.MaxConnections, Logger: c.Logger,
 		Base: &http.Transport{
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 				defer cancel()
 				return c.DialContext(ctx, network, address)
 			},
-			TLSClientConfig:        &tls.Config{RootCAs: c.SiteRoots},
+			TLSClientConfig:        &tls.Config{RootCAs: c.SiteRoots, CipherSuites: siteCiphers(), Renegotiation: tls.RenegotiateFreelyAsClient},
+			HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: downloadWindow, MaxReadFrameSize: maxFrame},
 			TLSHandshakeTimeout:    c.Timeout,
 			ForceAttemptHTTP2:      true,
 			DisableCompression:     true,
@@ -167,4 +170,14 @@ func (c Config) routing() route.Config {
 			MaxResponseHeaderBytes: 1 << 20,
 		},
 	}
+}
+
+// siteCiphers adds to the cipher suites of package tls the older ones with AES that curl offers too. It offers them last.
+func siteCiphers() (ids []uint16) {
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		if !suite.Insecure || strings.Contains(suite.Name, "_AES_") {
+			ids = append(ids, suite.ID)
+		}
+	}
+	return ids
 }

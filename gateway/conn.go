@@ -95,6 +95,9 @@ func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
 
 // Write fails if the client stops reading.
 func (c *client) Write(b []byte) (int, error) {
+	if c.inspected != nil {
+		c.inspected.noteWrite()
+	}
 	_ = c.SetWriteDeadline(time.Now().Add(forward.IdleTimeout))
 	return c.Conn.Write(b)
 }

@@ -35,8 +35,8 @@ type Gateway struct {
 	accessLog *accessLog // or nil
 
 	workers workers
-	slots   chan struct{}  // has an element for each client
-	clients sync.WaitGroup // counts the same
+	slots   chan struct{}  // has an element for each client, and for each stream of HTTP/2 beyond its first
+	clients sync.WaitGroup // counts the clients
 	full    minutely       // the warning about the connection limit
 	crowded minutely       // that about the session limit
 
@@ -57,6 +57,7 @@ func New(c Config) (*Gateway, error) {
 	recorder := c.Recorder // without one, the router need not read open connections
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
+	g.inspector.exempt.log = c.Logger
 	g.workers.next = make(chan *client)
 	routing := c.routing()
 	routing.Recorder = recorder
@@ -138,13 +139,22 @@ func (g *Gateway) takeSlot(ctx context.Context) bool {
 		return true
 	default:
 	}
-	for {
+	long := time.NewTicker(time.Second)
+	defer long.Stop()
+	taken := make(chan bool)
+	go func() { // one wait keeps its place among the streams that wait
 		select {
 		case g.slots <- struct{}{}:
-			return true
+			taken <- true
 		case <-ctx.Done():
-			return false
-		case <-time.After(time.Second):
+			taken <- false
+		}
+	}()
+	for {
+		select {
+		case ok := <-taken:
+			return ok
+		case <-long.C:
 			if g.full.due() {
 				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait; raise --gateway-max-connections, or start further gateways",
 					"limit", g.cfg.MaxConnections)

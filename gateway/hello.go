@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/tls"
 	"errors"
+	"net"
 	"slices"
 )
 
@@ -51,7 +52,24 @@ func fromBrowser(hello *tls.ClientHelloInfo) bool {
 		hasGREASE(hello.SupportedVersions) || slices.Contains(hello.Extensions, encryptedHello)
 }
 
-// hasGREASE reports whether a list has one of the values 0x0a0a, 0x1a1a … 0xfafa.
-func hasGREASE[T ~uint16](list []T) bool {
-	return slices.ContainsFunc(list, func(v T) bool { return v&0x0f == 0x0a && v>>8 == v&0xff })
+func hasGREASE[T ~uint16](list []T) bool { return slices.ContainsFunc(list, isGREASE) }
+
+// isGREASE reports whether a value is one of 0x0a0a, 0x1a1a … 0xfafa.
+func isGREASE[T ~uint16](v T) bool { return v&0x0f == 0x0a && v>>8 == v&0xff }
+
+// fingerprint tells most programs on one machine apart, by their cipher suites.
+func fingerprint(hello *tls.ClientHelloInfo) (sum uint64) {
+	for _, suite := range hello.CipherSuites {
+		if !isGREASE(suite) {
+			sum = sum*65599 + uint64(suite)
+		}
+	}
+	return sum
+}
+
+// isAlert reports whether the client has ended a handshake by an alert. OpenSSL sends it without encryption, which package tls
+// answers with an alert of its own.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && (op.Op == "remote error" || op.Op == "local error")
 }

@@ -4,8 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -23,7 +22,7 @@ const helloTimeout = 2 * time.Second
 type inspector struct {
 	hosts     destination.Hosts
 	authority *authority.Authority
-	rejected  minutely
+	exempt    exemptions
 }
 
 func newInspector(c Config) (_ *inspector, err error) {
@@ -38,12 +37,6 @@ func newInspector(c Config) (_ *inspector, err error) {
 	return in, err
 }
 
-// inspection is a tunnel whose requests the gateway serves itself.
-type inspection struct {
-	user user
-	to   address
-}
-
 // inspect confirms a tunnel without a lease. It passes a client that begins TLS to an HTTP server, and relays any other.
 func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	_, _ = c.Write(p.opened(lease.Lease{}))
@@ -54,7 +47,7 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	_ = c.SetReadDeadline(time.Now().Add(patience))
 	switch err := c.readAhead(); {
 	case err == nil && c.ahead[0] == tlsHandshake:
-		g.decrypt(c, &inspection{u, to})
+		g.decrypt(c, u, to)
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded):
 		g.relay(c, confirmed{}, u, to)
 	default:
@@ -63,18 +56,16 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 }
 
 // decrypt ends the TLS of a client, or relays it if the gateway does not accept its ClientHello.
-func (g *Gateway) decrypt(c *client, in *inspection) {
-	host := destination.Canonical(in.to.host)
+func (g *Gateway) decrypt(c *client, u user, to address) {
+	var in *inspection
 	greeted := &greeting{peer: c.peer}
 	conn := tls.Server(greeted, &tls.Config{
-		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return g.inspector.authority.Certificate(host)
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (_ *tls.Config, err error) {
+			in, err = g.admit(hello, u, to)
+			return nil, err
 		},
-		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			if g.cfg.RelayBrowsers && fromBrowser(hello) {
-				return nil, errDeclined
-			}
-			return nil, nil //nolint:nilnil // this configuration
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return g.inspector.authority.Certificate(in.name)
 		},
 		NextProtos: []string{"h2", "http/1.1"},
 
@@ -83,35 +74,54 @@ func (g *Gateway) decrypt(c *client, in *inspection) {
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
 	switch err := conn.HandshakeContext(g.ctx); {
 	case err == nil:
-		_ = c.SetDeadline(time.Time{})
-		if c.peer, c.inspected = (peer{Conn: conn}), in; conn.ConnectionState().NegotiatedProtocol == "h2" {
-			g.http2.pass(c)
-		} else {
-			g.http1.pass(c)
-		}
+		c.peer, c.inspected = peer{Conn: conn}, in
+		g.serveDecrypted(c, conn.ConnectionState().NegotiatedProtocol)
+		return
 	case !greeted.accepted && !greeted.broken:
 		c.peer = greeted.rewound()
-		g.relay(c, confirmed{}, in.user, in.to)
+		g.relay(c, confirmed{}, u, to)
+		return
+	case !greeted.accepted, g.ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
+	case isAlert(err):
+		in.noteRejection(unfit)
 	default:
-		if g.ctx.Err() == nil && g.inspector.rejected.due() { // clients reject a certificate by an alert, or just hang up
-			g.cfg.Logger.Warn(`a client has ended the TLS handshake with the gateway: make it trust the certificate that "proxyfleet ca" prints, `+
-				"or do not inspect this host", "client", c.RemoteAddr().String(), "host", host, "err", err)
-		}
-		_ = c.Close()
+		in.noteRejection(doubted)
 	}
+	_ = c.Close()
 }
 
-// serveInspected serves a request inside a tunnel. It returns an error only if the client has had no answer.
-func (g *Gateway) serveInspected(w http.ResponseWriter, req *http.Request, in *inspection) error {
-	switch host := (&url.URL{Host: req.Host}).Hostname(); {
-	case req.Method == http.MethodConnect, req.URL.Opaque != "":
-		return badRequest("an inspected tunnel takes only requests for paths of its host")
-	case req.Host != "" && destination.Canonical(host) != destination.Canonical(in.to.host):
-		return &refusal{status: http.StatusMisdirectedRequest, kind: "http_request_denied",
-			text: fmt.Sprintf("this tunnel leads to %s: open another one for %.80q", in.to.host, host)}
+// admit returns the inspection that a ClientHello begins, or an error if its tunnel is to be relayed.
+func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspection, error) {
+	to.host = strings.Clone(to.host) // the exemptions must not keep the head of the request
+	in := &inspection{user: u, exemptions: &g.inspector.exempt, browser: fromBrowser(hello), ownSlot: make(chan struct{}, 1)}
+	in.pairing = pairing{client: u.name(), address: u.address, program: fingerprint(hello), to: to, name: destination.Canonical(to.host)}
+	if destination.IsName(hello.ServerName) {
+		in.name = destination.Canonical(hello.ServerName)
 	}
-	req.URL.Scheme, req.URL.Host = "https", strings.TrimSuffix(in.to.String(), ":443")
-	return g.send(w, req, in.user, in.to)
+	listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil
+	if !listed || in.browser && g.cfg.RelayBrowsers || in.exemptions.has(in.pairing) {
+		return nil, errDeclined
+	}
+	return in, nil
+}
+
+// serveDecrypted passes a client to the server for its protocol. Some clients verify the certificate after the handshake, and hang up.
+func (g *Gateway) serveDecrypted(c *client, protocol string) {
+	in := c.inspected
+	_ = c.SetReadDeadline(time.Now().Add(helloTimeout))
+	switch err := c.readAhead(); {
+	case err == nil, g.ctx.Err() != nil:
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		in.noteRejection(doubted)
+	case protocol == "" && in.to.port != 443:
+		in.exemptions.add(in.pairing, doubted, "the client waits for the site to speak first")
+	}
+	_ = c.SetDeadline(time.Time{})
+	if in.http2 = protocol == "h2"; in.http2 {
+		g.http2.pass(c)
+	} else {
+		g.http1.pass(c)
+	}
 }
 
 // confirmed is the protocol of a client that has had its answer already.

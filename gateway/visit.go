@@ -27,7 +27,9 @@ func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (c
 	if err := g.checkRevoked(u); err != nil {
 		return ctx, visit{}, u.rejected(err, to.String(), tunnel)
 	}
-	r, err := g.router.Begin(u.request(to))
+	request := u.request(to)
+	adaptToInspection(ctx, &request)
+	r, err := g.router.Begin(request)
 	if err != nil {
 		if g.crowded.due() {
 			g.cfg.Logger.Warn("the gateway refuses new sessions: reuse their names, or start further gateways", "client", u.name(), "err", err)

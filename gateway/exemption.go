@@ -1,0 +1,97 @@
+package gateway
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/recent"
+)
+
+const (
+	// exemptTime is for how long tunnels are relayed after inspection has failed.
+	exemptTime = 5 * time.Minute
+	// trustTime is for how long a request shows that its client accepts the CA.
+	trustTime = 24 * time.Hour
+	// warningsPerMinute bounds the warnings about exemptions. Further ones have level debug.
+	warningsPerMinute = 10
+)
+
+const rejectedCA = `the client has ended the TLS handshake: make it trust the certificate that "proxyfleet ca" prints`
+
+// pairing is one program and one site. An exemption holds for no more, so that no client can end the inspection of another.
+type pairing struct {
+	client, address string
+	program         uint64 // see fingerprint
+	to              address
+	name            string // of the site, in TLS
+}
+
+// fitness is what is known about the inspection of a pairing. A higher value replaces a lower one.
+type fitness int
+
+const (
+	untried fitness = iota
+	doubted         // a connection has ended without a request, which is how some clients reject a certificate
+	working         // a request has come
+	unfit
+)
+
+// exemptions are the pairings whose tunnels are relayed although their hosts are inspected.
+type exemptions struct {
+	log   *slog.Logger
+	known recent.Map[pairing, fitness]
+
+	mu       sync.Mutex
+	minute   int64
+	warnings int // in that minute
+}
+
+func (e *exemptions) has(p pairing) bool {
+	f := e.known.Get(p)
+	return f == doubted || f == unfit
+}
+
+func (e *exemptions) confirm(p pairing) {
+	e.known.Set(p, working, trustTime, func(f fitness) bool { return f <= working })
+}
+
+// add exempts a pairing that is doubted or unfit.
+func (e *exemptions) add(p pairing, to fitness, reason string) {
+	if e.known.Set(p, to, exemptTime, func(f fitness) bool { return f < to }) {
+		e.warn("inspection has failed, so the next tunnels of this client to this host are relayed", p, "reason", reason, "for", exemptTime.String())
+	}
+}
+
+func (e *exemptions) warn(message string, p pairing, args ...any) {
+	e.mu.Lock()
+	if minute := time.Now().Unix() / 60; minute != e.minute {
+		e.minute, e.warnings = minute, 0
+	}
+	level := slog.LevelWarn
+	if e.warnings++; e.warnings > warningsPerMinute {
+		level = slog.LevelDebug
+	}
+	e.mu.Unlock()
+	e.log.With("client", p.client, "host", address{p.name, p.to.port}.String()).Log(context.Background(), level, message, args...)
+}
+
+// asksConnectionLogin reports whether the header of a 401 offers a login that holds for a connection, and not for a request.
+func asksConnectionLogin(h http.Header) bool {
+	for challenge := range strings.SplitSeq(strings.ToLower(strings.Join(h["Www-Authenticate"], ",")), ",") {
+		if scheme, _, _ := strings.Cut(strings.TrimSpace(challenge), " "); slices.Contains([]string{"ntlm", "negotiate"}, scheme) {
+			return true
+		}
+	}
+	return false
+}
+
+// isGRPC reports whether a request is a call of gRPC, which needs the hop-by-hop header TE.
+func isGRPC(r *http.Request) bool {
+	kind := r.Header.Get("Content-Type")
+	return kind == "application/grpc" || strings.HasPrefix(kind, "application/grpc+")
+}

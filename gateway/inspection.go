@@ -1,0 +1,104 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/route"
+)
+
+// inspection is a tunnel whose requests the gateway serves itself.
+type inspection struct {
+	pairing
+	user       user
+	exemptions *exemptions
+	browser    bool
+	http2      bool
+
+	begun   atomic.Bool   // a request has come
+	failed  atomic.Bool   // so the client should connect again
+	ownSlot chan struct{} // full while a stream of HTTP/2 uses the slot of the client
+}
+
+// site returns the destination as the client's TLS names it.
+func (in *inspection) site() address { return address{in.name, in.to.port} }
+
+// fail has the next tunnels of the client relayed.
+func (in *inspection) fail(reason string) {
+	in.failed.Store(true)
+	in.exemptions.add(in.pairing, unfit, reason)
+}
+
+// noteRejection records that the client has not accepted the certificate, or may not have. A browser that is told to ignore errors
+// rejects a certificate too, before it connects again and accepts it.
+func (in *inspection) noteRejection(f fitness) {
+	if !in.browser {
+		in.exemptions.add(in.pairing, f, rejectedCA)
+	} else if f == unfit {
+		in.exemptions.warn("a browser has rejected the CA", in.pairing, "reason", rejectedCA)
+	}
+}
+
+// noteWrite is called for each write to the client. Before the first request, an HTTP/1 server only says that it cannot read it.
+func (in *inspection) noteWrite() {
+	if !in.http2 && !in.begun.Load() {
+		in.fail("the client sends something else than valid HTTP")
+	}
+}
+
+// adaptToInspection completes the request for a route, if ctx is that of an inspected request.
+func adaptToInspection(ctx context.Context, r *route.Request) {
+	if c, _ := ctx.Value(clientKey{}).(*client); c != nil && c.inspected != nil {
+		in := c.inspected
+		if r.Unfit = in.fail; in.name != destination.Canonical(in.to.host) {
+			r.Address = in.to.String()
+		}
+	}
+}
+
+// serveInspected serves a request inside a tunnel. It returns an error only if the client has had no answer.
+func (g *Gateway) serveInspected(w http.ResponseWriter, req *http.Request, in *inspection) error {
+	if !in.begun.Swap(true) {
+		in.exemptions.confirm(in.pairing)
+	}
+	switch host := (&url.URL{Host: req.Host}).Hostname(); {
+	case req.Method == http.MethodConnect, req.URL.Opaque != "":
+		return badRequest("an inspected tunnel takes only requests for paths of its host")
+	case !in.serves(destination.Canonical(host)):
+		return &refusal{status: http.StatusMisdirectedRequest, kind: "http_request_denied",
+			text: fmt.Sprintf("this tunnel leads to %s: open another one for %.80q", in.name, host)}
+	case isGRPC(req):
+		in.fail("the client speaks gRPC")
+	}
+	req.URL.Scheme, req.URL.Host = "https", strings.TrimSuffix(in.site().String(), ":443")
+	return g.send(inspectedResponse{w, in}, req, in.user, in.site())
+}
+
+// serves reports whether a request may name a host. A tunnel to an address, without a name in TLS, leaves that to the request.
+func (in *inspection) serves(host string) bool {
+	return host == in.name || host == "" || host == destination.Canonical(in.to.host) || net.ParseIP(in.name) != nil
+}
+
+// inspectedResponse ends its connection once inspection has failed, so that the client opens one that is relayed.
+type inspectedResponse struct {
+	http.ResponseWriter
+	in *inspection
+}
+
+func (r inspectedResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+
+func (r inspectedResponse) WriteHeader(status int) {
+	if status == http.StatusUnauthorized && asksConnectionLogin(r.Header()) {
+		r.in.fail("the site asks for a login that belongs to a connection")
+	}
+	if r.in.failed.Load() && status >= http.StatusOK {
+		r.Header().Set("Connection", "close")
+	}
+	r.ResponseWriter.WriteHeader(status)
+}
