@@ -88,17 +88,23 @@ func TestIdleSessionKeepsNothingOfItsRequests(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
-	virtual(t, func(f *fixture) {
-		f.working("a")
-		before := heap()
-		for i := range sessions {
-			f.fetch(fmt.Sprint("session=", i), get+strings.Repeat("x", size))
-		}
-		f.equal("leases", f.openLeases(), sessions)
-		advance(time.Second)
-		f.seen.list = nil // its hosts are parts of the requests
-		if each := (heap() - before) / sessions; each > size/4 {
-			t.Errorf("a session takes %d bytes", each)
-		}
-	}, func(c *gateway.Config) { c.Reuse = "off" })
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // one heap of timers
+	f := overTCP(t, func(c *gateway.Config) { c.Reuse = "off" })
+	f.working("a")
+	before := heap()
+	for i := range sessions {
+		f.ask(fmt.Sprint("session=", i), get+strings.Repeat("x", size)).Close()
+	}
+	f.equal("leases", f.openLeases(), sessions)
+
+	var timers []*time.Timer // the runtime keeps stopped timers, and so their requests, until there are many
+	for range 10 * sessions {
+		timers = append(timers, time.AfterFunc(time.Hour, func() {}))
+	}
+	for _, timer := range timers {
+		timer.Stop()
+	}
+	if each := (heap() - before) / sessions; each > size/4 {
+		t.Errorf("a session takes %d bytes", each)
+	}
 }
