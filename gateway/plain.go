@@ -77,7 +77,11 @@ func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	l := r.Lease()
-	resp.Header.Set("Proxy-Status", strings.Join(append(resp.Header["Proxy-Status"], "proxyfleet"+nextHop(l.Proxy.FullName())), ", "))
+	status := "proxyfleet" + nextHop(l.Proxy.FullName())
+	if mark := route.Mark(resp); mark != "" {
+		status += "; blocked=" + mark
+	}
+	resp.Header.Set("Proxy-Status", strings.Join(append(resp.Header["Proxy-Status"], status), ", "))
 	resp.Header.Set("Proxyfleet-Lease", l.ID)
 	return resp, nil
 }

@@ -99,6 +99,9 @@ func refusalOf(err error) *refusal {
 		return r
 	}
 	r := &refusal{status: http.StatusServiceUnavailable, kind: "destination_unavailable", text: strings.TrimPrefix(err.Error(), "lease: ")}
+	if held, ok := errors.AsType[*route.HeldError](err); ok {
+		r.retryAfter = held.RetryAfter
+	}
 	if n, ok := errors.AsType[*lease.NoMatch](err); ok {
 		r.text, r.retryAfter = strings.TrimPrefix(n.Error(), "lease: "), n.RetryAfter
 		r.cause = shortage.Reason(n)

@@ -1,12 +1,16 @@
 // Package blame decides which proxies are at fault for the failed attempts of a request.
 //
 // One failure rarely shows its cause: a 403 may be a ban or a private page, and a refused tunnel a bad proxy or a dead host.
-// [Judge] therefore compares the attempts with each other, and with what a [History] recalls of earlier requests.
-// docs/crawling.md has the rules as a table, and testdata/cases.json has the cases that every implementation must pass.
+// [Judge] therefore compares the attempts with each other, and with what a [History] recalls of earlier requests. When a site
+// refuses all addresses at once there is nothing to compare with, and the caller may be the cause as well: refusal.go decides that.
+//
+// docs/crawling.md has the rules as tables. testdata/cases.json has the cases that every implementation must pass, and
+// testdata/callers.json those that need callers.
 package blame
 
 import (
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -25,6 +29,8 @@ const (
 	SiteError Evidence = "site_error"
 	// Forbidden means that the site has refused the request, because of the proxy or of the URL.
 	Forbidden Evidence = "forbidden"
+	// Challenged means that the site has answered with a block page that has a sign.
+	Challenged Evidence = "challenged"
 	// Refused means that the proxy was told the destination, and did not get through to it.
 	Refused Evidence = "refused"
 	// Unusable means that the proxy has failed, whatever the destination.
@@ -41,7 +47,13 @@ const (
 func (e Evidence) Succeeded() bool { return e == Served || e == Redirected }
 
 // Ambiguous reports whether the attempt has failed in a way that the URL may have caused.
-func (e Evidence) Ambiguous() bool { return e == Forbidden || e == Refused || e == SiteError }
+func (e Evidence) Ambiguous() bool { return e.blocks() || e == Refused || e == SiteError }
+
+// blocks reports whether the site has denied the request.
+func (e Evidence) blocks() bool { return e == Forbidden || e == Challenged }
+
+// marked reports whether the answer says by itself that it is a refusal.
+func (e Evidence) marked() bool { return e == Limited || e == Challenged }
 
 // The lengths of the series that are evidence by themselves.
 const (
@@ -56,7 +68,19 @@ type Attempt struct {
 	Proxy    string
 	Rotating bool
 	Evidence Evidence
-	Past     Past
+	// Shed reports whether it has failed in a way by which sites shed load: with status 503, a reset or silence.
+	Shed bool
+	// Late reports whether the answer did not come within the patience of [Visit.Begin].
+	Late bool
+	// Body reports whether the request has a body.
+	Body bool
+	// Sent orders the attempt among the events of the history.
+	Sent uint64
+	// Took is the time from having a connection to the header of the response.
+	Took time.Duration
+	// RetryAfter is the time that the site has asked to wait, or 0.
+	RetryAfter time.Duration
+	Past       Past
 }
 
 // Past is what earlier requests have shown about the proxy of an attempt. Its counts exclude the attempt.
@@ -74,6 +98,12 @@ type Past struct {
 	ForbiddenURLs int
 	// RefusedTargets counts the other targets for which it was at fault since it last served any.
 	RefusedTargets int
+	// Convincing reports whether the refusal is about the address, so that it needs no comparison.
+	Convincing bool
+	// Excused reports whether the site refuses the caller at several addresses, while it serves other callers.
+	Excused bool
+	// Isolated reports whether the attempt was shed amid successes, as happens at every site now and then.
+	Isolated bool
 }
 
 // Judge returns the fault to report for each attempt of one request, or "" where there is none. A caller may judge after every
@@ -91,24 +121,29 @@ func Judge(attempts []Attempt) []lease.Outcome {
 
 // fault judges one attempt, given whether another proxy has succeeded with the same URL.
 func (a Attempt) fault(outdone bool) lease.Outcome {
+	proven := outdone && !a.Past.Excused || a.Past.Convincing
 	switch e := a.Evidence; {
 	case e == Unusable:
 		return lease.Failed
-	case e == Limited:
-		return lease.RateLimited
-	case e == Banned, e == Forbidden && (outdone || a.showsBan()):
-		return lease.Banned
 	case e == Unreachable:
 		return lease.Unreachable
-	case e == Refused && outdone:
-		return a.refusalFault()
+	case e == Limited && (proven || a.Rotating):
+		return lease.RateLimited
+	case e == Banned, e.blocks() && (proven || a.Rotating): // on a rotating proxy a ban only changes the exit
+		return lease.Banned
+	case proven:
+		return a.failureFault()
 	}
 	return ""
 }
 
-// refusalFault judges a refusal of what another proxy has fetched.
-func (a Attempt) refusalFault() lease.Outcome {
+// failureFault judges an attempt that has failed because of its proxy, without a word of the site about it.
+func (a Attempt) failureFault() lease.Outcome {
 	switch {
+	case a.showsLimit():
+		return lease.RateLimited
+	case a.Evidence != Refused:
+		return ""
 	case a.Past.RefusedTargets+1 >= failedAfter:
 		return lease.Failed
 	case a.Past.ServedTarget && a.Past.Refusals+1 < unreachableAfter:
@@ -117,8 +152,8 @@ func (a Attempt) refusalFault() lease.Outcome {
 	return lease.Unreachable
 }
 
-// showsBan reports whether a forbidden request is a ban without any comparison. On a rotating proxy a ban only changes the exit,
-// which the next attempt needs.
-func (a Attempt) showsBan() bool {
-	return a.Rotating || a.Past.Fetched || a.Past.ForbiddenURLs+1 >= bannedAfter
+// showsLimit reports whether the site has shed the attempt to limit its address. Without an answer, that takes an address that gets
+// through at other times.
+func (a Attempt) showsLimit() bool {
+	return a.Shed && !a.Rotating && (a.Past.Convincing || !a.Past.Isolated && (a.Past.ServedTarget || a.Evidence == SiteError))
 }

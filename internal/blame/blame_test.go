@@ -50,12 +50,14 @@ func TestCases(t *testing.T) {
 
 func (r request) run(h *History) (Advice, string) {
 	target, _, _ := strings.Cut(r.URL, "/")
-	page := h.Page(target, r.URL)
+	page := h.Visit(target, target, r.URL, Caller{})
 	advice := page.Advise()
 	var attempts []Attempt
 	for text := range strings.SplitSeq(r.Attempts, ", ") {
 		proxy, evidence, _ := strings.Cut(text, " ")
-		attempts = append(attempts, Attempt{proxy, proxy == "rotating", Evidence(evidence), page.Recall(proxy)})
+		sent, _ := page.Begin(proxy)
+		attempts = append(attempts, Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Sent: sent})
+		attempts[len(attempts)-1].Past = page.Weigh(attempts)
 	}
 	var reports []string
 	for i, fault := range Judge(attempts) {

@@ -26,6 +26,18 @@ type History struct {
 	pairs    recent[through, pairState] // by target
 	fetched  recent[through, bool]      // by URL
 	refusing recent[string, []digest]   // targets by proxy
+
+	ticks     uint64 // orders the beginnings and ends of attempts
+	sites     recent[digest, *siteState]
+	addresses recent[through, addressState]
+	callers   recent[digest, *callerState]
+	accounts  recent[digest, int]  // by how many its new callers outnumber its known ones
+	hosts     recent[digest, bool] // that have served
+}
+
+func (h *History) tick() uint64 {
+	h.ticks++
+	return h.ticks
 }
 
 // digest stands for a target or a URL, which may be long or hold secrets.
@@ -65,6 +77,7 @@ func NewHistory() *History {
 	h := &History{seed: maphash.MakeSeed()}
 	h.urls.ttl, h.fetched.ttl = urlMemory, urlMemory
 	h.targets.ttl, h.pairs.ttl, h.refusing.ttl = seriesMemory, seriesMemory, seriesMemory
+	h.sites.ttl, h.addresses.ttl, h.callers.ttl, h.accounts.ttl, h.hosts.ttl = seriesMemory, seriesMemory, seriesMemory, seriesMemory, seriesMemory
 	return h
 }
 
@@ -76,12 +89,12 @@ type Page struct {
 
 // Page returns the history of a URL of a target.
 func (h *History) Page(target, url string) Page {
-	return Page{h, digest(maphash.String(h.seed, target)), digest(maphash.String(h.seed, url))}
+	return Page{h, h.digest(target), h.digest(url)}
 }
 
 // Advice is how to spend the attempts of a request.
 type Advice struct {
-	// Once means that the URL has just failed everywhere, so that the first ambiguous failure is final.
+	// Once means that the URL or the caller has just failed everywhere, so that the first failure without a fault is final.
 	Once bool
 	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if no other is free. They must
 	// not be changed.
@@ -152,7 +165,7 @@ func (p Page) Record(attempts []Attempt) {
 		switch a := attempts[i]; a.Evidence {
 		case Served:
 			p.recordSuccess(a.Proxy, &t, now)
-		case Forbidden, Refused:
+		case Forbidden, Challenged, Refused:
 			p.recordFailure(a, fault, failure{p.url, h.requests, url.broken}, &t, now)
 		}
 	}
@@ -172,7 +185,7 @@ func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *targetState, now time.Time) {
 	h, key := p.h, through{a.Proxy, p.target}
 	pair := h.pairs.get(key, now)
-	if pair.last = f; a.Evidence == Forbidden {
+	if pair.last = f; a.Evidence.blocks() {
 		pair.forbidden = withLast(p.otherForbidden(pair, *t), f, bannedAfter)
 	} else if !f.shared {
 		pair.refusals++

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/blockpage"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -17,10 +18,20 @@ type Verdict struct {
 	Retry   bool
 }
 
-// VerdictOnStatus returns the default verdict on a response.
-func VerdictOnStatus(code int) Verdict {
-	switch {
-	case code == http.StatusTooManyRequests:
+func (v Verdict) refuses() bool { return v.Outcome == lease.Banned || v.Outcome == lease.RateLimited }
+
+// The marks of a block page.
+const (
+	markChallenge = "challenge" // a header that is built in
+	markSign      = "sign"      // of the target's rule
+)
+
+// VerdictOnResponse returns the default verdict on a response.
+func VerdictOnResponse(resp *http.Response) Verdict {
+	switch code := resp.StatusCode; {
+	case blockpage.IsChallenge(resp.Header):
+		return Verdict{lease.Banned, true}
+	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable && RetryAfter(resp.Header) > 0:
 		return Verdict{lease.RateLimited, true}
 	case code == http.StatusForbidden:
 		return Verdict{lease.Banned, true}
@@ -51,26 +62,44 @@ func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
 	return own, declared(own.Outcome)
 }
 
-// classifyResponse returns the verdict and the evidence of a response.
+// classifyResponse returns the verdict and the evidence of a response, and sets the mark of a block page.
 func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, blame.Evidence) {
-	classify, v := x.route.rt.cfg.Classify, VerdictOnStatus(resp.StatusCode)
-	vendors := x.relayed() && isVendorStatus(resp.StatusCode)
+	classify, signs, v := x.route.rt.cfg.Classify, x.route.signs, VerdictOnResponse(resp)
 	if classify != nil {
 		v = classify(resp, head, nil)
-	} else if vendors {
-		v = Verdict{Retry: true}
+	} else if blockpage.IsChallenge(resp.Header) {
+		x.mark = markChallenge
 	}
 	switch {
-	case v.Outcome == lease.OK && redirects(resp):
-		return v, blame.Redirected
-	case v.Outcome == lease.Banned && (classify == nil || resultOf(x.request.Response) != nil):
-		return v, blame.Forbidden // after a redirect, the ban may be that of another site
-	case v.Outcome != "":
-		return v, declared(v.Outcome)
-	case vendors:
-		return v, blame.Refused
+	case classify != nil && v.Outcome != "" && v.Outcome != lease.OK:
+	case blockpage.IsDestination(signs, x.request.URL): // the client follows a redirect that was judged already
+		x.mark = markSign
+		return Verdict{Outcome: lease.Banned}, blame.SiteError
+	case blockpage.HasSign(signs, resp, head):
+		x.mark, v = markSign, Verdict{lease.Banned, true}
+	case classify == nil && !v.refuses() && x.relayed() && isVendorStatus(resp.StatusCode):
+		v = Verdict{Retry: true}
 	}
-	return v, blame.SiteError
+	return v, x.evidenceOf(v)
+}
+
+// evidenceOf returns what a verdict on the response shows about the proxy.
+func (x *exchange) evidenceOf(v Verdict) blame.Evidence {
+	switch banned := v.Outcome == lease.Banned; {
+	case v.Outcome == lease.OK && redirects(x.resp):
+		return blame.Redirected
+	case banned && resultOf(x.request.Response) != nil:
+		return blame.Forbidden // after a redirect, the ban may be that of another site
+	case banned && x.mark != "":
+		return blame.Challenged
+	case banned && x.route.rt.cfg.Classify == nil:
+		return blame.Forbidden
+	case v.Outcome != "":
+		return declared(v.Outcome)
+	case x.relayed() && isVendorStatus(x.resp.StatusCode):
+		return blame.Refused
+	}
+	return blame.SiteError
 }
 
 // declared returns the evidence of an outcome that is taken at its word.

@@ -98,6 +98,8 @@ func (rt *Router) sessionsChanged(by int) {
 // resultAfter returns the result of a request whose last exchange has ended.
 func (x *exchange) resultAfter(how ending) traffic.Result {
 	switch {
+	case how != broken && x.mark != "":
+		return traffic.Forbidden
 	case how != broken, x.failure != nil, x.resp.StatusCode == http.StatusSwitchingProtocols:
 		return resultFor(x.attempt.Evidence)
 	case x.request.Context().Err() != nil:
@@ -110,7 +112,7 @@ func resultFor(e blame.Evidence) traffic.Result {
 	switch e {
 	case blame.Served, blame.Redirected:
 		return traffic.OK
-	case blame.Forbidden, blame.Banned:
+	case blame.Forbidden, blame.Challenged, blame.Banned:
 		return traffic.Forbidden
 	case blame.Limited:
 		return traffic.RateLimited

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"time"
 
@@ -28,6 +30,7 @@ type Error struct {
 	ProxyStatus []string
 
 	evidence blame.Evidence
+	shed     bool // the site may have reset the connection, or kept silent
 	final    bool // no other proxy can do better
 }
 
@@ -51,7 +54,9 @@ func dialFailure(err error) Error {
 	case dial.Unusable:
 		return Error{By: Proxy, Doing: "opening a connection", Status: e.Status, evidence: blame.Unusable}
 	default:
-		return refusalFailure(e.Status)
+		failure := refusalFailure(e.Status)
+		failure.shed = failure.shed || e.Unreachable() || e.Timeout()
+		return failure
 	}
 }
 
@@ -59,7 +64,7 @@ func dialFailure(err error) Error {
 func refusalFailure(status int) Error {
 	e := Error{By: Proxy, Doing: "asking the proxy for the target", Status: status, evidence: blame.Refused}
 	if status >= http.StatusInternalServerError {
-		e.By = Target
+		e.By, e.shed = Target, true
 	}
 	return e
 }
@@ -70,6 +75,13 @@ func abandoned() Error { return Error{By: Client, Doing: "giving up"} }
 func TimedOut(err error) bool {
 	var t interface{ Timeout() bool }
 	return errors.As(err, &t) && t.Timeout()
+}
+
+// cutOff reports whether a connection has ended or fallen silent, as opposed to carrying something wrong.
+func cutOff(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return TimedOut(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || op != nil && op.Op != "remote error" ||
+		mentions(err, "stream error", "server closed")
 }
 
 // ended reports whether a context has ended. A connection may notice its deadline before the context does.

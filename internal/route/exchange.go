@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/blockpage"
 	"github.com/proxyfleet/fleet/internal/dial"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/lease"
@@ -34,11 +35,24 @@ type exchange struct {
 	body   *requestBody // or nil
 	finish sync.Once
 
+	began     time.Time
+	connected atomic.Int64  // the time from began to the last connection
+	arrived   chan struct{} // closed when arrival is set
+	arrival   arrival
+
 	resp    *http.Response // without a Body if head is all of it
 	head    []byte
 	failure *Error // instead of resp
 	verdict Verdict
-	last    bool // of its route
+	mark    string // of a block page
+	last    bool   // of its route
+}
+
+// arrival is what net/http has returned.
+type arrival struct {
+	resp *http.Response
+	err  error
+	took time.Duration
 }
 
 // The stages of an exchange. It returns to connecting if a reused connection turns out to be closed.
@@ -58,10 +72,12 @@ func (s silenceError) Error() string { return fmt.Sprintf("nothing came for %v",
 func (s silenceError) Timeout() bool { return true }
 
 func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *exchange {
-	x := &exchange{route: r, attempt: a}
+	x := &exchange{route: r, attempt: a, began: time.Now(), arrived: make(chan struct{})}
+	a.Body = hasBody(req)
 	x.request = req.WithContext(context.WithValue(ctx, exchangeKey{}, x))
 	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
 		GotConn: func(c httptrace.GotConnInfo) {
+			x.connected.Store(int64(time.Since(x.began)))
 			x.reused.Store(c.Reused)
 			x.stage.Store(waiting)
 			x.sent.Store(true)
@@ -80,25 +96,13 @@ func (x *exchange) relayed() bool {
 	return x.request.URL.Scheme == "http" && !dial.Proxy{Scheme: x.attempt.lease.Proxy.Scheme}.SOCKS()
 }
 
-// run sends the request with a body, and classifies the result.
-func (x *exchange) run(body io.ReadCloser) {
-	a := x.attempt
-	x.failure = x.send(body)
-	if x.failure != nil {
-		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
-		x.verdict, a.Evidence = x.classifyFailure(x.failure)
-		a.unclear = x.sent.Load() && x.failure.Status/100 != 4
-		return
-	}
-	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
-	a.unclear = x.resp.StatusCode/100 != 4
-	if o := x.verdict.Outcome; o == lease.Banned || o == lease.RateLimited {
-		a.retryAfter = RetryAfter(x.resp.Header)
-	}
+// waited returns for how long the exchange has had its connection, or else has waited for one.
+func (x *exchange) waited() time.Duration {
+	return time.Since(x.began) - time.Duration(x.connected.Load())
 }
 
-// send gets the response with the first bytes of its body.
-func (x *exchange) send(body io.ReadCloser) *Error {
+// start sends the request with a body, in the background if the route has more to wait for.
+func (x *exchange) start(body io.ReadCloser, background bool) {
 	req := x.request.WithContext(x.ctx)
 	if !x.relayed() {
 		req = forward.OriginForm(req)
@@ -109,12 +113,46 @@ func (x *exchange) send(body io.ReadCloser) *Error {
 		// net/http waits for a read of the body that is under way, whatever happens: closing it ends the read.
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
+	if background {
+		go x.send(req)
+	} else {
+		x.send(req)
+	}
+}
+
+// send gets the header of the response.
+func (x *exchange) send(req *http.Request) {
+	defer close(x.arrived)
 	resp, err := x.roundTrip(req)
 	if err != nil && x.wasStale(err) { // net/http repeats only in HTTP/1.1
 		x.link.transport.CloseIdleConnections()
 		resp, err = x.roundTrip(req)
 	}
 	x.clock.Stop()
+	x.arrival = arrival{resp, err, x.waited()}
+}
+
+// classify classifies what has arrived.
+func (x *exchange) classify() {
+	a := x.attempt
+	if x.failure = x.receive(); x.failure != nil {
+		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
+		x.verdict, a.Evidence = x.classifyFailure(x.failure)
+		a.unclear = x.sent.Load() && x.failure.Status/100 != 4
+		a.Shed = x.route.rt.cfg.Classify == nil && x.failure.shed
+		return
+	}
+	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
+	a.unclear, a.Took = x.resp.StatusCode/100 != 4, x.arrival.took
+	a.Shed = x.route.rt.cfg.Classify == nil && x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
+	if x.verdict.refuses() {
+		a.RetryAfter = RetryAfter(x.resp.Header)
+	}
+}
+
+// receive takes the response, and reads the first bytes of its body.
+func (x *exchange) receive() *Error {
+	resp, err := x.arrival.resp, x.arrival.err
 	if err != nil {
 		return x.failed(err)
 	}
@@ -143,6 +181,9 @@ func (x *exchange) readAhead() *Error {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return nil
 	}
+	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
+		return x.peek()
+	}
 	if size > 0 {
 		var err error
 		if x.head, err = io.ReadAll(io.LimitReader(timedReader{x, resp.Body}, int64(size))); err != nil {
@@ -153,6 +194,18 @@ func (x *exchange) readAhead() *Error {
 		_ = resp.Body.Close()
 		resp.Body = nil
 	}
+	return nil
+}
+
+func (x *exchange) peek() *Error {
+	head, rest, err := peek(x.resp.Body)
+	if err != nil {
+		return x.failed(err)
+	}
+	if rest == nil {
+		_ = x.resp.Body.Close()
+	}
+	x.head, x.resp.Body = head, rest
 	return nil
 }
 
@@ -198,7 +251,7 @@ func (x *exchange) end(how ending) {
 		} else {
 			x.link.close()
 		}
-		if how != broken && a.Evidence == blame.Served {
+		if how != broken && a.Evidence == blame.Served && a.fault == "" {
 			x.route.report(a, lease.OK)
 		}
 		a.release()
@@ -231,13 +284,15 @@ func (x *exchange) stageFailure(err error) Error {
 	case connecting:
 		return dialFailure(&dial.Error{Stage: dial.Connecting, Err: err})
 	case asking:
-		return refusalFailure(0)
+		e := refusalFailure(0)
+		e.shed = TimedOut(err)
+		return e
 	case securing:
-		return Error{By: Target, Doing: "securing the connection", evidence: blame.Refused}
+		return Error{By: Target, Doing: "securing the connection", evidence: blame.Refused, shed: cutOff(err)}
 	case waiting:
-		e := Error{By: Target, Doing: "waiting for the response", evidence: blame.Refused}
+		e := Error{By: Target, Doing: "waiting for the response", evidence: blame.Refused, shed: cutOff(err)}
 		if x.relayed() && !TimedOut(err) {
-			e.By = Proxy // it would answer for a target that hangs up
+			e.By, e.shed = Proxy, false // it would answer for a target that hangs up
 		}
 		return e
 	}

@@ -26,18 +26,31 @@ func Result(resp *http.Response) (proxy string, v Verdict) {
 	return "", Verdict{}
 }
 
+// Mark returns how a response was recognised as a block page: "challenge", "sign", or "" if it was not.
+func Mark(resp *http.Response) string {
+	if x := resultOf(resp); x != nil {
+		return x.mark
+	}
+	return ""
+}
+
 // blameRedirect treats a page that refuses every proxy after a redirect as a block page: the refusal is that of the site that
 // redirected, for the proxy that it saw.
-func (r *Route) blameRedirect(req *http.Request) {
-	x := redirector(req, r.request.Target)
-	if x == nil {
+func (r *Route) blameRedirect(page *exchange) {
+	x := redirector(page.request, r.request.Target)
+	if x == nil || x.mark != "" {
 		return
 	}
-	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease, retryAfter: r.last().retryAfter}
-	if a.Evidence = blame.Forbidden; r.rt.cfg.Classify != nil {
+	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease}
+	switch a.RetryAfter = page.attempt.RetryAfter; {
+	case page.mark != "":
+		a.Evidence = blame.Challenged
+	case r.rt.cfg.Classify != nil:
 		a.Evidence = blame.Banned
+	default:
+		a.Evidence = blame.Forbidden
 	}
-	refused := Route{rt: x.route.rt, request: x.route.request, page: x.route.page, attempts: []*attempt{a}}
+	refused := Route{rt: x.route.rt, request: x.route.request, page: x.route.page, visit: x.route.visit, attempts: []*attempt{a}}
 	refused.judge()
 	refused.conclude()
 }

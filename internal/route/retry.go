@@ -22,6 +22,9 @@ func (r *Route) planRetry(a *attempt) bool {
 // insistsOn reports whether a request of a session must not go through another proxy, although its own has failed without proof
 // of a fault. The site would see the cookies of the session from two addresses.
 func (r *Route) insistsOn(a *attempt) bool {
+	if a.Evidence == blame.Challenged {
+		return r.visit.Credentials
+	}
 	if a.Evidence != blame.Refused {
 		return a.Evidence != blame.None
 	}

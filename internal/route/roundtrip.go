@@ -1,11 +1,10 @@
 package route
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"net/http"
-	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -13,15 +12,15 @@ import (
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	var x *exchange
-	r.hasBody = hasBody(req)
-	ctx, unsent := req.Context(), req.Body
-	err := r.run(ctx, pageOf(req), func(ctx context.Context, a *attempt) (retry bool) {
-		if x != nil {
+	ctx, unsent, visit := req.Context(), req.Body, r.visitOf(req)
+	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
+	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
+		if x != nil && !r.late.has(x.attempt) {
 			x.abort()
 		}
-		x = newExchange(ctx, r, a, req)
-		x.run(unsent)
-		if unsent = nil; x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
+		r.signs = r.rt.signs(ctx, r.request.Target)
+		x = r.exchange(newExchange(ctx, r, a, req), unsent)
+		if unsent = nil; r.late.has(x.attempt) || x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
 			unsent, retry = bodyAgain(req)
 		}
 		return retry
@@ -32,6 +31,10 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
 	}
+	if len(r.late.all) > 0 && !x.attempt.Evidence.Succeeded() {
+		x = r.awaitStragglers(x)
+	}
+	r.late.drop(x)
 	r.concludeHTTP(x)
 	if err != nil && ctx.Err() != nil && x.failure == nil {
 		x.failure = r.unleased(ctx, ctx.Err())
@@ -39,18 +42,40 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	return x.result()
 }
 
+// exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
+func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
+	var patience time.Duration
+	if x.attempt.Sent, patience = r.visit.Begin(x.attempt.Proxy); r.rt.cfg.Classify != nil || !mayOverlap(x.request) {
+		patience = 0
+	}
+	x.start(body, patience > 0 || len(r.late.all) > 0)
+	first := r.await(x, patience<<len(r.late.all))
+	if first == nil {
+		if r.overtaken(x) {
+			return x
+		}
+		first = r.await(x, 0)
+	}
+	if first != x {
+		r.prefer(first, x)
+	}
+	first.classify()
+	return first
+}
+
 func (r *Route) concludeHTTP(x *exchange) {
 	r.end, x.last = x.abort, true
 	r.conclude()
 	if x.verdict.Outcome == lease.Banned {
-		r.blameRedirect(x.request)
+		r.blameRedirect(x)
 	}
 	r.settleRequest(x.failure == nil)
 }
 
-// pageOf returns what requests have in common that a site should answer alike.
-func pageOf(r *http.Request) string {
-	return strings.Join([]string{cmp.Or(r.Method, http.MethodGet), r.URL.Host, r.URL.String(), r.Header.Get("Authorization")}, " ")
+// mayOverlap reports whether a site may work on a request twice at the same time, and is expected to answer it at once.
+func mayOverlap(r *http.Request) bool {
+	safe := r.Method == "" || r.Method == http.MethodGet || r.Method == http.MethodHead
+	return safe && !hasBody(r) && r.Header.Get("Upgrade") == "" && r.Header.Get("Accept") != "text/event-stream"
 }
 
 // idempotent reports whether a site may see a request twice.

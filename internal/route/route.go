@@ -34,7 +34,9 @@ type Route struct {
 	request  Request  // with the remaining Wait
 	session  *Session // or nil
 	page     blame.Page
-	hasBody  bool
+	visit    *blame.Visit // of which page is a part; nil for a tunnel
+	signs    lease.Signs
+	late     stragglers
 	advice   blame.Advice
 	attempts []*attempt
 	excluded []string // proxies that further attempts do not use
@@ -45,12 +47,12 @@ type Route struct {
 // attempt is one try through one proxy.
 type attempt struct {
 	blame.Attempt
-	lease      *keeper.Lease
-	unclear    bool          // the request has left, and neither site nor proxy has turned it down
-	retryAfter time.Duration // that the site has asked for
-	fault      lease.Outcome // that was reported, if any
-	released   atomic.Bool
-	flow       flow
+	lease    *keeper.Lease
+	unclear  bool           // the request has left, and neither site nor proxy has turned it down
+	weighed  blame.Evidence // that the history knows
+	fault    lease.Outcome  // that was reported, if any
+	released atomic.Bool
+	flow     flow
 }
 
 func (a *attempt) release() {
@@ -84,11 +86,9 @@ func (r *Route) Lease() lease.Lease { return r.last().lease.Lease }
 
 func (r *Route) last() *attempt { return r.attempts[len(r.attempts)-1] }
 
-// run makes attempts at a URL. try sets the evidence of each, and reports whether another proxy may do better. The error says why
+// run makes attempts at the page. try sets the evidence of each, and reports whether another proxy may do better. The error says why
 // there was no lease for the next attempt. The caller concludes the route and releases the last attempt.
-func (r *Route) run(ctx context.Context, url string, try func(context.Context, *attempt) (retry bool)) error {
-	r.page = r.rt.history.Page(r.request.Target, url)
-	r.advice = r.page.Advise()
+func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (retry bool)) error {
 	for {
 		a, err := r.nextAttempt(ctx)
 		if err != nil {
@@ -96,12 +96,15 @@ func (r *Route) run(ctx context.Context, url string, try func(context.Context, *
 		}
 		trying, end := r.rt.span(ctx, "attempt", a.Proxy)
 		retry := try(trying, a)
+		a = r.last() // an earlier one may have got the answer
 		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
 		r.judge()
 		if !retry || ctx.Err() != nil || !r.planRetry(a) {
 			return nil
 		}
-		a.release() // retries that kept their leases could wait for each other
+		if !r.late.has(a) {
+			a.release() // retries that kept their leases could wait for each other
+		}
 		r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
 	}
 }
@@ -110,7 +113,13 @@ func (r *Route) run(ctx context.Context, url string, try func(context.Context, *
 func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	began := time.Now()
 	leasing, end := r.rt.span(ctx, "lease", "")
-	l, err := r.nextLease(leasing)
+	leasing, stop := r.late.until(leasing)
+	defer stop()
+	var l *keeper.Lease
+	err := r.holdBack(leasing)
+	if err == nil {
+		l, err = r.nextLease(leasing)
+	}
 	end(err != nil)
 	r.waited += time.Since(began)
 	switch first := len(r.attempts) == 0; {
@@ -133,7 +142,7 @@ func (r *Route) mayRetry(a *attempt) bool {
 	switch {
 	case len(r.attempts) > r.rt.cfg.Retries:
 		return false
-	case !a.Evidence.Ambiguous(), a.fault != "" && !a.Rotating:
+	case !a.Evidence.Ambiguous() && a.Evidence != blame.Limited, a.fault != "" && !a.Rotating:
 		return true
 	}
 	return !r.advice.Once
@@ -141,19 +150,28 @@ func (r *Route) mayRetry(a *attempt) bool {
 
 // judge sends the reports that follow from the evidence of the last attempt.
 func (r *Route) judge() {
-	last := r.last()
-	if last.Evidence.Ambiguous() {
-		last.Past = r.page.Recall(last.Proxy)
-	}
-	if r.hasBody && last.Evidence == blame.Forbidden { // the site may have judged the body
-		last.Past.Fetched, last.Past.Outdone = false, false
-	}
+	r.weigh(r.last())
 	for i, fault := range blame.Judge(r.evidence()) {
 		if a := r.attempts[i]; fault != "" && a.fault == "" {
-			a.fault = fault
+			if a.fault = fault; r.visit != nil {
+				r.visit.Reported(a.Proxy, fault)
+			}
 			r.report(a, fault)
 		}
 	}
+}
+
+// weigh looks up the past of the last attempt, once for each evidence.
+func (r *Route) weigh(a *attempt) {
+	switch {
+	case a.weighed == a.Evidence:
+	case r.visit != nil:
+		a.Past = r.visit.Weigh(r.evidence())
+		a.Past.Convincing = a.Past.Convincing || a.Evidence == blame.Limited && r.rt.cfg.Classify != nil
+	case a.Evidence.Ambiguous():
+		a.Past = r.page.Recall(a.Proxy)
+	}
+	a.weighed = a.Evidence
 }
 
 // conclude records the evidence for later requests.
@@ -169,9 +187,17 @@ func (r *Route) evidence() []blame.Attempt {
 
 // report names the target, because the lease of a session may be for another one.
 func (r *Route) report(a *attempt, outcome lease.Outcome) {
-	_ = r.rt.report(r.request.Client, a.lease, r.session, lease.Report{
-		Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter, Detected: outcome == lease.RateLimited,
-	})
+	report := lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.RetryAfter}
+	switch outcome {
+	case lease.OK:
+		report.Took = a.Took
+	case lease.RateLimited:
+		report.Detected = true
+	case lease.Banned:
+		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged
+	case lease.Failed, lease.Unreachable:
+	}
+	_ = r.rt.report(r.request.Client, a.lease, r.session, report)
 }
 
 func (r *Route) excludes(l lease.Lease) bool {

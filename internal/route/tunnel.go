@@ -38,7 +38,9 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 		r.excluded = r.session.doubtedFor(hostPort)
 	}
 	var failure *Error
-	err := r.run(ctx, hostPort, func(ctx context.Context, a *attempt) (retry bool) {
+	r.page = r.rt.history.Page(r.request.Target, hostPort)
+	r.advice = r.page.Advise()
+	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
 		a.flow.usage = &t.usage
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			a.Evidence = failure.evidence

@@ -1,11 +1,11 @@
 package leasehttp
 
 import (
-	"bytes"
 	"errors"
 	"net/http"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/blockpage"
 	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -37,8 +37,9 @@ type Signs struct {
 //
 //   - a failure of the proxy is [lease.Failed], a failure of the target is not reported, and both are worth another proxy;
 //     a failure of the client is neither;
-//   - status 403 and the signs are [lease.Banned], 429 is [lease.RateLimited], and both are worth another proxy;
-//   - 502, 503 and 504 are not reported, because they may come from the proxy, and are worth another one; nor are others from
+//   - status 429 is [lease.RateLimited]; 403, the signs, and the challenge headers of Cloudflare, AWS WAF and Vercel are
+//     [lease.Banned]; 503 with Retry-After is [lease.RateLimited]; and all are worth another proxy;
+//   - 502, 504 and any other 503 are not reported, because they may come from the proxy, and are worth another one; nor are others from
 //     500 on, which are not;
 //   - everything else is [lease.OK].
 func (s Signs) Classify(resp *http.Response, body []byte, err error) Verdict {
@@ -48,18 +49,11 @@ func (s Signs) Classify(resp *http.Response, body []byte, err error) Verdict {
 	if err != nil {
 		return Verdict{}
 	}
-	v := route.VerdictOnStatus(resp.StatusCode)
-	if v.Outcome != lease.RateLimited && (slices.Contains(s.Statuses, resp.StatusCode) || s.in(resp, body)) {
+	if resp.StatusCode == http.StatusTooManyRequests {
+		return Verdict{lease.RateLimited, true}
+	}
+	if slices.Contains(s.Statuses, resp.StatusCode) || blockpage.Contains(resp.Header, body, s.Texts...) {
 		return Verdict{lease.Banned, true}
 	}
-	return Verdict(v)
-}
-
-// in reports whether the decompressed body contains one of the texts.
-func (s Signs) in(resp *http.Response, body []byte) bool {
-	if len(s.Texts) == 0 {
-		return false
-	}
-	body = decode(resp.Header, body)
-	return slices.ContainsFunc(s.Texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
+	return Verdict(route.VerdictOnResponse(resp))
 }

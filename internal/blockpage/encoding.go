@@ -1,4 +1,4 @@
-package leasehttp
+package blockpage
 
 import (
 	"bytes"

@@ -1,0 +1,61 @@
+package blame
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	// An answer is late after slowFactor times the usual time, and never before minPatience.
+	slowFactor, minPatience = 4, 2 * time.Second
+	// longPatience leaves time for other attempts before a client gives up. It applies to a proxy whose speed is unknown, and
+	// bounds the effect of a few slow pages.
+	longPatience = 10 * time.Second
+	// The usual time is known after minSamples answers, and follows the last maxSamples.
+	minSamples, maxSamples = 8, 128
+	// A target that has given only late answers for so long has become slower.
+	relearnAfter = time.Minute
+)
+
+// usual is the time that a target takes to answer.
+type usual struct {
+	millis       []uint16 // a ring
+	count        int
+	median, tail time.Duration // 0 while unknown
+	promptAt     time.Time     // of the last answer that was not late
+}
+
+func (u *usual) add(took time.Duration) {
+	if len(u.millis) < maxSamples {
+		u.millis = append(u.millis, 0)
+	}
+	u.millis[u.count%maxSamples] = uint16(min(took.Milliseconds()+1, math.MaxUint16)) //nolint:gosec // within the range
+	if u.count++; u.count%minSamples == 0 {
+		sorted := slices.Clone(u.millis)
+		slices.Sort(sorted)
+		n := len(sorted)
+		u.median, u.tail = time.Duration(sorted[n/2])*time.Millisecond, time.Duration(sorted[n-1-n/50])*time.Millisecond
+	}
+}
+
+// addLate adds an answer that was late. That of a site which holds back its answers on purpose must not become usual at once.
+func (u *usual) addLate(took time.Duration, onPurpose bool, now time.Time) {
+	switch {
+	case now.Sub(u.promptAt) > relearnAfter:
+		*u = usual{promptAt: now}
+	case !onPurpose:
+		u.add(took)
+	}
+}
+
+// patience returns after what time an answer is late, or 0 if that is unknown. own is the usual time of the proxy, or 0.
+func (u *usual) patience(own time.Duration) time.Duration {
+	switch {
+	case u.median == 0:
+		return 0
+	case own == 0:
+		return max(slowFactor*u.median, longPatience)
+	}
+	return max(slowFactor*max(u.median, own), min(slowFactor*u.tail, longPatience), minPatience)
+}

@@ -1,0 +1,65 @@
+// Package blockpage recognises the pages that sites send in place of the one that was asked for. Its functions are pure.
+package blockpage
+
+import (
+	"bytes"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// IsChallenge reports whether a header is that of a challenge by Cloudflare, AWS WAF or Vercel. The other marks of such products
+// appear on good pages too.
+func IsChallenge(h http.Header) bool {
+	return hasValue(h, "Cf-Mitigated", "challenge") || hasValue(h, "X-Amzn-Waf-Action", "challenge", "captcha") ||
+		hasValue(h, "X-Vercel-Mitigated", "challenge", "deny")
+}
+
+func hasValue(h http.Header, name string, values ...string) bool {
+	return slices.Contains(values, strings.ToLower(h.Get(name)))
+}
+
+// HasSign reports whether a response has one of the signs. It takes the beginning of the body, as the site has sent it.
+func HasSign(s lease.Signs, resp *http.Response, body []byte) bool {
+	return s.Status == resp.StatusCode || s.Header != "" && hasHeader(resp.Header, s.Header) ||
+		s.Redirect != "" && redirectsToSign(s, resp) || s.Text != "" && Contains(resp.Header, body, s.Text)
+}
+
+func hasHeader(h http.Header, sign string) bool {
+	name, text, _ := strings.Cut(sign, ":")
+	text = strings.ToLower(strings.TrimSpace(text))
+	return slices.ContainsFunc(h.Values(name), func(value string) bool { return strings.Contains(strings.ToLower(value), text) })
+}
+
+func redirectsToSign(s lease.Signs, resp *http.Response) bool {
+	if resp.StatusCode/100 != 3 {
+		return false
+	}
+	to, err := resp.Location()
+	return err == nil && IsDestination(s, to)
+}
+
+// IsDestination reports whether a URL is one that the site redirects to when it refuses.
+func IsDestination(s lease.Signs, u *url.URL) bool {
+	return s.Redirect != "" && (strings.HasPrefix(u.Path, s.Redirect) || strings.HasPrefix(u.EscapedPath(), s.Redirect))
+}
+
+// Contains reports whether the beginning of a body has one of the texts, after decompression.
+func Contains(h http.Header, body []byte, texts ...string) bool {
+	if len(texts) == 0 {
+		return false
+	}
+	body = decode(h, body)
+	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
+}
+
+// MayHaveText reports whether a body is worth waiting for: media and event streams are no block pages.
+func MayHaveText(h http.Header) bool {
+	kind, _, _ := mime.ParseMediaType(h.Get("Content-Type"))
+	family, _, _ := strings.Cut(kind, "/")
+	return kind != "text/event-stream" && !slices.Contains([]string{"image", "audio", "video", "font"}, family)
+}

@@ -1,0 +1,155 @@
+package route
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/blame"
+)
+
+// lastCall is for how long a route that has a failure to show still waits for a late answer. Many clients give up at 30 seconds.
+const lastCall = 25 * time.Second
+
+// stragglers are the exchanges of a route that are late. They go on beside its further attempts, because only the first answer
+// shows whether the address was slow or the page. The zero value has none.
+type stragglers struct {
+	all      []*exchange
+	answered context.Context // ends when first is set
+	announce context.CancelFunc
+	first    *atomic.Pointer[exchange]
+}
+
+func (s *stragglers) add(x *exchange) {
+	if len(s.all) == 0 {
+		s.answered, s.announce = context.WithCancel(context.Background())
+		s.first = new(atomic.Pointer[exchange])
+	}
+	s.all = append(s.all, x)
+	first, announce := s.first, s.announce
+	go func() {
+		if <-x.arrived; x.arrival.err == nil && first.CompareAndSwap(nil, x) {
+			announce()
+		}
+	}()
+}
+
+func (s *stragglers) has(a *attempt) bool {
+	return slices.ContainsFunc(s.all, func(x *exchange) bool { return x.attempt == a })
+}
+
+// done returns a channel that is closed at the first response.
+func (s *stragglers) done() <-chan struct{} {
+	if len(s.all) == 0 {
+		return nil
+	}
+	return s.answered.Done()
+}
+
+// until returns a context that also ends at the first response.
+func (s *stragglers) until(ctx context.Context) (context.Context, context.CancelFunc) {
+	if len(s.all) == 0 {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(s.answered, cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
+// wait returns the first exchange with a response, or nil if all have failed or the time has come.
+func (s *stragglers) wait(end <-chan time.Time) *exchange {
+	for _, x := range s.all {
+		select {
+		case <-x.arrived:
+			if x.arrival.err == nil {
+				return x
+			}
+		case <-s.done():
+			return s.first.Load()
+		case <-end:
+			return s.first.Load()
+		}
+	}
+	return nil
+}
+
+// drop ends all exchanges but one.
+func (s *stragglers) drop(except *exchange) {
+	for _, x := range s.all {
+		if x != except {
+			x.abort()
+		}
+	}
+	if len(s.all) > 0 {
+		s.announce()
+	}
+	*s = stragglers{}
+}
+
+// await returns the exchange whose result is next, which is x or a straggler. It returns nil if x is late: it has been connecting, or
+// waiting for the response, for longer than the patience. A patience of 0 has no end.
+func (r *Route) await(x *exchange, patience time.Duration) *exchange {
+	for {
+		var overdue <-chan time.Time
+		if patience > 0 {
+			overdue = time.After(patience - x.waited())
+		}
+		select {
+		case <-x.arrived:
+			return x
+		case <-r.late.done():
+			return r.late.first.Load()
+		case <-overdue:
+			if x.waited() >= patience {
+				return nil
+			}
+		}
+	}
+}
+
+// overtaken judges an exchange that is late as one that has met silence, and reports whether another attempt begins beside it.
+func (r *Route) overtaken(x *exchange) bool {
+	a := x.attempt
+	a.Evidence, a.Late, a.Shed, a.unclear = blame.Refused, true, x.stage.Load() >= asking, true
+	if r.judge(); !r.planRetry(a) {
+		return false
+	}
+	r.late.add(x)
+	return true
+}
+
+// prefer makes a straggler the last exchange in place of another. Those that were no faster have shown nothing.
+func (r *Route) prefer(x, last *exchange) {
+	for _, other := range append(r.late.all, last) {
+		if other.attempt.Late {
+			other.attempt.Evidence, other.attempt.Shed = blame.None, false
+		}
+	}
+	if last != x {
+		last.abort()
+	}
+	r.late.drop(x)
+	r.attempts = append(slices.DeleteFunc(r.attempts, func(a *attempt) bool { return a == x.attempt }), x.attempt)
+}
+
+// awaitStragglers returns the exchange for the caller when no further attempt follows: the last one, or a straggler that does better.
+func (r *Route) awaitStragglers(last *exchange) *exchange {
+	var end <-chan time.Time
+	pending := r.late.has(last.attempt)
+	if !pending {
+		end = time.After(lastCall - time.Since(r.began))
+	}
+	x := r.late.wait(end)
+	switch {
+	case x != nil:
+		r.prefer(x, last)
+	case pending:
+		x = last
+	default:
+		return last
+	}
+	x.classify()
+	r.judge()
+	return x
+}
