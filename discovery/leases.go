@@ -29,6 +29,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Count:    body.Count,
 		Exclude:  body.Exclude,
 		Spread:   body.Spread,
+		Stay:     wire.Duration(body.StaySeconds),
 	}
 	var grant lease.Grant
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
@@ -94,6 +95,9 @@ func checkLeaseRequest(r wire.LeaseRequest) error {
 	}
 	if r.Count < 0 {
 		return invalid("count must be at least 1, not %d", r.Count)
+	}
+	if r.StaySeconds < 0 {
+		return invalid("staySeconds must be at least 0, not %d", r.StaySeconds)
 	}
 	if err := checkWait(r.WaitSeconds); err != nil {
 		return err

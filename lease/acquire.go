@@ -55,7 +55,10 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
-		w := m.waiting.addRequest(r, rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
+		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
+		if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && r.Stay > 0 {
+			m.waiting.staying[w.queue] = p
+		}
 		m.watchOutage(refusal, now)
 		return answer{}, w
 	}
@@ -101,11 +104,11 @@ func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 	}
 	var preferred *index.Node[*member]
 	if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && p.node.Matches(r.Selector) && !r.excludes(p) {
-		switch o, free := p.Obstacle(r.Target, now); {
-		case o == index.None:
+		switch granted, refusal := p.offerToSession(r, now); {
+		case granted:
 			preferred = &p.node
-		case o == index.Paced && r.count() == 1:
-			return nil, &NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: free.Sub(now)}
+		case refusal != nil && r.count() == 1:
+			return nil, refusal
 		}
 	}
 	q := index.Query[*member]{Selector: r.Selector, Target: r.Target, Exclude: r.Exclude, Count: r.count(), Order: m.orderFor(r)}

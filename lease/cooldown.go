@@ -36,6 +36,7 @@ type cooldown struct {
 	key        string // of its proxy
 	since      time.Time
 	outcome    Outcome
+	detected   bool          // not logged
 	retryAfter time.Duration // length of the window, if the report has set it
 	memory     time.Duration // the cooldown stays at least this long after its window; not logged
 

@@ -58,13 +58,14 @@ func (t *cooldownTable) start(c *cooldown, by *slot, report Report, r *rule, now
 	if wasOpen {
 		t.active++
 	}
-	c.key = by.granted.Key
+	c.key, c.detected = by.granted.Key, report.Detected
 	t.order.Put(c)
 	t.changed(c)
 }
 
 // succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
-// from the trial or on an open pair, because any other may be older than the ban. p is nil if the proxy is gone.
+// from the trial, on an open pair or after waiting out a rate limit, because any other may be older than the ban. p is nil if the
+// proxy is gone.
 func (t *cooldownTable) succeed(p *member, by *slot, target string) {
 	exits := []*exit{t.named[by.exitName(p)], nil}
 	if p != nil {
@@ -77,7 +78,7 @@ func (t *cooldownTable) succeed(p *member, by *slot, target string) {
 	}
 	for _, e := range exits {
 		for _, c := range e.cooldownsFor(target) {
-			if c != nil && c.opened || c.triedBy(by) {
+			if c != nil && (c.opened || c.triedBy(by) || c.waitedOutBy(by.open)) {
 				t.drop(c)
 			}
 		}

@@ -67,8 +67,8 @@ func grantOf(leases []*held, moved bool) Grant {
 	return g
 }
 
-// same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude and Spread,
-// which the log does not store.
+// same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude, Spread and
+// Stay, which the log does not store.
 func (r *Request) same(other *Request) bool {
 	return r.Target == other.Target && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
 		r.Transient == other.Transient && maps.Equal(r.Selector, other.Selector)

@@ -3,6 +3,7 @@ package lease
 import (
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -15,6 +16,68 @@ type session struct {
 	logged           time.Time // when to forget it according to the log; not before forget
 	timeline.Position
 	vendor *vendorSession // nil until it uses a rotating proxy
+}
+
+// offerToSession decides what a request gets of the proxy of its session: the proxy, or a refusal that makes it wait for the proxy.
+// With neither, the session moves.
+func (p *member) offerToSession(r *Request, now time.Time) (granted bool, refusal *NoMatch) {
+	o, free := p.Obstacle(r.Target, now)
+	if o == index.InCooldown || o == index.AtCapacity {
+		rested, ok := p.restEnd(r.Target, now)
+		if !ok || r.Stay <= 0 || rested.After(now.Add(r.Stay)) || p.candidate.MaxLeases < 1 {
+			return false, nil
+		}
+		if o == index.InCooldown {
+			o, free = p.obstacleBesideTrial(r.Target, rested)
+		}
+	}
+	none := NoMatch{Considered: 1}
+	switch o {
+	case index.AtCapacity:
+		none.AtCapacity = 1
+	case index.InCooldown:
+		none.InCooldown = 1
+	case index.Paced:
+		none.AtCapacity, none.Paced = 1, 1
+	default:
+		return o == index.None, nil
+	}
+	none.RetryAfter = max(free.Sub(now), 0)
+	return false, new(none)
+}
+
+// restEnd returns the end of the running cooldowns for a target, or the zero time. It reports whether a session may wait out all
+// those that hold the proxy back.
+func (p *member) restEnd(target string, now time.Time) (end time.Time, ok bool) {
+	for c := range p.cooldownsFor(target) {
+		if !c.blockedUntil(now).IsZero() && !c.isRateLimit() {
+			return time.Time{}, false
+		}
+		if c.until.After(now) {
+			end = timeline.Later(end, c.until)
+		}
+	}
+	return end, true
+}
+
+// obstacleBesideTrial is Obstacle for a proxy in cooldown, given its restEnd. A session does not wait for the trial of another
+// lease, which may be a tunnel that stays open for hours.
+func (p *member) obstacleBesideTrial(target string, rested time.Time) (index.Obstacle, time.Time) {
+	if !rested.IsZero() {
+		return index.InCooldown, rested
+	}
+	if u := p.usage[target]; u != nil && !u.blockedUntil().IsZero() {
+		return index.Paced, u.blockedUntil()
+	}
+	return index.None, time.Time{}
+}
+
+// isRateLimit reports whether a cooldown is for a detected rate limit, which sessions wait out.
+func (c *cooldown) isRateLimit() bool { return c.detected && c.outcome == RateLimited }
+
+// waitedOutBy reports whether a lease, which may be nil, was allowed a request after the end of a rate limit.
+func (c *cooldown) waitedOutBy(h *held) bool {
+	return h != nil && c.isRateLimit() && !timeline.Later(h.since, h.admitted).Before(c.until)
 }
 
 // vendorSession is the name under which a rotating proxy keeps a session on one address. The leases with that name share it, so

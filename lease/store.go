@@ -51,7 +51,7 @@ import (
 // address that sites see, bans belong to the exit: its proxies share each window and its one trial.
 //
 // A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
-// If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving.
+// If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving. Request.Stay adds other obstacles.
 //
 // All methods are safe for concurrent use, and each takes effect at one instant between its call and its return. Any of them may
 // return [ErrNotReady] or the error of its context; the call may then have taken effect or not. Renew, Release and Report are
@@ -119,6 +119,10 @@ type Request struct {
 	// handed over, and Acquire, Renew, Release and reports of [OK] do not wait for a write. The log still gets cooldowns and the
 	// proxy of the session. Remote stores ignore it. Defaults to false.
 	Transient bool
+	// Stay makes a request for one lease wait for the proxy of its session instead of moving: while the proxy is at capacity, and
+	// during a cooldown for a Detected [RateLimited] that ends within this time. Another lease's trial after such a cooldown is no
+	// obstacle. Stay may exceed Wait, if the caller will ask again. A store may ignore it. Defaults to moving.
+	Stay time.Duration
 }
 
 // Grant is the result of a successful request.

@@ -69,6 +69,7 @@ type waitQueue struct {
 	byTarget map[string]*targetQueues
 	byLane   map[*lane]*timeline.Timeline[inLane] // the queues of requests
 	byID     map[string][]*waiter
+	staying  map[*queue]*member // the proxy that a session with Request.Stay waits for
 	count    int
 	sessions int       // queues of single sessions
 	latest   time.Time // arrival of the newest waiter
@@ -80,7 +81,7 @@ type waitQueue struct {
 
 func newWaitQueue(x *index.Index[*member], rates *rateLimiter) waitQueue {
 	return waitQueue{index: x, rates: rates, byTarget: map[string]*targetQueues{}, byLane: map[*lane]*timeline.Timeline[inLane]{},
-		byID: map[string][]*waiter{}}
+		byID: map[string][]*waiter{}, staying: map[*queue]*member{}}
 }
 
 // arrival returns the time of a new waiter. Each is later than the previous one.
@@ -192,6 +193,7 @@ func (wq *waitQueue) dropQueue(q *queue) {
 	}
 	if q.session != "" {
 		wq.sessions--
+		delete(wq.staying, q)
 	}
 	if t.pinned+len(t.requests) == 0 {
 		delete(wq.byTarget, t.name)

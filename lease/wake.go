@@ -11,6 +11,11 @@ func (wq *waitQueue) wakeProxy(p *member) {
 	for _, q := range p.turns {
 		wq.wake(q)
 	}
+	for q, awaited := range wq.staying {
+		if awaited == p {
+			wq.wake(q)
+		}
+	}
 	if wq.sessions > 0 { // they stop waiting for a proxy that has become unusable
 		for target := range p.usage {
 			wq.wakePair(pair{nil, target})

@@ -25,7 +25,7 @@ const (
 // Wait are rounded up to whole seconds. A request that waits for longer than a minute is sent again each minute, and loses its
 // place in the queue. It also waits for a server that is not ready, but no longer than Wait in all.
 //
-// With a server up to 0.2.0, Acquire ignores Exclude and Spread.
+// With a server up to 0.2.0, Acquire ignores Exclude and Spread, and up to 0.3.0 Stay.
 func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	r.ID = cmp.Or(r.ID, rand.Text())
 	for end := time.Now().Add(max(r.Wait, 0)); ; {
@@ -54,17 +54,24 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	}
 }
 
-// acquireCompatibly asks without Exclude and Spread if the server does not know them.
+// acquireCompatibly asks without the fields that the server does not know. It drops the newest first.
 func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	if (len(r.Exclude) > 0 || r.Spread) && c.dialect.exclude.known() {
-		grant, err := c.acquire(ctx, r)
-		if !refusesField(err) {
+	for {
+		if !c.dialect.stay.known() {
+			r.Stay = 0
+		}
+		if !c.dialect.exclude.known() {
+			r.Exclude, r.Spread = nil, false
+		}
+		switch grant, err := c.acquire(ctx, r); {
+		case refusesField(err) && r.Stay > 0:
+			c.dialect.stay.refuse()
+		case refusesField(err) && (len(r.Exclude) > 0 || r.Spread):
+			c.dialect.exclude.refuse()
+		default:
 			return grant, err
 		}
-		c.dialect.exclude.refuse()
 	}
-	r.Exclude, r.Spread = nil, false
-	return c.acquire(ctx, r)
 }
 
 // acquire asks once, and waits as long as a server allows.
@@ -84,6 +91,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			WaitSeconds: wire.Seconds(wait),
 			Exclude:     r.Exclude,
 			Spread:      r.Spread,
+			StaySeconds: wire.Seconds(r.Stay),
 		},
 		into:     &granted,
 		wait:     max(wait, 0),

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxAdmitWait bounds the wait in one call. It is also the longest cooldown that a request waits for on its proxy.
+	// maxAdmitWait bounds the wait in one call. It is also the longest cooldown that a request waits for on its lease.
 	maxAdmitWait = 30 * time.Second
 	maxTargets   = 1024
 )

@@ -19,6 +19,8 @@ const (
 	gatewayTTL = 20 * time.Second
 	// maxCallWait bounds the wait in one call of a crawler. Servers limit it too, and load balancers close silent connections.
 	maxCallWait = 30 * time.Second
+	// maxCrowdedStay is how long a session waits for room on its proxy. It exceeds minIdle, and is less than most clients wait.
+	maxCrowdedStay = 15 * time.Second
 	// storePause is the time between two calls when the store names none.
 	storePause = time.Second
 )
@@ -28,7 +30,7 @@ var errOnlyExcluded = errors.New("the store grants only proxies that were tried"
 // nextLease returns the lease for another attempt.
 func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
 	if r.session == nil {
-		return r.acquire(ctx, r.request.Target, r.avoided())
+		return r.acquire(ctx, r.request.Target, r.avoided(), r.stay)
 	}
 	l, err := r.session.admittedLease(ctx, r)
 	if err != nil && len(r.attempts) == 0 && len(r.excluded) > 0 { // a doubted proxy is better than none
@@ -61,17 +63,18 @@ type search struct {
 	request lease.Request
 	avoid   []string
 	end     time.Time
-	probing bool    // the next call does not wait: its answer shows whether waiting can help
-	paused  bool    // it has waited for the rate of the target outside of the store
-	waiter  *waiter // or nil
+	moveAt  time.Time // when the session stops waiting for room on its proxy; zero until it has found none
+	probing bool      // the next call does not wait: its answer shows whether waiting can help
+	paused  bool      // it has waited for the rate of the target outside of the store
+	waiter  *waiter   // or nil
 }
 
-// acquire leases a proxy that is not excluded, within the remaining wait.
-func (r *Route) acquire(ctx context.Context, target string, avoid []string) (*keeper.Lease, error) {
+// acquire leases a proxy that is not excluded, within the remaining wait. stay is as in [lease.Request].
+func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay time.Duration) (*keeper.Lease, error) {
 	cfg := &r.rt.cfg
 	s := search{
-		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid) > 0,
-		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1, Spread: true},
+		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid) > 0 || stay > 0,
+		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1, Spread: true, Stay: stay},
 	}
 	if cfg.Gateway {
 		s.request.TTL, s.request.Transient = gatewayTTL, true
@@ -98,15 +101,28 @@ func (r *Route) acquire(ctx context.Context, target string, avoid []string) (*ke
 
 func (s *search) left() time.Duration { return max(0, time.Until(s.end)) }
 
+// nextWait returns the wait of the next call.
+func (s *search) nextWait() time.Duration {
+	wait := s.left()
+	switch {
+	case s.probing:
+		return 0
+	case s.request.Stay > 0 && !s.moveAt.IsZero():
+		return min(wait, time.Until(s.moveAt))
+	case !s.route.rt.cfg.Gateway:
+		return min(wait, maxCallWait)
+	}
+	return wait
+}
+
 // call calls the store once.
 func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	rt := s.route.rt
 	s.request.Exclude = slices.Concat(s.route.excluded, s.avoid)
-	if s.request.Wait = s.left(); s.probing {
-		s.request.Wait = 0
-	} else if !rt.cfg.Gateway {
-		s.request.Wait = min(s.request.Wait, maxCallWait)
+	if !s.moveAt.IsZero() && !time.Now().Before(s.moveAt) {
+		s.request.Stay = 0
 	}
+	s.request.Wait = s.nextWait()
 	bounded, cancel := context.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
 	defer cancel()
 	grant, err := rt.cfg.Store.Acquire(bounded, s.request)
@@ -155,9 +171,7 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 	if r.rt.shortage.Warn(r.rt.cfg.Logger, s.request.Target, none, waits); !waits {
 		return 0, false
 	}
-	if r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
-		s.waiter = r.rt.room.enter(s.request, none, r.session)
-	}
+	s.seekRoom(none)
 	if none.OverRate && len(r.attempts) > 0 && !s.paused { // this refusal hides cooldowns, which may outlast the wait
 		s.paused = true
 		return none.RetryAfter, true
@@ -166,6 +180,20 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		return 0, true
 	}
 	return cmp.Or(none.RetryAfter, storePause), true
+}
+
+// seekRoom prepares to wait for other leases to end.
+func (s *search) seekRoom(none *lease.NoMatch) {
+	r := s.route
+	crowded := none.Considered == 1 && none.AtCapacity > none.Paced && !none.OverRate
+	if crowded && s.request.Stay > 0 && s.moveAt.IsZero() {
+		s.moveAt = time.Now().Add(min(s.left()/2, maxCrowdedStay))
+		r.rt.room.leave(s.waiter) // it has entered for another obstacle
+		s.waiter = nil
+	}
+	if r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
+		s.waiter = r.rt.room.enter(s.request, none, r.session)
+	}
 }
 
 // worthWaiting reports whether to wait after a refusal. Once a working proxy has answered, waiting delays that answer, so the

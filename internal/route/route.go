@@ -39,9 +39,10 @@ type Route struct {
 	late     stragglers
 	advice   blame.Advice
 	attempts []*attempt
-	excluded []string // proxies that further attempts do not use
-	detour   bool     // the store has not moved the session to the proxy of the last grant
-	end      func()   // ends the last attempt, or nil
+	excluded []string      // proxies that further attempts do not use
+	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
+	detour   bool          // the store has not moved the session to the proxy of the last grant
+	end      func()        // ends the last attempt, or nil
 }
 
 // attempt is one try through one proxy.
@@ -64,6 +65,9 @@ func (a *attempt) release() {
 // Begin returns the route for a request. With Config.Gateway it may fail, and the caller must close the route.
 func (rt *Router) Begin(request Request) (_ *Route, err error) {
 	r := &Route{rt: rt, request: request, record: record{began: time.Now()}}
+	if request.Session != "" {
+		r.stay = max(request.Wait, 0)
+	}
 	if request.Session != "" && rt.cfg.Gateway {
 		r.session, err = rt.sessions.enter(rt, request)
 	}

@@ -116,12 +116,12 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 		return l, false, nil
 	}
 	s.mu.Lock()
-	target, avoid := cmp.Or(s.target, r.request.Target), r.avoided()
+	target, avoid, stay := cmp.Or(s.target, r.request.Target), r.avoided(), r.stay
 	if s.leaving {
-		avoid = append(slices.Clip(avoid), s.proxy)
+		avoid, stay = append(slices.Clip(avoid), s.proxy), 0
 	}
 	s.mu.Unlock()
-	l, err := r.acquire(ctx, target, avoid)
+	l, err := r.acquire(ctx, target, avoid, stay)
 	if err != nil {
 		return nil, false, err
 	}

@@ -88,6 +88,8 @@ type LeaseRequest struct {
 	// Exclude and Spread are unknown to servers up to 0.2.0.
 	Exclude []string `json:"exclude,omitempty"`
 	Spread  bool     `json:"spread,omitempty"`
+	// StaySeconds is unknown to servers up to 0.3.0.
+	StaySeconds int64 `json:"staySeconds,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)

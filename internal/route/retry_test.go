@@ -1,0 +1,141 @@
+package route_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// limited is a site that refuses for some time from now. retryAfter may be empty.
+func limited(d time.Duration, retryAfter string) http.HandlerFunc {
+	end := time.Now().Add(d)
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if time.Now().Before(end) {
+			w.Header().Set("Retry-After", retryAfter)
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}
+}
+
+// occupy takes a lease on a proxy, as a client of the lease API, and returns what releases it.
+func (f *rig) occupy(name string) (release func()) {
+	g, err := f.store.Memory.Acquire(f.Context(), lease.Request{Selector: map[string]string{"name": name}, Target: "shop.test", Wait: time.Minute})
+	testenv.Check(f, err)
+	return func() { testenv.Check(f, f.store.Release(f.Context(), g.Leases[0].ID)) }
+}
+
+func TestRetryWaitsForTheFirstShortCooldown(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", limited(time.Hour, "3600"))
+		f.site("b", limited(2*time.Second, ""))
+		f.equal("wait", took(func() { f.equal("answer", f.get(shop("")), "200 b") }), "2s")
+		f.equal("requests", &f.seen, "a, b, b")
+	})
+}
+
+func TestRetryDoesNotWaitForLongCooldowns(t *testing.T) {
+	for _, names := range []string{"a", "a b"} {
+		eachFront(t, func(f *rig) {
+			for name := range strings.FieldsSeq(names) {
+				f.site(name, limited(time.Hour, "3600"))
+			}
+			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}})) // which hides the cooldowns for a second
+			waited := took(func() { f.equal("answer", f.get(shop("")), "429 "+names[len(names)-1:]) })
+			f.equal(fmt.Sprint("a wait of ", waited, " is short"), waited <= 2*time.Second, true)
+		})
+	}
+}
+
+func TestSessionWaitsOutRateLimit(t *testing.T) {
+	for _, test := range []struct {
+		lasts            time.Duration
+		retryAfter, want string
+	}{
+		{time.Second, "1", "200 a"},
+		{time.Second, "", "200 a"},
+		{45 * time.Second, "45", "200 a"}, // longer than one call of the store
+		{61 * time.Second, "61", "200 b"},
+		{time.Hour, "25", "429 a"}, // the third one is beyond the rest of the wait
+	} {
+		eachFront(t, func(f *rig) {
+			f.site("a", limited(test.lasts, test.retryAfter), oneLease)
+			f.working("b")
+			f.equal("answer", f.get(shop("s")), test.want)
+			f.equal("the site has seen another proxy", strings.Contains(f.seen.String(), "b"), test.want == "200 b")
+			advance(2 * time.Minute)
+			f.equal("the next answer", f.get(shop("s")), test.want)
+		})
+	}
+}
+
+func TestRequestThatIsNotRepeatedLeavesSessionInPlace(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", limited(time.Second, "5"))
+		f.working("b")
+		f.equal("answer", f.send(shop("s"), http.MethodPost, "/"), "429 a")
+		f.equal("wait", took(func() { f.equal("the next answer", f.get(shop("s")), "200 a") }), "5s")
+		f.equal("cooldowns", len(f.store.ListCooldowns(lease.CooldownFilter{})), 0)
+	})
+}
+
+func TestSessionWaitsOutRateLimitOfAnotherClient(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.working("a", "b")
+		f.get(shop("s"))
+		f.reportOn("a", lease.Report{Outcome: lease.RateLimited, Detected: true, RetryAfter: 20 * time.Second})
+		advance(10 * time.Second) // a kept lease learns of the pace when it is renewed
+		f.equal("wait", took(func() { f.equal("answer", f.get(shop("s")), "200 a") }), "10s")
+		f.equal("cooldowns after its success", len(f.store.ListCooldowns(lease.CooldownFilter{})), 0)
+	})
+}
+
+func TestSessionDoesNotWaitForAnotherTrial(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", limited(time.Second, "5"))
+		f.working("b")
+		f.send(shop("s"), http.MethodPost, "/")
+		defer f.occupy("a")()
+		f.equal("wait", took(func() { f.equal("answer", f.get(shop("s")), "200 a") }), "1s")
+	})
+}
+
+func TestExplicitReportsMoveSession(t *testing.T) {
+	for _, outcome := range []lease.Outcome{lease.RateLimited, lease.Banned} {
+		eachFront(t, func(f *rig) {
+			f.working("a", "b")
+			f.get(shop("s"))
+			advance(2 * time.Minute)
+			f.reportOn("a", lease.Report{Outcome: outcome, RetryAfter: 5 * time.Second})
+			f.equal("wait", took(func() { f.equal("answer", f.get(shop("s")), "200 b") }), "0s")
+		})
+	}
+}
+
+func TestSessionWaitsForRoomOnItsProxy(t *testing.T) {
+	for _, test := range []struct {
+		after   time.Duration
+		unwell  bool // instead of free
+		outcome string
+	}{{5 * time.Second, false, "200 a after 5s"}, {5 * time.Second, true, "200 b after 5s"}, {time.Minute, false, "200 b after 15s"}} {
+		eachFront(t, func(f *rig) {
+			f.narrow("a", "b")
+			f.get(shop("s"))
+			advance(2 * time.Minute)
+			release := f.occupy("a")
+			defer release()
+			change := release
+			if test.unwell {
+				change = func() { f.proxy("a", nil, func(c *lease.Candidate) { c.Healthy = false }) }
+			}
+			defer time.AfterFunc(test.after, change).Stop()
+			var answer string
+			waited := took(func() { answer = f.get(shop("s")) })
+			f.equal("outcome", fmt.Sprint(answer, " after ", waited), test.outcome)
+		})
+	}
+}
