@@ -74,3 +74,27 @@ func (m *Memory) Flaw() error {
 	}
 	return m.index.Audit(known, now)
 }
+
+// Overlooked describes a waiter that could have its answer.
+func (m *Memory) Overlooked() error {
+	m.mu.Lock()
+	defer m.unlock()
+	waiters := m.waiting.count
+	now := m.advance()
+	if m.waiting.count < waiters {
+		return fmt.Errorf("%d waiters have not been woken by the alarm", waiters-m.waiting.count)
+	}
+	for q := range m.waiting.requests {
+		if _, refusal := m.choose(&q.head().request, now); refusal == nil {
+			return fmt.Errorf("%+v waits although a proxy is free", q.head().request)
+		}
+	}
+	for key, p := range m.members {
+		for target := range p.turns {
+			if !(pair{p, target}).freeAt().After(now) && m.rates.delay(target, now) == 0 {
+				return fmt.Errorf("a turn for %s waits although %s is free", target, key)
+			}
+		}
+	}
+	return nil
+}

@@ -15,28 +15,29 @@ const notifyInterval = 5 * time.Second
 
 // member is a proxy within the store. A removed one stays while it has open leases or private cooldowns, in case it is set again.
 type member struct {
-	node      index.Node[*member]
-	candidate *Candidate // never changed, only replaced
-	indexed   *Candidate // the one that the index has
-	known     bool       // false once it was removed
+	candidate *Candidate        // never changed, only replaced
+	indexed   *Candidate        // the one that the index has
+	failures  *failures         // nil if there are none
+	usage     map[string]*usage // by target
+	known     bool              // false once it was removed
 	mark      mark
 	offered   bool // it is in waitQueue.offered
 	drawn     bool // front and random are newer than its leases and its penalty
-
-	open     timeline.Timeline[*held]
-	inline   [2]*held // initial storage of open
-	exits    [exitKinds]exitLink
-	usage    map[string]*usage // by target
-	failures *failures         // nil if there are none
-	turns    map[string]*queue // pinned to it, by target
-	notified time.Time         // when Config.Failed was last called
-	asked    time.Time         // when Config.Probe was last called
+	open      timeline.Timeline[*held]
+	inline    [2]*held // initial storage of open
+	exits     [exitKinds]exitLink
 
 	granted uint64
 	used    uint64
 	ended   time.Time
 	front   Rank
 	random  float64
+	node    index.Node[*member]
+
+	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
+	turns    map[string]*queue // pinned to it, by target
+	notified time.Time         // when Config.Failed was last called
+	asked    time.Time         // when Config.Probe was last called
 }
 
 // The types of the index, for the store's proxies.

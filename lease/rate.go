@@ -49,15 +49,6 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 	l.order.Put(n)
 }
 
-// expire calls serve for each target whose time has come, and deletes its entry unless serve has used up that time.
-func (l *rateLimiter) expire(now time.Time, serve func(target string)) {
-	for n := range l.order.Until(now) {
-		if serve(n.target); !n.at.After(now) {
-			l.remove(n)
-		}
-	}
-}
-
 // adjust scales the remaining delays to new rules, except those of learned paces.
 func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
 	for _, n := range l.byTarget {

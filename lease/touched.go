@@ -48,6 +48,8 @@ func (t *touched) exit(e *exit) {
 	}
 }
 
+func (t *touched) isEmpty() bool { return len(t.proxies)+len(t.exits)+len(t.pairs) == 0 }
+
 func (t *touched) mark(p *member, m mark) {
 	if p.mark == untouched {
 		t.proxies = append(t.proxies, p)
@@ -57,21 +59,27 @@ func (t *touched) mark(p *member, m mark) {
 
 // settle brings ranks, index and waiters up to date with what is touched. Every operation begins and ends with it.
 func (m *Memory) settle(now time.Time) {
-	m.serve(now)
-	m.rates.expire(now, func(target string) {
-		m.touched.target(target)
+	if !m.touched.isEmpty() || m.waiting.count > 0 {
 		m.serve(now)
-	})
-	var next time.Time
-	if m.waiting.count > 0 {
-		next = m.nextChange()
 	}
-	m.alarm.set(next, now)
+	for n := range m.rates.order.Until(now) { // the entry stays meanwhile, so that the waiters can catch up
+		m.touched.target(n.target)
+		if m.serve(now); !n.at.After(now) {
+			m.rates.remove(n)
+		}
+	}
+	if m.waiting.count > 0 {
+		m.alarm.set(m.nextChange(), now)
+	} else if !m.alarm.at.IsZero() {
+		m.alarm.set(time.Time{}, now)
+	}
 }
 
 // serve answers all waiters that can be answered. Each answer may touch more.
 func (m *Memory) serve(now time.Time) {
-	m.refresh(now)
+	if m.refresh(now); m.waiting.count == 0 {
+		return
+	}
 	m.waiting.serve(now, func(w *waiter) bool {
 		answered := m.try(w, now)
 		m.refresh(now)
@@ -121,8 +129,8 @@ func (m *Memory) reindex(p *member, now time.Time) (freed bool) {
 
 // emptied returns a slice for reuse, which keeps no element alive.
 func emptied[T any](s []T) []T {
-	if len(s) > 0 {
-		clear(s)
+	for i := len(s) - 1; i >= 0; i-- { // for the usual one element, this is faster than clear
+		s[i] = *new(T)
 	}
 	return s[:0]
 }
