@@ -7,6 +7,7 @@ import "time"
 // Item is something that is due at a time. After a change of that time, [Timeline.Put] must come before any other use of its
 // timeline.
 type Item interface {
+	// Due returns that time.
 	Due() time.Time
 	// Pos returns the item's position. An embedded [Position] provides it.
 	Pos() *Position
