@@ -249,7 +249,7 @@ class LeaseMiddleware:
         status, relayed = response.status, urlparse_cached(request).scheme == "http"  # only then can the proxy answer
         if relayed and is_proxy_error(response):
             return "refused", True
-        if status == 429:
+        if status == 429 and not is_challenge(response):
             return "limited", True
         if self._has_text(response):
             return "banned", True

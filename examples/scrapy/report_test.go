@@ -105,7 +105,7 @@ func TestMarksOfRefusals(t *testing.T) {
 		{503, "Cf-Mitigated", "challenge", inferred},
 		{202, "X-Amzn-Waf-Action", "challenge", inferred},
 		{405, "X-Amzn-Waf-Action", "captcha", inferred},
-		{200, "X-Vercel-Mitigated", "deny", inferred},
+		{429, "X-Vercel-Mitigated", "deny", inferred},
 		{503, "Retry-After", "60", "rate_limited detected, ok timed"},
 		{418, "Server", "one of PROXYFLEET_BAN_STATUSES", "banned, ok timed"},
 	}
@@ -141,6 +141,16 @@ func TestSessionKeepsItsProxy(t *testing.T) {
 	})
 	got := f.fetch("{}", "http://shop/#x", "http://shop/#y", "http://shop/private#x", "http://shop/#x", "http://shop/#y")
 	f.equal(got, "200 a; 200 b; 403 a; 200 a; 200 b")
+}
+
+func TestSessionWaitsOutRateLimit(t *testing.T) {
+	var requests atomic.Int32
+	f, _ := withJournal(t, "a b", func(_ string, w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 2 {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	})
+	f.equal(f.fetch("{}", "http://shop/1#x", "http://shop/2#x"), "200 a; 200 a")
 }
 
 func TestCacheCostsNoLeaseAndKeepsNoRefusal(t *testing.T) {
