@@ -1,39 +1,17 @@
 package command
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
-	"unsafe"
 
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
-
-// openTerminal returns both ends of a new pseudo-terminal.
-func openTerminal(t *testing.T) (window, tty *os.File) {
-	t.Helper()
-	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = window.Close() })
-	var n uint32 // 0 unlocks the terminal; the second request stores its number
-	for _, request := range []uintptr{syscall.TIOCSPTLCK, syscall.TIOCGPTN} {
-		if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, window.Fd(), request, uintptr(unsafe.Pointer(&n))); errno != 0 {
-			t.Fatal(errno)
-		}
-	}
-	if tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = tty.Close() })
-	return window, tty
-}
 
 func TestHangup(t *testing.T) {
 	const fileVariable = "HANGUP_TEST_FILE" // makes this test the server
@@ -57,7 +35,7 @@ func TestHangup(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var log double.Log
 			file := newOptions(t).files[0]
-			window, tty := openTerminal(t)
+			window, tty := testenv.Terminal(t)
 			cmd := exec.CommandContext(t.Context(), c.wrapper, os.Args[0], "-test.run=^TestHangup$")
 			cmd.Env = append(os.Environ(), fileVariable+"="+file, "GORACE=atexit_sleep_ms=0")
 			cmd.Stdin, cmd.Stderr, cmd.SysProcAttr = tty, &log, &syscall.SysProcAttr{Setsid: true, Setctty: c.terminal}

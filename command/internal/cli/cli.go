@@ -18,6 +18,9 @@ const (
 	ExitUsage   = 2
 )
 
+// prefix begins the lines that the program prints on standard error.
+const prefix = "proxyfleet: "
+
 // Execute runs the command that args name, prints its error, and returns the exit code.
 func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	parsed := false
@@ -49,7 +52,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 // PrintError prints an error, one line for each of its problems.
 func PrintError(w io.Writer, err error) {
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintf(w, "proxyfleet: %s\n", Printable(strings.TrimRight(line, "\n")))
+		fmt.Fprintln(w, prefix+Printable(strings.TrimRight(line, "\n")))
 	}
 }
 

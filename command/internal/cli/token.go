@@ -12,6 +12,9 @@ import (
 // TokenVariable holds the tokens if no file is named.
 const TokenVariable = "PROXYFLEET_TOKEN"
 
+// ServerVariable holds the URL of the server if no flag names it.
+const ServerVariable = "PROXYFLEET_SERVER"
+
 const (
 	maxToken  = 8 << 10 // bytes; leaves room for the rest of a request's header
 	maxTokens = 16      // each request is compared with all

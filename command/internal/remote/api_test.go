@@ -104,7 +104,7 @@ func calling(t *testing.T, c discovery.Config, args ...string) called {
 	}
 	server := httptest.NewServer(h)
 	defer server.Close()
-	t.Setenv(serverVariable, server.URL)
+	t.Setenv(cli.ServerVariable, server.URL)
 	t.Setenv(cli.TokenVariable, "x") // set, so that it is restored, and not to be empty
 	var stdout, stderr strings.Builder
 	root := &cobra.Command{Use: "proxyfleet"}

@@ -19,9 +19,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
-// serverVariable holds the server's URL if no flag sets it.
-const serverVariable = "PROXYFLEET_SERVER"
-
 // connection holds the flags that select the server.
 type connection struct {
 	server, tokenFile, caFile string
@@ -31,7 +28,7 @@ type connection struct {
 // addFlags adds them to a command and its subcommands.
 func (c *connection) addFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(serverVariable), "http://127.0.0.1:8090"), "`URL` of the fleet (env "+serverVariable+")")
+	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(cli.ServerVariable), "http://127.0.0.1:8090"), "`URL` of the fleet (env "+cli.ServerVariable+")")
 	flags.StringVar(&c.tokenFile, "token-file", "", "`FILE` with the token of the fleet (default: the value of "+cli.TokenVariable+")")
 	flags.StringVar(&c.caFile, "ca-file", "", "`FILE` of certificates that are trusted instead of the system's")
 	flags.BoolVar(&c.serverProxy, "server-proxy", false, "reach an http:// server through the proxy in http_proxy, which can then read the token")
@@ -57,7 +54,7 @@ func (c *connection) dial() (*client.Client, error) {
 	}
 	fleet, err := client.New(client.Config{BaseURL: c.server, Token: token, UserAgent: "proxyfleet", HTTPClient: &http.Client{Transport: transport}})
 	if err != nil {
-		return nil, cli.Usagef("--server (or %s) %s", serverVariable, serverProblem(c.server))
+		return nil, cli.Usagef("--server (or %s) %s", cli.ServerVariable, serverProblem(c.server))
 	}
 	return fleet, nil
 }
@@ -114,7 +111,7 @@ func (c *connection) withRemedy(err error) error {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w: is \"proxyfleet run\" running there? --server or %s names another place", err, serverVariable)
+		return fmt.Errorf("%w: is \"proxyfleet run\" running there? --server or %s names another place", err, cli.ServerVariable)
 	case errors.As(err, &unknown):
 		return fmt.Errorf("%w: --ca-file names the certificates to trust", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/keeper"
@@ -58,8 +59,8 @@ func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.
 	if err != nil {
 		return err
 	}
-	if _, err := exec.LookPath(args[0]); err != nil { // fail before a long wait for a lease
-		return startError(err)
+	if err := child.Find(args[0]); err != nil { // fail before a long wait for a lease
+		return err
 	}
 	grant, err := acquire(cmd.Context(), fleet, r)
 	if err != nil {
@@ -70,10 +71,10 @@ func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.
 	defer flushOrWarn(uninterrupted, fleet, cmd.ErrOrStderr())
 	defer warningKeeper(fleet, cmd.ErrOrStderr()).Keep(uninterrupted, l).Release()
 
-	child := exec.CommandContext(uninterrupted, args[0], args[1:]...)
-	child.Env = append(os.Environ(), leaseEnvironment(l, serverURL)...)
-	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	return runChild(cmd.Context(), child)
+	process := exec.CommandContext(uninterrupted, args[0], args[1:]...)
+	process.Env = append(os.Environ(), leaseEnvironment(l, serverURL)...)
+	process.Stdin, process.Stdout, process.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	return child.Run(cmd.Context(), process)
 }
 
 // leaseEnvironment returns the variables that send a program's requests through the proxy of a lease.
@@ -82,7 +83,7 @@ func leaseEnvironment(l lease.Lease, server *url.URL) []string {
 		l.Proxy.Scheme = "socks5h"
 	}
 	proxy := documentOf(l).Proxy.URL
-	env := []string{leaseVariable + "=" + l.ID, serverVariable + "=" + server.String()}
+	env := []string{leaseVariable + "=" + l.ID, cli.ServerVariable + "=" + server.String()}
 	for name, value := range map[string]string{"http_proxy": proxy, "https_proxy": proxy, "all_proxy": proxy, "no_proxy": server.Hostname()} {
 		env = append(env, name+"="+value, strings.ToUpper(name)+"="+value)
 	}

@@ -41,7 +41,7 @@ func (s *Server) Connect(ctx context.Context, tokens func() []secret.Text, log *
 	transport.MaxIdleConnsPerHost = idleConnections
 	leases, err := Leases(s.flags.server, transport, tokens)
 	if err != nil {
-		return nil, cli.Usagef("--server (or %s) %s", serverVariable, serverProblem(s.flags.server))
+		return nil, cli.Usagef("--server (or %s) %s", cli.ServerVariable, serverProblem(s.flags.server))
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstCallTimeout)
 	defer cancel()

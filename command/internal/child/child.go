@@ -1,0 +1,98 @@
+// Package child runs the user's command as if no process stood between it and its caller, and makes its environment.
+//
+// The child stays in the process group of its parent, so that terminals, pipelines and job control treat both as one job.
+package child
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+)
+
+// The exit codes that shells use.
+const (
+	exitNotExecutable = 126
+	exitNotFound      = 127
+	exitSignaled      = 128 // plus the number of the signal
+)
+
+// Find returns the error that [Run] would return for a program that cannot be started, so that a caller can fail early.
+func Find(program string) error {
+	if _, err := exec.LookPath(program); err != nil {
+		return startError(err)
+	}
+	return nil
+}
+
+// Run runs a command to its end, and passes on each signal that has not reached it anyway. It starts nothing if ctx has ended.
+// A [cli.ExitError] has the exit code as a shell would report it.
+func Run(ctx context.Context, cmd *exec.Cmd) error { return run(ctx, cmd, func(*relay) {}) }
+
+// RunBound is like [Run], for a command that must not outlive this process. If the process is killed, so are the command and its
+// descendants. If ctx ends for another reason than a signal, the command gets SIGTERM, and is killed after grace.
+func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration) error {
+	runtime.LockOSThread() // the kernel's signal for the death of a parent follows the thread that has started the child
+	defer runtime.UnlockOSThread()
+	guard := startGuard(cmd)
+	defer guard.dismiss()
+	return run(ctx, cmd, func(r *relay) {
+		guard.watch(cmd.Process.Pid)
+		r.running.Go(func() { r.terminateAfter(ctx, grace) })
+	})
+}
+
+// run calls started once the command runs.
+func run(ctx context.Context, cmd *exec.Cmd, started func(*relay)) error {
+	signals := make(chan os.Signal, len(forwardedSignals()))
+	for _, s := range forwardedSignals() {
+		if !signal.Ignored(s) { // under nohup, the child must ignore SIGHUP too
+			signal.Notify(signals, s)
+		}
+	}
+	defer signal.Stop(signals)
+	r := &relay{witness: startWitness(), ended: make(chan struct{})}
+	defer func() { r.witness.dismiss() }()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return startError(err)
+	}
+	r.child = cmd.Process
+	started(r)
+	r.running.Go(func() { r.forward(signals) })
+	err := cmd.Wait()
+	close(r.ended)
+	r.running.Wait()
+	return exitError(err)
+}
+
+func startError(err error) error {
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		return &cli.ExitError{Code: exitNotFound, Err: err}
+	}
+	return &cli.ExitError{Code: exitNotExecutable, Err: err}
+}
+
+// exitError turns the result of a child into the exit code of this process.
+func exitError(err error) error {
+	if errors.Is(err, exec.ErrWaitDelay) { // it has succeeded, and a descendant holds its output open
+		return nil
+	}
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
+		return err
+	}
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return &cli.ExitError{Code: exitSignaled + int(status.Signal())}
+	}
+	return &cli.ExitError{Code: exit.ExitCode()}
+}

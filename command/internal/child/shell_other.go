@@ -1,0 +1,26 @@
+//go:build !unix
+
+package child
+
+import (
+	"os"
+	"os/exec"
+)
+
+func forwardedSignals() []os.Signal { return []os.Signal{os.Interrupt} }
+
+func inOwnGroup(*os.Process) bool { return true }
+
+// witness sees every signal: the console sends Ctrl-C to all of its processes.
+type witness struct{}
+
+func startWitness() *witness        { return nil }
+func (*witness) saw(os.Signal) bool { return true }
+func (*witness) dismiss()           {}
+
+// guard does nothing here.
+type guard struct{}
+
+func startGuard(*exec.Cmd) guard { return guard{} }
+func (guard) watch(int)          {}
+func (guard) dismiss()           {}

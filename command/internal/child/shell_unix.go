@@ -1,0 +1,107 @@
+//go:build unix
+
+package child
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// shellPatience bounds the wait for a shell that was stopped.
+const shellPatience = 5 * time.Second
+
+func forwardedSignals() []os.Signal {
+	return []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2}
+}
+
+// inOwnGroup reports whether a process is in the process group of this one. Programs such as timeout leave it.
+func inOwnGroup(p *os.Process) bool {
+	group, err := unix.Getpgid(p.Pid)
+	own, _ := unix.Getpgid(0) // cannot fail for this process
+	return err == nil && group == own
+}
+
+// shell is a script that waits for the end of its input, which comes with the end of this process at the latest.
+type shell struct {
+	cmd   *exec.Cmd // nil on a system without a shell
+	input io.WriteCloser
+}
+
+func startShell(script string, attributes *syscall.SysProcAttr) shell {
+	cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c", script)
+	cmd.Env, cmd.SysProcAttr = []string{"PATH=/usr/bin:/bin:" + os.Getenv("PATH")}, attributes
+	input, err := cmd.StdinPipe()
+	if err != nil || cmd.Start() != nil {
+		return shell{}
+	}
+	return shell{cmd, input}
+}
+
+func (s shell) send(line any) {
+	if s.cmd != nil {
+		fmt.Fprintln(s.input, line)
+	}
+}
+
+// end closes the input, and waits for the script.
+func (s shell) end() {
+	if s.cmd == nil {
+		return
+	}
+	_ = s.input.Close()
+	defer time.AfterFunc(shellPatience, func() { _ = s.cmd.Process.Kill() }).Stop()
+	_ = s.cmd.Wait()
+}
+
+// witness is an idle process in the process group. A signal to the whole group, as from a terminal, kills it, and one to this
+// process alone does not. Package os/signal cannot tell the two apart.
+type witness struct{ shell }
+
+func startWitness() *witness { return &witness{startShell("ulimit -c 0; exec cat", nil)} }
+
+func (w *witness) dismiss() { w.end() }
+
+// saw ends the witness, and reports whether the process group has received a signal.
+func (w *witness) saw(s os.Signal) bool {
+	if w.end(); w.cmd == nil {
+		_, err := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)
+		return err == nil && (s == unix.SIGINT || s == unix.SIGQUIT) // probably from the keyboard
+	}
+	status, ok := w.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == s
+}
+
+// guardScript reads the ID of a process, and kills it with its descendants unless a second line follows. It stops each one first,
+// so that none starts another meanwhile.
+const guardScript = `end() {
+	kill -STOP "$1"
+	for p in $(cat /proc/"$1"/task/*/children || pgrep -P "$1"); do end "$p"; done
+	kill -KILL "$1"
+}
+read -r child && [ "$child" ] && { read -r _ || end "$child"; }`
+
+// guard kills a child when this process dies. It is a process of its own session, so that signals to the job do not reach it.
+type guard struct{ shell }
+
+// startGuard prepares for a command that has not started yet.
+func startGuard(cmd *exec.Cmd) guard {
+	g := guard{startShell(guardScript, &syscall.SysProcAttr{Setsid: true})}
+	if g.cmd == nil {
+		cmd.SysProcAttr = dieWithParent()
+	}
+	return g
+}
+
+func (g guard) watch(pid int) { g.send(pid) }
+
+func (g guard) dismiss() {
+	g.send("")
+	g.end()
+}
