@@ -9,6 +9,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -17,6 +18,22 @@ type access struct {
 	tokens  func() []secret.Text // returns the current ones; nil if clients need none
 	clients func() []auth.Client // likewise; nil without --clients-file
 	anyHost bool                 // clients on other machines may do everything without a token
+	private bool                 // there is no token, and only this user may connect
+}
+
+// withOwnToken returns the access with a token that only this process knows.
+func (a access) withOwnToken() access {
+	own := []secret.Text{secret.New(rand.Text())}
+	a.tokens = func() []secret.Text { return own }
+	return a
+}
+
+// forCommand keeps other users of the machine from the proxies of a command, and from their passwords.
+func (a access) forCommand() access {
+	if a.private = serving.KnowsUsers(); a.private {
+		return a
+	}
+	return a.withOwnToken()
 }
 
 func followAccess(tokenFile, clientsFile string, log *slog.Logger) (a access, err error) {
@@ -36,13 +53,19 @@ func readAccess(o runOptions, log *slog.Logger) (access, error) {
 		return access{}, err
 	}
 	if a.tokens == nil && a.clients != nil { // the gateway of this process needs a token for its API
-		own := []secret.Text{secret.New(rand.Text())}
-		a.tokens = func() []secret.Text { return own }
+		a = a.withOwnToken()
 	}
+	return a.at(o)
+}
+
+// at returns the access at the address of the API.
+func (a access) at(o runOptions) (access, error) {
 	address, err := net.ResolveTCPAddr("tcp", o.listen)
 	switch {
 	case err != nil:
 		return access{}, cli.Usagef("--listen %s: %v", o.listen, err)
+	case a.tokens == nil && address.IP.IsLoopback() && len(o.command) > 0 && !o.insecureNoToken:
+		return a.forCommand(), nil
 	case a.tokens != nil || address.IP.IsLoopback():
 		return a, nil
 	case o.insecureNoToken:

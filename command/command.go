@@ -63,7 +63,8 @@ func Main(p Program) {
 }
 
 // Run runs the command that args name, until it is done or ctx ends. It returns the exit code: 0 for success, 1 for a failure,
-// and 2 for wrong flags or arguments.
+// and 2 for wrong flags or arguments. With "run -- COMMAND" it is the code of COMMAND, which gets the standard input and the signals of
+// the process, and SIGTERM if ctx ends without a signal.
 func (p Program) Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return cli.Execute(ctx, newRoot(p), args, stdout, stderr)
 }
@@ -75,7 +76,11 @@ func newRoot(p Program) *cobra.Command {
 		Long: `proxyfleet keeps a fleet of forward proxies for web crawlers. It makes the proxies that YAML
 documents declare, probes each through itself, and leases the healthy ones.
 
-Start the server, which stays in the foreground:
+Run a crawler through the proxies of a list:
+
+  proxyfleet run --proxies proxies.txt -- python crawl.py
+
+Or start the server, which stays in the foreground:
 
   proxyfleet run -f fleet.yaml
 

@@ -38,7 +38,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
 	}}
 	if f.listens() {
-		if err := s.listenForLogins(o); err != nil {
+		if err := s.listenForLogins(o, a); err != nil {
 			return nil, err
 		}
 	}
@@ -50,13 +50,13 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		}
 		s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket, User: user, AnyHost: true})
 	}
-	if err := errors.Join(f.inspect.configure(&s.config, o.caPath()), s.openAccessLog(f.accessLog)); err != nil {
+	if err := errors.Join(f.inspect.configure(&s.config, o.defaultCA()), s.openAccessLog(f.accessLog)); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
 }
 
-func (s *gatewayServer) listenForLogins(o runOptions) error {
+func (s *gatewayServer) listenForLogins(o runOptions, a access) error {
 	flag, address := o.gateway.name("listen"), o.gateway.listen
 	switch resolved, err := net.ResolveTCPAddr("tcp", address); {
 	case err != nil:
@@ -64,7 +64,7 @@ func (s *gatewayServer) listenForLogins(o runOptions) error {
 	case s.config.Tokens == nil && s.config.Clients == nil && !resolved.IP.IsLoopback():
 		return cli.Usagef("%s %s would be an open proxy for other machines: give a token by --token-file or %s", flag, address, cli.TokenVariable)
 	}
-	socket, err := serving.Socket(serving.Config{Address: address, CertFile: o.certFile, KeyFile: o.keyFile, Logger: s.config.Logger})
+	socket, err := serving.Socket(serving.Config{Address: address, CertFile: o.certFile, KeyFile: o.keyFile, Private: a.private, Logger: s.config.Logger})
 	if err != nil {
 		return fmt.Errorf("gateway: %w (%s takes another address, or off)", err, flag)
 	}

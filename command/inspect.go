@@ -25,22 +25,36 @@ type inspectFlags struct {
 
 func (f *inspectFlags) addFlags(flags *pflag.FlagSet, prefix string) {
 	f.dashes = "--" + prefix
+	inspectDefault := ""
+	if prefix != "" {
+		inspectDefault = " (default: * with a command, which also takes off; else none)"
+	}
 	flags.StringArrayVar(&f.hosts, prefix+"inspect", nil,
-		"`PATTERN` of hosts whose HTTPS the gateway decrypts, to see bans and pace each request: a host, *.example.com or *; may be repeated")
+		"`PATTERN` of hosts whose HTTPS the gateway decrypts, to see bans and pace each request: a host, *.example.com or *; may be repeated"+inspectDefault)
 	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "`FILE` with the certificate of the CA for that (default: one generated beside the state file)")
 	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "`FILE` with the key of that CA")
 	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with certificates by which the gateway verifies sites, besides those of the system")
 }
 
-// caPath returns the file of the generated CA, or "" for a process without a state file.
-func (o *runOptions) caPath() string {
-	if o.kubernetes || len(o.files)+len(o.lists) == 0 {
-		return ""
+// defaultCA returns what makes the CA if the flags name none, or nil for a process that must be given one. The CA of a command
+// stays in memory, and that of a server is kept beside its state file.
+func (o *runOptions) defaultCA() func() (tls.Certificate, error) {
+	switch {
+	case len(o.command) > 0:
+		return authority.Generate
+	case o.kubernetes || len(o.files)+len(o.lists) == 0:
+		return nil
 	}
-	return withoutExtension(o.statePath()) + ".ca.key"
+	return func() (tls.Certificate, error) {
+		path := withoutExtension(o.statePath()) + ".ca.key"
+		if err := authority.Create(path); err != nil {
+			return tls.Certificate{}, fmt.Errorf("the CA in %s: %w", path, err)
+		}
+		return readCA(path, path)
+	}
 }
 
-func (f *inspectFlags) validate(hasGateway bool, caPath string) error {
+func (f *inspectFlags) validate(hasGateway, hasDefaultCA bool) error {
 	inspects, hasCA := len(f.hosts) > 0, f.certFile != ""
 	switch _, err := destination.ParseHosts(f.dashes+"inspect", f.hosts); {
 	case err != nil:
@@ -49,14 +63,14 @@ func (f *inspectFlags) validate(hasGateway bool, caPath string) error {
 		return cli.Usagef("%sinspect-cert-file and %[1]sinspect-key-file go together, and need %[1]sinspect PATTERN", f.dashes)
 	case !hasGateway && (inspects || f.siteCAFile != ""):
 		return cli.Usagef("the flags of the gateway need %slisten ADDRESS or %[1]sport", f.dashes)
-	case inspects && !hasCA && caPath == "":
+	case inspects && !hasCA && !hasDefaultCA:
 		return cli.Usagef("%sinspect needs %[1]sinspect-cert-file and %[1]sinspect-key-file: all gateways of a fleet must have the same CA", f.dashes)
 	}
 	return nil
 }
 
-// configure reads the files into a configuration. If the flags name no CA, it uses or creates the one at caPath.
-func (f *inspectFlags) configure(c *gateway.Config, caPath string) (err error) {
+// configure reads the files into a configuration.
+func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certificate, error)) (err error) {
 	if f.siteCAFile != "" {
 		if c.SiteRoots, err = systemRootsWith(f.siteCAFile); err != nil {
 			return fmt.Errorf("%ssite-ca-file: %w", f.dashes, err)
@@ -65,15 +79,13 @@ func (f *inspectFlags) configure(c *gateway.Config, caPath string) (err error) {
 	if c.Inspect = f.hosts; len(f.hosts) == 0 {
 		return nil
 	}
-	certFile, keyFile := f.certFile, f.keyFile
-	if certFile == "" {
-		certFile, keyFile, err = caPath, caPath, authority.Create(caPath)
-	}
-	if err == nil {
-		c.CA, err = readCA(certFile, keyFile)
+	if f.certFile == "" {
+		c.CA, err = defaultCA()
+	} else {
+		c.CA, err = readCA(f.certFile, f.keyFile)
 	}
 	if err != nil {
-		return fmt.Errorf("%sinspect: the CA in %s: %w", f.dashes, certFile, err)
+		return fmt.Errorf("%sinspect: %w", f.dashes, err)
 	}
 	return nil
 }
@@ -81,13 +93,16 @@ func (f *inspectFlags) configure(c *gateway.Config, caPath string) (err error) {
 func readCA(certFile, keyFile string) (ca tls.Certificate, err error) {
 	cert, certErr := smallfile.Read(certFile)
 	key, keyErr := smallfile.Read(keyFile)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return ca, err
+	if err = errors.Join(certErr, keyErr); err == nil {
+		ca, err = tls.X509KeyPair(cert, key)
 	}
-	if ca, err = tls.X509KeyPair(cert, key); err == nil {
+	if err == nil {
 		_, err = authority.New(ca) // the gateway would refuse it only after the fleet has started
 	}
-	return ca, err
+	if err != nil {
+		return ca, fmt.Errorf("the CA in %s: %w", certFile, err)
+	}
+	return ca, nil
 }
 
 func systemRootsWith(file string) (*x509.CertPool, error) {

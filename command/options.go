@@ -24,6 +24,9 @@ type runOptions struct {
 	kubernetes   bool
 	clusterFlags []string // the names of the flags that need --kubernetes
 
+	command []string // after "--"
+	user    string   // of its proxy URL
+
 	documents
 	leases          string
 	documentsPoll   time.Duration
@@ -59,6 +62,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	}
 	o.addProcessFlags(flags)
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
+	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a crawler that logs in, or region=eu")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)
@@ -75,7 +79,7 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one")
+	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one, as a run with a command does")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the tokens that clients may send, one per line; changes apply at once (default: the value of PROXYFLEET_TOKEN)")
 	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
 	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "`NAME` of a reverse proxy under which a server without a token may be read, or *; may be repeated")
@@ -162,6 +166,9 @@ func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 
 // validate refuses flags that do not go together.
 func (o *runOptions) validate() error {
+	if err := o.validateCommand(); err != nil {
+		return err
+	}
 	if err := o.validateSource(); err != nil {
 		return err
 	}
@@ -195,7 +202,7 @@ func (o *runOptions) validateServing() error {
 	case o.logLevel < slog.LevelDebug:
 		return cli.Usagef("--log-level must be debug, info, warn or error: below debug, libraries would log what they send, passwords included")
 	}
-	return errors.Join(o.gateway.validate(), o.gateway.inspect.validate(o.gateway.enabled(), o.caPath()))
+	return errors.Join(o.gateway.validate(), o.gateway.inspect.validate(o.gateway.enabled(), o.defaultCA() != nil))
 }
 
 // validateSource checks the flags that name the documents and files, or the cluster.

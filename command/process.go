@@ -88,7 +88,7 @@ func noTracing(_ context.Context, _ string, log *slog.Logger) (trace.TracerProvi
 func (p *process) listen() (err error) {
 	o := p.options
 	p.apiServer, err = serving.Listen(serving.Config{Address: o.listen, CertFile: o.certFile, KeyFile: o.keyFile,
-		Drain: o.shutdownTimeout / 2, Logger: p.log})
+		Private: p.access.private, Drain: o.shutdownTimeout / 2, Logger: p.log})
 	if err != nil {
 		return err
 	}
@@ -150,11 +150,15 @@ func (p *process) apiConfig() discovery.Config {
 	}
 }
 
-// announce logs the addresses, with further attributes.
-func (p *process) announce(args ...any) {
+func (p *process) warnOfRules() {
 	for _, warning := range p.options.ruleWarnings {
 		p.log.Warn("a --rule may have no effect", "reason", warning)
 	}
+}
+
+// announce logs the addresses, with further attributes.
+func (p *process) announce(args ...any) {
+	p.warnOfRules()
 	if p.access.tokens == nil {
 		p.log.Warn("the API has no token: any client that reaches it may lease proxies and change the fleet", "url", p.apiServer.URL())
 	}

@@ -5,16 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 )
 
-const runHelp = `run keeps the fleet that YAML documents or lists declare, and serves its HTTP API until it is interrupted.
+const runHelp = `run keeps the fleet that lists or YAML documents declare.
+
+With a COMMAND after "--", it waits for a healthy proxy, runs COMMAND through the fleet, prints a table of the sites, and
+exits with the code of COMMAND. COMMAND gets http_proxy, https_proxy and a CA bundle, and no no_proxy. HTTPS to all hosts
+is inspected, so that each request has its own proxy; --gateway-inspect names fewer hosts, or off. Cooldowns and paces are
+kept for the next run. A crawler that logs in needs --gateway-user session=me.
+
+A client that ignores the variables connects directly, without a proxy: aiohttp without trust_env=True, and the fetch of
+Node before 22.21 and 24, which know NODE_USE_ENV_PROXY.
+
+Without a command, run serves the HTTP API until it is interrupted.
 
 A list (--proxies) has an existing proxy on each line: host:port, host:port:user:pass, user:pass@host:port or
 scheme://user:pass@host:port. It may also be CSV or JSON, and be named by its URL.
@@ -24,10 +36,14 @@ The documents have the format of kubectl apply: the kinds Proxy, ProxyPool, Prox
 FleetConfiguration. They are applied at the start and whenever a file changes; an invalid edit changes nothing. Records
 are kept in a state file, and leases in a lease file beside it, so the fleet continues after a crash.
 
-The first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the process at once.
-Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts as SIGTERM.`
+Without a command, the first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the
+process at once. Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts
+as SIGTERM.`
 
-const runExamples = `  # Make one proxy address of a list, and use it from another terminal.
+const runExamples = `  # Run a crawler through the proxies of a list.
+  proxyfleet run --proxies proxies.txt -- python crawl.py
+
+  # Make one proxy address of a list, and use it from another terminal.
   proxyfleet run --proxies proxies.txt
   curl -x http://localhost:8888 https://example.com/
 
@@ -57,23 +73,18 @@ const clusterExample = `
 func newRun(p Program) *cobra.Command {
 	o := runOptions{program: p}
 	cmd := &cobra.Command{
-		Use:     "run (-f FILE | --proxies FILE)...",
-		Short:   "Run the fleet that documents or lists declare",
+		Use:     "run (--proxies FILE | -f FILE)... [flags] [-- COMMAND [ARG...]]",
+		Short:   "Run a crawler through a fleet of proxies, or serve the fleet",
 		Long:    runHelp,
 		Example: runExamples,
-		Args:    filesNeedFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.refuseOtherMode(cmd.Flags()); err != nil {
+		Args:    runArguments,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, o.command = splitArguments(cmd, args)
+			if err := o.complete(cmd.Flags()); err != nil {
 				return err
 			}
-			if len(o.lists) > 0 && o.gateway.listen == "" {
-				o.gateway.listen = defaultGatewayAddress
-			}
-			if err := o.validate(); err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("cooldown-window") {
-				o.service.Lease.CooldownWindow = 0 // the same length, but the store then learns paces
+			if len(o.command) > 0 {
+				return runWithCommand(cmd, o)
 			}
 			return runServer(cmd.Context(), o, logging.New(cmd.ErrOrStderr(), o.logFormat, o.logLevel))
 		},
@@ -88,7 +99,36 @@ func newRun(p Program) *cobra.Command {
 	cmd.Flags().SortFlags = false
 	o.addFlags(cmd.Flags())
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
+	cli.GroupFlags(cmd,
+		cli.FlagGroup{Title: "Common flags", Names: "proxies file gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
+		cli.FlagGroup{Title: "Lists and documents", Names: "proxies-* secrets-dir documents-poll allow-delete invalid-exit-code"},
+		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
+		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-* max-lease-ttl *cooldown* exit-url"},
+		cli.FlagGroup{Title: "Server", Names: "listen state leases token-file clients-file insecure-no-token allow-host tls-* health-workers shutdown-timeout"},
+		cli.FlagGroup{Title: "Logs and metrics", Names: "log-* access-log metrics-listen trace-*"},
+		cli.FlagGroup{Title: "Kubernetes", Names: "kubernetes " + strings.Join(o.clusterFlags, " ")},
+		cli.FlagGroup{Title: "Providers and their instances", Names: "*"},
+	)
 	return cmd
+}
+
+// complete sets the defaults that depend on other flags, and validates all.
+func (o *runOptions) complete(flags *pflag.FlagSet) error {
+	if err := o.refuseOtherMode(flags); err != nil {
+		return err
+	}
+	if len(o.command) > 0 {
+		o.setCommandDefaults(flags)
+	} else if len(o.lists) > 0 && o.gateway.listen == "" {
+		o.gateway.listen = defaultGatewayAddress
+	}
+	if err := o.validate(); err != nil {
+		return err
+	}
+	if !flags.Changed("cooldown-window") {
+		o.service.Lease.CooldownWindow = 0 // the same length, but the store then learns paces
+	}
+	return nil
 }
 
 // server is a standalone server or a replica.

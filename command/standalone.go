@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
 )
@@ -15,7 +16,8 @@ import (
 // standalone is the server of a fleet on one machine: a service over documents, a state file and a lease file.
 type standalone struct {
 	*process
-	leaseLog LeaseLog // replaces the lease file unless it is nil
+	leaseLog lease.Log // replaces the lease file unless it is nil
+	inMemory bool      // there is no state file, and a lease file only if --leases names one
 	service  *service.Service
 }
 
@@ -70,6 +72,9 @@ func withInvalidExitCode(err error, code uint8) error {
 func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	o, c := s.options, s.serviceConfig(set)
 	c.StateFile, c.LeaseFile, c.ProviderDir = o.statePath(), o.leasesPath(), o.providerDir()
+	if s.inMemory {
+		c.StateFile, c.LeaseFile, c.ProviderDir = "", o.leases, ""
+	}
 	if s.leaseLog != nil {
 		c.LeaseFile, c.Lease.Log = "", s.leaseLog
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
+	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/store/bolt"
 )
 
@@ -165,6 +166,9 @@ func (s *Service) MetricsHandler() http.Handler { return s.metrics.Handler() }
 
 // Fleet returns the fleet, for explanations within the process. The service runs it; the caller must not.
 func (s *Service) Fleet() *fleet.Fleet { return s.fleet }
+
+// Store returns the store of the records, wherever they are kept.
+func (s *Service) Store() proxy.Store { return s.cfg.Store }
 
 // State returns the store in [Config.StateFile], where the caller declares proxies. It is nil without that file.
 func (s *Service) State() *bolt.Store { return s.files.state }

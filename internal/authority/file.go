@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -39,6 +40,15 @@ func Create(path string) error {
 		return err
 	}
 	return nil
+}
+
+// Generate returns a new CA that is in no file.
+func Generate() (tls.Certificate, error) {
+	text, err := generate()
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(text, text)
 }
 
 func generate() ([]byte, error) {

@@ -32,6 +32,9 @@ type Config struct {
 	// MaxConnections limits the open connections, to at most an eighth of the open-file limit. Defaults to 4096, or half of the
 	// open-file limit if that is less. The API and the metrics together thus leave files for the fleet.
 	MaxConnections int
+	// Private refuses the connections of other users of this machine, and all from other machines. It needs [KnowsUsers].
+	// Defaults to false.
+	Private bool
 	// Brief allows one request per connection, with a short read timeout. Defaults to keep-alive.
 	Brief bool
 	// Drain is how long requests may continue after shutdown begins. Defaults to 0.
@@ -66,7 +69,7 @@ func Listen(cfg Config) (*Server, error) {
 			return nil, err
 		}
 	}
-	socket, err := Socket(Config{Address: cfg.Address}) // TLS lies above the limiter
+	socket, err := Socket(Config{Address: cfg.Address, Private: cfg.Private, Logger: cfg.Logger}) // TLS lies above the limiter
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,9 @@ func Socket(cfg Config) (_ net.Listener, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve at %s: %w", cfg.Address, reason(err))
 	}
+	if cfg.Private {
+		socket = &private{Listener: socket, log: cfg.Logger}
+	}
 	if cert != nil {
 		socket = cert.secure(socket, "http/1.1")
 	}

@@ -1,0 +1,44 @@
+package command
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+)
+
+func TestWrongFlagsOfACommandAreNamed(t *testing.T) {
+	for args, want := range map[string]string{
+		"sh crawl.sh":                               `must follow "--"`,
+		"more.txt -- true":                          "--proxies more.txt",
+		"--gateway-user session=me":                 "--gateway-user needs a command",
+		"--gateway-user session= -- true":           "--gateway-user: part",
+		"--gateway-user me:hunter2 -- true":         "without a colon",
+		"--gateway-listen off -- true":              "needs the gateway",
+		"--access-log - -- true":                    "standard output belongs to the command",
+		"--tls-cert-file a -- true":                 "without TLS",
+		"--leases valkey://localhost/fleet -- true": "a fleet of its own",
+	} {
+		code, out := invoke(t, strings.Fields("run --proxies proxies.txt "+args)...)
+		if code != cli.ExitUsage || !strings.Contains(out, want) || strings.Contains(out, "hunter2") {
+			t.Errorf("%s: exit code %d, %s", args, code, out)
+		}
+	}
+}
+
+func TestHelpBeginsWithCommonFlags(t *testing.T) {
+	_, help := invoke(t, "run", "--help")
+	_, flags, _ := strings.Cut(help, "\nCommon flags:\n")
+	common, rest, _ := strings.Cut(flags, "\n\n")
+	if !strings.HasPrefix(strings.TrimSpace(common), "--proxies ") || strings.Count(common, "\n") > 10 || !strings.Contains(rest, "\nGateway:\n") {
+		t.Errorf("got:\n%s", help)
+	}
+	newRun(Program{}).Flags().VisitAll(func(f *pflag.Flag) {
+		if n := len(regexp.MustCompile(`(?m)^  (   |-\w,) --`+f.Name+" ").FindAllString(flags, -1)); n != 1 {
+			t.Errorf("--%s is listed %d times", f.Name, n)
+		}
+	})
+}

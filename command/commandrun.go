@@ -1,0 +1,207 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cachelog"
+	"github.com/proxyfleet/fleet/command/internal/child"
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/command/internal/startup"
+	"github.com/proxyfleet/fleet/command/internal/summary"
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
+const quietStart = 5 * time.Second
+
+const bypassHint = `a client that ignores https_proxy connects directly, without a proxy. aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
+
+// commandRun is a run with a command: a standalone server that lasts as long as the command does.
+type commandRun struct {
+	*standalone
+	stdin          io.Reader
+	stdout, stderr io.Writer
+
+	started time.Time
+	sources []proxy.Key
+	pools   bool
+	cache   *cachelog.Log // nil with a lease file, or if it cannot be opened
+	entrance
+}
+
+// runWithCommand runs the command of the options through a fleet of its own, and returns its exit code as an error.
+func runWithCommand(cmd *cobra.Command, o runOptions) error {
+	if err := child.Find(o.command[0]); err != nil {
+		return err
+	}
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE) // a reader of standard error that has ended must not end the gateway
+	defer signal.Stop(brokenPipes)
+
+	c := &commandRun{stdin: cmd.InOrStdin(), started: time.Now()}
+	c.stdout, c.stderr = cli.Synchronize(cmd.OutOrStdout(), cmd.ErrOrStderr())
+	c.say("%s", describeInspection(o.gateway.inspect.hosts))
+	if err := c.open(cmd.Context(), o); err != nil {
+		return err
+	}
+	defer c.closeEntrance()
+
+	ctx, stopCommand := context.WithCancel(cmd.Context())
+	defer stopCommand()
+	var fleetErr error
+	// The fleet outlasts a signal, because the command may need it to finish its requests.
+	stopFleet := inBackground(context.WithoutCancel(ctx), func(ctx context.Context) {
+		fleetErr = c.runFleet(ctx)
+		stopCommand()
+	})
+	if err := c.awaitProxies(ctx); err != nil {
+		stopFleet()
+		return errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0]))
+	}
+	err := c.runCommand(ctx)
+	stopFleet()
+	c.printSummary()
+	if fleetErr != nil {
+		cli.PrintError(c.stderr, fleetErr) // the exit code belongs to the command
+	}
+	return err
+}
+
+func describeInspection(hosts []string) string {
+	switch list := strings.Join(hosts, ", "); list {
+	case "":
+		return "inspecting no HTTPS: refusals stay unseen, and each connection stays with one proxy"
+	case "*":
+		return "inspecting HTTPS to all hosts (--gateway-inspect names fewer, or off)"
+	default:
+		return "inspecting HTTPS to " + list
+	}
+}
+
+// say prints a line for the user, beside the output of the command.
+func (c *commandRun) say(format string, args ...any) {
+	cli.PrintError(c.stderr, fmt.Errorf(format, args...))
+}
+
+// open makes the server, and the environment of the command.
+func (c *commandRun) open(ctx context.Context, o runOptions) error {
+	p, set, err := openWithDocuments(ctx, o, c.logger(o))
+	if err != nil {
+		return withInvalidExitCode(err, o.invalidExitCode)
+	}
+	c.standalone, c.pools = &standalone{process: p}, len(set.Pools) > 0
+	for k := range set.ProxySources {
+		c.sources = append(c.sources, k)
+	}
+	c.warnOfRules()
+	c.chooseStorage(set)
+	if err = c.standalone.open(ctx, set); err == nil {
+		c.gateway.config.Store = c.service.Leases()
+		err = c.openEntrance()
+	}
+	if err != nil {
+		return errors.Join(err, c.discard())
+	}
+	return nil
+}
+
+func (c *commandRun) logger(o runOptions) *slog.Logger {
+	if o.logFormat == logging.JSON {
+		return logging.New(c.stderr, o.logFormat, o.logLevel)
+	}
+	return logging.New(cli.Prefixed{W: c.stderr}, o.logFormat, o.logLevel)
+}
+
+// chooseStorage avoids the files that only one process can have open, unless flags name them or instances depend on them.
+func (c *commandRun) chooseStorage(set *manifest.Set) {
+	o := c.options
+	c.inMemory = o.state == "" && len(configuration(set).Providers) == 0
+	if !c.inMemory || o.leases != "" {
+		return
+	}
+	path, err := o.cachePath()
+	if err == nil {
+		c.cache, err = cachelog.Open(path)
+	}
+	if err != nil {
+		c.say("warning: cooldowns and paces are not kept: %v; remove a damaged file, or name another by --leases", err)
+		return
+	}
+	c.leaseLog = c.cache
+}
+
+// runFleet runs the server until ctx ends or it fails.
+func (c *commandRun) runFleet(ctx context.Context) error {
+	if c.cache != nil {
+		defer inBackground(context.WithoutCancel(ctx), func(ctx context.Context) {
+			if err := c.cache.Run(ctx); err != nil {
+				c.say("warning: the last cooldowns and paces are not kept: %v", err)
+			}
+		})()
+	}
+	return runWithShutdownTimeout(ctx, c.options.shutdownTimeout, c.run)
+}
+
+func (c *commandRun) awaitProxies(ctx context.Context) error {
+	census, err := startup.Wait(ctx, c.census, func(now startup.Census) { c.say("waiting for proxies: %v", now) })
+	switch {
+	case ctx.Err() != nil:
+		return errors.New("ended while waiting for a healthy proxy")
+	case err == nil:
+		c.say("proxies: %v; status page: %s", census, c.apiServer.URL())
+	}
+	return err
+}
+
+func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
+	census := startup.Census{Pools: c.pools, Healthy: c.service.Fleet().Leases().Availability().Healthy}
+	statuses := c.service.ProxySources() // before the records, so that those of a list that was read are there
+	for _, k := range c.sources {
+		census.AddSource(k.Name, statuses[k])
+	}
+	all, err := proxy.View(ctx, c.service.Store())
+	for _, p := range all.All() {
+		census.AddProxy(p, c.started)
+	}
+	return census, err
+}
+
+func (c *commandRun) runCommand(ctx context.Context) error {
+	args := c.options.command
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.environment, c.stdin, c.stdout, c.stderr
+	cmd.WaitDelay = time.Second
+	defer inBackground(ctx, func(ctx context.Context) {
+		if pause.For(ctx, quietStart) && !c.used.Load() {
+			c.say("warning: no request has reached the gateway in %v: %s", quietStart, bypassHint)
+		}
+	})()
+	return child.RunBound(ctx, cmd, c.options.shutdownTimeout)
+}
+
+func (c *commandRun) printSummary() {
+	leases := c.service.Fleet().Leases()
+	switch targets := c.service.Traffic().Summary().Targets; {
+	case len(targets) > 0:
+		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules()}.Print(c.stderr)
+	case c.used.Load():
+		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
+	default:
+		c.say("no request has reached the gateway: %s", bypassHint)
+	}
+}

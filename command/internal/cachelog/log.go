@@ -1,0 +1,145 @@
+// Package cachelog keeps what a lease store has learned for later processes: cooldowns, paces and the proxies of sessions, but no
+// leases. Several processes can use one file at once, because each locks it only to read it or to merge its changes.
+package cachelog
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/boltlog"
+)
+
+const (
+	// saveInterval is how much a process loses when it is killed.
+	saveInterval = time.Second
+	lockTimeout  = 10 * time.Second
+)
+
+// Log is a [lease.Log] that confirms records before they are saved.
+type Log struct {
+	path   string
+	loaded []lease.Record
+	known  map[name]time.Time // Until of each record, as this process has read or written it
+
+	mu       sync.Mutex
+	changed  map[name]lease.Record
+	appended uint64
+}
+
+// name identifies a record that is not a lease.
+type name struct{ session, key, target string }
+
+func nameOf(r lease.Record) name {
+	if r.Session != "" {
+		return name{session: r.Session}
+	}
+	return name{key: r.Key, target: r.Target}
+}
+
+// Open reads a lease file. It creates the file and its directory if needed.
+func Open(path string) (*Log, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	l := &Log{path: path, known: map[name]time.Time{}, changed: map[name]lease.Record{}}
+	err := l.withFile(func(file lease.Log) error {
+		return file.Load(func(r lease.Record) error {
+			l.loaded, l.known[nameOf(r)] = append(l.loaded, r), r.Until
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *Log) withFile(use func(lease.Log) error) error {
+	file, err := boltlog.Open(boltlog.Config{Path: l.path, Timeout: lockTimeout})
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(file), file.Close())
+}
+
+// Load calls fn with the records that Open has read.
+func (l *Log) Load(fn func(lease.Record) error) error {
+	defer func() { l.loaded = nil }()
+	for _, r := range l.loaded {
+		if err := fn(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Append notes records for the next save.
+func (l *Log) Append(records ...lease.Record) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range records {
+		if r.Lease == "" {
+			l.changed[nameOf(r)] = r
+		}
+	}
+	l.appended += uint64(len(records))
+	return l.appended
+}
+
+// Sync returns at once.
+func (*Log) Sync(context.Context, uint64) error { return nil }
+
+// Run saves changes until ctx ends, and then once more. It returns the error of that last save, which repeats failed ones.
+func (l *Log) Run(ctx context.Context) error {
+	for pause.For(ctx, saveInterval) {
+		_ = l.save()
+	}
+	return l.save()
+}
+
+func (l *Log) save() error {
+	l.mu.Lock()
+	changed := l.changed
+	l.changed = map[name]lease.Record{}
+	l.mu.Unlock()
+	if len(changed) == 0 {
+		return nil
+	}
+	err := l.withFile(func(file lease.Log) error { return l.merge(file, changed) })
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		maps.Copy(changed, l.changed)
+		l.changed = changed
+		return err
+	}
+	for n, r := range changed {
+		if l.known[n] = r.Until; r.Gone {
+			delete(l.known, n)
+		}
+	}
+	return nil
+}
+
+// merge writes changes to the file. It drops those for which another process has written a record that lasts longer.
+func (l *Log) merge(file lease.Log, changed map[name]lease.Record) error {
+	err := file.Load(func(stored lease.Record) error {
+		n := nameOf(stored)
+		if own, ok := changed[n]; ok && !stored.Until.Equal(l.known[n]) && stored.Until.After(own.Until) {
+			delete(changed, n)
+		}
+		return nil
+	})
+	if err == nil {
+		file.Append(slices.Collect(maps.Values(changed))...)
+	}
+	return err
+}

@@ -1,0 +1,59 @@
+package serving
+
+import (
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+)
+
+// private is a listener for the processes of this user and of root. Unlike a password, that also admits clients that send no login,
+// such as browsers.
+type private struct {
+	net.Listener
+	log    *slog.Logger
+	warned sync.Once
+}
+
+// Accept returns the next connection that is allowed.
+func (p *private) Accept() (net.Conn, error) {
+	for {
+		conn, err := p.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		user, err := ownerOf(addrPort(conn.RemoteAddr()), addrPort(conn.LocalAddr()))
+		if err == nil && (user == os.Geteuid() || user == 0) {
+			return conn, nil
+		}
+		if err == nil { // otherwise the client has probably gone
+			p.warned.Do(func() {
+				p.log.Warn("refused a connection of another user: with --token-file, all users that have the token may connect",
+					"uid", user, "address", p.Addr().String())
+			})
+		}
+		_ = conn.Close()
+	}
+}
+
+// KnowsUsers reports whether the system tells which user has made a local connection.
+func KnowsUsers() bool {
+	l, err := Socket(Config{Address: "127.0.0.1:0"})
+	if err != nil {
+		return false
+	}
+	defer l.Close()
+	conn, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(addrPort(l.Addr())))
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	user, err := ownerOf(addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr()))
+	return err == nil && user == os.Geteuid()
+}
+
+func addrPort(a net.Addr) netip.AddrPort {
+	tcp, _ := a.(*net.TCPAddr)
+	return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
+}

@@ -1,0 +1,68 @@
+// Package startup waits until a fleet that has just started can serve a crawler, or until it is clear that it cannot.
+package startup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+)
+
+const (
+	poll = 50 * time.Millisecond
+	// The first healthy proxy must not take the first requests alone, since a site may ban it for that. The others get shortGrace
+	// if half of them are healthy, and otherwise longGrace.
+	shortGrace = time.Second
+	longGrace  = 3 * time.Second
+	// patience is enough for a virtual machine to boot.
+	patience = 10 * time.Minute
+	// The time between two lines of progress doubles from firstProgress up to lastProgress.
+	firstProgress = time.Second
+	lastProgress  = 15 * time.Second
+)
+
+// Wait takes a census again and again, and returns the one with which a crawler can start. Meanwhile it calls progress from time to
+// time. The error says why no proxy works, or is that of ctx or of take.
+func Wait(ctx context.Context, take func(context.Context) (Census, error), progress func(Census)) (Census, error) {
+	began, due := time.Now(), firstProgress
+	var firstHealthy time.Time
+	for {
+		asked := time.Now()
+		c, err := take(ctx)
+		if c.Healthy > 0 && firstHealthy.IsZero() {
+			firstHealthy = asked
+		}
+		switch waited := time.Since(began); {
+		case err != nil, c.suffices(time.Since(firstHealthy), waited):
+			return c, err
+		case c.hopeless():
+			return c, fmt.Errorf("no proxy works%s", c.explanation())
+		case waited >= patience:
+			return c, fmt.Errorf("no proxy works after %v%s", patience, c.explanation())
+		case waited >= due:
+			progress(c)
+			due = waited + min(waited, lastProgress)
+		}
+		if !pause.For(ctx, max(poll, 4*time.Since(asked))) { // a census of a large fleet must not delay its probes
+			return c, ctx.Err()
+		}
+	}
+}
+
+// suffices reports whether a crawler can start, some time after the first proxy was healthy and after the wait began.
+func (c Census) suffices(sinceHealthy, waited time.Duration) bool {
+	switch {
+	case c.Healthy == 0:
+		return c.Total == 0 && c.Pools && waited >= longGrace // a pool of size 0 grows with the first request
+	case c.pending() == 0:
+		return !c.Reading || sinceHealthy >= longGrace
+	case c.Healthy >= c.pending():
+		return sinceHealthy >= shortGrace
+	}
+	return sinceHealthy >= longGrace
+}
+
+func (c Census) hopeless() bool {
+	return c.Healthy == 0 && c.pending() == 0 && !c.Reading && (c.Total > 0 || !c.Pools)
+}
