@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
@@ -26,17 +28,20 @@ const (
 )
 
 // BenchmarkGateway compares the gateway of "proxyfleet run --proxies" with HAProxy and a bare Go relay, as medians of alternating
-// runs. Those two only relay TCP, so they do not rotate within a connection. A lost page fails the benchmark.
+// runs. Those two only relay TCP, so they do not rotate within a connection. For inspected pages, the floor takes the place of
+// the relay. A lost page fails the benchmark.
 func BenchmarkGateway(b *testing.B) {
 	program := world.Build(b)
 	for _, l := range []load{
-		{"tunnels", true, 8, 0},
-		{"tunnels", true, 500, distance},
-		{"plain", false, 8, 0},
-		{"plain", false, 32, distance},
+		{name: "tunnels", fresh: true, clients: 8},
+		{name: "tunnels", fresh: true, clients: 500, rtt: distance},
+		{name: "plain", clients: 8},
+		{name: "plain", clients: 32, rtt: distance},
+		{name: "inspected", secure: true, clients: 16},
+		{name: "inspected", secure: true, fresh: true, clients: 32, rtt: distance},
 	} {
 		b.Run(fmt.Sprintf("%s,clients=%d,rtt=%v", l.name, l.clients, l.rtt), func(b *testing.B) {
-			subjects := startSubjects(b, program, l.rtt)
+			subjects := startSubjects(b, program, l)
 			for range runs * b.N {
 				for _, s := range subjects {
 					s.measure(b, l)
@@ -49,17 +54,19 @@ func BenchmarkGateway(b *testing.B) {
 			}
 			for _, s := range subjects[1:] {
 				b.ReportMetric(median(s.rate)/median(subjects[0].rate), s.name+"/haproxy")
-				if !l.tunnels && l.rtt > 0 {
+				if !l.fresh && l.rtt > 0 {
 					b.ReportMetric(median(s.p50)/l.rtt.Seconds(), s.name+"-round-trips")
 				}
 			}
+			b.ReportMetric(median(subjects[2].cpu)/median(subjects[1].cpu), "gateway/"+subjects[1].name+"-CPU")
 		})
 	}
 }
 
 type load struct {
 	name    string
-	tunnels bool
+	fresh   bool // each page has a tunnel of its own
+	secure  bool // pages are HTTPS, and the gateway inspects them
 	clients int
 	rtt     time.Duration // between subject and proxies
 }
@@ -83,7 +90,7 @@ listen proxies
 `
 
 // startSubjects starts proxies, and the subjects in front of them. HAProxy is the first.
-func startSubjects(b *testing.B, program world.Program, rtt time.Duration) []*subject {
+func startSubjects(b *testing.B, program world.Program, l load) []*subject {
 	w := world.New(b)
 	free := func() string { return fmt.Sprint("127.0.0.1:", testenv.ReservePort(b)) }
 	haproxy, relay := &subject{name: "haproxy", address: free()}, &subject{name: "relay", address: free()}
@@ -92,10 +99,16 @@ func startSubjects(b *testing.B, program world.Program, rtt time.Duration) []*su
 		upstreams[i] = free()
 		config = fmt.Appendf(config, " server s%d %s\n", i, upstreams[i])
 	}
-	start(b, upstreams[upstreamCount-1], os.Args[0], append([]string{"upstream", rtt.String()}, upstreams...)...)
+	ca := filepath.Join(b.TempDir(), "ca.key")
+	testenv.Check(b, authority.Create(ca))
+	role, flags := []string{"relay"}, []string{"--proxies", w.Write("proxies.txt", strings.Join(upstreams, "\n")), "--proxies-probe-url", world.ProbeURL}
+	if l.secure {
+		relay.name, role, flags = "floor", []string{"floor", ca}, append(flags, "--gateway-inspect", "*", "--gateway-site-ca-file", ca)
+	}
+	start(b, upstreams[upstreamCount-1], os.Args[0], append([]string{"upstream", ca, l.rtt.String()}, upstreams...)...)
 	haproxy.pid = start(b, haproxy.address, testenv.Installed(b, "haproxy", "haproxy"), "-db", "-f", w.Write("haproxy.cfg", string(config)))
-	relay.pid = start(b, relay.address, os.Args[0], append([]string{"relay", relay.address}, upstreams...)...)
-	f := w.StartFleet(program, "--proxies", w.Write("proxies.txt", strings.Join(upstreams, "\n")), "--proxies-probe-url", world.ProbeURL)
+	relay.pid = start(b, relay.address, os.Args[0], slices.Concat(role, []string{relay.address}, upstreams)...)
+	f := w.StartFleet(program, flags...)
 	f.AwaitReady(upstreamCount)
 	return []*subject{haproxy, relay, {name: "gateway", address: f.Gateway, pid: f.PID()}}
 }
@@ -119,7 +132,7 @@ func (s *subject) measure(b *testing.B, l load) {
 	byClient, cpu, begin := make([][]float64, l.clients), s.cpuSeconds(b), time.Now()
 	for i := range byClient {
 		all.Go(func() {
-			c := client{proxy: s.address, tunnels: l.tunnels}
+			c := client{load: l, proxy: s.address}
 			defer c.close()
 			for sent := time.Now(); sent.Sub(begin) < runLength; sent = time.Now() {
 				if err := c.fetch(); err != nil {

@@ -3,44 +3,72 @@ package traffic
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/authority"
 	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 // The ends of the benchmark do as little as they can, so that the subject between them dominates.
 
-const pageSize = 2048
+const pageSize, securePageSize = 2 << 10, 16 << 10
 
 // TestMain runs the test binary as one of these, if its arguments say so:
 //
-//	upstream RTT ADDRESS...     proxies that answer for the site themselves
-//	relay ADDRESS UPSTREAM...   a bare TCP relay that rotates over them
+//	upstream CA RTT ADDRESS...     proxies that answer for the site themselves, with TLS at port 8443
+//	relay ADDRESS UPSTREAM...      a bare TCP relay that rotates over them
+//	floor CA ADDRESS UPSTREAM...   the least program with net/http that ends TLS and rotates each request
 func TestMain(m *testing.M) {
+	var turn atomic.Int32
+	next := func(upstreams []string) string { return upstreams[int(turn.Add(1))%len(upstreams)] }
 	switch args := os.Args[1:]; {
-	case len(args) > 2 && args[0] == "upstream":
-		rtt, _ := time.ParseDuration(args[1])
-		page := fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", pageSize, strings.Repeat("x", pageSize))
-		for _, address := range args[2:] {
-			serve(address, func(c net.Conn) { upstream(c, rtt, page) })
+	case len(args) > 3 && args[0] == "upstream":
+		rtt, _ := time.ParseDuration(args[2])
+		site := site{siteTLS(args[1]), rtt, page(pageSize), page(securePageSize)}
+		for _, address := range args[3:] {
+			serve(address, site.upstream)
 		}
 		select {}
 	case len(args) > 2 && args[0] == "relay":
-		var turn atomic.Int32
-		upstreams := args[2:]
-		serve(args[1], func(c net.Conn) { relay(c, upstreams[int(turn.Add(1))%len(upstreams)]) })
+		serve(args[1], func(c net.Conn) { relay(c, next(args[2:])) })
+		select {}
+	case len(args) > 3 && args[0] == "floor":
+		config, transport := siteTLS(args[1]), &http.Transport{
+			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 64, DisableCompression: true,
+			Proxy: func(*http.Request) (*url.URL, error) { return &url.URL{Scheme: "http", Host: next(args[3:])}, nil },
+		}
+		serve(args[2], func(c net.Conn) { floor(c, config, transport) })
 		select {}
 	}
 	m.Run()
+}
+
+func page(size int) []byte {
+	return fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat("x", size))
+}
+
+// siteTLS returns the configuration of shop.test, with a certificate of the CA in a file.
+func siteTLS(file string) *tls.Config {
+	ca, err := tls.LoadX509KeyPair(file, file)
+	if err != nil {
+		log.Fatal(err)
+	}
+	issuer, err := authority.New(ca)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return issuer.Certificate("shop.test") }}
 }
 
 func serve(address string, handle func(net.Conn)) {
@@ -67,29 +95,60 @@ func relay(near net.Conn, address string) {
 	}
 }
 
-// upstream delays a new connection and each answer by one round trip.
-func upstream(c net.Conn, rtt time.Duration, page []byte) {
-	pause.For(context.Background(), rtt)
-	for in := bufio.NewReader(c); ; {
+func floor(c net.Conn, config *tls.Config, transport http.RoundTripper) {
+	if _, err := http.ReadRequest(bufio.NewReader(c)); err != nil {
+		return
+	}
+	io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+	c = tls.Server(c, config)
+	for in, out := bufio.NewReader(c), bufio.NewWriterSize(c, 32<<10); ; {
 		r, err := http.ReadRequest(in)
 		if err != nil {
 			return
 		}
-		pause.For(context.Background(), rtt)
-		if r.Method == http.MethodConnect {
-			io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
-		} else if c.Write(page); r.Close {
+		r.URL.Scheme, r.URL.Host, r.RequestURI = "https", secureHost, ""
+		if response, err := transport.RoundTrip(r); err != nil || response.Write(out) != nil || out.Flush() != nil {
 			return
 		}
 	}
 }
 
-// client opens a tunnel for each page, or sends plain requests over one connection.
+const secureHost = "shop.test:8443"
+
+type site struct {
+	tls              *tls.Config
+	rtt              time.Duration
+	page, securePage []byte
+}
+
+// upstream delays a new connection, a handshake and each answer by one round trip.
+func (s site) upstream(c net.Conn) {
+	pause.For(context.Background(), s.rtt)
+	for in := bufio.NewReader(c); ; {
+		r, err := http.ReadRequest(in)
+		if err != nil {
+			return
+		}
+		pause.For(context.Background(), s.rtt)
+		if r.Method == http.MethodConnect {
+			io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+		} else if c.Write(s.page); r.Close {
+			return
+		}
+		if r.URL.Host == secureHost {
+			pause.For(context.Background(), s.rtt)
+			c, s.page = tls.Server(c, s.tls), s.securePage
+			in.Reset(c)
+		}
+	}
+}
+
+// client opens a tunnel for each page, or sends all requests over one connection.
 type client struct {
-	proxy   string
-	tunnels bool
-	conn    net.Conn
-	in      bufio.Reader
+	load
+	proxy string
+	conn  net.Conn
+	in    bufio.Reader
 }
 
 func (c *client) close() {
@@ -99,22 +158,40 @@ func (c *client) close() {
 	}
 }
 
-func (c *client) fetch() (err error) {
+func (c *client) fetch() error {
+	if c.fresh {
+		defer c.close()
+	}
 	if c.conn == nil {
-		if c.conn, err = net.Dial("tcp", c.proxy); err != nil {
+		if err := c.connect(); err != nil {
 			return err
 		}
-		c.in.Reset(c.conn)
 	}
 	c.conn.SetDeadline(time.Now().Add(time.Minute))
-	if !c.tunnels {
-		return c.exchange("GET http://shop.test/", pageSize)
+	switch {
+	case c.secure:
+		return c.exchange("GET /", securePageSize)
+	case c.fresh:
+		return c.exchange("GET /", pageSize)
 	}
-	defer c.close()
-	if err := c.exchange("CONNECT shop.test:443", 0); err != nil {
+	return c.exchange("GET http://shop.test/", pageSize)
+}
+
+func (c *client) connect() (err error) {
+	if c.conn, err = net.Dial("tcp", c.proxy); err != nil {
 		return err
 	}
-	return c.exchange("GET /", pageSize)
+	c.in.Reset(c.conn)
+	c.conn.SetDeadline(time.Now().Add(time.Minute))
+	switch {
+	case c.secure:
+		err = c.exchange("CONNECT "+secureHost, 0)
+		c.conn = tls.Client(c.conn, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
+		c.in.Reset(c.conn)
+	case c.fresh:
+		err = c.exchange("CONNECT shop.test:443", 0)
+	}
+	return err
 }
 
 func (c *client) exchange(request string, size int64) error {
