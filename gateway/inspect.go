@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/authority"
@@ -23,6 +24,7 @@ type inspector struct {
 	hosts     destination.Hosts
 	authority *authority.Authority
 	exempt    exemptions
+	buffers   sync.Pool // of corks
 }
 
 func newInspector(c Config) (_ *inspector, err error) {
@@ -59,7 +61,8 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 func (g *Gateway) decrypt(c *client, u user, to address) {
 	var in *inspection
 	greeted := &greeting{peer: c.peer}
-	conn := tls.Server(greeted, &tls.Config{
+	below := &cork{Conn: greeted, buffers: &g.inspector.buffers}
+	conn := tls.Server(below, &tls.Config{
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (_ *tls.Config, err error) {
 			in, err = g.admit(hello, u, to)
 			return nil, err
@@ -69,12 +72,14 @@ func (g *Gateway) decrypt(c *client, u user, to address) {
 		},
 		NextProtos: []string{"h2", "http/1.1"},
 
-		SessionTicketsDisabled: true, // their key would end with this connection
+		CurvePreferences:            []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}, // ML-KEM would double the cost
+		DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled:      true, // their key would end with this connection
 	})
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
 	switch err := conn.HandshakeContext(g.ctx); {
 	case err == nil:
-		c.peer, c.inspected = peer{Conn: conn}, in
+		c.peer, c.inspected, in.cork = peer{Conn: conn}, in, below
 		g.serveDecrypted(c, conn.ConnectionState().NegotiatedProtocol)
 		return
 	case !greeted.accepted && !greeted.broken:

@@ -20,6 +20,7 @@ type inspection struct {
 	exemptions *exemptions
 	browser    bool
 	http2      bool
+	cork       *cork
 
 	begun   atomic.Bool   // a request has come
 	failed  atomic.Bool   // so the client should connect again
@@ -77,7 +78,9 @@ func (g *Gateway) serveInspected(w http.ResponseWriter, req *http.Request, in *i
 		in.fail("the client speaks gRPC")
 	}
 	req.URL.Scheme, req.URL.Host = "https", strings.TrimSuffix(in.site().String(), ":443")
-	return g.send(inspectedResponse{w, in}, req, in.user, in.site())
+	response := &inspectedResponse{ResponseWriter: w, in: in}
+	defer response.finish()
+	return g.send(response, req, in.user, in.site())
 }
 
 // serves reports whether a request may name a host. A tunnel to an address, without a name in TLS, leaves that to the request.
@@ -85,20 +88,40 @@ func (in *inspection) serves(host string) bool {
 	return host == in.name || host == "" || host == destination.Canonical(in.to.host) || net.ParseIP(in.name) != nil
 }
 
-// inspectedResponse ends its connection once inspection has failed, so that the client opens one that is relayed.
+// inspectedResponse is sent in few writes. It ends its connection once inspection has failed, so that the client opens one that
+// is relayed.
 type inspectedResponse struct {
 	http.ResponseWriter
-	in *inspection
+	in     *inspection
+	corked bool
 }
 
-func (r inspectedResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+func (r *inspectedResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-func (r inspectedResponse) WriteHeader(status int) {
+func (r *inspectedResponse) WriteHeader(status int) {
 	if status == http.StatusUnauthorized && asksConnectionLogin(r.Header()) {
 		r.in.fail("the site asks for a login that belongs to a connection")
 	}
-	if r.in.failed.Load() && status >= http.StatusOK {
+	if status >= http.StatusOK && r.in.failed.Load() {
 		r.Header().Set("Connection", "close")
 	}
+	if status >= http.StatusOK && !r.in.http2 { // streams share their connection
+		r.corked = true
+		r.in.cork.hold()
+	}
 	r.ResponseWriter.WriteHeader(status)
+}
+
+func (r *inspectedResponse) FlushError() error {
+	if err := http.NewResponseController(r.ResponseWriter).Flush(); err != nil || !r.corked {
+		return err
+	}
+	return r.in.cork.flush()
+}
+
+func (r *inspectedResponse) finish() {
+	if r.corked {
+		_ = http.NewResponseController(r.ResponseWriter).Flush()
+		r.in.cork.release()
+	}
 }
