@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -103,6 +104,7 @@ func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspec
 	if destination.IsName(hello.ServerName) {
 		in.name = destination.Canonical(hello.ServerName)
 	}
+	in.user.target = cmp.Or(u.target, in.site().domain()) // once for all requests
 	listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil
 	if !listed || in.browser && g.cfg.RelayBrowsers || in.exemptions.has(in.pairing) {
 		return nil, errDeclined
