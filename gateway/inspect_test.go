@@ -214,6 +214,6 @@ func TestClientsTrustTheCA(t *testing.T) {
 		f := start(t)
 		hash := sha256.Sum256(f.ca.Leaf.RawSubjectPublicKeyInfo)
 		b := startBrowser(f.fixture, "--ignore-certificate-errors-spki-list="+base64.StdEncoding.EncodeToString(hash[:]))
-		f.equal("page", b.visit(b.newContext("session=s"), shop), "b")
+		f.equal("page", b.visit(b.newContext("chromium"), shop), "b")
 	})
 }
