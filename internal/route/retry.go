@@ -28,5 +28,5 @@ func (r *Route) insistsOn(a *attempt) bool {
 	if a.Evidence != blame.Refused {
 		return a.Evidence != blame.None
 	}
-	return a.unclear && r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}) < maxUnanswered-1
+	return a.unclear && r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}).length < maxUnanswered-1
 }

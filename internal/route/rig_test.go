@@ -161,14 +161,19 @@ func rotating(c *lease.Candidate) {
 	c.Endpoint.Rotating, c.Endpoint.User = true, secret.New("{session}")
 }
 
-// site adds a working proxy behind which every host answers with h, except dead.test.
+// site adds a working proxy.
 func (f *rig) site(name string, h http.HandlerFunc, options ...func(*lease.Candidate)) {
+	f.proxy(name, f.relay(name, h), options...)
+}
+
+// relay returns a proxy behind which every host answers with h, except dead.test.
+func (f *rig) relay(name string, h http.HandlerFunc) http.HandlerFunc {
 	site := func(w http.ResponseWriter, r *http.Request) {
 		f.seen.add(name)
 		h(w, r)
 	}
 	tunnels := f.serve(site)
-	f.proxy(name, func(w http.ResponseWriter, r *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Hostname() == "dead.test":
 			w.WriteHeader(http.StatusBadGateway)
@@ -179,7 +184,7 @@ func (f *rig) site(name string, h http.HandlerFunc, options ...func(*lease.Candi
 		default:
 			site(w, r)
 		}
-	}, options...)
+	}
 }
 
 func (f *rig) working(names ...string) {

@@ -69,7 +69,7 @@ func (r *Route) concludeHTTP(x *exchange) {
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x)
 	}
-	r.settleRequest(x.failure == nil)
+	r.settleRequest(x.request.URL.Host, x.failure == nil)
 }
 
 // mayOverlap reports whether a site may work on a request twice at the same time, and is expected to answer it at once.

@@ -65,7 +65,8 @@ type Router struct {
 	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
 
-	unanswered recent.Map[sessionProxy, int]  // requests in a row
+	unanswered recent.Map[sessionProxy, streak]
+	reached    recent.Map[string, time.Time]  // when a rotating proxy last got through, by host
 	reporters  recent.Map[clientTarget, bool] // clients that report rate limits themselves
 
 	http1Only recent.Map[string, bool] // by the host of a URL

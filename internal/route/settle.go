@@ -22,42 +22,64 @@ type (
 
 func always[V any](V) bool { return true }
 
-// settleRequest applies the end of an HTTP request to its session, if any. responded means that the client gets a response.
-func (r *Route) settleRequest(responded bool) {
-	switch a := r.last(); {
-	case r.request.Session == "", a.Evidence == blame.None, a.fault != "":
-	case responded && a.Evidence != blame.Refused:
-		r.follow()
-	default:
-		r.countUnanswered(r.attempts[0])
-	}
+// streak is a series of requests of a session that have not reached their site.
+type streak struct {
+	length int
+	began  time.Time
 }
 
-// countUnanswered counts a request that has not reached its site. After a whole series the next request begins another.
-func (r *Route) countUnanswered(a *attempt) {
-	key := sessionProxy{r.request.Session, a.Proxy}
-	n := (r.rt.unanswered.Get(key) + 1) % maxUnanswered
-	if r.rt.unanswered.Set(key, n, settleMemory, always); n == 0 && r.session != nil {
-		r.session.giveUp(a.lease)
+// settleRequest applies the end of an HTTP request to its session, if any. responded means that the client gets a response.
+func (r *Route) settleRequest(host string, responded bool) {
+	switch a := r.last(); {
+	case a.Evidence == blame.None, a.fault != "":
+	case responded && a.Evidence != blame.Refused:
+		r.follow(host)
+	case r.request.Session != "":
+		r.countUnanswered(r.attempts[0], host)
 	}
 }
 
 // settleTunnel applies the first byte of a tunnel, or its end without one, to its session, if any.
-func (r *Route) settleTunnel(to string) {
+func (r *Route) settleTunnel(to string, opened bool) {
 	switch a := r.last(); {
-	case r.session == nil:
-	case a.Evidence == blame.Refused:
+	case a.Evidence == blame.Served:
+		r.follow(to)
+	case r.session == nil, a.Evidence != blame.Refused:
+	case a.Rotating: // excluding it would not change the address
+		r.countUnanswered(a, to)
+	case opened:
 		r.session.countDeadTunnel(a.lease, to)
-	default:
-		r.follow()
+	}
+}
+
+// countUnanswered counts a request that has not reached its host. After a whole series the next request begins another.
+func (r *Route) countUnanswered(a *attempt, host string) {
+	key := sessionProxy{r.request.Session, a.Proxy}
+	s := r.rt.unanswered.Get(key)
+	if s.length == 0 {
+		s.began = time.Now()
+	}
+	s.length = (s.length + 1) % maxUnanswered
+	switch r.rt.unanswered.Set(key, s, settleMemory, always); {
+	case s.length > 0:
+	case a.Rotating && r.rt.reached.Get(host).After(s.began): // other addresses get through, so that of the session is dead
+		r.report(a, lease.Unreachable)
+	case r.session != nil:
+		r.session.giveUp(a.lease)
 	}
 }
 
 // follow makes the proxy through which the site has answered that of the session, because the answer may bind a cookie to its
 // address. The store ends a detour only for a success, so that is reported whatever the answer is.
-func (r *Route) follow() {
+func (r *Route) follow(host string) {
 	a, detour := r.last(), r.detour
-	r.rt.unanswered.Set(sessionProxy{r.request.Session, a.Proxy}, 0, 0, func(n int) bool { return n > 0 })
+	if a.Rotating {
+		r.rt.reached.Set(host, time.Now(), settleMemory, always)
+	}
+	if r.request.Session == "" {
+		return
+	}
+	r.rt.unanswered.Set(sessionProxy{r.request.Session, a.Proxy}, streak{}, 0, func(s streak) bool { return s.length > 0 })
 	if r.session != nil {
 		r.session.adopt(r)
 		detour = r.session.confirm(a.lease)

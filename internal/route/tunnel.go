@@ -52,7 +52,9 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 		r.end = t.close
 	}
 	if t.far.Conn == nil {
-		r.conclude()
+		if r.conclude(); len(r.attempts) > 0 {
+			r.settleTunnel(hostPort, false)
+		}
 		return nil, cmp.Or(failure, r.unleased(ctx, err))
 	}
 	return t, nil
@@ -138,7 +140,7 @@ func (t *Tunnel) conclude(e blame.Evidence) {
 	}
 	r.judge()
 	r.conclude()
-	r.settleTunnel(t.to)
+	r.settleTunnel(t.to, true)
 }
 
 func (t *Tunnel) close() {
