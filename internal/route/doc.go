@@ -12,7 +12,7 @@
 // Each decision about a session has one owner:
 //
 //	which proxy it has, and whether a request waits for that one or moves   the store (lease/session.go)
-//	for how long a request is willing to wait for it                        acquire.go
+//	for how long a request is willing to wait for it (Request.Stay)         acquire.go
 //	whether a request is repeated, and whether through another proxy        retry.go
 //	what the end of a request or tunnel says about the proxy                settle.go
 //	when the lease that the connections of a gateway share is given up      session.go
@@ -26,7 +26,7 @@
 //	unleased   a route takes the turn, and the store grants     leased
 //	leased     a route finds the lease lost or draining         unleased
 //	           a fault is reported, by a route or the client    unleased; a ban or rate limit closes the tunnels
-//	           the store admits no request within its wait      unleased
+//	           a cooldown outlasts a request's wait for a turn  unleased
 //	           three requests in a row get no answer            unleased, unless it has tunnels
 //	           it is idle, and another request needs room       unleased; the tunnels are closed
 //	           a route excludes the proxy, and gets a detour    comparing

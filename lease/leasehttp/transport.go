@@ -25,7 +25,8 @@ import (
 // Idempotency-Key). Resending a body requires GetBody, which [http.NewRequest] sets for bodies in memory. If the attempts are
 // used up or no other proxy comes free, the caller gets the last result.
 //
-// A rotating proxy may be tried again, and so may one whose Retry-After has passed.
+// A rotating proxy may be tried again, and so may one whose cooldown ends within [Config.Wait]. A session waits out a rate limit on
+// its proxy. A request of it that has reached the site is not sent through another proxy merely to compare.
 //
 // A 429, and a proxy that cannot be reached, are always reported. A 403 or a refusal of the proxy may be the fault of the URL, so it
 // is reported only with evidence: another proxy gets the page, or the proxy is forbidden five URLs in a row or one that it has just
