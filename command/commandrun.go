@@ -139,7 +139,7 @@ func (c *commandRun) chooseStorage(set *manifest.Set) {
 		c.cache, err = cachelog.Open(path)
 	}
 	if err != nil {
-		c.say("warning: cooldowns and paces are not kept: %v; remove a damaged file, or name another by --leases", err)
+		c.say("warning: cooldowns and paces are not kept, unless --leases names another file: %v", err)
 		return
 	}
 	c.leaseLog = c.cache

@@ -20,7 +20,7 @@ await() {
 
 show_rotation() {
 	command -v curl >/dev/null || return 0
-	printf '\nEach page leaves through another proxy:\n\n'
+	printf '\nPlain requests take the proxies in turn:\n\n'
 	for _ in 1 2 3; do
 		echo "  \$ $fetch http://localhost:28480/"
 		echo "  $($fetch --noproxy '' --max-time 60 http://localhost:28480/)"

@@ -21,7 +21,7 @@ type Bundle struct {
 // name. The error lists the variables that cannot be read; the bundle has the others.
 func (e Environment) Roots() (b *Bundle, err error) {
 	b = &Bundle{}
-	for _, name := range bundleVariables() {
+	for _, name := range e.bundleVariables() {
 		if path := e.get(name); path != "" {
 			if problem := b.AddPath(path); problem != nil {
 				err = errors.Join(err, fmt.Errorf("%s: %w", name, problem))

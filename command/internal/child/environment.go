@@ -43,11 +43,14 @@ func (e Environment) WithProxy(url string) Environment {
 }
 
 // WithBundle returns the environment in which clients trust the certificates in a file.
-func (e Environment) WithBundle(path string) Environment { return e.Set(path, bundleVariables()...) }
+func (e Environment) WithBundle(path string) Environment { return e.Set(path, e.bundleVariables()...) }
 
-// bundleVariables name the roots of OpenSSL and Go, requests, curl, git and Node.
-func bundleVariables() []string {
-	return []string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
+// bundleVariables name the roots of OpenSSL and Go, requests, curl, git and Node. Those of further clients count only if they are set,
+// because they would take precedence.
+func (e Environment) bundleVariables() []string {
+	further := []string{"AWS_CA_BUNDLE", "HTTPLIB2_CA_CERTS", "NIX_SSL_CERT_FILE", "PIP_CERT"}
+	further = slices.DeleteFunc(further, func(name string) bool { return e.get(name) == "" })
+	return append([]string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}, further...)
 }
 
 func (e Environment) get(name string) string {

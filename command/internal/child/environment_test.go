@@ -34,7 +34,7 @@ func TestBundleKeepsInheritedRoots(t *testing.T) {
 	a, b, c := block("CERTIFICATE", "a"), block("CERTIFICATE", "b"), block("CERTIFICATE", "c")
 	roots, err := Environment{
 		"SSL_CERT_FILE=" + write(block("PRIVATE KEY", "key")+a), "REQUESTS_CA_BUNDLE=" + filepath.Dir(write(a+b)),
-		"CURL_CA_BUNDLE=/missing", "NODE_EXTRA_CA_CERTS=" + write(c),
+		"CURL_CA_BUNDLE=/missing", "NIX_SSL_CERT_FILE=" + write(c),
 	}.Roots()
 	if err == nil || !strings.Contains(err.Error(), "CURL_CA_BUNDLE") {
 		t.Errorf("the missing file is not named: %v", err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -107,6 +108,12 @@ func (c Census) causes() []string {
 	return causes[:min(len(causes), maxReasons)]
 }
 
+// blamesProbeURL reports whether a cause may lie beyond the proxy.
+func blamesProbeURL(cause string) bool {
+	return slices.Contains([]health.Party{health.PartyProxyRefusal, health.PartyTLS, health.PartyTarget, health.PartyStatus, health.PartyTimeout},
+		health.Party(cause))
+}
+
 // explanation returns the end of a sentence, with a line for each reason.
 func (c Census) explanation() string {
 	lines := slices.Sorted(slices.Values(c.sources))
@@ -116,6 +123,9 @@ func (c Census) explanation() string {
 	}
 	if len(lines) == 0 {
 		return ": " + c.String()
+	}
+	if slices.ContainsFunc(c.causes(), blamesProbeURL) {
+		lines = append(lines, "if the proxies reach other sites, name one by --proxies-probe-url")
 	}
 	return ":\n  " + strings.Join(lines, "\n  ")
 }

@@ -201,7 +201,7 @@ var house = rules{
 			"it runs a command for the server and for a client, so it knows neither"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
-		{"./command/internal/startup", "./proxy ./listsource ./internal/pause",
+		{"./command/internal/startup", "./proxy ./health ./listsource ./internal/pause",
 			"it judges records and the status of sources, and does not know where they come from"},
 		{"./command/internal/summary", "./lease ./traffic ./internal/amount ./command/internal/cli",
 			"it prints counts and paces"},
