@@ -103,7 +103,7 @@ func run(t *testing.T, gateway bool, test func(*rig)) {
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
 			Base: &http.Transport{DialContext: f.dial}, Logger: slog.New(slog.DiscardHandler),
 		})
-		ctx, stop := context.WithCancel(context.Background())
+		ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 		var running sync.WaitGroup
 		running.Go(func() { f.Router.Run(ctx) })
 		t.Cleanup(func() {
@@ -233,7 +233,7 @@ func (f *rig) begin(r route.Request) *route.Route {
 
 // failure describes an error, such as "fleet" if there was no lease, or "proxy a".
 func failure(err error) string {
-	e := err.(*route.Error) //nolint:errorlint // a route returns no other
+	e := err.(*route.Error)
 	return strings.TrimSpace(e.By + " " + strings.TrimPrefix(e.Proxy, "default/"))
 }
 
