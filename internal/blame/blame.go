@@ -4,8 +4,8 @@
 // [Judge] therefore compares the attempts with each other, and with what a [History] recalls of earlier requests. When a site
 // refuses all addresses at once there is nothing to compare with, and the caller may be the cause as well: refusal.go decides that.
 //
-// docs/crawling.md has the rules as tables. testdata/cases.json has the cases that every implementation must pass, and
-// testdata/callers.json those that need callers.
+// docs/crawling.md has the rules as tables. testdata/cases.json has the cases that every implementation must pass. The rules
+// on callers, signs and times are tested through package leasehttp.
 package blame
 
 import (

@@ -13,12 +13,23 @@ type refusal struct {
 	now    time.Time
 
 	clear        bool // the URL is not the cause
-	many         bool // many URLs have failed in a row for the caller
+	many         bool // many URLs have failed in a row, and the target has served none
 	trial        bool // the address was reported for the same before, and has served no caller since
 	known        bool // the target has served the caller
 	changing     bool // the caller differs with each request, so that it has no past of its own
 	alone        bool // the target serves no other caller
 	othersServed bool // it has served another since this one is refused
+}
+
+// settle returns the past of the attempt, and applies the refusal to its caller.
+func (r refusal) settle() Past {
+	c, past := r.caller, r.Past
+	c.clear = c.clear || r.clear
+	if past.Convincing = !r.Rotating && r.convincing(); !past.Convincing && c.refused() {
+		past.Excused, c.excused = r.othersServed, r.othersServed
+		r.restrain()
+	}
+	return past
 }
 
 // convincing reports whether the refusal is reported without comparison.
@@ -59,7 +70,7 @@ func (r refusal) allowance() int {
 	switch {
 	case r.credible(), r.tied(), r.Session && (r.known || r.Evidence == Limited):
 		return maxCharged
-	case !r.alone:
+	case r.othersServed, !r.alone && !(r.many && r.known):
 		return 0
 	case r.Evidence == Limited:
 		return maxCharged

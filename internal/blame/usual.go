@@ -30,7 +30,7 @@ func (u *usual) add(took time.Duration) {
 	if len(u.millis) < maxSamples {
 		u.millis = append(u.millis, 0)
 	}
-	u.millis[u.count%maxSamples] = uint16(min(took.Milliseconds()+1, math.MaxUint16)) //nolint:gosec // within the range
+	u.millis[u.count%maxSamples] = uint16(min(took.Milliseconds()+1, math.MaxUint16))
 	if u.count++; u.count%minSamples == 0 {
 		sorted := slices.Clone(u.millis)
 		slices.Sort(sorted)

@@ -3,7 +3,6 @@ package blame
 import (
 	"cmp"
 	"hash/maphash"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -14,13 +13,13 @@ import (
 type siteState struct {
 	audience audience
 	usual    usual
-	shed     uint8 // a bit for each of the last attempts, set if it was shed
+	shedding shedding
 }
 
 // addressState is the same for one proxy.
 type addressState struct {
 	usual    time.Duration // 0 while unknown
-	shed     uint8
+	last     outcomes
 	reported uint64 // the tick of a reported refusal after which it has served nothing, or 0
 	banned   bool   // that was a block
 }
@@ -99,6 +98,7 @@ func (v Visit) Reported(proxy string, fault lease.Outcome) {
 	address := h.addresses.get(key, now)
 	address.reported, address.banned = h.tick(), fault == lease.Banned
 	h.addresses.put(key, address, now)
+	fetch(&h.sites, v.target, now).shedding.limited()
 }
 
 // Weigh notes the last of the attempts so far, and returns its past. It does so at once, because the other requests under way meet
@@ -127,14 +127,14 @@ func (v Visit) noteSuccess(a Attempt, now time.Time) {
 	h, key := v.h, through{a.Proxy, v.target}
 	site, c, address := fetch(&h.sites, v.target, now), fetch(&h.callers, v.who, now), h.addresses.get(key, now)
 	if a.Late {
-		site.usual.addLate(a.Took, c.clear || address.reported != 0, now)
+		site.usual.addLate(a.Took, site.audience.manyURLs() || address.reported != 0, now)
 		return
 	}
 	if !a.Body {
 		site.usual.add(a.Took)
 		site.usual.promptAt, address.usual = now, (3*cmp.Or(address.usual, a.Took)+a.Took)/4+1
 	}
-	if site.shed, address.shed = site.shed<<1, address.shed<<1; a.Sent > address.reported {
+	if site.shedding.serve(&address.last); a.Sent > address.reported {
 		address.reported = 0
 	}
 	h.addresses.put(key, address, now)
@@ -144,8 +144,8 @@ func (v Visit) noteSuccess(a Attempt, now time.Time) {
 	} else {
 		h.accounts.put(v.account, min(novel+1, 2*changingAfter), now)
 	}
-	c.serve(a, v.url, h.tick(), site.audience.sent > c.since)
-	site.audience.serve(v.who, a.Sent, now)
+	c.serve(a)
+	site.audience.serve(v.who, v.url, a.Sent, h.tick(), now)
 }
 
 // noteRefusal takes whether the request has been challenged before.
@@ -157,20 +157,16 @@ func (v Visit) noteRefusal(a Attempt, challenged bool, now time.Time) Past {
 	if r.known = c.served || r.changing; a.Rotating && (r.known || a.Shed) || a.Shed && !h.hosts.get(v.host, now) {
 		return a.Past // its next exit is another one, or the host may be dead
 	}
-	c.refuse(a, v.url, h.tick(), now)
-	r.many, r.othersServed = c.manyURLs(), site.audience.sent > c.since
+	if c.refuse(a, v.url, h.tick(), now); r.known {
+		site.audience.refuse(a, v.url)
+	}
+	r.many, r.othersServed = site.audience.manyURLs(), site.audience.sent > c.since
 	r.trial, r.Past.Isolated = v.noteAddress(a, site, now)
 	r.clear = v.clearsURL(r, challenged)
 	if r.clear && !c.clear && c.served && a.Evidence.marked() {
 		c.shared = site.audience.trouble(v.who, now)
 	}
-	c.clear = c.clear || r.clear
-	r.Past.Convincing = !a.Rotating && r.convincing()
-	if !r.Past.Convincing && c.refused() {
-		r.Past.Excused = r.othersServed
-		r.restrain()
-	}
-	return r.Past
+	return r.settle()
 }
 
 // noteAddress reports whether a refusal is that of a trial, and whether it was shed amid successes.
@@ -178,8 +174,7 @@ func (v Visit) noteAddress(a Attempt, site *siteState, now time.Time) (trial, is
 	key := through{a.Proxy, v.target}
 	address := v.h.addresses.get(key, now)
 	if a.Shed {
-		isolated = a.Past.ServedTarget && address.shed&0b11 == 0 && bits.OnesCount8(site.shed) < 2
-		site.shed, address.shed = site.shed<<1|1, address.shed<<1|1
+		isolated = a.Past.ServedTarget && site.shedding.shed(&address.last)
 		v.h.addresses.put(key, address, now)
 	}
 	return address.reported != 0 && (a.Past.ServedTarget || address.banned == a.Evidence.blocks()), isolated
@@ -192,11 +187,11 @@ func (v Visit) clearsURL(r refusal, challenged bool) bool {
 	case r.many, r.Evidence == Limited:
 		return true
 	case r.Evidence == Challenged: // some sites challenge every request for certain pages
-		return !challenged && !broken || len(without(r.caller.urls, v.url)) > 0
+		return !challenged && !broken || len(r.caller.urls) > 1
 	case r.Evidence == Forbidden:
 		return r.Past.Fetched || r.Past.ForbiddenURLs+1 >= bannedAfter
 	}
-	return r.Session && !r.Past.Isolated && len(r.caller.urls) > 0 && !broken
+	return r.Session && !r.Past.Isolated && !broken
 }
 
 // fetch returns the value of a key, which it adds or renews.

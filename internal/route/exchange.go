@@ -123,10 +123,10 @@ func (x *exchange) start(body io.ReadCloser, background bool) {
 // send gets the header of the response.
 func (x *exchange) send(req *http.Request) {
 	defer close(x.arrived)
-	resp, err := x.roundTrip(req)
+	resp, err := x.roundTrip(req)      //nolint:bodyclose // the exchange ends it
 	if err != nil && x.wasStale(err) { // net/http repeats only in HTTP/1.1
 		x.link.transport.CloseIdleConnections()
-		resp, err = x.roundTrip(req)
+		resp, err = x.roundTrip(req) //nolint:bodyclose // likewise
 	}
 	x.clock.Stop()
 	x.arrival = arrival{resp, err, x.waited()}

@@ -135,6 +135,9 @@ func (r *Route) prefer(x, last *exchange) {
 
 // awaitStragglers returns the exchange for the caller when no further attempt follows: the last one, or a straggler that does better.
 func (r *Route) awaitStragglers(last *exchange) *exchange {
+	if len(r.late.all) == 0 || last.attempt.Evidence.Succeeded() {
+		return last
+	}
 	var end <-chan time.Time
 	pending := r.late.has(last.attempt)
 	if !pending {

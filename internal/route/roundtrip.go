@@ -31,9 +31,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
 	}
-	if len(r.late.all) > 0 && !x.attempt.Evidence.Succeeded() {
-		x = r.awaitStragglers(x)
-	}
+	x = r.awaitStragglers(x)
 	r.late.drop(x)
 	r.concludeHTTP(x)
 	if err != nil && ctx.Err() != nil && x.failure == nil {

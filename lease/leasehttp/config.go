@@ -37,8 +37,8 @@ type Config struct {
 	// that breaks off within them is retried. The lease of a shorter body ends before the caller reads it. Defaults to 1 MiB; a
 	// negative value buffers nothing, for endless streams.
 	Buffer int
-	// Classify judges each attempt. Defaults to the verdicts of empty [Signs], except that a 403 is reported only with evidence of
-	// a ban: see [Transport].
+	// Classify judges each attempt. Defaults to the verdicts of empty [Signs], except that a refusal is reported only with
+	// evidence: see [Transport].
 	Classify Classifier
 	// Reuse says which connections serve further requests. Defaults to [ReuseAddresses].
 	Reuse Reuse

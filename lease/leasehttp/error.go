@@ -18,7 +18,8 @@ const (
 	Target Party = "target"
 	// Client failed: the request cannot be sent, its body could not be read, or its context has ended.
 	Client Party = "client"
-	// Fleet had no proxy for the request. The error wraps the store's error, such as [*lease.NoMatch].
+	// Fleet had no proxy for the request. The error wraps the store's error, such as [*lease.NoMatch]. It also
+	// stands for a request that was not sent, because the target has asked its client to wait for longer than [Config.Wait].
 	Fleet Party = "fleet"
 )
 

@@ -13,7 +13,7 @@ func Served(resp *http.Response) string {
 	return proxy
 }
 
-// VerdictOf returns the verdict of [Config.Classify] on a response. When no other proxy does better, the caller gets the last
+// VerdictOf returns the verdict of [Config.Classify], or the default one, on a response. When no other proxy does better, the caller gets the last
 // response, which may be a block page with status 200: its Outcome is then [lease.Banned]. The verdict is zero for a response
 // that did not come from a [Transport].
 func VerdictOf(resp *http.Response) Verdict {

@@ -28,9 +28,12 @@ import (
 // A rotating proxy may be tried again, and so may one whose cooldown ends within [Config.Wait]. A session waits out a rate limit on
 // its proxy. A request of it that has reached the site is not sent through another proxy merely to compare.
 //
-// A 429, and a proxy that cannot be reached, are always reported. A 403 or a refusal of the proxy may be the fault of the URL, so it
-// is reported only with evidence: another proxy gets the page, or the proxy is forbidden five URLs in a row or one that it has just
-// fetched. Each transport gathers its own evidence. [Config.Classify] can decide instead.
+// A GET or HEAD whose answer takes many times longer than usual is retried while it goes on, and the first answer counts.
+//
+// A proxy that cannot be reached is always reported. A refusal of the site is a 429, 403 or 503, a challenge, a page with a sign of
+// the target's [lease.Rule], a reset or a late answer. It may be the fault of the URL or of the client, so it is reported only with
+// evidence, such as another proxy that gets the page. A client that is refused everywhere is held back instead. docs/crawling.md has the
+// rules. Each transport gathers its own evidence. [Config.Classify] can decide instead.
 //
 // The errors are of type [*Error] and say who failed.
 type Transport struct {
