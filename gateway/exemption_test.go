@@ -246,3 +246,21 @@ func TestNoCertificateForUnlistedName(t *testing.T) {
 	f.working("a")
 	f.equal("relayed", f.relays("other.test:443"), true)
 }
+
+func TestSiteThatClosesIdleConnections(t *testing.T) {
+	eachVersion(t, "", func(v visitor) {
+		v.siteTLS.NextProtos = nil
+		v.rawSite(func(c *tls.Conn) {
+			in := bufio.NewReader(c)
+			http.ReadRequest(in)
+			io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+			http.ReadRequest(in) // which crosses the close
+			c.Close()
+		})
+		for range 6 {
+			v.equal("page", v.read(v.Get(shop)).body, "ok")
+		}
+		v.equal("leases", strings.Count(v.store.grants.String(), "shop.test"), 6)
+		v.equal("reports", &v.store.reports, "")
+	})
+}

@@ -17,11 +17,15 @@ func Interrupt(ctx context.Context, conn net.Conn) (stop func() bool) {
 }
 
 // Abort closes a connection of a [Dialer] at once. Closing its TLS would first send an alert, which can block.
-func Abort(conn net.Conn) {
+func Abort(conn net.Conn) { _ = Socket(conn).Close() }
+
+// Socket returns the connection that DialContext has made, below any layers of TLS.
+func Socket(conn net.Conn) net.Conn {
 	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn()
+		return Socket(secured.NetConn())
 	}
-	_ = conn.Close()
+	conn, _ = Uncounted(conn)
+	return conn
 }
 
 // Unread returns a connection that reads ahead, and then from conn.

@@ -23,7 +23,7 @@ var errRedialing = errors.New("the site turns the request away on each connectio
 
 // roundTrip sends a request over the link. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel.
 func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := x.link.roundTrip(req)
+	resp, err := x.link.roundTrip(req, x.direct())
 	if err == nil || !x.route.rt.cfg.Gateway {
 		return resp, err
 	}
@@ -42,7 +42,7 @@ func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
 	again := *req
 	again.Body = body
 	x.link.replace(x.newTransport())
-	return x.link.roundTrip(&again)
+	return x.link.roundTrip(&again, x.direct())
 }
 
 // unfit describes a failure that is the same through every proxy, and that a client may not have in a tunnel. It returns nil for

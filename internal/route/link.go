@@ -23,6 +23,7 @@ import (
 type link struct {
 	key       linkKey // zero if the link is not reused
 	transport *http.Transport
+	line      *forward.Line // or nil; see sendDirect
 	usage     dial.Usage
 	dials     atomic.Int32 // for the current request
 
@@ -85,27 +86,44 @@ func (x *exchange) newTransport() *http.Transport {
 
 // replace gives the link another transport, and closes the connection of the previous one.
 func (l *link) replace(t *http.Transport) {
+	l.hangUp()
+	l.mu.Lock() // an exchange that is overtaken closes the link from another goroutine
+	defer l.mu.Unlock()
+	l.transport, t.DialContext = t, l.dial
+}
+
+func (l *link) hangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {
 		dial.Abort(l.conn)
 	}
-	l.transport, t.DialContext = t, l.dial
 }
 
-func (l *link) roundTrip(req *http.Request) (*http.Response, error) {
-	l.dials.Store(0)
+func (l *link) roundTrip(req *http.Request, direct bool) (*http.Response, error) {
+	if l.dials.Store(0); direct {
+		return l.sendDirect(req)
+	}
 	return l.transport.RoundTrip(req)
 }
 
-// mayShare reports whether a request may share a connection. It must be safe to repeat if that is stale, and must not log the
-// whole connection in.
+// mayShare reports whether a request may share a connection. It must be safe to repeat if that is stale, and must neither log the
+// whole connection in nor take it over.
 func mayShare(r *http.Request) bool {
 	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return replayable(r) && !hasBody(r) && !strings.EqualFold(scheme, "NTLM") && !strings.EqualFold(scheme, "Negotiate")
+	return replayable(r) && !hasBody(r) && r.Header["Upgrade"] == nil && !strings.EqualFold(scheme, "NTLM") && !strings.EqualFold(scheme, "Negotiate")
 }
 
 func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	conn, err := l.connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return forward.Upstream(conn), nil
+}
+
+// connect makes the connection of the link, for the exchange in ctx.
+func (l *link) connect(ctx context.Context, address string) (net.Conn, error) {
 	x, _ := ctx.Value(exchangeKey{}).(*exchange)
 	if l.dials.Add(1) > maxDials {
 		return nil, errRedialing
@@ -123,7 +141,7 @@ func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	l.conn = conn
-	return forward.Upstream(conn), nil
+	return conn, nil
 }
 
 func (l *link) close() {
@@ -131,8 +149,9 @@ func (l *link) close() {
 	if l.closed = true; l.conn != nil {
 		dial.Abort(l.conn)
 	}
+	t := l.transport
 	l.mu.Unlock()
-	l.transport.CloseIdleConnections()
+	t.CloseIdleConnections()
 }
 
 // dial connects to the proxy of a relayed request, and otherwise through it to the address. It does not use the context of

@@ -1,0 +1,146 @@
+package forward
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// Line is a connection of HTTP/1.1 for requests without a body or an upgrade, one at a time. Unlike [http.Transport] it has no
+// goroutines: passing a request through those takes a sixth of the CPU time of a page.
+type Line struct {
+	conn, socket net.Conn
+	limit        io.LimitedReader // of a head
+	in           *bufio.Reader
+	out          *bufio.Writer
+	timeout      time.Duration
+	maxHead      int64
+	used         bool
+	free         atomic.Bool // the last response has been read to its end
+}
+
+// NewLine returns a line over conn, which must support deadlines. The socket is the connection below all its layers. The limits
+// for the head of a response are those of settings, and must be set.
+func NewLine(conn, socket net.Conn, settings *http.Transport) *Line {
+	l := &Line{conn: conn, socket: socket, out: bufio.NewWriter(conn), timeout: settings.ResponseHeaderTimeout, maxHead: settings.MaxResponseHeaderBytes}
+	l.limit.R, l.in = conn, bufio.NewReader(&l.limit)
+	return l
+}
+
+// Reusable reports whether the line can take another request: the server has sent one whole response, and nothing since.
+func (l *Line) Reusable() bool {
+	if !l.free.Load() || pending(l.socket) > 0 {
+		return false
+	}
+	_ = l.conn.SetReadDeadline(time.Unix(1, 0)) // so only buffers are read
+	_, err := l.in.Peek(1)
+	return errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// RoundTrip sends a request, and calls GotConn and Got1xxResponse of its trace. An error closes the line. If the server had closed
+// it before, the error is [io.ErrUnexpectedEOF] or a [*net.OpError].
+func (l *Line) RoundTrip(req *http.Request) (*http.Response, error) {
+	ctx := req.Context()
+	l.free.Store(false)
+	b := &lineBody{line: l, ctx: ctx, unwatch: context.AfterFunc(ctx, l.close)}
+	resp, err := l.exchange(req)
+	if err != nil {
+		return nil, b.end(err)
+	}
+	if b.Reader, b.last = resp.Body, resp.Close; resp.Body == http.NoBody {
+		_ = b.end(io.EOF)
+	} else {
+		resp.Body = b
+	}
+	return resp, nil
+}
+
+func (l *Line) close() { _ = l.socket.Close() }
+
+func (l *Line) exchange(req *http.Request) (*http.Response, error) {
+	trace, reused := httptrace.ContextClientTrace(req.Context()), l.used
+	if l.used = true; trace != nil && trace.GotConn != nil {
+		trace.GotConn(httptrace.GotConnInfo{Conn: l.conn, Reused: reused})
+	}
+	_ = l.conn.SetDeadline(time.Now().Add(l.timeout))
+	if err := req.Write(l.out); err != nil {
+		return nil, err
+	}
+	_ = l.out.Flush() // the read fails too, but gets an alert or an answer that came before the reset
+	l.limit.N = l.maxHead
+	resp, err := l.readHead(req, trace)
+	switch {
+	case err != nil && l.limit.N == 0:
+		return nil, fmt.Errorf("the response headers exceeded %d bytes", l.maxHead)
+	case err != nil:
+		return nil, err
+	case reused && resp.StatusCode == http.StatusRequestTimeout: // with which some servers close an idle connection
+		return nil, io.ErrUnexpectedEOF
+	}
+	l.limit.N = math.MaxInt64
+	_ = l.conn.SetDeadline(time.Time{})
+	return resp, nil
+}
+
+// readHead returns the final response.
+func (l *Line) readHead(req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
+	for {
+		resp, err := http.ReadResponse(l.in, req)
+		switch {
+		case err != nil, resp.StatusCode >= http.StatusOK:
+			return resp, err
+		case resp.StatusCode < http.StatusContinue, resp.StatusCode == http.StatusSwitchingProtocols:
+			return nil, fmt.Errorf("malformed response with status %d", resp.StatusCode)
+		case trace != nil && trace.Got1xxResponse != nil:
+			if err := trace.Got1xxResponse(resp.StatusCode, textproto.MIMEHeader(resp.Header)); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// lineBody frees its line at its end, and closes it at any other.
+type lineBody struct {
+	io.Reader
+	line    *Line
+	ctx     context.Context
+	unwatch func() bool
+	last    bool // of the line
+}
+
+func (b *lineBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if err != nil {
+		err = b.end(err)
+	}
+	return n, err
+}
+
+func (b *lineBody) Close() error {
+	_ = b.end(net.ErrClosed)
+	return nil
+}
+
+// end returns the error for the caller. Only the first call affects the line, which may serve another request afterwards.
+func (b *lineBody) end(err error) error {
+	complete := errors.Is(err, io.EOF)
+	switch first := b.unwatch(); {
+	case first && complete && !b.last:
+		b.line.free.Store(true)
+	case first:
+		b.line.close()
+	case !complete && b.ctx.Err() != nil:
+		return context.Cause(b.ctx)
+	}
+	return err
+}
