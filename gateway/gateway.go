@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/workers"
 )
 
 // The limits for clients.
@@ -34,7 +35,7 @@ type Gateway struct {
 	tracer    *tracer    // or nil
 	accessLog *accessLog // or nil
 
-	workers workers
+	workers *workers.Pool
 	slots   chan struct{}  // has an element for each client, and for each stream of HTTP/2 beyond its first
 	clients sync.WaitGroup // counts the clients
 	full    minutely       // the warning about the connection limit
@@ -58,7 +59,7 @@ func New(c Config) (*Gateway, error) {
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
 	g.inspector.exempt.log = c.Logger
-	g.workers.next = make(chan *client)
+	g.workers = workers.New()
 	routing := c.routing()
 	routing.Recorder = recorder
 	if g.tracer = newTracer(c.TracerProvider); g.tracer != nil {
@@ -94,7 +95,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		_ = p.Listener.Close()
 	}
 	accepting.Wait()
-	close(g.workers.next)
+	g.workers.Close()
 	g.drain()
 	stopRouting()
 	running.Wait()
@@ -117,7 +118,8 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 		conn, err := p.Listener.Accept()
 		switch {
 		case err == nil && g.takeSlot(ctx):
-			g.workers.start(g.newClient(conn, p.User), g.serve)
+			c := g.newClient(conn, p.User)
+			g.workers.Go(func() { g.serve(c) })
 		case err == nil:
 			_ = conn.Close()
 		case ctx.Err() != nil:

@@ -114,7 +114,7 @@ func (x *exchange) start(body io.ReadCloser, background bool) {
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
 	if background {
-		go x.send(req)
+		x.route.rt.workers.Go(func() { x.send(req) })
 	} else {
 		x.send(req)
 	}

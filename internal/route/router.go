@@ -14,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/shortage"
+	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -62,6 +63,7 @@ type Router struct {
 	meter    *meter
 	shortage shortage.Warner
 	tunnels  forward.Tunnels
+	workers  *workers.Pool // nil without Gateway
 	known    signCache
 	unpaced  warned // targets with tunnels of HTTP/2
 
@@ -79,6 +81,9 @@ func New(c Config) *Router {
 	}
 	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), meter: newMeter(c)}
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	if c.Gateway {
+		rt.workers = workers.New()
+	}
 	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
 	rt.sessions.byKey = map[string]*Session{}
 	return rt
@@ -88,6 +93,7 @@ func New(c Config) *Router {
 // releases the leases of the sessions.
 func (rt *Router) Run(ctx context.Context) {
 	rt.room.run(ctx)
+	rt.workers.Close()
 	rt.sessions.close()
 	rt.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), meterInterval)
