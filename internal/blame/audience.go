@@ -15,6 +15,8 @@ const (
 	// So many different URLs that fail in a row show that the URL is not the cause. The second number is for a target that has
 	// forbidden single pages.
 	urlSeries, longURLSeries = 4, 8
+	// A target guards single pages for guardedTime after a request got guardedAfter challenges while no other URL failed.
+	guardedAfter, guardedTime = 3, 5 * time.Minute
 )
 
 // audience is what a target has done to its callers together.
@@ -23,6 +25,7 @@ type audience struct {
 	failed      []digest // URLs since then
 	forbidden   bool     // one of these was forbidden
 	private     bool     // single URLs were forbidden between successes
+	guardedAt   time.Time
 
 	last              digest // the caller of the last success
 	run               int    // its successes in a row
@@ -54,6 +57,17 @@ func (u *audience) refuse(a Attempt, url digest) {
 // manyURLs reports whether so many URLs have failed in a row that they are not the cause.
 func (u *audience) manyURLs() bool {
 	return len(u.failed) >= longURLSeries || len(u.failed) >= urlSeries && !u.private
+}
+
+// guards notes how often a request has been challenged, and reports whether the target challenges every request for certain pages.
+func (u *audience) guards(url digest, challenges int, now time.Time) bool {
+	switch {
+	case u.manyURLs():
+		u.guardedAt = time.Time{}
+	case challenges >= guardedAfter && len(without(u.failed, url)) == 0:
+		u.guardedAt = now
+	}
+	return now.Sub(u.guardedAt) < guardedTime
 }
 
 // alone reports whether no other caller would notice a slower pace.

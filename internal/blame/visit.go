@@ -3,7 +3,6 @@ package blame
 import (
 	"cmp"
 	"hash/maphash"
-	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
@@ -117,8 +116,7 @@ func (v Visit) Weigh(attempts []Attempt) Past {
 	case a.Evidence.Succeeded():
 		v.noteSuccess(a, now)
 	case a.Shed, a.Evidence.blocks(), a.Evidence == Limited:
-		challenged := slices.ContainsFunc(attempts[:len(attempts)-1], func(a Attempt) bool { return a.Evidence == Challenged })
-		return v.noteRefusal(a, challenged, now)
+		return v.noteRefusal(a, count(attempts, Challenged), now)
 	}
 	return a.Past
 }
@@ -148,8 +146,8 @@ func (v Visit) noteSuccess(a Attempt, now time.Time) {
 	site.audience.serve(v.who, v.url, a.Sent, h.tick(), now)
 }
 
-// noteRefusal takes whether the request has been challenged before.
-func (v Visit) noteRefusal(a Attempt, challenged bool, now time.Time) Past {
+// noteRefusal takes the number of challenges that the request has got.
+func (v Visit) noteRefusal(a Attempt, challenges int, now time.Time) Past {
 	h := v.h
 	site, c := fetch(&h.sites, v.target, now), fetch(&h.callers, v.who, now)
 	r := refusal{Attempt: a, Caller: v.Caller, caller: c, now: now, alone: site.audience.alone(v.who, now)}
@@ -162,7 +160,7 @@ func (v Visit) noteRefusal(a Attempt, challenged bool, now time.Time) Past {
 	}
 	r.many, r.othersServed = site.audience.manyURLs(), site.audience.sent > c.since
 	r.trial, r.Past.Isolated = v.noteAddress(a, site, now)
-	r.clear = v.clearsURL(r, challenged)
+	r.clear = v.clearsURL(r, challenges, site.audience.guards(v.url, challenges, now))
 	if r.clear && !c.clear && c.served && a.Evidence.marked() {
 		c.shared = site.audience.trouble(v.who, now)
 	}
@@ -181,17 +179,26 @@ func (v Visit) noteAddress(a Attempt, site *siteState, now time.Time) (trial, is
 }
 
 // clearsURL reports whether a refusal has another cause than its URL.
-func (v Visit) clearsURL(r refusal, challenged bool) bool {
+func (v Visit) clearsURL(r refusal, challenges int, guarded bool) bool {
 	broken := v.h.urls.get(v.url, r.now).broken
 	switch {
 	case r.many, r.Evidence == Limited:
 		return true
-	case r.Evidence == Challenged: // some sites challenge every request for certain pages
-		return !challenged && !broken || len(r.caller.urls) > 1
+	case r.Evidence == Challenged:
+		return (r.Session || !guarded) && (challenges == 1 && !broken || len(r.caller.urls) > 1)
 	case r.Evidence == Forbidden:
 		return r.Past.Fetched || r.Past.ForbiddenURLs+1 >= bannedAfter
 	}
 	return r.Session && !r.Past.Isolated && !broken
+}
+
+func count(attempts []Attempt, e Evidence) (n int) {
+	for _, a := range attempts {
+		if a.Evidence == e {
+			n++
+		}
+	}
+	return n
 }
 
 // fetch returns the value of a key, which it adds or renews.

@@ -418,6 +418,16 @@ func TestPrivatePagesAmongOthersBanNoProxy(t *testing.T) {
 	})
 }
 
+func TestGuardedPagesStopBeingReported(t *testing.T) {
+	inShop(t, "one in ten", func(s *shop) {
+		s.mustCrawl(16)
+		s.refuse(challenge(), func(_ string, r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "7") })
+		if got := s.crawl(200); got != 180 || len(s.faults) > 1 {
+			s.Errorf("%d pages, and the reports %q", got, s.faults)
+		}
+	})
+}
+
 func TestUnsteadySiteIsNotTakenForALimit(t *testing.T) {
 	inShop(t, "one in twenty", func(s *shop) {
 		s.mustCrawl(16)
