@@ -1,7 +1,10 @@
 package metrics
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -19,13 +22,15 @@ type probes struct {
 	bytes   atomic.Int64
 	mu      sync.Mutex
 	proxies map[string]*probed
+	order   func() []*probed // returns the proxies by key; nil after one has come or gone
 }
 
 // probed is what the probes of one proxy found.
 type probed struct {
+	key      string // never changes
 	count    uint64
 	seconds  float64
-	failures []failures
+	failures []failures // sorted by party
 }
 
 // failures are those of one party. Few parties ever fail in one proxy.
@@ -45,7 +50,8 @@ func newProbes() *probes {
 	bytes := desc("healthcheck_bytes_total", "Bytes that all probes have sent to and read from their proxies.")
 	p := &probes{proxies: map[string]*probed{}}
 	p.readings = readings{[]*prometheus.Desc{duration, failed, bytes}, func(ch chan<- prometheus.Metric) {
-		for _, of := range p.snapshot() {
+		for _, current := range p.sorted() {
+			of := p.read(current)
 			ch <- prometheus.MustNewConstSummary(duration, of.count, of.seconds, nil, of.key)
 			for _, f := range of.failures {
 				ch <- prometheus.MustNewConstMetric(failed, prometheus.CounterValue, float64(f.count), of.key, string(f.party))
@@ -62,8 +68,8 @@ func (p *probes) Probed(key string, r health.Result) {
 	defer p.mu.Unlock()
 	of := p.proxies[key]
 	if of == nil {
-		of = &probed{}
-		p.proxies[key] = of
+		of = &probed{key: key}
+		p.proxies[key], p.order = of, nil
 	}
 	p.bytes.Add(r.Bytes)
 	of.count++
@@ -74,10 +80,9 @@ func (p *probes) Probed(key string, r health.Result) {
 }
 
 func (p *probed) failed(party health.Party) {
-	i := slices.IndexFunc(p.failures, func(f failures) bool { return f.party == party })
-	if i < 0 {
-		i = len(p.failures)
-		p.failures = append(p.failures, failures{party: party})
+	i, found := slices.BinarySearchFunc(p.failures, party, func(f failures, party health.Party) int { return cmp.Compare(f.party, party) })
+	if !found {
+		p.failures = slices.Insert(p.failures, i, failures{party: party})
 	}
 	p.failures[i].count++
 }
@@ -87,20 +92,28 @@ func (p *probes) Forgotten(key string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.proxies, key)
+	p.order = nil
 }
 
-// keyedProbed is a copy of what the probes of a proxy found.
-type keyedProbed struct {
-	key string
-	probed
+// sorted returns the proxies by key, and sorts only if they have changed. The registry sorts all series at each scrape, which
+// takes linear time only if they arrive in order.
+func (p *probes) sorted() []*probed {
+	p.mu.Lock()
+	if p.order == nil {
+		all := slices.Collect(maps.Values(p.proxies))
+		p.order = sync.OnceValue(func() []*probed {
+			slices.SortFunc(all, func(a, b *probed) int { return strings.Compare(a.key, b.key) })
+			return all
+		})
+	}
+	order := p.order
+	p.mu.Unlock()
+	return order()
 }
 
-func (p *probes) snapshot() []keyedProbed {
+// read returns a copy of what the probes of a proxy found.
+func (p *probes) read(of *probed) probed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := make([]keyedProbed, 0, len(p.proxies))
-	for key, of := range p.proxies {
-		all = append(all, keyedProbed{key, probed{of.count, of.seconds, slices.Clone(of.failures)}})
-	}
-	return all
+	return probed{of.key, of.count, of.seconds, slices.Clone(of.failures)}
 }

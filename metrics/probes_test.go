@@ -1,6 +1,9 @@
 package metrics
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,5 +42,31 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 	}
 	if rest != 3 {
 		t.Errorf("the scrape has %d series more, want those of its beginning: 3", rest)
+	}
+}
+
+// The registry sorts the series of a scrape, in linear time only if they are in order already.
+func TestSeriesArriveInOrder(t *testing.T) {
+	p := newProbes()
+	var want []string
+	for round := range 3 {
+		for _, i := range rand.Perm(100) {
+			key := fmt.Sprintf("default/%d-%d", i, round)
+			p.Probed(key, health.Result{OK: true})
+			want = append(want, key)
+		}
+		p.sorted()
+		p.Forgotten(want[0])
+		want = slices.Sorted(slices.Values(want[1:]))
+		var got []string
+		for _, of := range p.sorted() {
+			got = append(got, of.key)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("round %d: got %q, want %q", round, got, want)
+		}
+	}
+	if n := testing.AllocsPerRun(10, func() { p.sorted() }); n > 0 {
+		t.Error("an unchanged fleet is sorted again")
 	}
 }

@@ -133,41 +133,41 @@ func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Co
 			ch <- prometheus.NewInvalidMetric(proxies, err)
 			return
 		}
-		phases, leasable := tally(all)
-		for phase, n := range phases {
+		c := takeCensus(all)
+		for phase, n := range c.phases {
 			ch <- gauge(proxies, float64(n), string(phase))
 		}
-		ch <- gauge(capacity, float64(leasable))
-		ch <- gauge(suspect, float64(countSuspect(all)))
+		ch <- gauge(capacity, float64(c.leasable))
+		ch <- gauge(suspect, float64(c.suspect))
 	}}
 }
 
-// tally counts the proxies of each phase, and the leases that the Ready ones allow.
-func tally(all proxy.Listing) (phases map[proxy.Phase]int, leasable int) {
-	phases = map[proxy.Phase]int{
+// census is what one pass over the records counts.
+type census struct {
+	phases   map[proxy.Phase]int
+	leasable int // leases that the Ready proxies allow
+	suspect  int // proxies whose probe URL is suspect
+}
+
+func takeCensus(all proxy.Listing) census {
+	c := census{phases: map[proxy.Phase]int{
 		proxy.Pending: 0, proxy.Provisioning: 0, proxy.Probing: 0, proxy.Ready: 0,
 		proxy.Unhealthy: 0, proxy.Replacing: 0, proxy.Deleting: 0, proxy.Failed: 0,
-	}
+	}}
 	for _, p := range all.All() {
 		phase := p.Status.Phase
 		if phase == "" {
 			phase = proxy.Pending // no pass has seen it yet
 		}
-		phases[phase]++
+		c.phases[phase]++
 		if phase == proxy.Ready && !p.Deleting && !p.Draining() {
-			leasable += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
+			c.leasable += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
+		}
+		if healthy, _ := p.Status.Condition(proxy.Healthy); healthy.Reason == proxy.ReasonProbeURLSuspect {
+			c.suspect++
 		}
 	}
-	return phases, leasable
-}
-
-func countSuspect(all proxy.Listing) (n int) {
-	for _, p := range all.All() {
-		if c, _ := p.Status.Condition(proxy.Healthy); c.Reason == proxy.ReasonProbeURLSuspect {
-			n++
-		}
-	}
-	return n
+	return c
 }
 
 // newQueued shows the queue of each provider.

@@ -115,6 +115,9 @@ func (m *measurement) start(alone time.Duration) {
 	m.peak("peak memory until then")
 }
 
+// samples is how often a request is timed.
+const samples = 5
+
 func (m *measurement) requests() {
 	m.median("a lease with a selector", func() {
 		if !m.lease() {
@@ -123,7 +126,9 @@ func (m *measurement) requests() {
 	})
 	m.median("a page of 200 proxies", func() { m.list("limit=200") })
 	m.median("the status page", func() { m.get(m.server.api + "/") })
+	before := m.server.cpu()
 	m.median("a scrape", func() { m.get(m.server.metrics) })
+	m.add("a scrape: CPU", "%d ms", (m.server.cpu()-before).Milliseconds()/samples)
 	began, page := time.Now(), m.list("limit=200")
 	listed := len(page.Proxies)
 	for ; page.Continue != ""; listed += len(page.Proxies) {
@@ -174,7 +179,7 @@ func (m *measurement) restart(cpuPerProbe time.Duration) {
 func (m *measurement) peak(row string) { m.add(row, "%.0f MB", m.server.memory("VmHWM")/1e6) }
 
 func (m *measurement) median(row string, do func()) {
-	var times [5]time.Duration
+	var times [samples]time.Duration
 	for i := range times {
 		began := time.Now()
 		do()
