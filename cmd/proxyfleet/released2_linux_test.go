@@ -33,11 +33,13 @@ const (
 type stored struct {
 	Proxies []client.Proxy
 	Leases  []struct {
-		Request lease.Request
-		ID, URL string
+		Client      string // the name of its token, if any
+		Request     lease.Request
+		ID, URL     string
+		Incarnation string // since 0.3.0
 	}
 	Released  []string
-	Sessions  []struct{ Name, Proxy string }
+	Sessions  []struct{ Client, Name, Proxy string }
 	Bans      []lease.Request
 	Cooldowns []storedCooldown
 }
@@ -46,6 +48,7 @@ type storedCooldown struct {
 	Proxy, Target, State, Result string
 	Since, Until                 time.Time
 	InARow                       int
+	Exit                         string // since 0.3.0
 }
 
 // TestDataOfSecondRelease checks that data of 0.2.0 keeps its instances, names, leases, sessions and cooldowns.
@@ -55,28 +58,40 @@ func TestDataOfSecondRelease(t *testing.T) {
 	for host, scheme := range map[string]string{"127.62.0.1": "http", "127.62.0.2": "http", "127.62.0.3": "http", "127.62.0.4": "socks5h"} {
 		w.StartProxy(testworld.ProxyConfig{Scheme: scheme, Address: host + ":19428"})
 	}
-	site, err := net.Listen("tcp", secondReleaseSite)
-	testenv.Check(t, err)
-	defer site.Close()
-	go http.Serve(site, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	serveAt(t, secondReleaseSite, func(http.ResponseWriter, *http.Request) {})
 
-	t.Run("file", func(t *testing.T) { readStored[stored](t, "in-file.json").check(t) })
+	t.Run("file", func(t *testing.T) { readStored[stored](t, secondRelease+"in-file.json").check(t) })
 	t.Run("engine", func(t *testing.T) {
-		engine := valkeytest.Start(t, valkeytest.Redis)
-		for _, words := range readStored[[][][]byte](t, "valkey.json") {
-			var command []string
-			for _, word := range words {
-				command = append(command, string(word))
-			}
-			engine.Do(command...)
-		}
-		readStored[stored](t, "in-engine.json").check(t, "--leases", "valkey://127.0.0.1:"+engine.Port+"/case?"+valkeytest.LongTerm)
+		readStored[stored](t, secondRelease+"in-engine.json").check(t, "--leases", restoreEngine(t, secondRelease))
 	})
 }
 
-func readStored[T any](t *testing.T, name string) (value T) {
+// serveAt serves a fixed address until the end of the test.
+func serveAt(t *testing.T, address string, handler http.HandlerFunc) {
 	t.Helper()
-	text, err := os.ReadFile(secondRelease + name)
+	listener, err := net.Listen("tcp", address)
+	testenv.Check(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	go http.Serve(listener, handler)
+}
+
+// restoreEngine starts an engine with the keys of a release, and returns its URL.
+func restoreEngine(t *testing.T, release string) string {
+	t.Helper()
+	engine := valkeytest.Start(t, valkeytest.Redis)
+	for _, words := range readStored[[][][]byte](t, release+"valkey.json") {
+		var command []string
+		for _, word := range words {
+			command = append(command, string(word))
+		}
+		engine.Do(command...)
+	}
+	return "valkey://127.0.0.1:" + engine.Port + "/case?" + valkeytest.LongTerm
+}
+
+func readStored[T any](t *testing.T, path string) (value T) {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	testenv.Check(t, errors.Join(err, json.Unmarshal(text, &value)))
 	return value
 }
@@ -88,18 +103,24 @@ func (was stored) check(t *testing.T, flags ...string) {
 	s := p.start(append(flags, "--proxies", p.path("bought.csv"), "--proxies", p.path("bought.txt"),
 		"--proxies-probe-url", "http://"+secondReleaseSite+"/", "--gateway-listen", "off",
 		"--cooldown-window", "87600h", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h")...)
-	poll.Until(t, "the server is ready", func() bool {
-		_, err := testworld.Get(t.Context(), http.DefaultClient, s.url+"/readyz")
-		return err == nil
-	})
-	began := time.Now()
-	poll.For(t, func() string { return s.notGoneOn(began, len(was.Proxies)) })
+	s.awaitGoneOn(len(was.Proxies))
 	if diff := cmp.Diff(incarnations, p.incarnations()); diff != "" {
 		t.Errorf("listeners are others than before (-before +after):\n%s", diff)
 	}
 	was.checkProxies(t, s.list())
 	was.checkCooldowns(t, s.client)
-	was.checkLeases(t, s.client)
+	was.checkLeases(t, func(string) *client.Client { return s.client })
+}
+
+// awaitGoneOn waits until the server is ready, and has found each proxy as it was declared.
+func (s *server) awaitGoneOn(count int) {
+	s.t.Helper()
+	poll.Until(s.t, "the server is ready", func() bool {
+		_, err := testworld.Get(s.t.Context(), http.DefaultClient, s.url+"/readyz")
+		return err == nil
+	})
+	began := time.Now()
+	poll.For(s.t, func() string { return s.notGoneOn(began, count) })
 }
 
 func (was stored) checkProxies(t *testing.T, now map[string]client.Proxy) {
@@ -120,7 +141,10 @@ func (was stored) checkCooldowns(t *testing.T, api *client.Client) {
 	testenv.Check(t, err)
 	var got []storedCooldown
 	for _, c := range list.Cooldowns {
-		got = append(got, storedCooldown{c.Proxy, c.Target, c.State, c.Result, c.Since, c.Until, c.InARow})
+		if was.Cooldowns[0].Exit == "" {
+			c.Exit = ""
+		}
+		got = append(got, storedCooldown{c.Proxy, c.Target, c.State, c.Result, c.Since, c.Until, c.InARow, c.Exit})
 	}
 	slack := 10*time.Minute + max(0, time.Until(was.Cooldowns[0].Since)) // on a clock behind the writer's, a cooldown is cut to its length
 	if diff := cmp.Diff(was.Cooldowns, got, cmpopts.EquateApproxTime(slack)); diff != "" {
@@ -133,22 +157,24 @@ func (was stored) checkCooldowns(t *testing.T, api *client.Client) {
 	}
 }
 
-func (was stored) checkLeases(t *testing.T, api *client.Client) {
+func (was stored) checkLeases(t *testing.T, as func(name string) *client.Client) {
 	for _, want := range was.Leases {
+		api := as(want.Client)
 		if g, err := api.Acquire(t.Context(), want.Request); err != nil || g.Leases[0].ID != want.ID {
 			t.Errorf("%s does not get its lease again: %v, %v", want.Request.ID, g, err)
 		}
-		if l, err := api.Renew(t.Context(), want.ID, 0); err != nil || l.Proxy.RevealURL().String() != want.URL {
-			t.Errorf("the lease of %s is lost, or has another URL: %v", want.Request.ID, err)
+		if l, err := api.Renew(t.Context(), want.ID, 0); err != nil || l.Proxy.RevealURL().String() != want.URL ||
+			want.Incarnation != "" && l.Incarnation != want.Incarnation {
+			t.Errorf("the lease of %s is lost, or has another URL or incarnation: %v", want.Request.ID, err)
 		}
 	}
 	for _, id := range was.Released {
-		if _, err := api.Renew(t.Context(), id, 0); !errors.Is(err, lease.ErrUnknown) {
+		if _, err := as(was.Leases[0].Client).Renew(t.Context(), id, 0); !errors.Is(err, lease.ErrUnknown) {
 			t.Errorf("a released lease is back: %v", err)
 		}
 	}
 	for _, want := range slices.Backward(was.Sessions) { // in the same order, the policy alone would choose the same proxies
-		if g, err := api.Acquire(t.Context(), lease.Request{Session: want.Name}); err != nil || g.Leases[0].Proxy.Name != want.Proxy {
+		if g, err := as(want.Client).Acquire(t.Context(), lease.Request{Session: want.Name}); err != nil || g.Leases[0].Proxy.Name != want.Proxy {
 			t.Errorf("the session %s has left %s: %v, %v", want.Name, want.Proxy, g, err)
 		}
 	}
