@@ -27,6 +27,19 @@ func (f *fleet) tryCommands(t *testing.T) {
 	}
 }
 
+// tryColumns compares the header of each table with its released columns.
+func (f *fleet) tryColumns(t *testing.T) {
+	f.cooldown(t) // a table without rows has no header
+	for _, row := range rows(t, "columns.txt") {
+		line, want, _ := strings.Cut(row, "| ")
+		got := f.call(t, nil, strings.Fields(f.with(t, line)))
+		header, _, _ := strings.Cut(got.stdout, "\n")
+		if !strings.HasPrefix(strings.Join(strings.Fields(header), " ")+" ", want+" ") {
+			t.Errorf("proxyfleet %s: the header is %q, and began with %q in a release: put new columns last. %s", line, header, want, got.stderr)
+		}
+	}
+}
+
 // tryDocuments loads a document of each kind with all fields set.
 func (f *fleet) tryDocuments(t *testing.T) {
 	documents, err := filepath.Glob("testdata/documents/*.yaml")

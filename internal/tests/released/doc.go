@@ -1,4 +1,4 @@
-// Package released holds no code. Its tests use the program as the users of 0.1.0 and 0.2.0 do: with the commands, flags,
+// Package released holds no code. Its tests use the program as the users of each release do: with the commands, flags,
 // requests and documents of those releases, which are the tables in testdata. What worked then must work now.
 //
 // When a test here fails, change the code: keep the old name, as an alias where there is a better one. A row of a table is not

@@ -135,6 +135,9 @@ func (f *fleet) tryObjects(t *testing.T) {
 		"ProviderList": new(client.ProviderList),
 		"CooldownList": new(client.CooldownList),
 		"ListedLease":  new(client.ListedLease),
+		"PoolList":     new(client.PoolList),
+		"TargetList":   new(client.TargetList),
+		"Traffic":      new(client.Traffic),
 		"SweepPlan":    new(client.SweepPlan),
 	} {
 		fill(reflect.ValueOf(value).Elem())
@@ -170,7 +173,13 @@ func fill(v reflect.Value) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0))
 	case reflect.Map:
-		v.Set(reflect.ValueOf(map[string]string{"key": "value"}))
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fill(key)
+		fill(value)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, value)
+	case reflect.Float64:
+		v.SetFloat(1)
 	case reflect.String:
 		v.SetString("text")
 	case reflect.Bool:

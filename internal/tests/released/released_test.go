@@ -11,6 +11,7 @@ func TestRelease(t *testing.T) {
 	t.Run("gateway", f.tryGateway)
 	t.Run("words", f.tryWords)
 	t.Run("commands", f.tryCommands)
+	t.Run("columns", f.tryColumns)
 	t.Run("documents", f.tryDocuments)
 	t.Run("crds", f.tryCRDs)
 	t.Run("objects", f.tryObjects)

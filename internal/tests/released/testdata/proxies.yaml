@@ -48,3 +48,9 @@ metadata: {name: keyless}
 spec:
   provider: here
   credentials: {secretRef: {name: none}}
+---
+# A pool without members.
+apiVersion: crawl.example.com/v1alpha1
+kind: ProxyPool
+metadata: {name: asleep}
+spec: {replicas: 0, maxInstances: 1, template: {provider: here}}

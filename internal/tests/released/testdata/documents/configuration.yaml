@@ -23,3 +23,6 @@ targets:
 - {name: example.com, maxPerProxy: 2, interval: 100ms, rate: 0.5, retryAfter: honour, policy: spread}
 - {name: "*.example.org", cooldown: 1m, cooldownFactor: 1.5, maxCooldown: 1h, retryAfter: ignore}
 - {name: "*", policy: fewest-active}
+# Added in 0.3.0.
+- {name: example.net, interval: 1s, count: leases, pace: fixed}
+exitURL: https://ip.example.com/

@@ -25,3 +25,5 @@ providers:
     priorityClassName: proxies
     topologySpreadConstraints:
     - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
+    # Added in 0.3.0.
+    disruptionBudget: 20%
