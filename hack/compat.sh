@@ -51,7 +51,7 @@ compile() {
 		overlay[$file]=
 	done
 	programs=$(cd "$work/$1" && programs)
-	# The releases import the servers for tests by other paths, and need their own valkeytest and libvirttest.
+	# The first releases import the servers for tests by other paths. Each needs its own valkeytest and libvirttest.
 	for file in $programs $(cd "$work/$1" && find internal provider -path '*/valkeytest/*.go' -o -path '*/libvirttest/*.go'); do
 		overlay[${file/#internal\/valkeytest/internal/testbed/valkeytest}]=$work/$1/$file
 		sed -i.orig -E "s,$module/internal/(testenv|programs|cluster|hypervisor|valkeytest),$module/internal/testbed/\1," "$work/$1/$file"
@@ -59,7 +59,8 @@ compile() {
 	for file in "${!overlay[@]}"; do
 		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
 	done | paste -sd, | sed 's/^/{"Replace": {/; s/$/}}/' >"$work/overlay.json"
-	go vet -overlay "$work/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|')
+	# This compiles the tests without linking them. go vet would also analyse every dependency.
+	go list -export -test -overlay "$work/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|') >/dev/null
 }
 
 releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' docs/releases.md)
