@@ -158,7 +158,7 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 }
 
 func (c *commandRun) awaitProxies(ctx context.Context) error {
-	census, err := startup.Wait(ctx, c.census, func(now startup.Census) { c.say("waiting for proxies: %v", now) })
+	census, err := startup.Wait(ctx, c.census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("ended while waiting for a healthy proxy")

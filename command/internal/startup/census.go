@@ -50,7 +50,7 @@ func (c *Census) AddProxy(p *proxy.Proxy, started time.Time) {
 	if c.reasons == nil {
 		c.reasons = map[string]reason{}
 	}
-	cause, _, _ := strings.Cut(message, ":")
+	cause := causeOf(message)
 	r := c.reasons[cause]
 	if r.proxies++; r.example == "" {
 		r.example = p.Name + ": " + message
@@ -70,7 +70,17 @@ func problem(p *proxy.Proxy, started time.Time) (message string, final bool) {
 		return "", false
 	}
 	current := !p.Status.LastHealthCheckTime.Std().Before(started.Truncate(time.Second)) || time.Since(started) >= staleVerdict
-	return c.Message, current && p.Spec.Mode == proxy.External // an instance fails its probes while it boots
+	return c.Message, current && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causeOf(c.Message)))
+}
+
+func causeOf(message string) string {
+	cause, _, _ := strings.Cut(message, ":")
+	return cause
+}
+
+// mayBoot reports whether an instance fails its probes in that way while it boots.
+func mayBoot(cause string) bool {
+	return slices.Contains([]health.Party{health.PartyDial, health.PartyTimeout, health.PartyProxyProtocol}, health.Party(cause))
 }
 
 // AddSource counts the source of a list. The status is zero before the first read.
@@ -92,12 +102,20 @@ func (c Census) String() string {
 	}
 	text := fmt.Sprintf("%d of %d healthy", c.Healthy, c.Total)
 	if n := c.pending(); n > 0 {
-		text += fmt.Sprintf(", %d without a result yet", n)
+		text += fmt.Sprintf(", %d pending", n)
 	}
 	if c.failed > 0 {
 		text += fmt.Sprintf(", %d failed (%s)", c.failed, strings.Join(c.causes(), ", "))
 	}
 	return text
+}
+
+// Progress is like String, and adds an example of the most frequent failure while no proxy works.
+func (c Census) Progress() string {
+	if causes := c.causes(); c.Healthy == 0 && len(causes) > 0 {
+		return fmt.Sprintf("%v; %s", c, c.reasons[causes[0]].example)
+	}
+	return c.String()
 }
 
 // causes returns the most frequent causes of failures.

@@ -37,6 +37,7 @@ func TestWait(t *testing.T) {
 		"a wrong probe URL":    {fates: []fate{{0, "status: 404"}}, err: "--proxies-probe-url"},
 		"an old failure":       {fates: []fate{{-time.Hour, "dial: a"}}, took: staleVerdict, err: "dial: a"},
 		"an instance may boot": {fates: []fate{{0, "dial: a"}}, mode: proxy.Managed, took: patience, err: "after 10m"},
+		"an instance refuses":  {fates: []fate{{s, "proxy_auth: a"}}, mode: proxy.Managed, took: s, err: "proxy_auth: a"},
 		"no proxies":           {err: "0 of 0"},
 		"an empty pool":        {pools: true, took: longGrace},
 		"a download fails": {took: 2 * s, err: "the list vendor: status 403", source: func(waited time.Duration) listsource.Status {
@@ -62,13 +63,17 @@ func TestWait(t *testing.T) {
 						if probed := time.Since(began) >= f.at; probed && f.failure == "" {
 							c.Healthy++
 						} else if probed {
-							p.Status.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.Unknown, Message: f.failure})
+							p.Status.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.False, Message: f.failure})
 							p.Status.LastHealthCheckTime = proxy.At(began.Add(f.at))
 						}
 						c.AddProxy(p, began)
 					}
 					return c, nil
-				}, func(Census) { lines++ })
+				}, func(c Census) {
+					if lines++; c.Healthy == 0 && len(c.reasons) > 0 && !strings.Contains(c.Progress(), "; p0: dial: ") {
+						t.Errorf("the progress has no reason: %s", c.Progress())
+					}
+				})
 				if took := time.Since(began); took != test.took || (err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(err), test.err) {
 					t.Errorf("got %v after %v, want %q after %v", err, took, test.err, test.took)
 				}
