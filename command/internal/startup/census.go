@@ -69,8 +69,13 @@ func problem(p *proxy.Proxy, started time.Time) (message string, final bool) {
 	if !ok || c.Status == proxy.True {
 		return "", false
 	}
-	current := !p.Status.LastHealthCheckTime.Std().Before(started.Truncate(time.Second)) || time.Since(started) >= staleVerdict
-	return c.Message, current && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causeOf(c.Message)))
+	return c.Message, !stale(p, started) && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causeOf(c.Message)))
+}
+
+// stale reports whether the health of a proxy may be that which an earlier process has stored. Stored times are whole seconds.
+func stale(p *proxy.Proxy, started time.Time) bool {
+	restored := p.Created.Std().Before(started.Truncate(time.Second))
+	return restored && !p.Status.LastHealthCheckTime.Std().After(started) && time.Since(started) < staleVerdict
 }
 
 func causeOf(message string) string {
@@ -143,7 +148,7 @@ func (c Census) explanation() string {
 		return ": " + c.String()
 	}
 	if slices.ContainsFunc(c.causes(), blamesProbeURL) {
-		lines = append(lines, "if the proxies reach other sites, name one by --proxies-probe-url")
+		lines = append(lines, "if the proxies reach other sites, name one by --proxies-probe-url, or in healthCheck")
 	}
 	return ":\n  " + strings.Join(lines, "\n  ")
 }

@@ -57,6 +57,7 @@ func TestWait(t *testing.T) {
 					}
 					for i, f := range test.fates {
 						p := &proxy.Proxy{Key: proxy.Key{Name: fmt.Sprint("p", i)}, Spec: proxy.Spec{Mode: proxy.External}}
+						p.Created = proxy.At(began.Add(min(f.at, 0)))
 						if test.mode != "" {
 							p.Spec.Mode = test.mode
 						}
