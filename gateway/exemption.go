@@ -31,6 +31,9 @@ type pairing struct {
 	name            string // of the site, in TLS
 }
 
+// site returns the destination as the client's TLS names it.
+func (p pairing) site() address { return address{p.name, p.to.port} }
+
 // fitness is what is known about the inspection of a pairing. A higher value replaces a lower one.
 type fitness int
 
@@ -63,21 +66,22 @@ func (e *exemptions) confirm(p pairing) {
 // add exempts a pairing that is doubted or unfit.
 func (e *exemptions) add(p pairing, to fitness, reason string) {
 	if e.known.Set(p, to, exemptTime, func(f fitness) bool { return f < to }) {
-		e.warn("inspection has failed, so the next tunnels of this client to this host are relayed", p, "reason", reason, "for", exemptTime.String())
+		e.log.Log(context.Background(), e.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
+			"client", p.client, "host", p.site().String(), "reason", reason, "for", exemptTime.String())
 	}
 }
 
-func (e *exemptions) warn(message string, p pairing, args ...any) {
+// level returns the level for another line of the log.
+func (e *exemptions) level() slog.Level {
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	if minute := time.Now().Unix() / 60; minute != e.minute {
 		e.minute, e.warnings = minute, 0
 	}
-	level := slog.LevelWarn
 	if e.warnings++; e.warnings > warningsPerMinute {
-		level = slog.LevelDebug
+		return slog.LevelDebug
 	}
-	e.mu.Unlock()
-	e.log.With("client", p.client, "host", address{p.name, p.to.port}.String()).Log(context.Background(), level, message, args...)
+	return slog.LevelWarn
 }
 
 // asksConnectionLogin reports whether the header of a 401 offers a login that holds for a connection, and not for a request.

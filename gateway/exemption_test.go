@@ -41,7 +41,7 @@ func answering(response string) func(*tls.Conn) {
 	}
 }
 
-// relays reports whether the gateway relays a new tunnel. The client accepts the site's certificate alone.
+// relays reports whether the gateway relays a new tunnel.
 func (f *inspecting) relays(host string, suites ...uint16) (relayed bool) {
 	c := f.ask("", "CONNECT "+host)
 	defer c.Close()

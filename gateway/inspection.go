@@ -27,9 +27,6 @@ type inspection struct {
 	ownSlot chan struct{} // full while a stream of HTTP/2 uses the slot of the client
 }
 
-// site returns the destination as the client's TLS names it.
-func (in *inspection) site() address { return address{in.name, in.to.port} }
-
 // fail has the next tunnels of the client relayed.
 func (in *inspection) fail(reason string) {
 	in.failed.Store(true)
@@ -42,7 +39,8 @@ func (in *inspection) noteRejection(f fitness) {
 	if !in.browser {
 		in.exemptions.add(in.pairing, f, rejectedCA)
 	} else if f == unfit {
-		in.exemptions.warn("a browser has rejected the CA", in.pairing, "reason", rejectedCA)
+		in.exemptions.log.Log(context.Background(), in.exemptions.level(), "a browser has rejected the CA",
+			"client", in.client, "host", in.site().String(), "reason", rejectedCA)
 	}
 }
 
