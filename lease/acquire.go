@@ -55,7 +55,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
-		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.byTarget[r.Target] != nil, now)
+		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target), now)
 		if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && r.Stay > 0 {
 			m.waiting.staying[w.queue] = p
 		}

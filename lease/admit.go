@@ -75,7 +75,7 @@ func (m *Memory) tryTurn(w *waiter, now time.Time) bool {
 	case p.freeAt().After(now):
 		return false
 	default:
-		h.admitted = now
+		h.admitted, h.answered = now, false
 		m.charge(p.proxy, p.target, m.rules.of(p.target), now)
 	}
 	m.reply(w, answer{err: err}, now)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	mrand "math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -410,4 +412,29 @@ func timeOf(step func()) time.Duration {
 func median(batches []time.Duration) float64 {
 	slices.Sort(batches)
 	return float64(batches[len(batches)/2]) / stepsAtOnce
+}
+
+// BenchmarkLearning acquires, reports and releases for a thousand targets. Each has refused a request, and finds some proxies slow.
+func BenchmarkLearning(b *testing.B) {
+	eachSize(b, func(b *testing.B, n int) {
+		rules := []lease.Rule{{Name: "*", Pace: lease.PaceAuto}}
+		m, i := benchMemory(b, lease.Config{Targets: rules}, n, func(*lease.Candidate, int) {}), 0
+		compare(b, func() {
+			i++
+			g, err := m.Acquire(b.Context(), lease.Request{Target: strconv.Itoa(i % 997), Spread: true})
+			if err != nil {
+				return // the pace holds it back
+			}
+			r := lease.Report{Outcome: lease.OK, Took: time.Second}
+			if l := g.Leases[0]; i <= 997 {
+				r.Outcome = lease.RateLimited
+			} else if strings.HasSuffix(l.Proxy.Name, "0") {
+				r.Took *= 5
+			}
+			if err := m.Report(b.Context(), g.Leases[0].ID, r); err != nil {
+				b.Fatal(err)
+			}
+			release(b, m, g.Leases[0].ID)
+		}, floorStep(n))
+	})
 }

@@ -15,6 +15,8 @@ const (
 
 	// unreachableMark follows the ID in cooldown.bans for a report of Unreachable, so that the lease can still report a ban.
 	unreachableMark = "?"
+	// restMark is the last of Record.Bans for a rest. Earlier releases take it for a lease that is forgotten.
+	restMark = "rest"
 )
 
 // cooldown is the state of a pair of exit and target after a ban. The pair is cooling until its window ends, then half open
@@ -38,7 +40,7 @@ type cooldown struct {
 	outcome    Outcome
 	detected   bool          // not logged
 	retryAfter time.Duration // length of the window, if the report has set it
-	memory     time.Duration // the cooldown stays at least this long after its window; not logged
+	rest       bool          // the learned pace has set the length
 
 	change time.Time // when the window ends or, after that, when the cooldown is deleted
 	timeline.Position
@@ -58,44 +60,51 @@ func (c *cooldown) blockedUntil(now time.Time) time.Time {
 }
 
 // idleFrom schedules the deletion of the cooldown for one window after a time.
-func (c *cooldown) idleFrom(t time.Time) { c.change = t.Add(max(c.window, c.retryAfter, c.memory)) }
+func (c *cooldown) idleFrom(t time.Time) {
+	if c.change = t.Add(max(c.window, c.retryAfter)); c.rest {
+		c.change = timeline.Later(c.change, t.Add(restMemory))
+	}
+}
 
 // start begins a window for a report of a lease, or extends the running one to the report's RetryAfter. It reports whether
 // anything has changed.
-func (c *cooldown) start(by string, report Report, r *rule, now time.Time) bool {
-	if report.Outcome == Unreachable {
-		return c.startUnreachable(by+unreachableMark, r, now)
+func (c *cooldown) start(w window, now time.Time) bool {
+	if w.Outcome == Unreachable {
+		return c.startUnreachable(w.by.id+unreachableMark, w.rule, now)
 	}
-	retryAfter := report.RetryAfter
 	banned := now.Before(c.until) && c.outcome != Unreachable
-	if banned && now.Add(retryAfter).Before(c.until) || slices.Contains(c.bans, by) {
+	if c.covers(w, banned, now) {
 		return false
 	}
-	if retryAfter == 0 {
-		c.window = r.window(c.window)
+	if w.RetryAfter == 0 {
+		c.window = w.rule.window(c.window)
 	}
 	if !banned {
 		c.steps++
-		if c.earlierBans++; c.outcome != Banned {
+		if c.earlierBans++; !c.countsAsBan(w.rule) {
 			c.earlierBans = 0
 		}
 	}
-	c.begin(by, report.Outcome, retryAfter, now)
+	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
+	c.rest = w.rest
 	return true
 }
 
-// stillLimited reports whether no request has got through since a rate limit.
-func (c *cooldown) stillLimited() bool { return c.outcome == RateLimited && !c.opened }
-
-// nextRest returns the length of the window after a rate limit under [PaceAuto], or 0 if the last window covers the request.
-func (c *cooldown) nextRest(sent time.Time) time.Duration {
+// covers reports whether a report adds nothing to the windows so far, of which one may be running.
+func (c *cooldown) covers(w window, running bool, now time.Time) bool {
 	switch {
-	case sent.Before(c.until):
-		return 0
-	case c.stillLimited():
-		return max(2*c.retryAfter, firstRest)
+	case c.rest && !w.rest && w.RetryAfter == 0: // a rest does not stand in for a ban
+		return false
+	case running && now.Add(w.RetryAfter).Before(c.until):
+		return true
 	}
-	return firstRest
+	return slices.Contains(c.bans, w.by.id) && (running || !w.rest) // the lease of a session may outlast several rests
+}
+
+// countsAsBan reports whether the window is one of a series of bans. A rest is too short a reason to replace a proxy, until it is
+// as long as the cooldown of a rule.
+func (c *cooldown) countsAsBan(r *rule) bool {
+	return c.outcome == Banned && (!c.rest || c.retryAfter >= r.Cooldown)
 }
 
 // startUnreachable begins a short window unless one is running. It leaves the series of bans as it is.
@@ -116,43 +125,38 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 	c.until = now.Add(cmp.Or(retryAfter, c.window))
 	c.change = c.until
 	c.setTrial(nil)
-	c.opened = false
-	c.bans = append(c.bans, by)
+	c.opened, c.rest = false, false
+	if !slices.Contains(c.bans, by) {
+		c.bans = append(c.bans, by)
+	}
 }
 
 // cool starts a cooldown for the report of a lease. On a rotating proxy it ends the vendor session instead. p is nil if the proxy
 // is gone.
 func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
-	if p != nil && report.Outcome != Unreachable && !m.learnsFrom(by, report) {
-		// Otherwise the end of the lease would open the pair for the other proxies of that exit. A pace must count a report once.
-		if c := p.exits[formerExit].cooldownsFor(report.Target)[0]; c.triedBy(by) {
-			m.coolExit(c.exit, by, report, now)
-		}
+	r, last := m.rules.of(report.Target), m.cooldowns.latest(p, by, report.Target)
+	w := window{Report: report, by: by, rule: r, rest: m.learnsFrom(by, report, last)}
+	if !w.rest {
+		w.RetryAfter = r.retryAfter(report.RetryAfter)
+	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, last, now); w.RetryAfter == 0 {
+		return
 	}
-	switch name := by.exitName(p); {
-	case name != "" && report.Outcome != Unreachable:
-		m.coolExit(m.cooldowns.namedExit(name), by, report, now)
-	case p == nil:
-	case !p.candidate.Endpoint.Rotating:
-		m.coolExit(m.cooldowns.privateExit(p), by, report, now)
-	case by.vendor != nil:
+	for _, e := range m.cooldowns.owners(p, by, report) {
+		c := m.cooldowns.ensure(e, report.Target)
+		c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
+			return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
+		})
+		m.cooldowns.start(c, w, now)
+	}
+	if by.vendor != nil && p != nil && p.candidate.Endpoint.Rotating {
 		by.vendor.refused = true
 	}
 }
 
-func (m *Memory) coolExit(e *exit, by *slot, report Report, now time.Time) {
-	c := m.cooldowns.ensure(e, report.Target)
-	c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
-		return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // it cannot report again
-	})
-	r := m.rules.of(report.Target)
-	report.RetryAfter = r.retryAfter(report.RetryAfter)
-	if m.learnsFrom(by, report) {
-		m.slowDown(c, by, now)
-		if report.RetryAfter = cmp.Or(report.RetryAfter, min(c.nextRest(m.lastRequest(by)), r.MaxCooldown)); report.RetryAfter == 0 {
-			return
-		}
-		c.memory = restMemory
-	}
-	m.cooldowns.start(c, by, report, r, now)
+// window is a report that asks for a window. Its RetryAfter is the length, or 0 for that of the rule.
+type window struct {
+	Report
+	by   *slot
+	rule *rule
+	rest bool // the learned pace has set the length
 }

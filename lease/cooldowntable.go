@@ -49,16 +49,47 @@ func (t *cooldownTable) ensure(e *exit, target string) *cooldown {
 	return c
 }
 
+// owners returns the exits that the report of a lease belongs to. p is nil if the proxy is gone.
+func (t *cooldownTable) owners(p *member, by *slot, r Report) (exits []*exit) {
+	if p != nil && r.Outcome != Unreachable {
+		// Otherwise the end of the lease would open the pair for the other proxies of that exit.
+		if c := p.exits[formerExit].cooldownsFor(r.Target)[0]; c.triedBy(by) {
+			exits = append(exits, c.exit)
+		}
+	}
+	switch name := by.exitName(p); {
+	case name != "" && r.Outcome != Unreachable:
+		return append(exits, t.namedExit(name))
+	case p == nil, p.candidate.Endpoint.Rotating:
+		return exits
+	}
+	return append(exits, t.privateExit(p))
+}
+
+// latest returns the last ban or rate limit of the owners for exactly one target, or nil.
+func (t *cooldownTable) latest(p *member, by *slot, target string) (last *cooldown) {
+	exits := [3]*exit{t.named[by.exitName(p)]}
+	if p != nil {
+		exits[1], exits[2] = p.exits[privateExit].exit, p.exits[formerExit].exit
+	}
+	for _, e := range exits {
+		if c := e.cooldownsFor(target)[0]; c != nil && c.outcome != Unreachable && (last == nil || c.until.After(last.until)) {
+			last = c
+		}
+	}
+	return last
+}
+
 // start applies the report of a lease to a cooldown.
-func (t *cooldownTable) start(c *cooldown, by *slot, report Report, r *rule, now time.Time) {
+func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 	wasOpen := c.opened
-	if !c.start(by.id, report, r, now) {
+	if !c.start(w, now) {
 		return
 	}
 	if wasOpen {
 		t.active++
 	}
-	c.key, c.detected = by.granted.Key, report.Detected
+	c.key, c.detected = w.by.granted.Key, w.Detected
 	t.order.Put(c)
 	t.changed(c)
 }

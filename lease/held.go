@@ -23,6 +23,7 @@ type held struct {
 
 	paced    bool        // see Lease.Paced
 	admitted time.Time   // of its last turn, if any
+	answered bool        // the request of its grant or its last turn has been reported
 	places   []keptPlace // of its turns whose wait has just passed
 
 	timeline.Position                   // in proxy.open

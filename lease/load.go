@@ -11,7 +11,8 @@ type Load struct {
 	Share float64
 	// Ended is when a lease last ended, or zero.
 	Ended time.Time
-	// Bans are its cooldowns after [Banned] that are cooling or half open.
+	// Bans are its cooldowns after [Banned] that are cooling or half open. A rest of [PaceAuto] counts only if it is as long
+	// as Rule.Cooldown.
 	Bans []Ban
 }
 
@@ -32,13 +33,13 @@ func (m *Memory) Loads(keys []string) []Load {
 	m.advance()
 	for i, key := range keys {
 		if p := m.members[key]; p != nil {
-			loads[i] = p.load()
+			loads[i] = p.load(&m.rules)
 		}
 	}
 	return loads
 }
 
-func (p *member) load() Load {
+func (p *member) load(rules *ruleSet) Load {
 	l := Load{Offered: p.known && p.candidate.Healthy, Open: p.open.Len(), Ended: p.ended}
 	if !p.known {
 		return l
@@ -51,7 +52,7 @@ func (p *member) load() Load {
 	}
 	for _, e := range p.exits {
 		for c := range e.all {
-			if c.outcome == Banned && !c.opened {
+			if c.countsAsBan(rules.of(c.target)) && !c.opened {
 				l.Bans = append(l.Bans, Ban{c.target, c.since, c.earlierBans + 1})
 			}
 		}

@@ -95,6 +95,9 @@ func (b *logBuffer) cooldown(c *cooldown) {
 	r := Record{Key: key, Incarnation: incarnation, Target: c.target,
 		Since: c.since, Outcome: c.outcome, RetryAfter: c.retryAfter,
 		Until: c.until, Window: c.window, Steps: c.steps, Opened: c.opened, Change: c.change, Bans: slices.Clone(c.bans)}
+	if c.rest {
+		r.Bans = append(r.Bans, restMark)
+	}
 	if c.trial != nil {
 		r.Trial = c.trial.id
 	}

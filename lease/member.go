@@ -19,6 +19,7 @@ type member struct {
 	indexed   *Candidate        // the one that the index has
 	failures  *failures         // nil if there are none
 	usage     map[string]*usage // by target
+	lags      map[string]*lag   // by target
 	known     bool              // false once it was removed
 	mark      mark
 	offered   bool // it is in waitQueue.offered

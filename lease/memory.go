@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
+	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -41,7 +42,8 @@ type Memory struct {
 	failures  failureTable
 	usage     usageTable
 	rates     rateLimiter
-	paces     paceTable
+	paces     pace.Table
+	lags      lagTable
 	demand    demandTable
 	log       logBuffer
 
@@ -65,6 +67,7 @@ func NewMemory(c Config) (*Memory, error) {
 	var spread *order
 	if c.Policy == nil {
 		spread = newOrder(Spread{}, -1) // rules number theirs from 0
+		spread.Last = (*member).lagsFor
 	}
 	ownWindow := c.CooldownWindow != 0
 	c = c.withDefaults()
@@ -76,7 +79,6 @@ func NewMemory(c Config) (*Memory, error) {
 		spread:    spread,
 		jitter:    withJitter,
 		ownWindow: ownWindow,
-		paces:     paceTable{byTarget: map[string]*pace{}},
 		members:   memberTable{},
 		index:     index.New[*member](),
 		leases:    newLeaseTable(),
@@ -88,6 +90,8 @@ func NewMemory(c Config) (*Memory, error) {
 	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
+	m.lags = lagTable{index: m.index, touched: &m.touched}
+	m.paces.Save = m.log.pace
 	m.usage = usageTable{index: m.index, touched: &m.touched}
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
 	m.waiting = newWaitQueue(m.index, &m.rates)
@@ -118,6 +122,7 @@ func (m *Memory) Set(c Candidate) {
 	}
 	if p.candidate.Incarnation != c.Incarnation || c.Endpoint.Rotating {
 		m.cooldowns.dropPrivate(p)
+		m.lags.forget(p)
 	}
 	m.failures.update(p, &c, now)
 	p.candidate, p.known = &c, true
@@ -134,6 +139,7 @@ func (m *Memory) Remove(key string) {
 	if p := m.members[key]; p != nil && p.known {
 		m.cooldowns.leaveExits(p)
 		m.failures.forget(p)
+		m.lags.forget(p)
 		p.known, p.drawn = false, false
 		m.touched.proxy(p)
 	}
@@ -156,7 +162,8 @@ func (m *Memory) advance() time.Time {
 	m.failures.expire(now)
 	m.usage.expire(now)
 	m.sessions.expire(now)
-	m.paces.trim(now)
+	m.lags.expire(now)
+	m.paces.Trim(now)
 	m.settle(now)
 	return now
 }

@@ -3,6 +3,7 @@ package lease
 import (
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -50,9 +51,9 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 }
 
 // adjust scales the remaining delays to new rules, except those of learned paces.
-func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
+func (l *rateLimiter) adjust(rules *ruleSet, paces *pace.Table, now time.Time) {
 	for _, n := range l.byTarget {
-		if paces.byTarget[n.target] != nil {
+		if paces.Refuses(n.target) {
 			continue
 		}
 		l.touched.target(n.target)
@@ -69,4 +70,15 @@ func (l *rateLimiter) adjust(rules *ruleSet, paces *paceTable, now time.Time) {
 func (l *rateLimiter) remove(n *nextGrant) {
 	l.order.Drop(n)
 	delete(l.byTarget, n.target)
+}
+
+// shorten limits the running delay of a target to that of a rate, which may be 0 for none.
+func (l *rateLimiter) shorten(target string, rate float64, now time.Time) {
+	if rate > 0 {
+		now = now.Add(time.Duration(float64(time.Second) / rate))
+	}
+	if n := l.byTarget[target]; n != nil && n.at.After(now) {
+		n.at = now
+		l.order.Put(n)
+	}
 }

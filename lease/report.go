@@ -58,9 +58,12 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
 		m.failures.worked(p)
 	}
+	if r.Outcome == Unreachable && m.learnsFrom(t, r, nil) {
+		r.Outcome = RateLimited
+	}
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
-		m.speedUp(t, r.Target, now)
+		m.learnFromPage(p, t, r, now)
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
 			m.follow(t.open, now)

@@ -17,13 +17,15 @@ func (m *Memory) restore() error {
 		return nil
 	}
 	now := time.Now()
-	var leases, cooldowns []Record // leases refer to sessions, and cooldowns to leases
+	var leases, cooldowns, paces []Record // leases refer to sessions, and cooldowns to leases
 	err := m.config.Log.Load(func(r Record) error {
 		switch {
 		case r.Lease != "":
 			leases = append(leases, r)
 		case r.Session != "":
 			m.sessions.restore(r, now)
+		case strings.HasPrefix(r.Key, pacePrefix):
+			paces = append(paces, r)
 		default:
 			cooldowns = append(cooldowns, r)
 		}
@@ -39,6 +41,7 @@ func (m *Memory) restore() error {
 		e, key := m.restoredExit(r)
 		m.cooldowns.restore(e, key, r, m.leases.findOpen(r.Trial), now)
 	}
+	restorePaces(&m.paces, paces, now)
 	if log, ok := m.config.Log.(interface{ OnFull(expire func()) }); ok {
 		log.OnFull(m.expireRecords)
 	}
@@ -116,6 +119,9 @@ func (t *cooldownTable) restore(e *exit, key string, r Record, trial *held, now 
 	c := t.ensure(e, r.Target)
 	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
 	c.key, c.since, c.outcome, c.retryAfter = key, r.Since, r.Outcome, r.RetryAfter
+	if c.rest = slices.Contains(r.Bans, restMark); c.rest {
+		c.bans, c.detected = r.Bans[:len(r.Bans)-1], true
+	}
 	if r.Change.Equal(r.Until) {
 		c.until = onThisClock(r.Until, now, cmp.Or(r.RetryAfter, r.Window))
 		c.change = c.until

@@ -39,19 +39,20 @@ type Rule struct {
 	Policy Policy
 	// CountLeases applies interval and rate only to grants, and not to the requests within a lease; see [Pacer]. Defaults to false.
 	CountLeases bool
-	// Pace is how the store answers a rate limit. Defaults to [PaceAuto] for reports with Detected, unless Cooldown or
+	// Pace is how the store answers a refusal. Defaults to [PaceAuto] for reports with Detected, unless Cooldown or
 	// Config.CooldownWindow is set, and otherwise to [PaceFixed].
 	Pace Pace
 	// Blocked marks the block pages of the target, for the gateway and package leasehttp. Defaults to the built-in signs only.
 	Blocked Signs
 }
 
-// Pace is how a store answers reports of [RateLimited].
+// Pace is how a store answers reports of [RateLimited], and other reports with Report.Detected.
 type Pace string
 
 const (
-	// PaceAuto lengthens the target's interval, which reports of [OK] shorten again, down to Rule.Interval. The cooldown is
-	// Report.RetryAfter, or else 2 seconds, doubling with each rate limit in a row.
+	// PaceAuto lengthens the proxy's interval for the target, which reports of [OK] shorten again, down to Rule.Interval. The
+	// cooldown is a rest: Report.RetryAfter, or else 2 seconds, doubling with each refusal in a row, or as long as the target's last
+	// block. [Banned] rests only if the target has served the proxy, and neither Rule.Cooldown nor Config.CooldownWindow is set.
 	PaceAuto Pace = "auto"
 	// PaceFixed starts the same cooldown as a ban.
 	PaceFixed Pace = "fixed"
@@ -103,6 +104,8 @@ type rule struct {
 	Rule
 	order *order // nil for the store's policy; rules with equal policies share it, and thereby their lanes
 	stats TargetStats
+
+	ownCooldown bool // the operator has set Cooldown
 }
 
 // limitsProxies reports whether the rule needs a usage for each proxy.
@@ -152,13 +155,14 @@ func (m *Memory) newRuleSet(rules []Rule) ruleSet {
 
 func (m *Memory) newRule(r Rule) *rule {
 	c := &m.config
-	if r.Pace == "" && (r.Cooldown > 0 || m.ownWindow) {
+	ownCooldown := r.Cooldown > 0 || m.ownWindow
+	if r.Pace == "" && ownCooldown {
 		r.Pace = PaceFixed
 	}
 	r.MaxCooldown = cmp.Or(r.MaxCooldown, max(c.MaxCooldown, r.Cooldown))
 	r.Cooldown = cmp.Or(r.Cooldown, min(c.CooldownWindow, r.MaxCooldown))
 	r.CooldownFactor = cmp.Or(r.CooldownFactor, c.CooldownFactor)
-	return &rule{Rule: r, stats: TargetStats{Name: r.Name}}
+	return &rule{Rule: r, stats: TargetStats{Name: r.Name}, ownCooldown: ownCooldown}
 }
 
 // of returns the rule of a target. It is never nil.

@@ -184,8 +184,8 @@ type Report struct {
 	// between 1 second and the maximum, and does not lengthen later ones. Defaults to the store's own lengths.
 	RetryAfter time.Duration
 	// Detected marks a refusal that a client has inferred from responses. Such a client sees every response, and also reports each
-	// success. [Memory] then learns the target's [Pace], and starts a short cooldown, unless the outcome is [Banned] or
-	// [Unreachable] and the target has not served the proxy. A store may ignore it. Defaults to false.
+	// success. [Memory] then learns the target's pace, and starts a short cooldown: see [PaceAuto]. There [Unreachable] counts as
+	// [RateLimited], which suits a limit that the target enforces without a word. A store may ignore it. Defaults to false.
 	Detected bool
 	// Took is the time from sending a request to the header of its response, for [OK]. With Request.Spread, [Memory] offers a proxy
 	// last if it is much slower than the others for the target. A store may ignore it. Defaults to unknown.

@@ -105,6 +105,13 @@ func (t *usageTable) startInterval(p *member, target string, r *rule, end time.T
 	t.order.Put(u)
 }
 
+// extendInterval lets the interval of a pair run until a time at least.
+func (t *usageTable) extendInterval(p *member, target string, r *rule, end time.Time) {
+	if u := p.usage[target]; u == nil || u.next.Before(end) {
+		t.startInterval(p, target, r, end)
+	}
+}
+
 func (t *usageTable) endInterval(u *usage) {
 	t.order.Drop(u)
 	u.next = time.Time{}

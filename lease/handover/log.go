@@ -99,7 +99,7 @@ func (l *Log) Sync(context.Context, uint64) error {
 }
 
 // Seal ends the log. It returns a message of at most limit bytes, and how many records did not fit. Open leases come first, then
-// cooldowns, then sessions; of each kind, those that last longest. The message holds the IDs of leases: treat it as a secret.
+// cooldowns, then sessions and learned paces; of each kind, those that last longest. The message holds the IDs of leases: treat it as a secret.
 func (l *Log) Seal(limit int) (message []byte, omitted int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +123,7 @@ func priority(r lease.Record) int {
 	switch {
 	case r.Lease != "":
 		return 0
-	case r.Session == "":
+	case r.Session == "" && !r.Opened:
 		return 1
 	}
 	return 2

@@ -6,7 +6,7 @@ import (
 )
 
 // Query describes the proxies that a request needs.
-type Query[P any] struct {
+type Query[P Proxy[P]] struct {
 	Selector map[string]string
 	Target   string
 	// Exclude has sorted names, each once.
@@ -61,7 +61,7 @@ func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now
 		case p == nil:
 			return skipped
 		case p.Among(q.Exclude): // a lane of its own would have it too
-		case !exact && (!p.Matches(q.Selector) || !p.IsFree(q.Target, now)):
+		case !exact && !q.prefers(p, now):
 			skipped++
 		case x.mayJoin(p.Proxy, q.Target):
 			x.chosen = append(x.chosen, p.Proxy)
@@ -71,6 +71,11 @@ func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now
 		}
 	}
 	return skipped
+}
+
+// prefers reports whether a proxy would be among the first ones in the lane of the query.
+func (q *Query[P]) prefers(p *Node[P], now time.Time) bool {
+	return p.Matches(q.Selector) && p.IsFree(q.Target, now) && !q.Order.putsLast(p.Proxy, q.Target)
 }
 
 // mayJoin reports whether a free proxy can be added to x.chosen.

@@ -109,6 +109,9 @@ func (l *Lane[P]) setReady(e *entry[P]) {
 	if l.order != nil {
 		this.rank = l.order.Rank(e.node.Proxy, l.front)
 	}
+	if l.order.putsLast(e.node.Proxy, l.target) {
+		this.rank.A |= lastBit
+	}
 	at := int(l.at[e.index]) - 1
 	if at < 0 {
 		at = len(l.ready)

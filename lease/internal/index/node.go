@@ -38,6 +38,16 @@ type Order[P any] struct {
 	ID int
 	// Rank returns the rank of a proxy, given that of the proxy that was chosen last.
 	Rank func(p P, front Rank) Rank
+	// Last, unless it is nil, reports whether a proxy comes after the others for a target. The target must be restricted meanwhile.
+	Last func(p P, target string) bool
+}
+
+// lastBit is the bit of Rank.A that puts a proxy after the others.
+const lastBit = 1 << 63
+
+// putsLast calls Last. o may be nil.
+func (o *Order[P]) putsLast(p P, target string) bool {
+	return o != nil && o.Last != nil && o.Last(p, target)
 }
 
 // Node is the state that the index keeps in a proxy. It must not be copied after [Index.Set].

@@ -1,0 +1,304 @@
+package pace
+
+import (
+	"cmp"
+	"container/list"
+	"math"
+	"time"
+)
+
+const (
+	// slack lets the spacing of all requests exceed the sum of the addresses' rates, so that it evens them out and limits nothing.
+	slack = 1.3
+	// A target may refuse an address that it has never served at any pace. Only many of them, and a share of all requests, teach.
+	manyStrangers, strangerShare = 8, 4
+	// After a refusal that is not lone, no address that is as slow speeds up until each has had a page, or the target has served calmPages. Many
+	// addresses that share a limit would otherwise all try it.
+	calmPages = 150
+	// An address follows one lesson, and lessonsPerRefusal more after each refusal of its own.
+	lessonsPerRefusal = 2
+)
+
+// site is what is known about one target.
+type site struct {
+	table    *Table
+	target   string
+	element  *list.Element
+	reported time.Time
+	refused  bool
+	saved    time.Time
+
+	addresses map[string]*address // by proxy
+	swept     time.Time
+	blocked   int     // addresses with a block
+	paced     int     // addresses with an interval
+	rate      float64 // their requests per second
+
+	sent      time.Time     // of the latest request
+	gap       time.Duration // between recent requests
+	gaps      int           // how many of them
+	strangers int           // refusals of addresses that it has never served
+
+	fresh     learner // for new addresses: that of the fastest ones
+	lesson    lesson
+	refusedAt time.Duration
+	slowed    time.Time
+	calmUntil int // in noise.pages
+	blocks    blocks
+	noise     noise
+	standings standings
+}
+
+// lesson is the latest slowdown that other addresses may follow.
+type lesson struct {
+	learner learner
+	number  int
+	burst   int
+	at      time.Duration // the interval that was refused
+	time    time.Time
+	proxy   string
+}
+
+// find returns the address of a pair, or nil. s may be nil.
+func (s *site) find(p Pair) *address {
+	if s == nil {
+		return nil
+	}
+	if a := s.addresses[p.Proxy]; a != nil && a.exit == p.Exit {
+		return a
+	}
+	return nil
+}
+
+// address returns the address of a visit, and creates it if there is none.
+func (s *site) address(v Visit) *address {
+	s.sweep(v.Now)
+	if a := s.find(v.Pair); a != nil {
+		s.follow(a)
+		return a
+	}
+	if former := s.addresses[v.Proxy]; former != nil {
+		s.drop(former)
+	}
+	_, spread := math.Modf(float64(len(s.addresses)) * math.Phi) // evenly between 0 and 1
+	a := &address{proxy: v.Proxy, exit: v.Exit, learner: s.fresh, burst: s.lesson.burst, lesson: s.lesson.number, zeal: 1.2 - spread/2}
+	if s.fresh.start == 0 {
+		a.credit = 1
+	}
+	s.addresses[v.Proxy] = a
+	return a
+}
+
+// sweep forgets the addresses that are out of use.
+func (s *site) sweep(now time.Time) {
+	if now.Sub(s.swept) < TTL/4 {
+		return
+	}
+	s.swept = now
+	for _, a := range s.addresses {
+		if now.Sub(a.sent) >= TTL && now.Sub(a.rested) >= TTL {
+			s.drop(a)
+		}
+	}
+}
+
+func (s *site) drop(a *address) {
+	if a.block != nil {
+		s.blocked--
+	}
+	a.learner, a.block = learner{}, nil
+	s.count(a)
+	s.standings.clear(&a.standing)
+	s.unsave(a.proxy, a.saved)
+	delete(s.addresses, a.proxy)
+}
+
+// count updates paced and rate after a change of an address.
+func (s *site) count(a *address) {
+	if a.rate > 0 {
+		s.paced, s.rate, a.rate = s.paced-1, s.rate-a.rate, 0
+	}
+	if s.paced == 0 {
+		s.rate = 0 // without the errors of rounding
+	}
+	interval := a.interval()
+	if a.block != nil && a.block.step > firstRest {
+		interval = max(interval, a.block.step)
+	}
+	if interval > 0 {
+		a.rate = 1 / interval.Seconds()
+		s.paced, s.rate = s.paced+1, s.rate+a.rate
+	}
+}
+
+func (s *site) meanInterval() time.Duration {
+	if s.paced == 0 {
+		return s.fresh.interval()
+	}
+	return scale(time.Second, float64(s.paced)/s.rate).Round(time.Microsecond)
+}
+
+// limits also spaces the requests of all addresses evenly: the target may count them together, and one refusal then arrives before
+// the other addresses earn theirs.
+func (s *site) limits(p Pair, proxies int) Limits {
+	fresh := s.fresh.interval()
+	l := Limits{Interval: fresh}
+	if s.isClosed() {
+		l.Spacing = s.blocks.current.spacing()
+	}
+	if a := s.find(p); a != nil {
+		s.follow(a)
+		l.Interval = a.interval()
+	}
+	if fresh > 0 && l.Interval > 0 {
+		rate := s.rate + float64(max(proxies-s.paced, 0))/fresh.Seconds()
+		l.Spacing = max(l.Spacing, scale(time.Second, 1/(slack*rate)))
+	}
+	return l
+}
+
+// isClosed reports whether the target refuses all addresses: each has a block, or has had the time for a page.
+func (s *site) isClosed() bool {
+	o := s.blocks.current
+	return o.refusals >= outageAfter && (s.blocked == len(s.addresses) || o.last.Sub(o.began) > max(scale(s.fresh.interval(), alike), firstRest))
+}
+
+// follow gives an address the learner of the latest lesson, if that is about its pace.
+func (s *site) follow(a *address) {
+	l := &s.lesson
+	if a.lesson == l.number || a.block != nil {
+		return
+	}
+	a.lesson = l.number
+	actual := a.actual()
+	faster := actual > 0 && scale(actual, alike) < l.at && (a.learner.start > 0 || 2*actual < l.at)
+	if a.credit > 0 && !faster && a.learner.interval() < l.learner.start {
+		a.learner, a.credit, a.burst = l.learner, a.credit-1, cmp.Or(a.burst, l.burst)
+		s.count(a)
+	}
+}
+
+func (s *site) teach(a *address, l learner, now time.Time) {
+	s.lesson = lesson{learner: l, number: s.lesson.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.actual(), time: now, proxy: a.proxy}
+	a.lesson = s.lesson.number
+	if fresh := s.fresh.interval(); fresh == 0 || scale(fresh, alike) > s.lesson.at && fresh < l.start {
+		s.fresh = l
+	}
+}
+
+// note records the time of a request, and returns that since the previous one, without a pause of the crawl.
+func (s *site) note(sent time.Time) (gap time.Duration) {
+	if !s.sent.IsZero() {
+		gap = min(max(sent.Sub(s.sent), 0), max(pauseFactor*s.gap, minPause))
+		s.gaps = min(s.gaps+1, 64)
+		s.gap += (gap - s.gap) / time.Duration(s.gaps)
+	}
+	if sent.After(s.sent) {
+		s.sent = sent
+	}
+	return gap
+}
+
+// rotation returns the time in which all proxies get a request.
+func (s *site) rotation(proxies int) time.Duration {
+	return min(s.gap*time.Duration(proxies), maxInterval)
+}
+
+// serve records a page, and reports whether it has ended an outage.
+func (s *site) serve(a *address, v Visit) (reopened bool) {
+	reopened = s.blocks.served(v.Sent, s.isClosed())
+	s.noise.pages++
+	if gap := s.note(v.Sent); !a.served { // in a large fleet, addresses may never get a second page
+		s.fresh = s.fresh.served(gap, v.Configured)
+	}
+	switch paced := a.learner.start > 0; {
+	case a.block == nil:
+		progress := scale(a.note(v.Sent, s.rotation(v.Proxies)), a.zeal)
+		if a.addPage(); s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
+			progress = 0
+		}
+		if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {
+			s.fresh = a.learner
+		}
+	case v.Sent.Before(a.rested): // it was under way
+		a.addPage()
+	default:
+		s.recover(a, v)
+	}
+	a.served, a.allowed = true, a.learner.interval()
+	if s.refused {
+		s.count(a)
+		s.saveIfDue(a, v.Now)
+	}
+	return reopened
+}
+
+// recover ends the block of an address. Only now is its length known, and thereby the mean interval that the target accepts.
+func (s *site) recover(a *address, v Visit) {
+	blocked := s.blocks.ended(a, v.Sent)
+	if blocked < minBlock {
+		blocked = 0
+	}
+	if b := a.block; b.ignored && blocked == 0 {
+		a.learner = b.next
+	} else {
+		a.learner = a.estimate(blocked, s.blocks.usual, v.Configured)
+	}
+	if blocked > 0 && s.lesson.proxy == a.proxy {
+		s.teach(a, a.learner, v.Now)
+	}
+	s.blocked--
+	a.restart(v.Sent, blocked)
+	s.save(a, v.Now)
+}
+
+// refuse records a refusal, and returns the rest.
+func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
+	if a.block == nil && v.Sent.Before(a.rested) {
+		return r.RetryAfter
+	}
+	if a.block == nil {
+		s.slowDown(a, v)
+	}
+	a.sent = v.Sent
+	rest := s.blocks.refused(a, r, v.Now)
+	s.count(a)
+	s.save(a, v.Now)
+	return rest
+}
+
+// slowDown begins the block of an address.
+func (s *site) slowDown(a *address, v Visit) {
+	began := v.Now
+	if s.note(v.Sent); s.isClosed() {
+		began = s.blocks.current.began // the address has only waited for its turn since
+	} else {
+		a.note(v.Sent, s.rotation(v.Proxies))
+	}
+	if !a.served {
+		s.strangers++
+		a.gap = max(a.gap, s.rotation(v.Proxies), 1)
+	}
+	s.blocked++
+	a.block = &block{began: began, ignored: s.noise.ignores(a, v.Sent)}
+	if a.block.ignored {
+		a.block.next = a.learner.hurried()
+		return
+	}
+	next := a.estimate(0, s.blocks.usual, v.Configured)
+	a.block.next, s.refusedAt, s.slowed = next, max(a.actual(), v.Configured), v.Now
+	if a.cycle.pages < lonePages {
+		s.calmUntil = s.noise.pages + min(len(s.addresses), calmPages)
+	}
+	if s.isNews(a, next, v.Now) {
+		s.teach(a, next, v.Now)
+	}
+}
+
+// isNews reports whether the slowdown of an address should be a lesson. Refusals that were under way together make one.
+func (s *site) isNews(a *address, l learner, now time.Time) bool {
+	if !a.served {
+		return s.lesson.number == 0 && s.strangers >= manyStrangers && (strangerShare-1)*s.strangers >= s.noise.pages
+	}
+	return l.start > scale(s.lesson.learner.start, minSlowdown) || now.Sub(s.lesson.time) > 3*l.start
+}

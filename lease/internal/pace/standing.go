@@ -1,0 +1,59 @@
+package pace
+
+import "time"
+
+const (
+	// An answer is slow if it takes slowFactor times the usual time, and at least slowBy more.
+	slowFactor, slowBy = 2, 200 * time.Millisecond
+	// The usual time moves by these factors with each answer. It settles where 3 of 10 answers are faster.
+	stepDown, stepUp = 0.93, 1.0316
+	// A slow address lags for minLag, and twice as long each time that it is still slow.
+	minLag, maxLag = 30 * time.Second, 4 * time.Minute
+	// So many addresses, and a quarter of all, never lag: the load must not fall on the fastest few.
+	fewestLeft = 3
+)
+
+// standings compares the times of a target's answers.
+type standings struct {
+	usual   time.Duration
+	lagging int
+}
+
+// standing is how fast a target answers one address.
+type standing struct {
+	slow bool          // its last answer
+	lag  time.Duration // the last one, if it has been slow since
+}
+
+// judge records the time of an answer, and returns for how long the address lags. One slow answer may be due to its page.
+func (t *standings) judge(s *standing, took time.Duration, addresses int) time.Duration {
+	if took <= 0 {
+		return 0
+	}
+	switch took = min(took, maxLag); {
+	case t.usual == 0:
+		t.usual = took
+	case took < t.usual:
+		t.usual = max(scale(t.usual, stepDown), took)
+	default:
+		t.usual = min(scale(t.usual, stepUp)+1, took)
+	}
+	again := s.slow
+	switch s.slow = took > max(slowFactor*t.usual, t.usual+slowBy); {
+	case !s.slow:
+		t.clear(s)
+	case s.lag > 0:
+		s.lag = min(2*s.lag, maxLag)
+	case again && addresses-t.lagging > max(fewestLeft, addresses/4):
+		s.lag = minLag
+		t.lagging++
+	}
+	return s.lag
+}
+
+func (t *standings) clear(s *standing) {
+	if s.lag > 0 {
+		s.lag = 0
+		t.lagging--
+	}
+}

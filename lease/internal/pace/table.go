@@ -1,0 +1,207 @@
+// Package pace learns what each target allows each address, from the pages and the refusals that clients report.
+//
+// One loop serves every kind of refusal:
+//
+//   - The address rests, twice as long after each refusal in a row, or for as long as the target's last block (block.go).
+//   - The address slows down to the mean interval that the target has accepted from it (address.go). Pages then shorten the
+//     interval again, more slowly each time that the target refuses at the same one (learner.go).
+//   - The other addresses at that pace follow once, which spares them the refusal. An address that is never refused thus leaves
+//     the others behind, whether the target counts by address, by network or over all (site.go).
+//   - Refusals that come at any pace stop changing it (noise.go).
+//
+// The times of answers give the standing of an address (standing.go).
+//
+// The package only computes: it has no clock, no lock and no random numbers. The lease store enforces the results.
+package pace
+
+import (
+	"container/list"
+	"time"
+)
+
+const (
+	// TTL is how long a target or an address is remembered without a report.
+	TTL = time.Hour
+
+	// Beyond these numbers the target with the oldest report is forgotten, one without refusals first.
+	maxRefusing  = 1 << 12
+	maxServing   = 1 << 14
+	maxAddresses = 1 << 18 // of all targets
+)
+
+// Pair is a proxy at a target.
+type Pair struct {
+	Target, Proxy string
+	// Exit stands for the address of the proxy. If it changes, the proxy is new to the target.
+	Exit string
+}
+
+// Visit is one request.
+type Visit struct {
+	Pair
+	// Sent is when the request was allowed, and Now when it is reported.
+	Sent, Now time.Time
+	// Configured is the interval of the target's rule, or 0.
+	Configured time.Duration
+	// Proxies is the number of healthy proxies, at least 1.
+	Proxies int
+}
+
+// Table holds what is known about targets. The zero value is ready.
+type Table struct {
+	// Save receives each change that should outlast the process. It may be nil.
+	Save func(Saved)
+
+	sites             map[string]*site
+	serving, refusing list.List // of the sites without and with refusals, oldest report first
+	addresses         int
+}
+
+// Limits are the least times from a request to the next one. Zero is no limit.
+type Limits struct {
+	// Interval holds for the proxy, and Spacing for all proxies together.
+	Interval, Spacing time.Duration
+}
+
+// Limits returns the limits of a request, given the number of healthy proxies.
+func (t *Table) Limits(p Pair, proxies int) Limits {
+	if s := t.sites[p.Target]; s != nil && s.refused {
+		return s.limits(p, proxies)
+	}
+	return Limits{}
+}
+
+// Refuses reports whether a target has refused a request that the table remembers.
+func (t *Table) Refuses(target string) bool {
+	s := t.sites[target]
+	return s != nil && s.refused
+}
+
+// HasServed reports whether a target has served a page to an address.
+func (t *Table) HasServed(p Pair) bool {
+	a := t.sites[p.Target].find(p)
+	return a != nil && a.served
+}
+
+// Page is what follows from a page.
+type Page struct {
+	// Reopened reports whether the target has refused all addresses until now. The last Spacing is then void.
+	Reopened bool
+	// Lag is how long the proxy should be offered last, because it is slow. It is 0 if it is not, or if took is unknown.
+	Lag time.Duration
+}
+
+// Served records a page that took a time to begin, or 0 if that is unknown.
+func (t *Table) Served(v Visit, took time.Duration) Page {
+	s := t.site(v.Target, v.Now)
+	defer t.recount(s, len(s.addresses))
+	a := s.address(v)
+	return Page{Reopened: s.serve(a, v), Lag: s.standings.judge(&a.standing, took, len(s.addresses))}
+}
+
+// Refusal is what the store knows about a refusal.
+type Refusal struct {
+	// RetryAfter is the rest that the target has asked for, or 0.
+	RetryAfter time.Duration
+	// LastRest is the length of the rest after which no request has succeeded, or 0.
+	LastRest time.Duration
+	// MaxRest bounds the rest. It must be positive.
+	MaxRest time.Duration
+}
+
+// Refused records a refusal, and returns how long the address should rest. That is only RetryAfter if the request is older than
+// the end of its last rest.
+func (t *Table) Refused(v Visit, r Refusal) (rest time.Duration) {
+	s := t.site(v.Target, v.Now)
+	defer t.recount(s, len(s.addresses))
+	t.markRefusing(s)
+	return s.refuse(s.address(v), v, r)
+}
+
+// site returns the site of a target that has a report now.
+func (t *Table) site(target string, now time.Time) *site {
+	s := t.sites[target]
+	if s == nil {
+		if t.sites == nil {
+			t.sites = map[string]*site{}
+		}
+		s = &site{table: t, target: target, addresses: map[string]*address{}, swept: now}
+		t.sites[target], s.element = s, t.serving.PushBack(s)
+	}
+	s.reported = now
+	t.listOf(s).MoveToBack(s.element)
+	return s
+}
+
+func (t *Table) listOf(s *site) *list.List {
+	if s.refused {
+		return &t.refusing
+	}
+	return &t.serving
+}
+
+func (t *Table) markRefusing(s *site) {
+	if !s.refused {
+		t.serving.Remove(s.element)
+		s.refused, s.element = true, t.refusing.PushBack(s)
+	}
+}
+
+func (t *Table) recount(s *site, before int) { t.addresses += len(s.addresses) - before }
+
+// Trim forgets the targets that have expired or exceed the bounds.
+func (t *Table) Trim(now time.Time) {
+	t.trim(&t.serving, maxServing, now)
+	t.trim(&t.refusing, maxRefusing, now)
+}
+
+func (t *Table) trim(sites *list.List, most int, now time.Time) {
+	for sites.Len() > 0 {
+		s := sites.Front().Value.(*site)
+		if sites.Len() <= most && t.addresses <= maxAddresses && now.Sub(s.reported) < TTL {
+			return
+		}
+		t.remove(s)
+	}
+}
+
+// Forget forgets the selected targets that have refused, and returns them.
+func (t *Table) Forget(selected func(target string) bool) (targets []string) {
+	for target, s := range t.sites {
+		if s.refused && selected(target) {
+			t.remove(s)
+			targets = append(targets, target)
+		}
+	}
+	return targets
+}
+
+func (t *Table) remove(s *site) {
+	t.listOf(s).Remove(s.element)
+	t.addresses -= len(s.addresses)
+	delete(t.sites, s.target)
+	s.unsave("", s.saved)
+	for _, a := range s.addresses {
+		s.unsave(a.proxy, a.saved)
+	}
+}
+
+// Summary describes the pace of a target.
+type Summary struct {
+	Target string
+	// Interval is the harmonic mean over the addresses that have one.
+	Interval time.Duration
+	// RefusedAt is the interval of the latest slowdown, and Slowed its time.
+	RefusedAt time.Duration
+	Slowed    time.Time
+}
+
+// Summaries describes the targets that have a pace, in any order.
+func (t *Table) Summaries() (all []Summary) {
+	for e := t.refusing.Front(); e != nil; e = e.Next() {
+		if s := e.Value.(*site); s.meanInterval() > 0 {
+			all = append(all, Summary{s.target, s.meanInterval(), s.refusedAt, s.slowed})
+		}
+	}
+	return all
+}

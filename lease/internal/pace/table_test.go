@@ -1,0 +1,162 @@
+package pace
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// crawl uses each of some addresses as fast as the table allows, and at most once a second.
+type crawl struct {
+	Table
+	now             time.Time
+	next            []time.Time
+	pages, refusals []int
+}
+
+func newCrawl(addresses int) *crawl {
+	return &crawl{now: time.Unix(0, 0), next: make([]time.Time, addresses)}
+}
+
+func (c *crawl) run(length time.Duration, serves func(address int, now time.Time) bool) {
+	c.pages, c.refusals = make([]int, len(c.next)), make([]int, len(c.next))
+	var spaced time.Time
+	for end := c.now.Add(length); c.now.Before(end); c.now = c.now.Add(10 * time.Millisecond) {
+		first := 0
+		for i, next := range c.next {
+			if next.Before(c.next[first]) {
+				first = i
+			}
+		}
+		if c.now.Before(c.next[first]) || c.now.Before(spaced) {
+			continue
+		}
+		v := Visit{Pair: Pair{Target: "shop", Proxy: fmt.Sprint(first)}, Sent: c.now, Now: c.now, Proxies: len(c.next)}
+		l := c.Limits(v.Pair, v.Proxies)
+		wait := max(scale(l.Interval, meanJitter), time.Second)
+		if spaced = c.now.Add(l.Spacing); !serves(first, c.now) {
+			c.refusals[first]++
+			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour}))
+		} else if c.pages[first]++; c.Served(v, 0).Reopened {
+			spaced = c.now
+		}
+		c.next[first] = c.now.Add(wait)
+	}
+}
+
+func sum(counts []int) (n int) {
+	for _, count := range counts {
+		n += count
+	}
+	return n
+}
+
+// buckets allows each key a page in an interval, and five at once.
+func buckets(interval time.Duration) func(key int, now time.Time) bool {
+	full := map[int]time.Time{}
+	return func(key int, now time.Time) bool {
+		if full[key].Sub(now) > 4*interval {
+			return false
+		}
+		if full[key].Before(now) {
+			full[key] = now
+		}
+		full[key] = full[key].Add(interval)
+		return true
+	}
+}
+
+func TestAddressesFollowEachOther(t *testing.T) {
+	c := newCrawl(12)
+	c.run(10*time.Minute, buckets(2*time.Second))
+	if sum(c.pages) < 3200 || slices.Max(c.refusals) > 4 {
+		t.Errorf("pages %v of 305 each, and refusals %v", c.pages, c.refusals)
+	}
+}
+
+func TestANetworkDoesNotSlowOtherAddresses(t *testing.T) {
+	c, network := newCrawl(12), buckets(time.Second)
+	c.run(10*time.Minute, func(i int, now time.Time) bool { return i < 4 || network(0, now) })
+	if own, shared := sum(c.pages[:4]), sum(c.pages[4:]); own < 2100 || shared < 480 || sum(c.refusals) > 100 {
+		t.Errorf("%d pages of 2,400 and %d of 605, with %d refusals", own, shared, sum(c.refusals))
+	}
+}
+
+func TestTheLengthOfBlocksIsRemembered(t *testing.T) {
+	c := newCrawl(1)
+	var refusals []int
+	for range 3 {
+		c.run(10*time.Minute, func(int, time.Time) bool { return true })
+		var end time.Time
+		c.run(10*time.Minute, func(_ int, now time.Time) bool {
+			if end.IsZero() {
+				end = now.Add(100 * time.Second)
+			}
+			return now.After(end)
+		})
+		refusals = append(refusals, c.refusals[0])
+	}
+	if refusals[0] < 6 || refusals[1] > 3 || refusals[2] > 3 {
+		t.Errorf("three equal blocks cost %v refusals, want fewer after the first", refusals)
+	}
+}
+
+func TestAddressesTakeTurnsWhileAllAreRefused(t *testing.T) {
+	c := newCrawl(50)
+	c.run(time.Minute, func(int, time.Time) bool { return true })
+	c.run(5*time.Minute, func(int, time.Time) bool { return false })
+	if refusals := sum(c.refusals); refusals > 100 {
+		t.Errorf("50 addresses cost %d refusals", refusals)
+	}
+	c.run(time.Minute, func(int, time.Time) bool { return true })
+	if pages := sum(c.pages); pages < 200 {
+		t.Errorf("%d pages in the minute after the block", pages)
+	}
+}
+
+func TestRefusalsAtAnyPaceStopSlowingTheCrawl(t *testing.T) {
+	for seed := range uint64(5) {
+		c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
+		for range 2 {
+			c.run(10*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.02 })
+		}
+		if pages := sum(c.pages); pages < 5400 {
+			t.Errorf("seed %d: %d pages of 7,200 in the second ten minutes", seed, pages)
+		}
+	}
+}
+
+func TestStateIsBoundedAndEnds(t *testing.T) {
+	saved, now := map[Pair]bool{}, time.Unix(0, 0)
+	table := Table{Save: func(s Saved) {
+		if s.Exit = ""; s.Gone {
+			delete(saved, s.Pair)
+		} else {
+			saved[s.Pair] = true
+		}
+	}}
+	visit := func(target, proxy int) Visit {
+		table.Trim(now)
+		return Visit{Pair: Pair{fmt.Sprint(target), fmt.Sprint(proxy), "exit"}, Sent: now, Now: now, Proxies: 100_000}
+	}
+	table.Served(visit(-1, 0), 0)
+	table.Refused(visit(-1, 0), Refusal{MaxRest: time.Hour})
+	for i := range 2 * maxAddresses {
+		table.Served(visit(i/10, i%100_000), time.Second)
+	}
+	if table.Trim(now); table.addresses > maxAddresses || len(table.sites) > maxServing+1 || !table.Refuses("-1") {
+		t.Errorf("%d addresses and %d targets; the pace is kept: %v", table.addresses, len(table.sites), table.Refuses("-1"))
+	}
+	for i := range 10 { // the proxies change, and the target stays in use
+		now = now.Add(TTL / 2)
+		table.Served(visit(-1, i+1), 0)
+	}
+	if table.addresses > 3 {
+		t.Errorf("%d addresses are left", table.addresses)
+	}
+	if table.Trim(now.Add(TTL)); table.addresses+len(table.sites)+len(saved) > 0 {
+		t.Errorf("%d addresses, %d targets and the saved paces %v are left", table.addresses, len(table.sites), saved)
+	}
+}

@@ -1,0 +1,35 @@
+package lease
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/pace"
+)
+
+// pacePrefix begins Record.Key for a learned pace. The record has the form of a cooldown that has opened, so that earlier releases
+// and all logs accept it, and no release enforces it as one.
+const pacePrefix = "@pace/"
+
+// pace records a learned pace.
+func (b *logBuffer) pace(s pace.Saved) {
+	r := Record{Key: pacePrefix + s.Proxy, Target: s.Target, Gone: s.Gone}
+	if !s.Gone {
+		r.Incarnation, r.Opened, r.Since, r.Until, r.Change = s.Exit, true, s.Slowed, s.At, s.At.Add(pace.TTL)
+		r.Window, r.RetryAfter, r.TTL, r.Steps = s.Interval, s.Edge, s.Horizon, int(s.Block.Milliseconds())
+	}
+	b.add(r)
+}
+
+// restorePaces loads the records of learned paces.
+func restorePaces(t *pace.Table, records []Record, now time.Time) {
+	slices.SortFunc(records, func(a, b Record) int { return a.Until.Compare(b.Until) })
+	for _, r := range records {
+		t.Restore(pace.Saved{
+			Pair:     pace.Pair{Target: r.Target, Proxy: strings.TrimPrefix(r.Key, pacePrefix), Exit: r.Incarnation},
+			Interval: r.Window, Edge: r.RetryAfter, Horizon: r.TTL, Block: time.Duration(r.Steps) * time.Millisecond,
+			Slowed: r.Since, At: onThisClock(r.Until, now, 0),
+		})
+	}
+}

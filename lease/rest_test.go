@@ -1,0 +1,185 @@
+package lease_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// tells sends a report on a lease, and releases it.
+func (c crawler) tells(l lease.Lease, r lease.Report) {
+	c.Helper()
+	c.failsWith(nil, c.store.Report(c.Context(), l.ID, r))
+	c.releases(l)
+}
+
+func (p pacer) meetsBlock() { p.tells(p.next(), lease.Report{Outcome: lease.Banned, Detected: true}) }
+func (p pacer) getsPage()   { p.tells(p.next(), lease.Report{Outcome: lease.OK}) }
+
+func (p pacer) coolsFor(want time.Duration) {
+	p.Helper()
+	if all := p.m.ListCooldowns(lease.CooldownFilter{}); len(all) != 1 || time.Until(all[0].Until) != want {
+		p.Fatalf("cooldowns %+v, want one of %v", all, want)
+	}
+}
+
+func TestWhichRefusalsRest(t *testing.T) {
+	for _, test := range []struct {
+		rule     lease.Rule
+		served   bool
+		outcome  lease.Outcome
+		detected bool
+		want     time.Duration
+	}{
+		{lease.Rule{}, true, lease.Banned, true, 2 * time.Second},
+		{lease.Rule{}, false, lease.Banned, true, 10 * time.Minute},
+		{lease.Rule{}, true, lease.Banned, false, 10 * time.Minute},
+		{lease.Rule{}, true, lease.Unreachable, true, 2 * time.Second},
+		{lease.Rule{}, true, lease.Unreachable, false, 30 * time.Second},
+		{lease.Rule{Pace: lease.PaceFixed}, true, lease.Banned, true, 10 * time.Minute},
+		{lease.Rule{Cooldown: time.Hour}, true, lease.Unreachable, true, 30 * time.Second},
+		{lease.Rule{Cooldown: time.Hour, Pace: lease.PaceAuto}, true, lease.Banned, true, time.Hour},
+		{lease.Rule{MaxCooldown: time.Second}, true, lease.Banned, true, time.Second},
+	} {
+		withRule(t, fmt.Sprintf("%+v", test), test.rule, func(p pacer) {
+			if test.served {
+				p.getsPage()
+			}
+			p.tells(p.next(), lease.Report{Outcome: test.outcome, Detected: test.detected})
+			p.coolsFor(test.want)
+		})
+	}
+}
+
+func TestRests(t *testing.T) {
+	withRule(t, "they count as bans from the length of a cooldown on", lease.Rule{}, func(p pacer) {
+		p.getsPage()
+		for rest, inARow := 2*time.Second, 0; rest < time.Hour; rest *= 2 {
+			p.meetsBlock()
+			p.coolsFor(rest)
+			if rest >= 10*time.Minute {
+				inARow++
+			}
+			if bans := p.m.Loads([]string{proxy("a", 1).Key})[0].Bans; len(bans) != min(inARow, 1) || inARow > 0 && bans[0].InARow != inARow {
+				p.Fatalf("after a rest of %v: %+v, want %d in a row", rest, bans, inARow)
+			}
+		}
+	})
+	withRule(t, "an explicit ban replaces one, and its series goes on", lease.Rule{}, func(p pacer) {
+		p.getsPage()
+		other := p.next()
+		p.meetsBlock()
+		p.tells(other, lease.Report{Outcome: lease.Banned})
+		p.coolsFor(10 * time.Minute)
+		p.meetsBlock()
+		p.coolsFor(20 * time.Minute)
+	})
+	withRule(t, "a new address has not been served", lease.Rule{}, func(p pacer) {
+		p.getsPage()
+		p.m.Set(second("a", 1))
+		p.meetsBlock()
+		p.coolsFor(10 * time.Minute)
+	})
+}
+
+func TestPaceAndRestsSurviveARestart(t *testing.T) {
+	for _, file := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			reopen := reopener(t, filepath.Join(t.TempDir(), "leases.db"), file)
+			start := func() pacer {
+				m := newMemory(t, lease.Config{Log: reopen()}, proxy("a", 10))
+				m.NoJitter()
+				return pacer{crawler{t, m}, m}
+			}
+			p := start()
+			for range 10 {
+				p.getsPage()
+				time.Sleep(time.Second)
+			}
+			p.meetsBlock()
+			want := p.hasPaces(1)[0].Interval
+
+			p = start()
+			if bans := p.m.Loads([]string{proxy("a", 1).Key})[0].Bans; p.hasPaces(1)[0].Interval != want || len(bans) > 0 {
+				t.Errorf("paces %+v and bans %+v, want an interval of %v and no ban", p.m.Paces(), bans, want)
+			}
+			p.meetsBlock()
+			p.coolsFor(4 * time.Second)
+			p.getsPage()
+
+			p = start()
+			p.getsPage()
+			began := time.Now()
+			if p.getsPage(); time.Since(began) < want {
+				t.Errorf("a page after %v, want the learned %v at least", time.Since(began), want)
+			}
+			time.Sleep(2 * time.Hour)
+			start().hasPaces(0)
+			if left := remembered(t, reopen()); !file && len(left) > 0 { // a file may close before it has the deletions
+				t.Errorf("the log keeps %+v", left)
+			}
+		})
+	}
+}
+
+// rotate sends requests one by one for ten minutes, and returns how many each proxy has got.
+func rotate(c crawler, target string, took map[string]time.Duration) map[string]int {
+	got := map[string]int{}
+	for began := time.Now(); time.Since(began) < 10*time.Minute; {
+		g, err := c.store.Acquire(c.Context(), lease.Request{Target: target, Spread: true})
+		c.failsWith(nil, err)
+		name := g.Leases[0].Proxy.Name
+		got[name]++
+		time.Sleep(took[name])
+		c.tells(g.Leases[0], lease.Report{Outcome: lease.OK, Took: took[name]})
+	}
+	return got
+}
+
+func TestRotationPrefersFastProxies(t *testing.T) {
+	const ms = time.Millisecond
+	took := map[string]time.Duration{"a": 300 * ms, "b": 320 * ms, "c": 400 * ms, "d": 450 * ms, "slow": 2000 * ms, "slower": 5000 * ms}
+	start := func(t *testing.T, c lease.Config) crawler {
+		m := newMemory(t, c)
+		for name := range took {
+			m.Set(proxy(name, 1))
+		}
+		return crawler{t, m}
+	}
+	isEven := func(got map[string]int, names ...string) bool {
+		for _, name := range names {
+			if got[name] < got["a"]*2/3 {
+				return false
+			}
+		}
+		return true
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if got := rotate(start(t, lease.Config{Policy: lease.Spread{}}), "shop", took); !isEven(got, "slow", "slower") {
+			t.Errorf("a named policy gives %v, want all in turn", got)
+		}
+		c := start(t, lease.Config{})
+		if got := rotate(c, "shop", took); !isEven(got, "b", "c", "d") || got["slow"] < 4 || got["slow"] > 10 {
+			t.Errorf("got %v, want the fast ones in turn, and a few requests for the slow ones", got)
+		}
+		if g, err := c.store.Acquire(t.Context(), lease.Request{Target: "shop", Spread: true, Count: len(took), TTL: time.Second}); err != nil {
+			t.Errorf("%+v, %v: the slow ones must take what the others cannot", g, err)
+		}
+		time.Sleep(time.Second)
+		took["slow"] = 300 * ms
+		if got := rotate(c, "news", took); !isEven(got, "slow") {
+			t.Errorf("another target gets %v", got)
+		}
+		if got := rotate(c, "shop", took); !isEven(got, "slow") {
+			t.Errorf("after a recovery: %v", got)
+		}
+		took["a"], took["b"], took["slower"] = 10*ms, 10*ms, 300*ms
+		if got := rotate(c, "fast", took); got["a"]+got["b"] > 3*(got["c"]+got["d"]+got["slow"]+got["slower"]) {
+			t.Errorf("the two fastest get nearly all: %v", got)
+		}
+	})
+}
