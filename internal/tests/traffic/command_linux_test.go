@@ -56,6 +56,7 @@ func TestCommand(t *testing.T) {
 		"no request":  testNoRequest,
 		"shutdown":    testGatewayOutlastsSignal,
 		"two at once": testRunsKeepCooldowns,
+		"pace":        testRunsKeepPace,
 		"other users": testOtherUsers,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -191,9 +192,10 @@ func testGatewayOutlastsSignal(u *user) {
 // Two runs at once each learn of a ban, and a third knows both. No secret is on disk, during a run or after it.
 func testRunsKeepCooldowns(u *user) {
 	var jobs []*job
+	long := []string{"--cooldown-window", "1h"} // a learned cooldown would end within seconds
 	for i := range 2 {
 		u.world.Sites.Ban(world.Host(i), u.proxies[i].Exit)
-		j := u.startWhenHealthy(nil, "sh", "-c", `curl -fsS "$0" >/dev/null; echo; cat`, "https://"+world.Host(i)+"/[1-8]")
+		j := u.startWhenHealthy(long, "sh", "-c", `curl -fsS "$0" >/dev/null; echo; cat`, "https://"+world.Host(i)+"/[1-8]")
 		j.stdout.ReadString('\n')
 		jobs = append(jobs, j)
 	}
@@ -207,13 +209,23 @@ func testRunsKeepCooldowns(u *user) {
 		u.finish(j, 0, `\n\S+ +8 +1 +0 `)
 	}
 	before := len(u.world.Sites.Hits())
-	u.finish(u.startWhenHealthy(nil, append([]string{"curl", "-fsS"}, pages(16, 2)...)...), 0)
+	u.finish(u.startWhenHealthy(long, append([]string{"curl", "-fsS"}, pages(16, 2)...)...), 0)
 	if hits := u.world.Sites.Hits()[before:]; len(hits) != 16 {
 		u.Errorf("the next run has tried banned proxies: %v", hits)
 	}
 	if left, _ := filepath.Glob(u.home + "/[^.]*"); len(left) > 0 {
 		u.Errorf("files are left: %v", left)
 	}
+}
+
+// The second run shows a pace although the site has not refused it.
+func testRunsKeepPace(u *user) {
+	u.world.Sites.Limit(world.Host(0), world.Limit{Interval: time.Hour})
+	j := u.startWhenHealthy(nil, "sh", "-c", `curl -s "$0" & until "$1" get targets -o json | grep -q learned; do sleep 0.1; done; kill $!`,
+		"https://"+world.Host(0)+"/[1-999]", string(u.program))
+	u.finish(j, 0)
+	u.world.Sites.Limit(world.Host(0), world.Limit{})
+	u.finish(u.start("--", "curl", "-fsS", pages(1, 1)[0]), 0, `\n\S+ +1 +0 +0 +[\d.]+m?s `)
 }
 
 func testOtherUsers(u *user) {
