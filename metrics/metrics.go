@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/gc"
@@ -22,9 +21,6 @@ import (
 
 // namespace is the first word of every series of the fleet.
 const namespace = "proxyfleet"
-
-// scrapesAtOnce is how many scrapes are answered at the same time; they share one collection.
-const scrapesAtOnce = 8
 
 // Metrics counts the events of a fleet. It implements the fleet's Recorder and those named below, and is safe for concurrent use.
 type Metrics struct {
@@ -76,18 +72,22 @@ type Process struct {
 	registry *prometheus.Registry
 	log      *slog.Logger
 	known    providers
+
+	// perProxy has the series of each proxy. It is registry itself if the caller has given that.
+	perProxy *prometheus.Registry
+	current  atomic.Pointer[probes] // of the current fleet, or nil
 }
 
 // NewProcess returns the metrics of a process that runs a fleet only at times, such as a replica while it leads. It fails if a
 // series is already registered.
 func NewProcess(c Config) (*Process, error) {
-	p := &Process{requests: newRequests(), registry: c.Registry, log: c.Logger, known: newProviders(c.Providers)}
+	p := &Process{requests: newRequests(), registry: c.Registry, perProxy: c.Registry, log: c.Logger, known: newProviders(c.Providers)}
 	series := []prometheus.Collector{p.requests, buildInfo(c.Version)}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
 	if p.registry == nil {
-		p.registry = prometheus.NewRegistry()
+		p.registry, p.perProxy = prometheus.NewRegistry(), prometheus.NewRegistry()
 		series = append(series, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
 	return p, p.register(series...)
@@ -104,7 +104,11 @@ func (p *Process) NewFleet() (*Metrics, error) {
 		passes:  newPasses(p.known),
 		sweeps:  newSweeps(p.known),
 	}
-	return m, m.add(m.leases, m.probes, m.calls, m.passes, m.sweeps)
+	if err := p.perProxy.Register(m.probes); err != nil {
+		return m, fmt.Errorf("metrics: %w", err)
+	}
+	p.current.Store(m.probes)
+	return m, m.add(m.leases, m.probes.totals(), m.calls, m.passes, m.sweeps)
 }
 
 // add registers series of the fleet.
@@ -115,6 +119,8 @@ func (m *Metrics) add(series ...prometheus.Collector) error {
 
 // Forget removes the series of the fleet and their sources. The series of the process stay.
 func (m *Metrics) Forget() {
+	m.current.CompareAndSwap(m.probes, nil)
+	m.perProxy.Unregister(m.probes)
 	for _, s := range m.fleet {
 		m.registry.Unregister(s)
 	}
@@ -133,18 +139,6 @@ func (p *Process) register(series ...prometheus.Collector) error {
 		}
 	}
 	return errors.Join(problems...)
-}
-
-// Handler serves scrapes. A series that cannot be read is omitted, logged, and counted in promhttp_metric_handler_errors_total.
-// Concurrent scrapes share one collection; those beyond 8 get status 503.
-func (p *Process) Handler() http.Handler {
-	return promhttp.HandlerFor(p.registry, promhttp.HandlerOpts{
-		ErrorLog:            slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
-		ErrorHandling:       promhttp.ContinueOnError,
-		Registry:            p.registry,
-		MaxRequestsInFlight: scrapesAtOnce,
-		CoalesceGather:      true,
-	})
 }
 
 // buildInfo is always 1: its labels hold the information.

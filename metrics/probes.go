@@ -39,27 +39,37 @@ type failures struct {
 	count uint64
 }
 
+const bytesName = namespace + "_healthcheck_bytes_total"
+
+// The series of each proxy.
+const (
+	durationName = namespace + "_healthcheck_duration_seconds"
+	durationHelp = "Time that the probes of a proxy took, successful or not: until the last header of the answer, or until the failure."
+	failuresName = namespace + "_healthcheck_failures_total"
+	failuresHelp = "Probes of a proxy that failed, by who failed: config, dial, proxy_tls, proxy_auth, proxy_refusal, proxy_protocol, " +
+		"tls, target, status or timeout."
+)
+
 func newProbes() *probes {
-	duration := desc("healthcheck_duration_seconds",
-		"Time that the probes of a proxy took, successful or not: until the last header of the answer, or until the failure.",
-		"proxy")
-	failed := desc("healthcheck_failures_total",
-		"Probes of a proxy that failed, by who failed: config, dial, proxy_tls, proxy_auth, proxy_refusal, proxy_protocol, "+
-			"tls, target, status or timeout.",
-		"proxy", "party")
-	bytes := desc("healthcheck_bytes_total", "Bytes that all probes have sent to and read from their proxies.")
+	duration := prometheus.NewDesc(durationName, durationHelp, []string{"proxy"}, nil)
+	failed := prometheus.NewDesc(failuresName, failuresHelp, []string{"proxy", "party"}, nil)
 	p := &probes{proxies: map[string]*probed{}}
-	p.readings = readings{[]*prometheus.Desc{duration, failed, bytes}, func(ch chan<- prometheus.Metric) {
-		for _, current := range p.sorted() {
-			of := p.read(current)
+	p.readings = readings{[]*prometheus.Desc{duration, failed}, func(ch chan<- prometheus.Metric) {
+		for of := range p.all {
 			ch <- prometheus.MustNewConstSummary(duration, of.count, of.seconds, nil, of.key)
 			for _, f := range of.failures {
 				ch <- prometheus.MustNewConstMetric(failed, prometheus.CounterValue, float64(f.count), of.key, string(f.party))
 			}
 		}
-		ch <- prometheus.MustNewConstMetric(bytes, prometheus.CounterValue, float64(p.bytes.Load()))
 	}}
 	return p
+}
+
+// totals returns the series of all probes together.
+func (p *probes) totals() prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: bytesName, Help: "Bytes that all probes have sent to and read from their proxies.",
+	}, func() float64 { return float64(p.bytes.Load()) })
 }
 
 // Probed counts a probe.
@@ -95,7 +105,7 @@ func (p *probes) Forgotten(key string) {
 	p.order = nil
 }
 
-// sorted returns the proxies by key, and sorts only if they have changed. The registry sorts all series at each scrape, which
+// sorted returns the proxies by key, and sorts only if they have changed. A registry sorts all series at each scrape, which
 // takes linear time only if they arrive in order.
 func (p *probes) sorted() []*probed {
 	p.mu.Lock()
@@ -111,9 +121,33 @@ func (p *probes) sorted() []*probed {
 	return order()
 }
 
-// read returns a copy of what the probes of a proxy found.
-func (p *probes) read(of *probed) probed {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return probed{of.key, of.count, of.seconds, slices.Clone(of.failures)}
+// all yields a copy of what the probes of each proxy found, by key. The copy is valid until the next one.
+func (p *probes) all(yield func(*probed) bool) {
+	var c probed
+	for _, of := range p.sorted() {
+		p.mu.Lock()
+		c = probed{of.key, of.count, of.seconds, append(c.failures[:0], of.failures...)}
+		p.mu.Unlock()
+		if !yield(&c) {
+			return
+		}
+	}
+}
+
+// writeText writes the series that Collect sends, in the text format.
+func (p *probes) writeText(w *textWriter) {
+	w.family(durationName, "summary", durationHelp)
+	for of := range p.all {
+		if !w.sample(durationName+"_sum", of.seconds, "proxy", of.key) || !w.sample(durationName+"_count", float64(of.count), "proxy", of.key) {
+			return
+		}
+	}
+	w.family(failuresName, "counter", failuresHelp)
+	for of := range p.all {
+		for _, f := range of.failures {
+			if !w.sample(failuresName, float64(f.count), "party", string(f.party), "proxy", of.key) {
+				return
+			}
+		}
+	}
 }

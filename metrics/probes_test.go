@@ -40,8 +40,8 @@ func TestScrapesHoldNoProbeUp(t *testing.T) {
 	for range scraped {
 		rest++
 	}
-	if rest != 3 {
-		t.Errorf("the scrape has %d series more, want those of its beginning: 3", rest)
+	if rest != 2 {
+		t.Errorf("the scrape has %d series more, want those of its beginning: 2", rest)
 	}
 }
 

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -154,6 +155,7 @@ func takeCensus(all proxy.Listing) census {
 		proxy.Pending: 0, proxy.Provisioning: 0, proxy.Probing: 0, proxy.Ready: 0,
 		proxy.Unhealthy: 0, proxy.Replacing: 0, proxy.Deleting: 0, proxy.Failed: 0,
 	}}
+	defaultLeases := proxy.Spec{}.Canonical().MaxLeases
 	for _, p := range all.All() {
 		phase := p.Status.Phase
 		if phase == "" {
@@ -161,7 +163,7 @@ func takeCensus(all proxy.Listing) census {
 		}
 		c.phases[phase]++
 		if phase == proxy.Ready && !p.Deleting && !p.Draining() {
-			c.leasable += int(proxy.Spec{MaxLeases: p.Spec.MaxLeases}.Canonical().MaxLeases)
+			c.leasable += int(cmp.Or(p.Spec.MaxLeases, defaultLeases))
 		}
 		if healthy, _ := p.Status.Condition(proxy.Healthy); healthy.Reason == proxy.ReasonProbeURLSuspect {
 			c.suspect++
