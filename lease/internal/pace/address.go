@@ -127,9 +127,9 @@ func (a *address) estimate(blocked, usual, configured time.Duration) learner {
 // wasBurst reports whether the target has refused the address as early as it refuses a burst.
 func (a *address) wasBurst() bool { return !a.hasTried() || a.cycle.pages <= a.burst }
 
-// hasTried reports whether the address has a pace of its own, or has kept that of a lesson for some pages.
+// hasTried reports whether the address has a pace of its own, or has kept that of a lesson.
 func (a *address) hasTried() bool {
-	return a.learner.start > 0 && (a.recovered || a.learner.progress >= 3*a.learner.interval())
+	return a.learner.start > 0 && (a.recovered || a.learner.progress >= 3*a.learner.interval() || scale(a.gap, alike) >= a.learner.interval())
 }
 
 // restart begins a cycle with the first page after a block. A short rest belongs to it, because a token bucket has filled meanwhile.

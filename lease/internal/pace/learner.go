@@ -13,8 +13,8 @@ const (
 	firstSlowdown, firstInterval = 2.5, time.Second / 2
 	// A later one lengthens the interval by a factor between these; the fewer pages came before it, the more.
 	minSlowdown, maxSlowdown = 1.1, 2
-	// widest bounds the ratio of start and edge.
-	widest = 4
+	// widest bounds the ratio of start and edge. The mean over a block is sure to be allowed, but may be far below a limit with a penalty.
+	widest, widestAfterBlock = 4, 256
 
 	// A horizon has room for pagesPerHorizon pages or lasts amplePages, and for blocksPerHorizon of the target's blocks.
 	minHorizon, maxHorizon      = 20 * time.Second, time.Hour
@@ -67,7 +67,7 @@ type evidence struct {
 
 // refused returns the learner after a refusal.
 func (l learner) refused(e evidence) learner {
-	slowdown := min(max(1+2/float64(max(e.pages, 1)), minSlowdown), maxSlowdown)
+	slowdown := min(max(1+1.5/float64(max(e.pages, 1)), minSlowdown), maxSlowdown)
 	start := max(e.sustained, scale(e.at, slowdown), 2*minInterval)
 	if l.start == 0 && !e.whole {
 		start = max(start, scale(e.at, firstSlowdown), firstInterval)
@@ -77,7 +77,11 @@ func (l learner) refused(e evidence) learner {
 		edge = max(edge, time.Duration(math.Sqrt(float64(e.at)*float64(e.sustained))))
 	}
 	next := learner{start: min(start, maxInterval)}
-	next.edge = min(max(edge, next.start/widest), scale(next.start, 1/minSlowdown))
+	lowest := next.start / widest
+	if e.whole {
+		lowest = next.start / widestAfterBlock
+	}
+	next.edge = min(max(edge, lowest), scale(next.start, 1/minSlowdown))
 	next.horizon = min(max(l.horizonFor(next), blocksPerHorizon*e.block), maxHorizon)
 	return next
 }

@@ -1,7 +1,6 @@
 package pace
 
 import (
-	"cmp"
 	"container/list"
 	"math"
 	"time"
@@ -10,13 +9,9 @@ import (
 const (
 	// slack lets the spacing of all requests exceed the sum of the addresses' rates, so that it evens them out and limits nothing.
 	slack = 1.3
-	// A target may refuse an address that it has never served at any pace. Only many of them, and a share of all requests, teach.
-	manyStrangers, strangerShare = 8, 4
-	// After a refusal that is not lone, no address that is as slow speeds up until each has had a page, or the target has served calmPages. Many
-	// addresses that share a limit would otherwise all try it.
+	// After a refusal that is not lone, no refused address that is as slow speeds up until each has had a page, or the target has
+	// served calmPages. Many addresses that share a limit would otherwise all try it.
 	calmPages = 150
-	// An address follows one lesson, and lessonsPerRefusal more after each refusal of its own.
-	lessonsPerRefusal = 2
 )
 
 // site is what is known about one target.
@@ -47,16 +42,6 @@ type site struct {
 	blocks    blocks
 	noise     noise
 	standings standings
-}
-
-// lesson is the latest slowdown that other addresses may follow.
-type lesson struct {
-	learner learner
-	number  int
-	burst   int
-	at      time.Duration // the interval that was refused
-	time    time.Time
-	proxy   string
 }
 
 // find returns the address of a pair, or nil. s may be nil.
@@ -163,29 +148,6 @@ func (s *site) isClosed() bool {
 	return o.refusals >= outageAfter && (s.blocked == len(s.addresses) || o.last.Sub(o.began) > max(scale(s.fresh.interval(), alike), firstRest))
 }
 
-// follow gives an address the learner of the latest lesson, if that is about its pace.
-func (s *site) follow(a *address) {
-	l := &s.lesson
-	if a.lesson == l.number || a.block != nil {
-		return
-	}
-	a.lesson = l.number
-	actual := a.actual()
-	faster := actual > 0 && scale(actual, alike) < l.at && (a.learner.start > 0 || 2*actual < l.at)
-	if a.credit > 0 && !faster && a.learner.interval() < l.learner.start {
-		a.learner, a.credit, a.burst = l.learner, a.credit-1, cmp.Or(a.burst, l.burst)
-		s.count(a)
-	}
-}
-
-func (s *site) teach(a *address, l learner, now time.Time) {
-	s.lesson = lesson{learner: l, number: s.lesson.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.actual(), time: now, proxy: a.proxy}
-	a.lesson = s.lesson.number
-	if fresh := s.fresh.interval(); fresh == 0 || scale(fresh, alike) > s.lesson.at && fresh < l.start {
-		s.fresh = l
-	}
-}
-
 // note records the time of a request, and returns that since the previous one, without a pause of the crawl.
 func (s *site) note(sent time.Time) (gap time.Duration) {
 	if !s.sent.IsZero() {
@@ -214,7 +176,7 @@ func (s *site) serve(a *address, v Visit) (reopened bool) {
 	switch paced := a.learner.start > 0; {
 	case a.block == nil:
 		progress := scale(a.note(v.Sent, s.rotation(v.Proxies)), a.zeal)
-		if a.addPage(); s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
+		if a.addPage(); a.recovered && s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
 			progress = 0
 		}
 		if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {
@@ -293,12 +255,4 @@ func (s *site) slowDown(a *address, v Visit) {
 	if s.isNews(a, next, v.Now) {
 		s.teach(a, next, v.Now)
 	}
-}
-
-// isNews reports whether the slowdown of an address should be a lesson. Refusals that were under way together make one.
-func (s *site) isNews(a *address, l learner, now time.Time) bool {
-	if !a.served {
-		return s.lesson.number == 0 && s.strangers >= manyStrangers && (strangerShare-1)*s.strangers >= s.noise.pages
-	}
-	return l.start > scale(s.lesson.learner.start, minSlowdown) || now.Sub(s.lesson.time) > 3*l.start
 }

@@ -6,7 +6,7 @@
 //   - The address slows down to the mean interval that the target has accepted from it (address.go). Pages then shorten the
 //     interval again, more slowly each time that the target refuses at the same one (learner.go).
 //   - The other addresses at that pace follow once, which spares them the refusal. An address that is never refused thus leaves
-//     the others behind, whether the target counts by address, by network or over all (site.go).
+//     the others behind, whether the target counts by address, by network or over all (lesson.go).
 //   - Refusals that come at any pace stop changing it (noise.go).
 //
 // The times of answers give the standing of an address (standing.go).
