@@ -100,7 +100,8 @@ type Past struct {
 	RefusedTargets int
 	// Convincing reports whether the refusal is about the address, so that it needs no comparison.
 	Convincing bool
-	// Excused reports whether the site refuses the caller at several addresses, while it serves other callers.
+	// Excused reports whether the success of another proxy proves nothing: the site refuses the caller at several addresses while it
+	// serves other callers, or the caller was held back in between.
 	Excused bool
 	// Isolated reports whether the attempt was shed amid successes, as happens at every site now and then.
 	Isolated bool

@@ -72,6 +72,9 @@ func (r *Route) holdBack(ctx context.Context) error {
 		case wait == 0, demanded == 0 && r.request.Wait <= spare:
 			return nil
 		}
+		for _, a := range r.attempts { // a success after the pause shows only that time has passed
+			a.Past.Excused = true
+		}
 		wait = min(wait, holdCheck, r.request.Wait)
 		if r.request.Wait -= wait; !pause.For(ctx, wait) {
 			return ctx.Err()

@@ -349,6 +349,20 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 	}
 }
 
+func TestOutageCostsLittle(t *testing.T) {
+	inShop(t, "503", func(s *shop) {
+		s.mustCrawl(16)
+		s.refuse(reply(503), during(time.Minute))
+		before := s.requests.Load()
+		for s.crawl(1) == 0 {
+			continue
+		}
+		if s.mustCrawl(16); len(s.reported()) > 1 || s.requests.Load()-before > 60 {
+			s.Errorf("%d requests, and the reports %q", s.requests.Load()-before, s.reported())
+		}
+	})
+}
+
 func TestClientIsHeldBackForRetryAfter(t *testing.T) {
 	inShop(t, "spent key", func(s *shop) {
 		const key = "X-Api-Key: 1"
