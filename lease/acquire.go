@@ -56,9 +56,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
 		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target), now)
-		if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && r.Stay > 0 {
-			m.waiting.staying[w.queue] = p
-		}
+		m.watchSession(w.queue)
 		m.watchOutage(refusal, now)
 		return answer{}, w
 	}

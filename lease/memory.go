@@ -87,7 +87,7 @@ func NewMemory(c Config) (*Memory, error) {
 		log:       logBuffer{log: c.Log},
 	}
 	m.rules = m.newRuleSet(c.Targets)
-	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, log: &m.log}
+	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
@@ -172,6 +172,7 @@ func (m *Memory) advance() time.Time {
 func (m *Memory) nextChange() (next time.Time) {
 	for _, t := range [...]time.Time{
 		m.expiry.order.Next(), m.cooldowns.order.Next(), m.failures.order.Next(), m.usage.order.Next(), m.rates.order.Next(),
+		m.sessions.expiry.Next(),
 	} {
 		next = timeline.Earlier(next, t)
 	}

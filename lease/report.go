@@ -66,7 +66,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		m.learnFromPage(p, t, r, now)
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
-			m.follow(t.open, now)
+			m.sessions.follow(t.open, now)
 		}
 		return
 	case RateLimited:

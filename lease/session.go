@@ -102,10 +102,11 @@ func (s *session) Due() time.Time { return s.forget }
 
 // sessionTable holds the sessions.
 type sessionTable struct {
-	byName map[string]*session
-	expiry timeline.Timeline[*session]
-	ttl    time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
-	log    *logBuffer
+	byName  map[string]*session
+	expiry  timeline.Timeline[*session]
+	ttl     time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
+	touched *touched
+	log     *logBuffer
 }
 
 // join binds a session to the proxy of a lease, and returns a copy of its previous state.
@@ -116,14 +117,16 @@ func (t *sessionTable) join(name string, h *held, now time.Time) *session {
 		t.byName[name] = s
 	}
 	previous := *s
-	s.moveTo(h)
+	t.move(s, h)
 	t.attach(s, h, now)
 	return &previous
 }
 
-func (s *session) moveTo(h *held) {
+// move gives a session the proxy of a lease.
+func (t *sessionTable) move(s *session, h *held) {
 	if s.key != h.granted.Key || s.incarnation != h.granted.Incarnation {
 		s.logged = time.Time{}
+		t.touched.session(s.name)
 	}
 	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
 }
@@ -138,16 +141,13 @@ func (t *sessionTable) attach(s *session, h *held, now time.Time) {
 }
 
 // follow moves a session to the proxy of a lease that has succeeded, if that is an open detour. h may be nil.
-func (m *Memory) follow(h *held, now time.Time) {
-	if h == nil || !h.detour || m.sessions.byName[h.session.name] != h.session {
+func (t *sessionTable) follow(h *held, now time.Time) {
+	if h == nil || !h.detour || t.byName[h.session.name] != h.session {
 		return
 	}
-	if left := m.members.ofSession(h.session); left != nil {
-		m.touched.proxy(left) // the session's requests may wait for it
-	}
 	h.detour = false
-	h.session.moveTo(h)
-	m.sessions.extend(h.session, h.transient, now)
+	t.move(h.session, h)
+	t.extend(h.session, h.transient, now)
 }
 
 // undoJoin restores the state of a session before a lease, unless a later lease has joined it.
@@ -159,6 +159,7 @@ func (t *sessionTable) undoJoin(previous *session, id string) {
 		t.remove(s)
 	default:
 		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
+		t.touched.session(s.name)
 		t.log.session(s)
 	}
 }
@@ -187,6 +188,7 @@ func (t *sessionTable) expire(now time.Time) {
 func (t *sessionTable) remove(s *session) {
 	t.expiry.Drop(s)
 	delete(t.byName, s.name)
+	t.touched.session(s.name)
 	t.log.add(Record{Session: s.name, Gone: true})
 }
 

@@ -5,9 +5,10 @@ import "time"
 // touched is what has changed since the store has last settled. Code that changes what member.Obstacle or member.rankBy depend on
 // marks that here, and does nothing else about it. A mark too many costs only time.
 type touched struct {
-	proxies []*member
-	exits   []*exit
-	pairs   []pair
+	proxies  []*member
+	exits    []*exit
+	pairs    []pair
+	sessions []string
 }
 
 // pair is a proxy and a target.
@@ -48,7 +49,12 @@ func (t *touched) exit(e *exit) {
 	}
 }
 
-func (t *touched) isEmpty() bool { return len(t.proxies)+len(t.exits)+len(t.pairs) == 0 }
+// session marks that a session has another proxy, or none.
+func (t *touched) session(name string) { t.sessions = append(t.sessions, name) }
+
+func (t *touched) isEmpty() bool {
+	return len(t.proxies)+len(t.exits)+len(t.pairs)+len(t.sessions) == 0
+}
 
 func (t *touched) mark(p *member, m mark) {
 	if p.mark == untouched {
@@ -99,15 +105,18 @@ func (m *Memory) refresh(now time.Time) {
 	for _, p := range t.proxies {
 		if freed := m.reindex(p, now); p.mark == allTouched {
 			m.waiting.wakeProxy(p)
-		} else if freed {
-			m.waiting.offer(p)
+		} else if m.waiting.count > 0 {
+			m.waiting.wakeLoad(p, freed)
 		}
 		p.mark = untouched
 	}
 	for _, p := range t.pairs {
 		m.waiting.wakePair(p)
 	}
-	t.proxies, t.exits, t.pairs = emptied(t.proxies), emptied(t.exits), emptied(t.pairs)
+	for _, name := range t.sessions {
+		m.waiting.wakeSession(name)
+	}
+	t.proxies, t.exits, t.pairs, t.sessions = emptied(t.proxies), emptied(t.exits), emptied(t.pairs), emptied(t.sessions)
 }
 
 // reindex gives the index the current state of a proxy, and reports whether its load has ceased to be an obstacle.

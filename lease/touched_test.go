@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -59,7 +60,8 @@ func (c *changer) change(ctx context.Context) {
 	switch c.IntN(16) {
 	case 0, 1, 2, 3:
 		c.acquire(ctx, lease.Request{Target: target, Wait: wait, TTL: time.Minute, Count: oneOf(c, 1, 1, 2), ID: oneOf(c, "", "", "again"),
-			Selector: oneOf(c, nil, map[string]string{"tier": "0"}), Exclude: oneOf(c, nil, nil, []string{"default/" + name})})
+			Selector: oneOf(c, nil, map[string]string{"tier": "0"}), Exclude: oneOf(c, nil, nil, []string{"default/" + name}),
+			Session: oneOf(c, "", "", "s", "t"), Stay: oneOf(c, 0, time.Hour, time.Hour), Spread: c.IntN(2) == 0})
 	case 4, 5, 6:
 		c.calls.Go(func() { _, _ = c.m.Admit(ctx, id, target, wait) })
 	case 7:
@@ -68,7 +70,7 @@ func (c *changer) change(ctx context.Context) {
 		_, _ = c.m.Renew(ctx, id, wait)
 	case 9, 10:
 		_ = c.m.Report(ctx, id, lease.Report{Outcome: oneOf(c, lease.OK, lease.OK, lease.RateLimited, lease.Banned, lease.Failed, lease.Unreachable),
-			RetryAfter: oneOf(c, 0, time.Second, time.Minute), Detected: c.IntN(2) == 0})
+			RetryAfter: oneOf(c, 0, time.Second, time.Minute), Detected: c.IntN(3) > 0, Took: oneOf(c, 0, time.Millisecond, time.Second, math.MaxInt64)})
 	case 11, 12:
 		p := proxy(name, 1+c.IntN(4))
 		p.Healthy, p.Exit, p.Attributes = c.IntN(6) > 0, oneOf(c, "", "x", "y"), map[string]string{"tier": fmt.Sprint(c.IntN(2))}

@@ -67,11 +67,20 @@ func (m *Memory) try(w *waiter, now time.Time) bool {
 		return m.tryTurn(w, now)
 	}
 	a, refusal := m.tryGrant(&w.request, now)
-	if refusal == nil {
-		m.reply(w, a, now)
-		m.answerRepetitions(w.request.ID, now)
+	if refusal != nil {
+		m.watchSession(w.queue)
+		return false
 	}
-	return refusal == nil
+	m.reply(w, a, now)
+	m.answerRepetitions(w.request.ID, now)
+	return true
+}
+
+// watchSession makes a refused queue wake with the session of its first request. The lanes offer it only proxies that come free, but
+// a session may also get its proxy during a trial, or cease to wait for it.
+func (m *Memory) watchSession(q *queue) {
+	name := q.head().request.Session
+	m.waiting.watch(q, name, m.members.ofSession(m.sessions.byName[name]))
 }
 
 // answerRepetitions answers the waiting requests with an ID, if that has leases.

@@ -34,9 +34,12 @@ type queue struct {
 
 	key          string // encodes selector, count, exclusions and session
 	selector     map[string]string
-	session      string // if it has the requests of one session only
-	lane         *lane  // has the proxies of the selector
+	lane         *lane // has the proxies of the selector
 	lanePosition timeline.Position
+
+	// The session of its first request when that was last refused, and the proxy of that session, if any.
+	session string
+	awaited *member
 }
 
 func (q *queue) head() *waiter  { return q.waiters.Front().Value.(*waiter) }
@@ -64,15 +67,15 @@ type targetQueues struct {
 //
 // The cost of a turn does not depend on the number of pinned queues, because only a change of its own proxy wakes one.
 type waitQueue struct {
-	index    *index.Index[*member]
-	rates    *rateLimiter
-	byTarget map[string]*targetQueues
-	byLane   map[*lane]*timeline.Timeline[inLane] // the queues of requests
-	byID     map[string][]*waiter
-	staying  map[*queue]*member // the proxy that a session with Request.Stay waits for
-	count    int
-	sessions int       // queues of single sessions
-	latest   time.Time // arrival of the newest waiter
+	index     *index.Index[*member]
+	rates     *rateLimiter
+	byTarget  map[string]*targetQueues
+	byLane    map[*lane]*timeline.Timeline[inLane] // the queues of requests
+	byID      map[string][]*waiter
+	bySession queueSets[string]  // by queue.session
+	byAwaited queueSets[*member] // by queue.awaited
+	count     int
+	latest    time.Time // arrival of the newest waiter
 
 	// The work of the next call of serve.
 	offered []*member
@@ -81,7 +84,7 @@ type waitQueue struct {
 
 func newWaitQueue(x *index.Index[*member], rates *rateLimiter) waitQueue {
 	return waitQueue{index: x, rates: rates, byTarget: map[string]*targetQueues{}, byLane: map[*lane]*timeline.Timeline[inLane]{},
-		byID: map[string][]*waiter{}, staying: map[*queue]*member{}}
+		byID: map[string][]*waiter{}, bySession: queueSets[string]{}, byAwaited: queueSets[*member]{}}
 }
 
 // arrival returns the time of a new waiter. Each is later than the previous one.
@@ -100,16 +103,13 @@ func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *wait
 	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session}, r.Exclude...)...)
 	q := t.requests[key]
 	if q == nil {
-		q = &queue{target: t, key: key, selector: maps.Clone(r.Selector), session: session, lane: wq.index.Pin(r.Selector, now)}
+		q = &queue{target: t, key: key, selector: maps.Clone(r.Selector), lane: wq.index.Pin(r.Selector, now)}
 		if t.requests == nil {
 			t.requests = map[string]*queue{}
 		}
 		t.requests[key] = q
 		if wq.byLane[q.lane] == nil {
 			wq.byLane[q.lane] = new(timeline.Timeline[inLane])
-		}
-		if session != "" {
-			wq.sessions++
 		}
 	}
 	w := &waiter{request: *r, since: wq.arrival(now)}
@@ -120,6 +120,32 @@ func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *wait
 		wq.byID[r.ID] = append(wq.byID[r.ID], w)
 	}
 	return w
+}
+
+// watch makes a queue wake when a session moves, or when its proxy changes. Both may be zero.
+func (wq *waitQueue) watch(q *queue, session string, p *member) {
+	wq.bySession.move(q, q.session, session)
+	wq.byAwaited.move(q, q.awaited, p)
+	q.session, q.awaited = session, p
+}
+
+// queueSets holds queues by a key. None is under the zero key.
+type queueSets[K comparable] map[K]map[*queue]struct{}
+
+func (s queueSets[K]) move(q *queue, from, to K) {
+	if from == to {
+		return
+	}
+	if delete(s[from], q); len(s[from]) == 0 {
+		delete(s, from)
+	}
+	if to == *new(K) {
+		return
+	}
+	if s[to] == nil {
+		s[to] = map[*queue]struct{}{}
+	}
+	s[to][q] = struct{}{}
 }
 
 // addTurn pins a waiter to a proxy. The next call of serve tries its queue.
@@ -154,7 +180,8 @@ func (wq *waitQueue) insert(q *queue, w *waiter) {
 	wq.count++
 }
 
-// remove takes a waiter out. A pinned queue wakes, because the next turn has another lease and another wait.
+// remove takes a waiter out. A pinned queue wakes, because the next turn has another lease and another wait. So does a queue with
+// sessions, because the next request may wait for another proxy, or for none.
 func (wq *waitQueue) remove(w *waiter) {
 	q := w.queue
 	q.waiters.Remove(w.element)
@@ -166,7 +193,9 @@ func (wq *waitQueue) remove(w *waiter) {
 		wq.wake(q)
 	default:
 		wq.byLane[q.lane].Put(inLane{q})
-		if q.Position != (timeline.Position{}) {
+		if w.request.Session != "" || q.head().request.Session != "" {
+			wq.wake(q)
+		} else if q.Position != (timeline.Position{}) {
 			q.target.awake.Put(q)
 		}
 	}
@@ -191,10 +220,7 @@ func (wq *waitQueue) dropQueue(q *queue) {
 			delete(wq.byLane, q.lane)
 		}
 	}
-	if q.session != "" {
-		wq.sessions--
-		delete(wq.staying, q)
-	}
+	wq.watch(q, "", nil)
 	if t.pinned+len(t.requests) == 0 {
 		delete(wq.byTarget, t.name)
 	}

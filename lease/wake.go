@@ -11,15 +11,26 @@ func (wq *waitQueue) wakeProxy(p *member) {
 	for _, q := range p.turns {
 		wq.wake(q)
 	}
-	for q, awaited := range wq.staying {
-		if awaited == p {
-			wq.wake(q)
-		}
+	wq.wakeEach(wq.byAwaited[p])
+}
+
+// wakeLoad wakes the waiters that a change of a proxy's leases may concern. What a session gets of its proxy differs from what others
+// get only while that has a usage or a cooldown.
+func (wq *waitQueue) wakeLoad(p *member, freed bool) {
+	if freed {
+		wq.offer(p)
 	}
-	if wq.sessions > 0 { // they stop waiting for a proxy that has become unusable
-		for target := range p.usage {
-			wq.wakePair(pair{nil, target})
-		}
+	if len(wq.byAwaited) > 0 && (len(p.usage) > 0 || p.exitsWithCooldowns() != [exitKinds]*exit{}) {
+		wq.wakeEach(wq.byAwaited[p])
+	}
+}
+
+// wakeSession wakes the requests of a session.
+func (wq *waitQueue) wakeSession(name string) { wq.wakeEach(wq.bySession[name]) }
+
+func (wq *waitQueue) wakeEach(queues map[*queue]struct{}) {
+	for q := range queues {
+		wq.wake(q)
 	}
 }
 
