@@ -93,8 +93,8 @@ func (c *cooldown) start(w window, now time.Time) bool {
 // covers reports whether a report adds nothing to the windows so far, of which one may be running.
 func (c *cooldown) covers(w window, running bool, now time.Time) bool {
 	switch {
-	case c.rest && !w.rest && w.RetryAfter == 0: // a rest does not stand in for a ban
-		return false
+	case c.rest && !w.rest && w.RetryAfter == 0: // a rest stands in for a ban only if it outlasts that
+		return now.Add(w.rule.window(c.window)).Before(c.until)
 	case running && now.Add(w.RetryAfter).Before(c.until):
 		return true
 	}
@@ -135,7 +135,7 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 // is gone.
 func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 	r, last := m.rules.of(report.Target), m.cooldowns.latest(p, by, report.Target)
-	w := window{Report: report, by: by, rule: r, rest: m.learnsFrom(by, report, last)}
+	w := window{Report: report, by: by, rule: r, rest: m.learnsFrom(p, by, report, last)}
 	if !w.rest {
 		w.RetryAfter = r.retryAfter(report.RetryAfter)
 	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, last, now); w.RetryAfter == 0 {

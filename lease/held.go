@@ -148,6 +148,7 @@ func (m *Memory) release(id string, now time.Time) {
 	if h := m.leases.findOpen(id); h != nil {
 		m.uses++
 		m.failures.countRelease(h)
+		m.presumePage(h, now)
 		m.end(h, now, "released")
 	}
 }

@@ -34,6 +34,7 @@ type slot struct {
 	id        string     // empty in a slot without a lease
 	granted   *Candidate // as it was when the lease was granted
 	restored  bool       // granted comes from the log, and has only key, incarnation and exit
+	reported  bool       // the lease has reported any outcome
 	failed    bool       // the lease has reported Failed
 	transient bool       // the log does not have it
 	target    string

@@ -49,7 +49,8 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 }
 
 // ClearCooldowns deletes the selected cooldowns, so that the next ban counts as a first one. It returns how many of them
-// ListCooldowns would have listed. Without a Key it also forgets the learned paces. The error is [ErrNotReady] or that of ctx.
+// ListCooldowns would have listed. Without a Key it also forgets the learned paces; with one, the next rest is a first one.
+// The error is [ErrNotReady] or that of ctx.
 func (m *Memory) ClearCooldowns(ctx context.Context, f CooldownFilter) (int, error) {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return 0, err
@@ -62,11 +63,14 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	before := m.cooldowns.active
+	before, unblocked := m.cooldowns.active, false
 	for c := range m.cooldowns.selected(f, m.members[f.Key]) {
+		for _, p := range c.exit.proxies {
+			unblocked = m.paces.Unblock(p.candidate.at(c.target)) || unblocked
+		}
 		m.cooldowns.drop(c)
 	}
-	if m.forgetPaces(func(target string) bool { return f.Key == "" && cmp.Or(f.Target, target) == target }) {
+	if m.forgetPaces(func(target string) bool { return f.Key == "" && cmp.Or(f.Target, target) == target }) || unblocked {
 		m.adjustLimits(now)
 	}
 	return before - m.cooldowns.active

@@ -20,15 +20,19 @@ type limits struct {
 
 // limitsFor combines a rule with the learned pace.
 func (m *Memory) limitsFor(p *member, target string, r *rule) limits {
-	l := limits{r.Interval, r.Rate}
 	if !m.paces.Refuses(target) || p.candidate.Endpoint.Rotating {
-		return l
+		return limits{r.Interval, r.Rate}
 	}
 	learned := m.paces.Limits(p.candidate.at(target), max(1, m.index.Healthy()))
-	if l.interval = max(l.interval, learned.Interval); learned.Spacing > 0 {
-		l.rate = min(1/learned.Spacing.Seconds(), cmp.Or(r.Rate, maxRate))
+	return limits{max(r.Interval, learned.Interval), r.rateWith(learned)}
+}
+
+// rateWith returns the rate that both the rule and the learned pace allow, or 0 for any.
+func (r *rule) rateWith(learned pace.Limits) float64 {
+	if learned.Spacing <= 0 {
+		return r.Rate
 	}
-	return l
+	return min(1/learned.Spacing.Seconds(), cmp.Or(r.Rate, maxRate))
 }
 
 // at names the proxy for package pace.
@@ -36,9 +40,17 @@ func (c *Candidate) at(target string) pace.Pair {
 	return pace.Pair{Target: target, Proxy: c.Key, Exit: cmp.Or(c.exitName(), c.Incarnation)}
 }
 
-// visit describes the request that a report is about.
-func (m *Memory) visit(by *slot, r Report, now time.Time) pace.Visit {
-	v := pace.Visit{Pair: by.granted.at(r.Target), Now: now, Configured: m.rules.of(r.Target).Interval, Proxies: max(1, m.index.Healthy())}
+// at names the proxy of a lease as limitsFor does, even if its exit has changed since the grant. p is nil if the proxy is gone.
+func (t *slot) at(p *member, target string) pace.Pair {
+	if p == nil {
+		return t.granted.at(target)
+	}
+	return p.candidate.at(target)
+}
+
+// visit describes the request that a report is about. p is nil if the proxy is gone.
+func (m *Memory) visit(p *member, by *slot, r Report, now time.Time) pace.Visit {
+	v := pace.Visit{Pair: by.at(p, r.Target), Now: now, Configured: m.rules.of(r.Target).Interval, Proxies: max(1, m.index.Healthy())}
 	switch h := by.open; {
 	case h == nil:
 		v.Sent = by.forget.Add(-m.config.CooldownWindow) // when the lease has ended
@@ -55,7 +67,9 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	if p == nil || r.Target == "" || by.granted.Endpoint.Rotating {
 		return
 	}
-	page := m.paces.Served(m.visit(by, r, now), r.Took)
+	v := m.visit(p, by, r, now)
+	v.Presumed = !by.reported
+	page := m.paces.Served(v, r.Took)
 	if page.Reopened {
 		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, m.rules.of(r.Target)).rate, now)
 	}
@@ -64,9 +78,17 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	}
 }
 
+// presumePage takes a lease without a report for a success, while no client of its target has reported one. A client that reports only
+// rate limits would otherwise seem to be refused without end.
+func (m *Memory) presumePage(h *held, now time.Time) {
+	if !h.reported && m.paces.LacksPages(h.target) && m.rules.of(h.target).Pace == PaceAuto {
+		m.learnFromPage(m.members.ofLease(h.slot), h.slot, Report{Target: h.target}, now)
+	}
+}
+
 // learnsFrom reports whether a refusal changes the pace and starts a rest, instead of the rule's cooldown. last is the latest
 // cooldown of its pair, or nil.
-func (m *Memory) learnsFrom(by *slot, r Report, last *cooldown) bool {
+func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool {
 	rule := m.rules.of(r.Target)
 	switch {
 	case r.Target == "", by.granted.Endpoint.Rotating, rule.Pace == PaceFixed:
@@ -80,12 +102,12 @@ func (m *Memory) learnsFrom(by *slot, r Report, last *cooldown) bool {
 	case last != nil && last.outcome == Banned && !last.opened:
 		return last.rest
 	}
-	return m.paces.HasServed(by.granted.at(r.Target))
+	return m.paces.HasServed(by.at(p, r.Target))
 }
 
 // learnFromRefusal passes a refusal to the pace of its target. It returns the rest, or 0 if the last cooldown covers the request.
 func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown, now time.Time) time.Duration {
-	rule, v := m.rules.of(r.Target), m.visit(by, r, now)
+	rule, v := m.rules.of(r.Target), m.visit(p, by, r, now)
 	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown}
 	switch {
 	case last == nil:

@@ -231,3 +231,29 @@ func TestWhichReportsTeach(t *testing.T) {
 		})
 	}
 }
+
+func TestAClientThatReportsOnlyRateLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{Policy: lease.Spread{}, Targets: []lease.Rule{{Name: "shop", Pace: lease.PaceAuto}}})
+		m.SeedJitter(1)
+		c, buckets, pages := crawler{t, m}, map[string]limiter{}, 0
+		for i := range 10 {
+			m.Set(proxy(fmt.Sprint(i), 1))
+			buckets[fmt.Sprint(i)] = tokenBucket(5)
+		}
+		for began := time.Now(); time.Since(began) < 5*time.Minute; {
+			g, err := m.Acquire(t.Context(), patient)
+			c.failsWith(nil, err)
+			l := g.Leases[0]
+			if time.Sleep(30 * time.Millisecond); buckets[l.Proxy.Name](time.Since(began), time.Second) {
+				pages++
+			} else {
+				c.reports(l, lease.RateLimited, "")
+			}
+			c.releases(l)
+		}
+		if pages < 2400 {
+			t.Errorf("%d pages of 3,000", pages)
+		}
+	})
+}

@@ -3,7 +3,6 @@ package lease
 import (
 	"time"
 
-	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -50,14 +49,11 @@ func (l *rateLimiter) charge(target string, rate float64, now time.Time) {
 	l.order.Put(n)
 }
 
-// adjust scales the remaining delays to new rules, except those of learned paces.
-func (l *rateLimiter) adjust(rules *ruleSet, paces *pace.Table, now time.Time) {
+// adjust scales the remaining delays to the rates in force.
+func (l *rateLimiter) adjust(rateOf func(target string) float64, now time.Time) {
 	for _, n := range l.byTarget {
-		if paces.Refuses(n.target) {
-			continue
-		}
 		l.touched.target(n.target)
-		rate := rules.of(n.target).Rate
+		rate := rateOf(n.target)
 		if rate == 0 {
 			l.remove(n)
 			continue

@@ -37,6 +37,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	case t == nil:
 		return "", ErrUnknown
 	}
+	t.reported = true
 	if r.Target = cmp.Or(r.Target, t.target); r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
@@ -58,7 +59,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
 		m.failures.worked(p)
 	}
-	if r.Outcome == Unreachable && m.learnsFrom(t, r, nil) {
+	if r.Outcome == Unreachable && m.learnsFrom(p, t, r, nil) {
 		r.Outcome = RateLimited
 	}
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {

@@ -183,3 +183,74 @@ func TestRotationPrefersFastProxies(t *testing.T) {
 		}
 	})
 }
+
+func TestABanDoesNotShortenARest(t *testing.T) {
+	withRule(t, "Retry-After outlasts the cooldown", lease.Rule{}, func(p pacer) {
+		other := p.next()
+		p.detects(p.next(), time.Hour)
+		p.tells(other, lease.Report{Outcome: lease.Banned})
+		p.coolsFor(time.Hour)
+	})
+}
+
+// blockedForLong gives the proxy a rest of many minutes.
+func (p pacer) blockedForLong() {
+	p.getsPage()
+	for range 10 {
+		p.meetsBlock()
+	}
+}
+
+func TestALongRestEnds(t *testing.T) {
+	withRule(t, "when the cooldown of its proxy is cleared", lease.Rule{}, func(p pacer) {
+		p.blockedForLong()
+		_, err := p.m.ClearCooldowns(p.Context(), lease.CooldownFilter{Key: proxy("a", 1).Key})
+		p.failsWith(nil, err)
+		for range 3 {
+			p.tells(p.gets(lease.Request{Target: "shop", Wait: time.Second}, "a"), lease.Report{Outcome: lease.OK})
+		}
+		p.meetsBlock()
+		p.coolsFor(2 * time.Second)
+	})
+	withRule(t, "for the successor of its proxy", lease.Rule{}, func(p pacer) {
+		p.blockedForLong()
+		p.m.Remove(proxy("a", 1).Key)
+		p.m.Set(proxy("b", 1))
+		for range 3 {
+			p.releases(p.gets(lease.Request{Target: "shop", Wait: 15 * time.Second}, "b"))
+		}
+	})
+}
+
+func TestAnOlderLeaseTeachesTheExitOfItsProxy(t *testing.T) {
+	withRule(t, "the exit is observed after the grant", lease.Rule{}, func(p pacer) {
+		older, observed := p.next(), proxy("a", 100)
+		observed.Exit = "192.0.2.1"
+		p.m.Set(observed)
+		p.getsPage()
+		p.tells(older, lease.Report{Outcome: lease.OK})
+		p.meetsBlock()
+		p.coolsFor(2 * time.Second)
+	})
+}
+
+func TestAFixedPaceIgnoresASavedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reopen := reopener(t, "", false)
+		m := newMemory(t, lease.Config{Log: reopen()}, proxy("a", 10))
+		p := pacer{crawler{t, m}, m}
+		p.getsPage()
+		p.detects(p.next(), 0)
+		p.hasPaces(1)
+		m = newMemory(t, lease.Config{Log: reopen(), Targets: []lease.Rule{{Name: "shop", Pace: lease.PaceFixed}}}, proxy("a", 10))
+		pacer{crawler{t, m}, m}.hasPaces(0)
+	})
+}
+
+func TestARuleChangesTheRateOfATargetThatHasRefused(t *testing.T) {
+	withRule(t, "the running delay ends", lease.Rule{Rate: 0.001}, func(p pacer) {
+		p.detects(p.next(), 0)
+		p.failsWith(nil, p.m.SetTargets(nil))
+		p.getsAfter(2*time.Second, forShop, "a")
+	})
+}

@@ -42,6 +42,7 @@ func (m *Memory) restore() error {
 		m.cooldowns.restore(e, key, r, m.leases.findOpen(r.Trial), now)
 	}
 	restorePaces(&m.paces, paces, now)
+	m.forgetPaces(m.rules.isFixed)
 	if log, ok := m.config.Log.(interface{ OnFull(expire func()) }); ok {
 		log.OnFull(m.expireRecords)
 	}

@@ -181,6 +181,9 @@ func (s *ruleSet) of(target string) *rule {
 	return cmp.Or(s.byName["*"], s.fallback)
 }
 
+// isFixed reports whether a target must have no learned pace.
+func (s *ruleSet) isFixed(target string) bool { return s.of(target).Pace == PaceFixed }
+
 // SetTargets replaces the rules. They apply at once, also to waiting requests. Open leases stay open and count towards the new
 // limits, and running cooldowns keep their end. If the rules are invalid, nothing changes.
 func (m *Memory) SetTargets(rules []Rule) error {
@@ -198,7 +201,7 @@ func (m *Memory) SetTargets(rules []Rule) error {
 	}
 	m.rules = next
 	m.index.DropOrders()
-	m.forgetPaces(func(target string) bool { return m.rules.of(target).Pace == PaceFixed })
+	m.forgetPaces(m.rules.isFixed)
 	m.adjustLimits(now)
 	return nil
 }

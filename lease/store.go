@@ -27,9 +27,13 @@
 // # Adding a reason to hold a proxy back
 //
 //  1. Keep the state in a table. Mark each change in touched. If it depends on the target, call Restrict of the index while it exists.
-//  2. Read it in member.Obstacle, which alone defines "free". If it also holds within a lease, read it in pair.freeAt. If it only
-//     makes a proxy a worse choice, read it in member.rankBy instead.
+//  2. Read it in member.Obstacle, which alone defines "free". If it also holds within a lease, read it in pair.freeAt. If a session
+//     should wait for it instead of moving, say so in member.offerToSession. If it only makes a proxy a worse choice, read it in
+//     member.rankBy instead, or for one target in member.lagsFor.
 //  3. If it ends with time, add its table to advance and nextChange. If it outlasts the process, add it to logBuffer and restore.
+//
+// A new kind of refusal needs none of this. Report passes it to package internal/pace (pace.go), whose rest becomes a cooldown, and
+// whose interval a usage.
 package lease
 
 import (

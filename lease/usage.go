@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
+	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -48,7 +49,9 @@ func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
 
 // adjustLimits applies changed rules and paces to the open leases, and shortens the running delays that exceed them.
 func (m *Memory) adjustLimits(now time.Time) {
-	m.rates.adjust(&m.rules, &m.paces, now)
+	m.rates.adjust(func(target string) float64 {
+		return m.rules.of(target).rateWith(m.paces.Limits(pace.Pair{Target: target}, max(1, m.index.Healthy())))
+	}, now)
 	for _, p := range m.members {
 		for _, h := range p.open.Items() {
 			m.usage.count(h, m.rules.of(h.target))

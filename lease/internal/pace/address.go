@@ -20,13 +20,13 @@ const (
 type address struct {
 	proxy, exit string
 	learner     learner
-	rate        float64 // its part of site.rate
-	zeal        float64 // the share of time that counts as progress; it differs, so that addresses reach the edge one by one
-	lesson      int     // the number of the last one that it has seen
-	credit      int     // how many more lessons it may follow
-	served      bool
-	recovered   bool // from a refusal
-	saved       time.Time
+	rate        float64   // its part of site.rate
+	zeal        float64   // the share of time that counts as progress; it differs, so that addresses reach the edge one by one
+	lesson      int       // the number of the last one that it has seen
+	credit      int       // how many more lessons it may follow
+	served      bool      // it has had a page
+	recovered   bool      // from a refusal
+	saved       time.Time // when it was last saved, if ever
 
 	sent     time.Time     // of its latest request
 	rested   time.Time     // the end of its last rest
@@ -43,7 +43,7 @@ type address struct {
 type cycle struct {
 	pages  int
 	length time.Duration // of the last weight pages
-	weight float64
+	weight float64       // how many pages the length stands for; older ones fade
 }
 
 // mean returns the interval of the pages before a refusal.

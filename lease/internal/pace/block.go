@@ -20,11 +20,11 @@ const (
 
 // block is a series of refusals of one address.
 type block struct {
-	began, last time.Time // of the first and the latest refusal
-	step        time.Duration
-	asked       bool    // the target has set the latest rest
-	ignored     bool    // the first refusal was taken for noise
-	next        learner // if the block ends now
+	began, last time.Time     // of the first and the latest refusal
+	step        time.Duration // the latest rest by doubling or by Retry-After; the usual length of blocks may have extended it
+	asked       bool          // the target has set the latest rest
+	ignored     bool          // the first refusal was taken for noise
+	next        learner       // if the block ends now
 }
 
 // outage is a series of refusals of all addresses that were tried.
@@ -39,8 +39,10 @@ func (o outage) spacing() time.Duration {
 
 // blocks is what a target has shown about the length of its blocks.
 type blocks struct {
-	usual         time.Duration
-	penalty       bool // it has followed a pace that was nearly right, at which a quota would have been renewed soon
+	usual time.Duration // the length of the last one, or 0
+	// penalty means that the last one came after a pace that was nearly right. A quota would have been renewed soon at that pace,
+	// so the target punishes, and the next block will last as long.
+	penalty       bool
 	current, past outage
 }
 

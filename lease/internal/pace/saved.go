@@ -2,8 +2,12 @@ package pace
 
 import "time"
 
-// saveInterval is the least time between two saves of a pace that only pages have changed.
-const saveInterval = time.Minute
+const (
+	// saveInterval is the least time between two saves of a pace that only pages have changed.
+	saveInterval = time.Minute
+	// maxSavedBlock keeps a damaged save from overflowing computed times.
+	maxSavedBlock = 365 * 24 * time.Hour
+)
 
 // Saved is the pace of an address that a target has refused or, without a Proxy, that of all others. It replaces the previous one
 // of its target and proxy.
@@ -19,16 +23,16 @@ type Saved struct {
 	Slowed, At time.Time
 }
 
-// Restore adds what an earlier process has saved, oldest first.
+// Restore adds what an earlier process has saved, oldest first. It drops an interval that cannot be right.
 func (t *Table) Restore(saved Saved) {
 	s := t.site(saved.Target, saved.At)
 	defer t.recount(s, len(s.addresses))
 	t.markRefusing(s)
 	var l learner
-	if saved.Edge > 0 && saved.Edge <= saved.Interval && saved.Horizon > 0 {
+	if saved.Interval >= minInterval && saved.Edge > 0 && saved.Edge <= saved.Interval && saved.Horizon > 0 {
 		l = learner{start: min(saved.Interval, maxInterval), edge: min(saved.Edge, maxInterval), horizon: min(saved.Horizon, maxHorizon)}
 	}
-	s.blocks.usual, s.slowed, s.refusedAt = saved.Block, saved.Slowed, l.edge
+	s.blocks.usual, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
 	if saved.Proxy == "" {
 		s.fresh, s.saved = l, saved.At
 		return

@@ -19,9 +19,10 @@ type site struct {
 	table    *Table
 	target   string
 	element  *list.Element
-	reported time.Time
-	refused  bool
-	saved    time.Time
+	reported time.Time // of its latest visit
+	refused  bool      // it is in Table.refusing
+	hasPages bool      // that are not presumed
+	saved    time.Time // when fresh was last saved
 
 	addresses map[string]*address // by proxy
 	swept     time.Time
@@ -36,9 +37,9 @@ type site struct {
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
-	refusedAt time.Duration
-	slowed    time.Time
-	calmUntil int // in noise.pages
+	refusedAt time.Duration // the interval of the latest slowdown
+	slowed    time.Time     // its time
+	calmUntil int           // the value of noise.pages at which addresses speed up again; see calmPages
 	blocks    blocks
 	noise     noise
 	standings standings
@@ -123,8 +124,8 @@ func (s *site) meanInterval() time.Duration {
 	return scale(time.Second, float64(s.paced)/s.rate).Round(time.Microsecond)
 }
 
-// limits also spaces the requests of all addresses evenly: the target may count them together, and one refusal then arrives before
-// the other addresses earn theirs.
+// limits returns the interval of an address, and spaces the requests of all addresses evenly: the target may count them together,
+// and one refusal then arrives before the other addresses earn theirs.
 func (s *site) limits(p Pair, proxies int) Limits {
 	fresh := s.fresh.interval()
 	l := Limits{Interval: fresh}
@@ -137,7 +138,8 @@ func (s *site) limits(p Pair, proxies int) Limits {
 	}
 	if fresh > 0 && l.Interval > 0 {
 		rate := s.rate + float64(max(proxies-s.paced, 0))/fresh.Seconds()
-		l.Spacing = max(l.Spacing, scale(time.Second, 1/(slack*rate)))
+		// Long rests lower the rate, but a proxy that joins must not wait for them.
+		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(slack*rate)), max(fresh, maxOutageSpacing)))
 	}
 	return l
 }

@@ -11,6 +11,19 @@
 //
 // The times of answers give the standing of an address (standing.go).
 //
+// These words recur:
+//
+//	address  a proxy with one exit, at one target
+//	block    the time from a refusal of an address to its next page
+//	rest     the time without requests that follows each refusal in a block
+//	cycle    the pages of an address between two blocks
+//	burst    the pages of its first cycle, which show how many the target allows at once
+//	start    the interval after a refusal, which is taken for safe
+//	edge     the interval at which the target has refused; pages move the interval from the start to there
+//	lesson   the slowdown of one address, as offered to the others
+//	outage   refusals without a page for any address; if it lasts, the target is closed
+//	spacing  the time between two requests of all addresses together
+//
 // The package only computes: it has no clock, no lock and no random numbers. The lease store enforces the results.
 package pace
 
@@ -45,6 +58,8 @@ type Visit struct {
 	Configured time.Duration
 	// Proxies is the number of healthy proxies, at least 1.
 	Proxies int
+	// Presumed marks a page that no client has reported.
+	Presumed bool
 }
 
 // Table holds what is known about targets. The zero value is ready.
@@ -77,6 +92,12 @@ func (t *Table) Refuses(target string) bool {
 	return s != nil && s.refused
 }
 
+// LacksPages reports whether a target has refused a request, and all its pages so far are presumed.
+func (t *Table) LacksPages(target string) bool {
+	s := t.sites[target]
+	return s != nil && s.refused && !s.hasPages
+}
+
 // HasServed reports whether a target has served a page to an address.
 func (t *Table) HasServed(p Pair) bool {
 	a := t.sites[p.Target].find(p)
@@ -96,6 +117,7 @@ func (t *Table) Served(v Visit, took time.Duration) Page {
 	s := t.site(v.Target, v.Now)
 	defer t.recount(s, len(s.addresses))
 	a := s.address(v)
+	s.hasPages = s.hasPages || !v.Presumed
 	return Page{Reopened: s.serve(a, v), Lag: s.standings.judge(&a.standing, took, len(s.addresses))}
 }
 
@@ -116,6 +138,19 @@ func (t *Table) Refused(v Visit, r Refusal) (rest time.Duration) {
 	defer t.recount(s, len(s.addresses))
 	t.markRefusing(s)
 	return s.refuse(s.address(v), v, r)
+}
+
+// Unblock forgets the refusals in a row of an address, but keeps its pace. It reports whether there were any.
+func (t *Table) Unblock(p Pair) bool {
+	s := t.sites[p.Target]
+	a := s.find(p)
+	if a == nil || a.block == nil {
+		return false
+	}
+	a.learner, a.block, a.rested, a.cycle = a.block.next, nil, time.Time{}, cycle{}
+	s.blocked, s.blocks.current = s.blocked-1, outage{}
+	s.count(a)
+	return true
 }
 
 // site returns the site of a target that has a report now.

@@ -2,6 +2,7 @@ package pace
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -158,5 +159,44 @@ func TestStateIsBoundedAndEnds(t *testing.T) {
 	}
 	if table.Trim(now.Add(TTL)); table.addresses+len(table.sites)+len(saved) > 0 {
 		t.Errorf("%d addresses, %d targets and the saved paces %v are left", table.addresses, len(table.sites), saved)
+	}
+}
+
+// TestOddInputs passes extreme times and damaged saves at random.
+func TestOddInputs(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	for seed := range uint64(200) {
+		var table Table
+		random, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(0, 0)
+		oneOf := func(of ...time.Duration) time.Duration { return of[random.IntN(len(of))] }
+		odd := func() time.Duration {
+			return oneOf(math.MinInt64, -1, 0, 1, 2, time.Millisecond, time.Second, time.Minute, year, math.MaxInt64)
+		}
+		pair := func() Pair { return Pair{Target: "shop", Proxy: fmt.Sprint(random.IntN(3))} }
+		for _, p := range []Pair{{Target: "shop"}, pair(), pair()} {
+			table.Restore(Saved{Pair: p, Interval: odd(), Edge: odd(), Horizon: odd(), Block: odd(), At: now})
+		}
+		configured, maxRest := oneOf(0, 0, 1, year), oneOf(1, time.Hour, year)
+		for step := range 300 {
+			now = now.Add(oneOf(0, 1, time.Second, time.Second, 50*time.Minute))
+			v := Visit{Pair: pair(), Sent: now.Add(-oneOf(0, 0, 0, time.Second, math.MaxInt64)), Now: now, Configured: configured,
+				Proxies: int(oneOf(1, 3, 100_000))}
+			var rest time.Duration
+			switch random.IntN(8) {
+			case 0:
+				table.Unblock(v.Pair)
+			case 1, 2, 3:
+				rest = table.Refused(v, Refusal{RetryAfter: oneOf(0, 0, maxRest), LastRest: oneOf(0, maxRest), MaxRest: maxRest})
+			default:
+				table.Served(v, odd())
+			}
+			l, longest := table.Limits(v.Pair, v.Proxies), maxInterval+time.Second
+			if rest < 0 || rest > maxRest || min(l.Interval, l.Spacing) < 0 || max(l.Interval, l.Spacing) > longest {
+				t.Fatalf("seed %d, step %d: a rest of %v and the limits %+v", seed, step, rest, l)
+			}
+			if s := table.sites["shop"]; s.meanInterval() < 0 || s.blocks.usual < 0 || math.IsNaN(s.rate) {
+				t.Fatalf("seed %d, step %d: a mean of %v, blocks of %v and the rate %v", seed, step, s.meanInterval(), s.blocks.usual, s.rate)
+			}
+		}
 	}
 }
