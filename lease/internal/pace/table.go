@@ -39,7 +39,7 @@ const (
 	// Beyond these numbers the target with the oldest report is forgotten, one without refusals first.
 	maxRefusing  = 1 << 12
 	maxServing   = 1 << 14
-	maxAddresses = 1 << 18 // of all targets
+	maxAddresses = 1 << 18 // of all targets; one takes 360 to 480 bytes
 )
 
 // Pair is a proxy at a target.
@@ -193,11 +193,25 @@ func (t *Table) Trim(now time.Time) {
 func (t *Table) trim(sites *list.List, most int, now time.Time) {
 	for sites.Len() > 0 {
 		s := sites.Front().Value.(*site)
-		if sites.Len() <= most && t.addresses <= maxAddresses && now.Sub(s.reported) < TTL {
+		switch kept := sites.Len() <= most && now.Sub(s.reported) < TTL; {
+		case kept && t.addresses <= maxAddresses:
 			return
+		case kept && s.refused && len(s.addresses) > 0:
+			t.shed(s)
+		default:
+			t.remove(s)
 		}
-		t.remove(s)
 	}
+}
+
+// shed forgets the addresses of a target. It keeps the pace for new ones, because a few targets of a large fleet can exceed the bound.
+func (t *Table) shed(s *site) {
+	t.addresses -= len(s.addresses)
+	for _, a := range s.addresses {
+		s.drop(a)
+	}
+	s.addresses = map[string]*address{} // a map never shrinks
+	t.refusing.MoveToBack(s.element)
 }
 
 // Forget forgets the selected targets that have refused, and returns them.

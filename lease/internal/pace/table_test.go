@@ -200,3 +200,19 @@ func TestOddInputs(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeFleetKeepsItsPaces(t *testing.T) {
+	const targets, proxies = 3, 100_000
+	var table Table
+	now := time.Unix(0, 0)
+	for target := range targets {
+		table.Restore(Saved{Pair: Pair{Target: fmt.Sprint(target)}, Interval: time.Minute, Edge: time.Second, Horizon: time.Hour, At: now})
+	}
+	for i := range targets * proxies {
+		table.Served(Visit{Pair: Pair{Target: fmt.Sprint(i % targets), Proxy: fmt.Sprint(i / targets)}, Sent: now, Now: now, Proxies: proxies}, 0)
+		table.Trim(now)
+	}
+	if paces := table.Summaries(); len(paces) != targets || table.addresses > maxAddresses {
+		t.Errorf("%d addresses and the paces %+v", table.addresses, paces)
+	}
+}
