@@ -1,6 +1,7 @@
 package leasehttp_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"flag"
@@ -8,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,21 +32,23 @@ const (
 	blockText                            = "Verify you are human"
 )
 
-// drawnSite is a site with a limit that its crawler exceeds.
-type drawnSite struct {
+// limitedSite is a site with a limit that its crawler exceeds.
+type limitedSite struct {
 	Limit, Counts, Refusal string
 	Interval               time.Duration // the mean that it allows
 	Burst                  int
 	Block                  time.Duration // after a refusal
+	BanAfter               int           // refusals, after which the address is forbidden
+	Slow, Banned           int           // proxies: the first ones, and the last ones
 	Workers, Proxies       int
 	Latency                time.Duration
 }
 
-func drawSite(seed int) drawnSite {
+func drawSite(seed int) limitedSite {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	between := func(low, high float64) float64 { return low * math.Pow(high/low, r.Float64()) }
 	among := func(all ...string) string { return all[r.IntN(len(all))] }
-	s := drawnSite{
+	s := limitedSite{
 		Limit: among("bucket", "window", "sliding"), Counts: among("address", "address", "network", "all"),
 		Refusal: among("429", "429 with Retry-After", "503", "403", "challenge", "text"),
 		Workers: int(between(2, 65)), Proxies: int(between(3, 201)),
@@ -61,7 +65,7 @@ func drawSite(seed int) drawnSite {
 }
 
 // key returns what the site counts the requests of an address under. Half of the addresses are in networks of four.
-func (s drawnSite) key(address int) int {
+func (s limitedSite) key(address int) int {
 	switch half := s.Proxies / 8 * 4; {
 	case s.Counts == "all":
 		return 0
@@ -76,31 +80,39 @@ func (s drawnSite) key(address int) int {
 
 // gate enforces the limit of a site, and counts the refusals.
 type gate struct {
-	drawnSite
+	limitedSite
 	mu       sync.Mutex
 	served   map[int][]time.Time // by key
 	full     map[int]time.Time   // by key: when the bucket is full, or the window ends
 	blocked  map[int]time.Time   // by address
+	strikes  map[int]int         // by address
 	offences int
 }
 
-func newGate(s drawnSite) *gate {
-	return &gate{drawnSite: s, served: map[int][]time.Time{}, full: map[int]time.Time{}, blocked: map[int]time.Time{}}
+func newGate(s limitedSite) *gate {
+	return &gate{limitedSite: s, served: map[int][]time.Time{}, full: map[int]time.Time{}, blocked: map[int]time.Time{},
+		strikes: map[int]int{}}
 }
 
-// visit reports whether the site serves an address, after the latency.
-func (g *gate) visit(address int) bool {
-	defer time.Sleep(g.Latency * time.Duration(90+address*7%20) / 100)
+// visit reports, after the latency, whether the site serves an address, and whether it has banned it.
+func (g *gate) visit(address int) (served, banned bool) {
+	latency := g.Latency * time.Duration(90+address*7%20) / 100
+	if address < g.Slow {
+		latency *= 4
+	}
+	defer time.Sleep(latency)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if now := time.Now(); !now.Before(g.blocked[address]) {
+	banned = address >= g.Proxies-g.Banned || g.BanAfter > 0 && g.strikes[address] >= g.BanAfter
+	if now := time.Now(); !banned && !now.Before(g.blocked[address]) {
 		if g.allows(g.key(address), now) {
-			return true
+			return true, false
 		}
 		g.blocked[address] = now.Add(g.Block)
 	}
+	g.strikes[address]++
 	g.offences++
-	return false
+	return false, banned
 }
 
 func (g *gate) allows(key int, now time.Time) bool {
@@ -127,14 +139,16 @@ func (g *gate) allows(key int, now time.Time) bool {
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
 	address, _ := strconv.Atoi(strings.TrimSuffix(string(login), ":"))
-	if g.visit(address) {
+	switch served, banned := g.visit(address); {
+	case served:
 		fmt.Fprint(w, r.URL.Path)
 		return
-	}
-	switch g.Refusal {
-	case "429 with Retry-After":
+	case banned:
+		w.WriteHeader(http.StatusForbidden)
+		return
+	case g.Refusal == "429 with Retry-After":
 		w.Header().Set("Retry-After", fmt.Sprint(int(max(g.Block, g.Interval).Seconds())+1))
-	case "challenge":
+	case g.Refusal == "challenge":
 		w.Header().Set("X-Amzn-Waf-Action", "challenge")
 		w.WriteHeader(http.StatusAccepted)
 	}
@@ -179,16 +193,19 @@ func (g *gate) crawl(t *testing.T, fetch func(ctx context.Context, path string) 
 	return yield{int(pages.Load()), int(lost.Load()), g.offences}
 }
 
-func (s drawnSite) roundRobin(t *testing.T) (y yield) {
+func (s limitedSite) roundRobin(t *testing.T) (y yield) {
 	synctest.Test(t, func(t *testing.T) {
 		var turn atomic.Int32
 		g := newGate(s)
-		y = g.crawl(t, func(context.Context, string) bool { return g.visit(int(turn.Add(1)) % s.Proxies) })
+		y = g.crawl(t, func(context.Context, string) bool {
+			served, _ := g.visit(int(turn.Add(1)) % s.Proxies)
+			return served
+		})
 	})
 	return y
 }
 
-func (s drawnSite) fleet(t *testing.T) (y yield) {
+func (s limitedSite) fleet(t *testing.T) (y yield) {
 	synctest.Test(t, func(t *testing.T) {
 		var c lease.Config
 		if s.Refusal == "text" {
@@ -232,4 +249,45 @@ func TestYield(t *testing.T) {
 	if mean := ratios / float64(*drawnSites); mean < 0.85 {
 		t.Errorf("on average %.2f of round-robin's pages", mean)
 	}
+}
+
+// TestYieldOnUsualSites has six workers and twelve proxies. With -v it prints the table of docs/pace.md, as medians of five runs.
+func TestYieldOnUsualSites(t *testing.T) {
+	testenv.Long(t)
+	const two = 2 * time.Second
+	for _, site := range []struct {
+		name           string
+		allowed, least int // pages, and the percentage of them that the fleet must get
+		limitedSite
+	}{
+		{"rate", 3660, 90, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "429"}},
+		{"rate, 503", 3660, 90, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "503"}},
+		{"ban after five refusals", 3660, 85, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "429", BanAfter: 5}},
+		{"quota", 3600, 80, limitedSite{Limit: "window", Interval: two, Burst: 20, Refusal: "429"}},
+		{"challenge", 3600, 72, limitedSite{Limit: "window", Interval: two, Burst: 10, Refusal: "challenge", Block: 20 * time.Second}},
+		{"network", 2745, 75, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "429", Counts: "network"}},
+		{"all addresses", 3005, 80, limitedSite{Limit: "bucket", Interval: time.Second / 5, Burst: 5, Refusal: "429", Counts: "all"}},
+		{"slow and banned proxies", 7200, 85, limitedSite{Limit: "bucket", Burst: 1, Refusal: "429", Slow: 4, Banned: 2}},
+	} {
+		s, runs := site.limitedSite, 1
+		if s.Counts, s.Workers, s.Proxies, s.Latency = cmp.Or(s.Counts, "address"), 6, 12, time.Second/2; testing.Verbose() {
+			runs = 5
+		}
+		ours, theirs := medianOf(t, runs, s.fleet), medianOf(t, runs, s.roundRobin)
+		percent := func(y yield) int { return int(math.Round(100 * float64(y.Pages) / float64(site.allowed))) }
+		t.Logf("%s: %d %% %+v, round-robin %d %% %+v", site.name, percent(ours), ours, percent(theirs), theirs)
+		if percent(ours) < site.least || ours.Lost > ours.Pages/100 || ours.Offences > max(100, theirs.Offences/5) {
+			t.Errorf("%s: want %d %% of the pages, with few lost ones and offences", site.name, site.least)
+		}
+	}
+}
+
+func medianOf(t *testing.T, runs int, run func(*testing.T) yield) yield {
+	var pages, lost, offences []int
+	for range runs {
+		y := run(t)
+		pages, lost, offences = append(pages, y.Pages), append(lost, y.Lost), append(offences, y.Offences)
+	}
+	median := func(all []int) int { return slices.Sorted(slices.Values(all))[runs/2] }
+	return yield{median(pages), median(lost), median(offences)}
 }
