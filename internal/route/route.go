@@ -196,7 +196,9 @@ func (r *Route) report(a *attempt, outcome lease.Outcome) {
 	case lease.OK:
 		report.Took = a.Took
 	case lease.RateLimited:
-		report.Detected = true
+		if report.Detected = true; a.Evidence != blame.Limited {
+			report.Outcome = lease.Unreachable // without a word of the site, it is too little for the cooldown of a fixed pace
+		}
 	case lease.Banned:
 		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged
 	case lease.Failed, lease.Unreachable:

@@ -190,18 +190,18 @@ func (s *shop) wantReports(want ...string) {
 func challenge() http.HandlerFunc { return reply(403, "Cf-Mitigated: challenge") }
 
 func TestRefusalOfOneAddress(t *testing.T) {
-	const limit, block = "3 rate_limited true", "3 banned true"
+	const limit, shed, block = "3 rate_limited true", "3 unreachable true", "3 banned true"
 	for name, test := range map[string]struct {
 		answer http.HandlerFunc
 		signs  lease.Signs
 		want   string
 	}{
 		"429":                  {answer: reply(429), want: limit},
-		"503":                  {answer: reply(503), want: limit},
+		"503":                  {answer: reply(503), want: shed},
 		"503 with Retry-After": {answer: reply(503, "Retry-After: 5"), want: limit},
-		"error of the proxy":   {answer: reply(502, "X-Squid-Error: ERR_CONNECT_FAIL"), want: limit},
-		"silence":              {answer: after(time.Hour), want: limit},
-		"slowness":             {answer: after(8 * time.Second), want: limit},
+		"error of the proxy":   {answer: reply(502, "X-Squid-Error: ERR_CONNECT_FAIL"), want: shed},
+		"silence":              {answer: after(time.Hour), want: shed},
+		"slowness":             {answer: after(8 * time.Second), want: shed},
 		"403":                  {answer: reply(403), want: block},
 		"Cloudflare":           {answer: reply(503, "Cf-Mitigated: challenge"), want: block},
 		"AWS":                  {answer: reply(202, "X-Amzn-Waf-Action: challenge"), want: block},
