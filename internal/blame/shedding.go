@@ -5,8 +5,8 @@ import "math/bits"
 // A target is unsteady while noisyAfter of its last noiseMemory attempts, roughly, were shed amid successes.
 const noisyAfter, noiseMemory = 4, 256
 
-// A target has shown a limit if it shed clustered attempts, and later served calmAfter in a row. Its next few failures are then taken
-// for that limit: near the right pace they come one by one.
+// A target shows a limit when it first sheds clustered attempts, and again whenever it has served calmAfter in a row since. Its next
+// few failures are then taken for that limit: near the right pace they come one by one.
 const clustered, calmAfter, trustedSheds = 3, 64, 6
 
 // outcomes has a bit for each of the last eight attempts, which is set if the attempt was shed. The newest is the lowest.
@@ -33,12 +33,14 @@ func (s *shedding) serve(address *outcomes) {
 
 // shed notes an attempt, and reports whether it stands alone. For an unsteady target it takes more to show a limit.
 func (s *shedding) shed(address *outcomes) (isolated bool) {
+	if !s.limits && s.last.shedOfLast(8) >= clustered-1 {
+		s.limits, s.trusted = true, 2*trustedSheds
+	}
 	switch {
 	case s.trusted > 0:
 		s.trusted--
 	case s.noise < noisyAfter:
 		isolated = address.shedOfLast(2) == 0 && s.last.shedOfLast(8) < clustered-1
-		s.limits = s.limits || s.last.shedOfLast(8) >= clustered-1
 	default:
 		isolated = address.shedOfLast(3) < 2 && s.last.shedOfLast(8) < 4
 	}

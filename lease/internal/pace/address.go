@@ -107,6 +107,9 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 func (a *address) estimate(blocked, usual, configured time.Duration) learner {
 	e := evidence{at: max(a.actual(), configured), pages: a.cycle.pages, block: max(blocked, usual), emptied: a.recovered && blocked == 0}
 	e.sustained = scale(a.cycle.mean(), margin)
+	if a.cycle.weight >= lonePages { // it may have been slowed too late
+		e.at = max(min(e.at, a.cycle.mean()), configured)
+	}
 	if !a.served { // it may have been refused for another reason
 		blocked = min(blocked, time.Minute)
 	}
@@ -139,7 +142,7 @@ func (a *address) restart(sent time.Time, blocked time.Duration) {
 	}
 	a.cycle = cycle{pages: 1, weight: 1}
 	if blocked == 0 {
-		a.cycle.length = min(sent.Sub(a.sent), time.Duration(min(a.burst, maxMemory))*a.learner.start)
+		a.cycle.length = min(scale(sent.Sub(a.sent), 1/meanJitter), time.Duration(min(a.burst, maxMemory))*a.learner.start)
 	}
 	a.sent, a.gap, a.block, a.credit, a.recovered = sent, 0, nil, lessonsPerRefusal, true
 }

@@ -85,7 +85,7 @@ func (t *blocks) served(sent time.Time, closed bool) (reopened bool) {
 func (t *blocks) ended(a *address, sent time.Time) time.Duration {
 	b := a.block
 	age, refused := sent.Sub(b.began), b.last.Sub(b.began)
-	if !b.began.Before(t.past.began) { // others have tried in its place
+	if !t.past.began.After(a.rested.Add(firstRest)) { // others have tried in its place
 		refused = max(refused, t.past.last.Sub(b.began))
 	}
 	switch rested := a.rested.Sub(b.began); {

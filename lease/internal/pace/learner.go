@@ -74,7 +74,8 @@ func (l learner) refused(e evidence) learner {
 	}
 	edge := e.at
 	if e.emptied {
-		edge = max(edge, time.Duration(math.Sqrt(float64(e.at)*float64(e.sustained))))
+		least := scale(e.sustained, float64(e.pages)/float64(e.pages+1)/margin) // the refusal has left a part of a token
+		edge = max(edge, min(least, time.Duration(math.Sqrt(float64(e.at)*float64(e.sustained)))))
 	}
 	next := learner{start: min(start, maxInterval)}
 	lowest := next.start / widest
@@ -91,7 +92,7 @@ func (l learner) horizonFor(next learner) time.Duration {
 	weight := min(1, math.Log(narrow)/math.Log(ratio(next.start, next.edge)))
 	last := max(patience*l.progress, l.horizon/2)
 	if next.start < scale(l.start, alike) && l.start < scale(next.start, alike) {
-		last = max(last, patience*l.horizon)
+		last = max(last, min(patience*l.horizon, 3*l.horizon/2+patience*l.progress))
 	}
 	return max(scale(last, weight*weight), min(pagesPerHorizon*next.start, amplePages), minHorizon)
 }
