@@ -44,6 +44,7 @@ type cycle struct {
 	pages  int
 	length time.Duration // of the last weight pages
 	weight float64       // how many pages the length stands for; older ones fade
+	rest   time.Duration // the part of length that may have been the end of a quota's window
 }
 
 // mean returns the interval of the pages before a refusal.
@@ -59,7 +60,9 @@ func (a *address) addPage() {
 	if a.burst > 0 {
 		memory = min(max(2*float64(a.burst), minMemory), maxMemory)
 	}
-	c.pages++
+	if c.pages++; c.pages >= min(a.burst, maxMemory) && c.pages >= lonePages { // a bucket would not have filled so far
+		c.length, c.rest = c.length-c.rest, 0
+	}
 	if c.weight++; c.weight > memory {
 		c.length, c.weight = scale(c.length, memory/c.weight), memory
 	}
@@ -90,7 +93,7 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	}
 	gap := max(a.sent.Sub(previous), 1)
 	if longest := max(pauseFactor*max(expected, a.learner.interval()), minPause); gap > longest {
-		a.cycle.length, a.cycle.weight = 0, 0 // the target has had time to forget
+		a.cycle = cycle{pages: a.cycle.pages} // the target has had time to forget
 		return longest
 	}
 	interval := scale(gap, 1/meanJitter) + 1 // that gives this gap
@@ -143,6 +146,9 @@ func (a *address) restart(sent time.Time, blocked time.Duration) {
 	a.cycle = cycle{pages: 1, weight: 1}
 	if blocked == 0 {
 		a.cycle.length = min(scale(sent.Sub(a.sent), 1/meanJitter), time.Duration(min(a.burst, maxMemory))*a.learner.start)
+	}
+	if a.block.step > firstRest {
+		a.cycle.rest = a.cycle.length
 	}
 	a.sent, a.gap, a.block, a.credit, a.recovered = sent, 0, nil, lessonsPerRefusal, true
 }
