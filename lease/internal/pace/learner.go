@@ -9,8 +9,9 @@ const (
 	// The bounds of an interval. A shorter one is none.
 	minInterval, maxInterval = time.Millisecond, 10 * time.Minute
 
-	// The first refusal usually ends a burst, so it says little about the limit.
-	firstSlowdown, firstInterval = 2.5, time.Second / 2
+	// The first refusal usually ends a burst, so it says little about the limit. It lengthens the interval as if burstPages had been
+	// beyond the limit, by firstSlowdown at most.
+	burstPages, firstSlowdown, firstInterval = 10, 2.5, time.Second / 2
 	// A later one lengthens the interval by a factor between these; the fewer pages came before it, the more.
 	minSlowdown, maxSlowdown = 1.1, 2
 	// widest bounds the ratio of start and edge. The mean over a block is sure to be allowed, but may be far below a limit with a penalty.
@@ -70,7 +71,7 @@ func (l learner) refused(e evidence) learner {
 	slowdown := min(max(1+1.5/float64(max(e.pages, 1)), minSlowdown), maxSlowdown)
 	start := max(e.sustained, scale(e.at, slowdown), 2*minInterval)
 	if l.start == 0 && !e.whole {
-		start = max(start, scale(e.at, firstSlowdown), firstInterval)
+		start = max(start, scale(e.at, min(1+burstPages/float64(max(e.pages, 1)), firstSlowdown)), firstInterval)
 	}
 	edge := e.at
 	if e.emptied {
