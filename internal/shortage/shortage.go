@@ -21,6 +21,9 @@ const (
 // linesPerMinute bounds the warnings of one reason.
 const linesPerMinute = 3
 
+// shortRest is how long all proxies may rest while a pace is learned.
+const shortRest = 10 * time.Second
+
 // Reason returns the obstacle of the proxies that are nearest to being free.
 func Reason(n *lease.NoMatch) string {
 	switch {
@@ -68,8 +71,11 @@ func (w *Warner) Warn(log *slog.Logger, target string, n *lease.NoMatch, waits b
 }
 
 // harmless reports whether a refusal shows no shortage: that of a retry, of several leases at once, of a request that wakes a pool,
-// or of one that waits for a pace or a starting pool.
+// or of one that waits for a pace, a short rest or a starting pool.
 func harmless(n *lease.NoMatch, waits bool) bool {
+	if waits && Reason(n) == InCooldown && n.RetryAfter > 0 && n.RetryAfter <= shortRest {
+		return true
+	}
 	return n.Excluded > 0 || n.Eligible > 0 && !n.OverRate || n.Starting && (waits || n.Considered == 0) || waits && Reason(n) == Paced
 }
 
