@@ -221,7 +221,7 @@ func (s limitedSite) fleet(t *testing.T) (y yield) {
 		rt := newTransport(t, leasehttp.Config{Store: store, Wait: time.Minute, Base: newPipes(t, g.ServeHTTP)})
 		y = g.crawl(t, func(ctx context.Context, path string) bool {
 			r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test"+path, nil)
-			resp, body, err := send(t, rt, r) //nolint:bodyclose // send closes it
+			resp, body, err := send(t, rt, r)
 			if err == nil && (body == path) != (leasehttp.VerdictOf(resp).Outcome == lease.OK) {
 				t.Errorf("%q has the verdict %+v", body, leasehttp.VerdictOf(resp))
 			}
