@@ -254,3 +254,16 @@ func TestARuleChangesTheRateOfATargetThatHasRefused(t *testing.T) {
 		p.getsAfter(2*time.Second, forShop, "a")
 	})
 }
+
+func TestASessionWakesWhenItsProxyReturns(t *testing.T) {
+	withRule(t, "during the trial of another lease", lease.Rule{}, func(p pacer) {
+		staying := lease.Request{Target: "shop", Session: "s", Stay: time.Hour, Wait: time.Hour}
+		p.detects(p.gets(staying, "a"), 0)
+		p.next()
+		time.Sleep(time.Second)
+		p.m.Remove(proxy("a", 100).Key)
+		w := p.waits(p.Context(), staying)
+		p.m.Set(proxy("a", 100))
+		p.got(w, "a", time.Now())
+	})
+}

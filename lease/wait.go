@@ -79,8 +79,11 @@ func (m *Memory) try(w *waiter, now time.Time) bool {
 // watchSession makes a refused queue wake with the session of its first request. The lanes offer it only proxies that come free, but
 // a session may also get its proxy during a trial, or cease to wait for it.
 func (m *Memory) watchSession(q *queue) {
-	name := q.head().request.Session
-	m.waiting.watch(q, name, m.members.ofSession(m.sessions.byName[name]))
+	name, key := q.head().request.Session, ""
+	if s := m.sessions.byName[name]; s != nil {
+		key = s.key
+	}
+	m.waiting.watch(q, name, key)
 }
 
 // answerRepetitions answers the waiting requests with an ID, if that has leases.

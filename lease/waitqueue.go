@@ -37,9 +37,8 @@ type queue struct {
 	lane         *lane // has the proxies of the selector
 	lanePosition timeline.Position
 
-	// The session of its first request when that was last refused, and the proxy of that session, if any.
-	session string
-	awaited *member
+	// The session of its first request when that was last refused, and the key of that session's proxy, which may be gone and return.
+	session, awaited string
 }
 
 func (q *queue) head() *waiter  { return q.waiters.Front().Value.(*waiter) }
@@ -72,8 +71,8 @@ type waitQueue struct {
 	byTarget  map[string]*targetQueues
 	byLane    map[*lane]*timeline.Timeline[inLane] // the queues of requests
 	byID      map[string][]*waiter
-	bySession queueSets[string]  // by queue.session
-	byAwaited queueSets[*member] // by queue.awaited
+	bySession queueSets // by queue.session
+	byAwaited queueSets // by queue.awaited
 	count     int
 	latest    time.Time // arrival of the newest waiter
 
@@ -84,7 +83,7 @@ type waitQueue struct {
 
 func newWaitQueue(x *index.Index[*member], rates *rateLimiter) waitQueue {
 	return waitQueue{index: x, rates: rates, byTarget: map[string]*targetQueues{}, byLane: map[*lane]*timeline.Timeline[inLane]{},
-		byID: map[string][]*waiter{}, bySession: queueSets[string]{}, byAwaited: queueSets[*member]{}}
+		byID: map[string][]*waiter{}, bySession: queueSets{}, byAwaited: queueSets{}}
 }
 
 // arrival returns the time of a new waiter. Each is later than the previous one.
@@ -122,24 +121,24 @@ func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *wait
 	return w
 }
 
-// watch makes a queue wake when a session moves, or when its proxy changes. Both may be zero.
-func (wq *waitQueue) watch(q *queue, session string, p *member) {
+// watch makes a queue wake when a session moves, or when the proxy with a key changes. Both may be empty.
+func (wq *waitQueue) watch(q *queue, session, key string) {
 	wq.bySession.move(q, q.session, session)
-	wq.byAwaited.move(q, q.awaited, p)
-	q.session, q.awaited = session, p
+	wq.byAwaited.move(q, q.awaited, key)
+	q.session, q.awaited = session, key
 }
 
-// queueSets holds queues by a key. None is under the zero key.
-type queueSets[K comparable] map[K]map[*queue]struct{}
+// queueSets holds queues by a name. None is under the empty one.
+type queueSets map[string]map[*queue]struct{}
 
-func (s queueSets[K]) move(q *queue, from, to K) {
+func (s queueSets) move(q *queue, from, to string) {
 	if from == to {
 		return
 	}
 	if delete(s[from], q); len(s[from]) == 0 {
 		delete(s, from)
 	}
-	if to == *new(K) {
+	if to == "" {
 		return
 	}
 	if s[to] == nil {
@@ -220,7 +219,7 @@ func (wq *waitQueue) dropQueue(q *queue) {
 			delete(wq.byLane, q.lane)
 		}
 	}
-	wq.watch(q, "", nil)
+	wq.watch(q, "", "")
 	if t.pinned+len(t.requests) == 0 {
 		delete(wq.byTarget, t.name)
 	}

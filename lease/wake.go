@@ -11,7 +11,7 @@ func (wq *waitQueue) wakeProxy(p *member) {
 	for _, q := range p.turns {
 		wq.wake(q)
 	}
-	wq.wakeEach(wq.byAwaited[p])
+	wq.wakeEach(wq.byAwaited[p.candidate.Key])
 }
 
 // wakeLoad wakes the waiters that a change of a proxy's leases may concern. What a session gets of its proxy differs from what others
@@ -21,7 +21,7 @@ func (wq *waitQueue) wakeLoad(p *member, freed bool) {
 		wq.offer(p)
 	}
 	if len(wq.byAwaited) > 0 && (len(p.usage) > 0 || p.exitsWithCooldowns() != [exitKinds]*exit{}) {
-		wq.wakeEach(wq.byAwaited[p])
+		wq.wakeEach(wq.byAwaited[p.candidate.Key])
 	}
 }
 
