@@ -17,7 +17,7 @@ import (
 )
 
 // Line is a connection of HTTP/1.1 for requests without a body or an upgrade, one at a time. Unlike [http.Transport] it has no
-// goroutines: passing a request through those takes a sixth of the CPU time of a page.
+// goroutines: passing a request through those takes about a seventh of the CPU time of a page.
 type Line struct {
 	conn, socket net.Conn
 	limit        io.LimitedReader // of a head
