@@ -72,7 +72,7 @@ func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, 
 	}
 	switch {
 	case classify != nil && v.Outcome != "" && v.Outcome != lease.OK:
-	case blockpage.IsDestination(signs, x.request.URL): // the client follows a redirect that was judged already
+	case x.asksForBlockPage(): // the client follows a redirect that was judged already
 		x.mark = markSign
 		return Verdict{Outcome: lease.Banned}, blame.SiteError
 	case blockpage.HasSign(signs, resp, head):
@@ -81,6 +81,13 @@ func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, 
 		v = Verdict{Retry: true}
 	}
 	return v, x.evidenceOf(v)
+}
+
+// asksForBlockPage reports whether the request is for the page to which its target redirects when it refuses, or the target that has
+// sent the client here.
+func (x *exchange) asksForBlockPage() bool {
+	from, to := resultOf(x.request.Response), x.request.URL
+	return blockpage.IsDestination(x.route.signs, to) || from != nil && blockpage.IsDestination(from.route.signs, to)
 }
 
 // evidenceOf returns what a verdict on the response shows about the proxy.

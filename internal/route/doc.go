@@ -4,8 +4,9 @@
 //	lease → dial, or reuse → attempt → blame → report, count → release
 //
 // route.go has that loop, and retry.go decides whether it goes round again. acquire.go leases, with the help of session.go and
-// room.go. tunnel.go and exchange.go are the two kinds of attempts. count.go counts each request, meter.go its bytes, and outbox.go
-// delivers both.
+// room.go. tunnel.go and exchange.go are the two kinds of attempts; late.go lets a slow exchange go on beside the next one. classify.go
+// turns an answer into evidence, and caller.go holds back a client that is refused everywhere. count.go counts each request, meter.go
+// its bytes, and outbox.go delivers both.
 //
 // # Sessions
 //

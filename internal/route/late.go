@@ -29,7 +29,9 @@ func (s *stragglers) add(x *exchange) {
 	s.all = append(s.all, x)
 	first, announce := s.first, s.announce
 	go func() {
-		if <-x.arrived; x.arrival.err == nil && first.CompareAndSwap(nil, x) {
+		if <-x.arrived; x.arrival.err != nil {
+			x.attempt.release() // retries that kept their leases could wait for each other
+		} else if first.CompareAndSwap(nil, x) {
 			announce()
 		}
 	}()
@@ -112,11 +114,19 @@ func (r *Route) await(x *exchange, patience time.Duration) *exchange {
 func (r *Route) overtaken(x *exchange) bool {
 	a := x.attempt
 	a.Evidence, a.Late, a.Shed, a.unclear = blame.Refused, true, x.stage.Load() >= asking, true
-	if r.judge(); !r.planRetry(a) {
+	r.judge()
+	if staying := r.request.Session != "" && a.fault == "" && x.sent.Load(); staying || !r.planRetry(a) {
 		return false
 	}
 	r.late.add(x)
 	return true
+}
+
+// leaveBehind ends the stragglers of a session that goes on at another address, because the answer must come from there.
+func (r *Route) leaveBehind(next *attempt) {
+	if r.request.Session != "" && len(r.late.all) > 0 && (next.Rotating || next.Proxy != r.late.all[0].attempt.Proxy) {
+		r.late.drop(nil)
+	}
 }
 
 // prefer makes a straggler the last exchange in place of another. Those that were no faster have shown nothing.
@@ -130,29 +140,30 @@ func (r *Route) prefer(x, last *exchange) {
 		last.abort()
 	}
 	r.late.drop(x)
+	r.excluded = slices.DeleteFunc(r.excluded, func(proxy string) bool { return proxy == x.attempt.Proxy }) // its answer decides that
 	r.attempts = append(slices.DeleteFunc(r.attempts, func(a *attempt) bool { return a == x.attempt }), x.attempt)
 }
 
-// awaitStragglers returns the exchange for the caller when no further attempt follows: the last one, or a straggler that does better.
-func (r *Route) awaitStragglers(last *exchange) *exchange {
-	if len(r.late.all) == 0 || last.attempt.Evidence.Succeeded() {
-		return last
+// awaitStragglers ends the stragglers when no further attempt has begun. It returns the one whose result replaces that of the last
+// exchange, or nil.
+func (r *Route) awaitStragglers(last *exchange) (x *exchange) {
+	if len(r.late.all) == 0 {
+		return nil
 	}
-	var end <-chan time.Time
-	pending := r.late.has(last.attempt)
-	if !pending {
-		end = time.After(lastCall - time.Since(r.began))
-	}
-	x := r.late.wait(end)
 	switch {
-	case x != nil:
-		r.prefer(x, last)
-	case pending:
-		x = last
-	default:
-		return last
+	case r.late.has(last.attempt):
+		x = r.late.wait(nil)
+	case !last.attempt.Evidence.Succeeded():
+		x = r.late.wait(time.After(lastCall - time.Since(r.began)))
 	}
-	x.classify()
-	r.judge()
+	if x != nil {
+		r.prefer(x, last)
+	} else if r.late.has(last.attempt) { // all have failed
+		x = last
+	}
+	if r.late.drop(x); x != nil {
+		x.classify()
+		r.judge()
+	}
 	return x
 }

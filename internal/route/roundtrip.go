@@ -14,7 +14,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	var x *exchange
 	ctx, unsent, visit := req.Context(), req.Body, r.visitOf(req)
 	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
-	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
+	try := func(ctx context.Context, a *attempt) (retry bool) {
 		if x != nil && !r.late.has(x.attempt) {
 			x.abort()
 		}
@@ -24,15 +24,19 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 			unsent, retry = bodyAgain(req)
 		}
 		return retry
-	})
+	}
+	err := r.run(ctx, try)
+	for first := r.awaitStragglers(x); first != nil; first = r.awaitStragglers(x) {
+		if x = first; x.verdict.Retry && r.goesOn(ctx, x.attempt) {
+			err = r.run(ctx, try)
+		}
+	}
 	if unsent != nil {
 		_ = unsent.Close()
 	}
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
 	}
-	x = r.awaitStragglers(x)
-	r.late.drop(x)
 	r.concludeHTTP(x)
 	if err != nil && ctx.Err() != nil && x.failure == nil {
 		x.failure = r.unleased(ctx, ctx.Err())
@@ -46,6 +50,7 @@ func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
 	if x.attempt.Sent, patience = r.visit.Begin(x.attempt.Proxy); r.rt.cfg.Classify != nil || !mayOverlap(x.request) {
 		patience = 0
 	}
+	r.leaveBehind(x.attempt)
 	x.start(body, patience > 0 || len(r.late.all) > 0)
 	first := r.await(x, patience<<len(r.late.all))
 	if first == nil {

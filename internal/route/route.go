@@ -102,15 +102,22 @@ func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (re
 		retry := try(trying, a)
 		a = r.last() // an earlier one may have got the answer
 		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
-		r.judge()
-		if !retry || ctx.Err() != nil || !r.planRetry(a) {
+		if r.judge(); !retry || !r.goesOn(ctx, a) {
 			return nil
 		}
-		if !r.late.has(a) {
-			a.release() // retries that kept their leases could wait for each other
-		}
-		r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
 	}
+}
+
+// goesOn reports whether another attempt follows a failed one, and prepares it.
+func (r *Route) goesOn(ctx context.Context, a *attempt) bool {
+	if ctx.Err() != nil || !r.planRetry(a) {
+		return false
+	}
+	if !r.late.has(a) {
+		a.release() // retries that kept their leases could wait for each other
+	}
+	r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
+	return true
 }
 
 // nextAttempt leases a proxy, and adds an attempt through it.
