@@ -31,7 +31,7 @@ type audience struct {
 	run               int    // its successes in a row
 	lastAt, earlierAt time.Time
 
-	troubled   digest // the last caller that was served, and then got a marked refusal
+	troubled   digest // the last caller that was served, and then got a refusal that an expired login does not explain
 	troubledAt time.Time
 }
 
@@ -78,7 +78,7 @@ func (u *audience) alone(caller digest, now time.Time) bool {
 	return u.run >= aloneAfter || now.Sub(u.earlierAt) > aloneTime
 }
 
-// trouble notes the beginning of marked refusals for a caller, and reports whether another has just had the same.
+// trouble notes the beginning of such refusals for a caller, and reports whether another has just had the same.
 func (u *audience) trouble(caller digest, now time.Time) bool {
 	shared := u.troubled != caller && now.Sub(u.troubledAt) < sameTime
 	u.troubled, u.troubledAt = caller, now

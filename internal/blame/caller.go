@@ -7,8 +7,8 @@ import (
 
 // The bounds of what a caller may cause while it is unknown whether the site refuses the addresses or the caller.
 const (
-	// A caller counts as refused after so many refusals without a success, at so many addresses.
-	refusedAfter, refusedAt = 4, 3
+	// A caller counts as refused after so many refusals without a success, at so many addresses. Fewer addresses do after some time.
+	refusedAfter, refusedAt, refusedTime = 4, 3, 10 * time.Second
 	// maxCharged is how many addresses are reported for such a series.
 	maxCharged = 2
 	// trustTime is how long a series of a caller whose refusals have passed before is taken for a matter of the addresses, and
@@ -53,14 +53,12 @@ type series struct {
 	next, retryAfter time.Time // of a caller that is held back: its next request, and the time that the site has named
 }
 
-func (s *series) refused() bool { return s.refusals >= refusedAfter && len(s.proxies) >= refusedAt }
-
 // charge reports whether a proxy is among the few that are reported without proof, and adds it if there is room.
 func (s *series) charge(proxy string, limit int) bool {
 	if !slices.Contains(s.charged, proxy) && len(s.charged) < limit {
 		s.charged = append(s.charged, proxy)
 	}
-	return slices.Contains(s.charged, proxy)
+	return limit > 0 && slices.Contains(s.charged, proxy)
 }
 
 func (s *series) pause(now time.Time) time.Duration {

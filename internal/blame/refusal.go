@@ -1,9 +1,6 @@
 package blame
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // refusal is a failed attempt with all that decides whether it is about the address. The URL or the caller may be the cause instead.
 type refusal struct {
@@ -25,19 +22,33 @@ type refusal struct {
 func (r refusal) settle() Past {
 	c, past := r.caller, r.Past
 	c.clear = c.clear || r.clear
-	if past.Convincing = !r.Rotating && r.convincing(); !past.Convincing && c.refused() {
+	if past.Convincing = !r.Rotating && r.convincing(); !past.Convincing && r.everywhere() {
 		past.Excused, c.excused = r.othersServed, r.othersServed
 		r.restrain()
 	}
 	return past
 }
 
+// everywhere reports whether the caller is refused at all the addresses that it gets.
+func (r refusal) everywhere() bool {
+	c := r.caller
+	few := r.spent() || !r.Session && r.now.Sub(c.began) >= refusedTime
+	return c.refusals >= refusedAfter && (len(c.proxies) >= refusedAt || few)
+}
+
+// spent reports whether the refusal looks like that of a key whose quota is used up. A report would cost the proxy for as long.
+func (r refusal) spent() bool { return r.Credentials && !r.Session && r.RetryAfter > trustedRetryAfter }
+
 // convincing reports whether the refusal is reported without comparison.
 func (r refusal) convincing() bool {
 	c := r.caller
 	switch {
+	case r.spent():
+		return r.clear && c.recovered && c.refusals == 1 // its refusals have been about single addresses before
+	case r.everywhere() && !r.trusted() && len(c.charged) > 0:
+		return false // each further report would slow the pace for all callers
 	case r.trial:
-		return !c.refused() || r.trusted() || slices.Contains(c.charged, r.Proxy)
+		return !r.everywhere() || r.trusted()
 	case r.Evidence.blocks() && r.Past.ForbiddenURLs+1 >= bannedAfter && len(c.proxies) < refusedAt && (r.alone || r.Session):
 		return true // there is little to compare with
 	case !r.clear, r.Evidence != Limited && !r.Past.ServedTarget && !r.tied():
@@ -51,7 +62,7 @@ func (r refusal) tied() bool { return r.Session && r.Credentials && r.Evidence =
 
 // credible reports whether the caller is unlikely to be the cause. A site that fails for all may be down, whoever asks.
 func (r refusal) credible() bool {
-	return r.known && (r.caller.recovered || r.caller.shared || !r.Shed && (r.changing || !r.Credentials))
+	return r.known && (r.caller.recovered || r.caller.shared || !r.Shed && (r.changing || !r.Credentials && r.alone))
 }
 
 // trusted reports whether the refusals of the caller may be reported for any number of addresses.
@@ -68,7 +79,7 @@ func (r refusal) trusted() bool {
 // allowance returns for how many addresses the refusals of a caller that is not trusted are reported, so that the pace is learned.
 func (r refusal) allowance() int {
 	switch {
-	case r.credible(), r.tied(), r.Session && (r.known || r.Evidence == Limited):
+	case r.credible() && !r.othersServed, r.tied(), r.Session && (r.known || r.Evidence == Limited):
 		return maxCharged
 	case r.othersServed, !r.alone && !(r.many && r.known):
 		return 0

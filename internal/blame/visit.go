@@ -97,7 +97,6 @@ func (v Visit) Reported(proxy string, fault lease.Outcome) {
 	address := h.addresses.get(key, now)
 	address.reported, address.banned = h.tick(), fault == lease.Banned
 	h.addresses.put(key, address, now)
-	fetch(&h.sites, v.target, now).shedding.limited()
 }
 
 // Weigh notes the last of the attempts so far, and returns its past. It does so at once, because the other requests under way meet
@@ -161,7 +160,7 @@ func (v Visit) noteRefusal(a Attempt, challenges int, now time.Time) Past {
 	r.many, r.othersServed = site.audience.manyURLs(), site.audience.sent > c.since
 	r.trial, r.Past.Isolated = v.noteAddress(a, site, now)
 	r.clear = v.clearsURL(r, challenges, site.audience.guards(v.url, challenges, now))
-	if r.clear && !c.clear && c.served && a.Evidence.marked() {
+	if r.clear && !c.clear && c.served && (a.Evidence.marked() || !a.Shed && !v.Credentials) {
 		c.shared = site.audience.trouble(v.who, now)
 	}
 	return r.settle()

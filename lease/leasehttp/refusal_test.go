@@ -33,6 +33,7 @@ type shop struct {
 	rt       *leasehttp.Transport
 	pages    atomic.Int32
 	requests atomic.Int32
+	learns   atomic.Bool // the store learns from refusals
 
 	mu      sync.Mutex
 	answer  func(proxy string, r *http.Request) http.HandlerFunc // nil for the page
@@ -82,7 +83,7 @@ func (s *shop) Report(ctx context.Context, id string, r lease.Report) error {
 		s.faulted = time.Now()
 	}
 	s.mu.Unlock()
-	if r.Detected { // what follows from a refusal is tested elsewhere
+	if r.Detected && !s.learns.Load() { // what follows from a refusal is tested elsewhere
 		r.Detected, r.RetryAfter = false, max(r.RetryAfter, 2*time.Second)
 	}
 	return s.Memory.Report(ctx, id, r)
@@ -237,6 +238,20 @@ func TestWhatIsNoRefusal(t *testing.T) {
 			s.wantReports()
 		}, lease.Rule{Name: "shop.test", Blocked: signs})
 	}
+}
+
+func TestBlockPageOnAnotherDomainIsNoPage(t *testing.T) {
+	inShop(t, "redirect", func(s *shop) {
+		s.refuse(reply(302, "Location: http://guard.test/captcha"), func(_ string, r *http.Request) bool { return r.Host == "shop.test" })
+		resp, err := (&http.Client{Transport: s.rt}).Get("http://shop.test/")
+		if err != nil {
+			s.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if v := leasehttp.VerdictOf(resp); v.Outcome != lease.Banned {
+			s.Errorf("the verdict is %+v", v)
+		}
+	}, lease.Rule{Name: "shop.test", Blocked: lease.Signs{Redirect: "/captcha"}})
 }
 
 func TestSuccessIsReportedWithItsTime(t *testing.T) {
