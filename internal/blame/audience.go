@@ -15,7 +15,8 @@ const (
 	// So many different URLs that fail in a row show that the URL is not the cause. The second number is for a target that has
 	// forbidden single pages.
 	urlSeries, longURLSeries = 4, 8
-	// A target guards single pages for guardedTime after a request got guardedAfter challenges while no other URL failed.
+	// A target guards single pages for guardedTime after a request got guardedAfter challenges while no other URL failed, unless
+	// a challenged request has got its page within urlMemory.
 	guardedAfter, guardedTime = 3, 5 * time.Minute
 )
 
@@ -26,6 +27,7 @@ type audience struct {
 	forbidden   bool     // one of these was forbidden
 	private     bool     // single URLs were forbidden between successes
 	guardedAt   time.Time
+	passedAt    time.Time // when a challenged request last got its page
 
 	last              digest // the caller of the last success
 	run               int    // its successes in a row
@@ -62,7 +64,7 @@ func (u *audience) manyURLs() bool {
 // guards notes how often a request has been challenged, and reports whether the target challenges every request for certain pages.
 func (u *audience) guards(url digest, challenges int, now time.Time) bool {
 	switch {
-	case u.manyURLs():
+	case u.manyURLs(), now.Sub(u.passedAt) < urlMemory:
 		u.guardedAt = time.Time{}
 	case challenges >= guardedAfter && len(without(u.failed, url)) == 0:
 		u.guardedAt = now

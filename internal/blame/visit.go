@@ -113,7 +113,9 @@ func (v Visit) Weigh(attempts []Attempt) Past {
 	defer h.mu.Unlock()
 	switch {
 	case a.Evidence.Succeeded():
-		v.noteSuccess(a, now)
+		if v.noteSuccess(a, now); count(attempts, Challenged) > 0 {
+			fetch(&h.sites, v.target, now).audience.passedAt = now
+		}
 	case a.Shed, a.Evidence.blocks(), a.Evidence == Limited:
 		return v.noteRefusal(a, count(attempts, Challenged), now)
 	}

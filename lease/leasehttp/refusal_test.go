@@ -457,6 +457,25 @@ func TestGuardedPagesStopBeingReported(t *testing.T) {
 	})
 }
 
+func TestChallengeThatARetryPassesShowsNoGuardedPage(t *testing.T) {
+	inShop(t, "three addresses in a row", func(s *shop) {
+		challenges := func(n int) {
+			s.refuse(challenge(), func(string, *http.Request) bool { n--; return n >= 0 })
+		}
+		s.mustCrawl(16)
+		challenges(3)
+		s.mustCrawl(16)
+		time.Sleep(10 * time.Second)
+		s.mustCrawl(16)
+		s.faults = nil
+		challenges(1)
+		began := time.Now()
+		if s.mustCrawl(1); s.faulted.Sub(began) != shopLatency {
+			s.Errorf("the next challenge was reported after %v, want at once", s.faulted.Sub(began))
+		}
+	})
+}
+
 func TestUnsteadySiteIsNotTakenForALimit(t *testing.T) {
 	inShop(t, "one in twenty", func(s *shop) {
 		s.mustCrawl(16)
