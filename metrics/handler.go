@@ -40,7 +40,7 @@ func (p *Process) Handler() http.Handler {
 // for each of them, which in a large fleet costs several collections of the whole heap per scrape.
 type handler struct {
 	process *Process
-	whole   http.Handler // serves all series, for the format that only the library writes
+	whole   http.Handler // serves all series, for the format and the filter that only the library has
 	rest    http.Handler // serves those of the registry, without compression
 	slots   chan struct{}
 }
@@ -60,7 +60,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many scrapes are in progress: try again", http.StatusServiceUnavailable)
 		return
 	}
-	if strings.Contains(r.Header.Get("Accept"), "protobuf") {
+	if strings.Contains(r.Header.Get("Accept"), "protobuf") || r.URL.Query().Has("name[]") {
 		h.whole.ServeHTTP(w, r)
 		return
 	}

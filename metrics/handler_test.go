@@ -80,3 +80,14 @@ func TestScrapeAllocatesNothingPerProxy(t *testing.T) {
 		t.Errorf("a scrape of one proxy allocates %v times, and one of %d proxies %v times", few, proxies, many)
 	}
 }
+
+func TestScrapeOfChosenNames(t *testing.T) {
+	h := withProbes(t, metrics.Config{}, []string{"default/a"}).Handler()
+	for name, series := range map[string]int{"proxyfleet_build_info": 1, "proxyfleet_healthcheck_failures_total": 2} {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics?name[]="+name, nil))
+		if text := w.Body.String(); strings.Count(text, "\n"+name) != series || strings.Count(text, "# TYPE") != 1 {
+			t.Errorf("a scrape of %s has:\n%s", name, text)
+		}
+	}
+}
