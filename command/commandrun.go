@@ -59,7 +59,6 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	if err := c.open(cmd.Context(), o); err != nil {
 		return err
 	}
-	defer c.closeEntrance()
 
 	ctx, stopCommand := context.WithCancel(cmd.Context())
 	defer stopCommand()
@@ -69,11 +68,16 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 		fleetErr = c.runFleet(ctx)
 		stopCommand()
 	})
-	if err := c.awaitProxies(ctx); err != nil {
+	var bundle string
+	err := c.awaitProxies(ctx)
+	if err == nil {
+		bundle, err = c.writeBundle() // not before: a signal that ends the wait may leave no time to remove it
+	}
+	if err != nil {
 		stopFleet()
 		return errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0]))
 	}
-	err := c.runCommand(ctx)
+	err = c.runCommand(ctx, bundle)
 	stopFleet()
 	c.printSummary()
 	if fleetErr != nil {
@@ -181,7 +185,7 @@ func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
 	return census, err
 }
 
-func (c *commandRun) runCommand(ctx context.Context) error {
+func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 	args := c.options.command
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.environment, c.stdin, c.stdout, c.stderr
@@ -191,7 +195,7 @@ func (c *commandRun) runCommand(ctx context.Context) error {
 			c.say("warning: no request has reached the gateway in %v: %s", quietStart, bypassHint)
 		}
 	})()
-	return child.RunBound(ctx, cmd, c.options.shutdownTimeout)
+	return child.RunBound(ctx, cmd, c.options.shutdownTimeout, bundle)
 }
 
 func (c *commandRun) printSummary() {

@@ -17,8 +17,8 @@ import (
 // entrance is how the command of a run reaches the gateway.
 type entrance struct {
 	environment child.Environment
-	bundle      string      // the path of a temporary file, or empty
-	used        atomic.Bool // a client has connected
+	roots       *child.Bundle // nil without inspection
+	used        atomic.Bool   // a client has connected
 }
 
 // openEntrance fits the gateway to the command, and the environment to the gateway.
@@ -68,17 +68,20 @@ func (c *commandRun) shareRoots(config *gateway.Config) error {
 	}
 	config.SiteRoots = roots.Pool()
 	roots.Add([]byte(c.gateway.ca()))
-	if c.bundle, err = roots.WriteTemp(); err != nil {
-		return fmt.Errorf("the CA bundle cannot be written: %w; set TMPDIR to a writable directory", err)
-	}
-	c.environment = c.environment.WithBundle(c.bundle)
+	c.roots = roots
 	return nil
 }
 
-func (e *entrance) closeEntrance() {
-	if e.bundle != "" {
-		_ = os.Remove(e.bundle) // it holds no secret
+// writeBundle gives the environment a temporary file with the roots, and returns its path. That is empty without inspection.
+func (e *entrance) writeBundle() (path string, err error) {
+	if e.roots == nil {
+		return "", nil
 	}
+	if path, err = e.roots.WriteTemp(); err != nil {
+		return "", fmt.Errorf("the CA bundle cannot be written: %w; set TMPDIR to a writable directory", err)
+	}
+	e.environment = e.environment.WithBundle(path)
+	return path, nil
 }
 
 // watchedListener notes that it has accepted a connection.

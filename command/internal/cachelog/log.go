@@ -5,6 +5,7 @@ package cachelog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -56,10 +57,13 @@ func Open(path string) (*Log, error) {
 			return nil
 		})
 	})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		return l, nil
 	}
-	return l, nil
+	if _, missing := os.Stat(path); missing == nil {
+		err = fmt.Errorf("%w; delete the file to start afresh", err)
+	}
+	return nil, err
 }
 
 func (l *Log) withFile(use func(lease.Log) error) error {

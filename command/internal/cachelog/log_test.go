@@ -3,6 +3,7 @@ package cachelog
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +53,14 @@ func TestProcessesKeepEachOthersRecords(t *testing.T) {
 	save(t, b, cooldown("b", 3), gone("ended"), gone("renewed"), cooldown("both", 6), cooldown("shortened", 4))
 	save(t, a, gone("cleared"))
 	expect(t, path, map[string]int64{"old": 1, "a": 2, "b": 3, "renewed": 5, "both": 7, "shortened": 4})
+}
+
+func TestDamagedFileHasARemedy(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases.db")
+	testenv.Check(t, os.WriteFile(path, []byte("damaged"), 0o600))
+	if _, err := Open(path); err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "delete the file") {
+		t.Errorf("got %v, want the path and the advice to delete it", err)
+	}
 }
 
 func TestFailedSaveIsRepeated(t *testing.T) {

@@ -38,10 +38,12 @@ func Run(ctx context.Context, cmd *exec.Cmd) error { return run(ctx, cmd, func(*
 
 // RunBound is like [Run], for a command that must not outlive this process. If the process is killed, so are the command and its
 // descendants. If ctx ends for another reason than a signal, the command gets SIGTERM, and is killed after grace.
-func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration) error {
+// In any case the file temp is removed at the end, unless the name is empty.
+func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration, temp string) error {
+	defer func() { _ = os.Remove(temp) }()
 	runtime.LockOSThread() // the kernel's signal for the death of a parent follows the thread that has started the child
 	defer runtime.UnlockOSThread()
-	guard := startGuard(cmd)
+	guard := startGuard(cmd, temp)
 	defer guard.dismiss()
 	return run(ctx, cmd, func(r *relay) {
 		guard.watch(cmd.Process.Pid)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // in case the test runs under nohup
 		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Stdin, cmd.Stdout = os.Stdin, os.Stdout
-		os.Exit(codeOf(RunBound(ctx, cmd, time.Minute)))
+		os.Exit(codeOf(RunBound(ctx, cmd, time.Minute, os.Getenv("TEMP_OF_JOB"))))
 	case len(args) == 1 && args[0] == "listener":
 		signals := make(chan os.Signal, 8)
 		signal.Notify(signals, forwardedSignals()...)
@@ -138,6 +139,21 @@ func TestDescendantsDieWithTheParent(t *testing.T) {
 	j.expectEnd(t, -1)
 }
 
+func TestTemporaryFileEndsWithTheParent(t *testing.T) {
+	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		path := filepath.Join(t.TempDir(), "a bundle")
+		testenv.Check(t, os.WriteFile(path, nil, 0o600))
+		t.Setenv("TEMP_OF_JOB", path)
+		j := startJob(t, "sh", "-c", `test -f "$TEMP_OF_JOB" && echo ready && read -r _`)
+		j.Process.Signal(s)
+		j.Wait()
+		poll.Until(t, "the file is gone", func() bool {
+			_, err := os.Stat(path)
+			return err != nil
+		})
+	}
+}
+
 func TestEndOfContextEndsTheChild(t *testing.T) {
 	testenv.Long(t)
 	for script, want := range map[string]syscall.Signal{"": syscall.SIGTERM, "trap '' TERM;": syscall.SIGKILL} {
@@ -148,7 +164,7 @@ func TestEndOfContextEndsTheChild(t *testing.T) {
 			output.Read(make([]byte, 1))
 			cancel()
 		}()
-		if err := RunBound(ctx, cmd, time.Second); codeOf(err) != exitSignaled+int(want) {
+		if err := RunBound(ctx, cmd, time.Second, ""); codeOf(err) != exitSignaled+int(want) {
 			t.Errorf("%q: got %v, want death by %v", script, err, want)
 		}
 	}

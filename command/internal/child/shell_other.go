@@ -21,6 +21,6 @@ func (*witness) dismiss()           {}
 // guard does nothing here.
 type guard struct{}
 
-func startGuard(*exec.Cmd) guard { return guard{} }
-func (guard) watch(int)          {}
-func (guard) dismiss()           {}
+func startGuard(*exec.Cmd, string) guard { return guard{} }
+func (guard) watch(int)                  {}
+func (guard) dismiss()                   {}

@@ -34,8 +34,8 @@ type shell struct {
 	input io.WriteCloser
 }
 
-func startShell(script string, attributes *syscall.SysProcAttr) shell {
-	cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c", script)
+func startShell(script string, attributes *syscall.SysProcAttr, args ...string) shell {
+	cmd := exec.CommandContext(context.Background(), "/bin/sh", append([]string{"-c", script, "sh"}, args...)...)
 	cmd.Env, cmd.SysProcAttr = []string{"PATH=/usr/bin:/bin:" + os.Getenv("PATH")}, attributes
 	input, err := cmd.StdinPipe()
 	if err != nil || cmd.Start() != nil {
@@ -79,20 +79,21 @@ func (w *witness) saw(s os.Signal) bool {
 }
 
 // guardScript reads the ID of a process, and kills it with its descendants unless a second line follows. It stops each one first,
-// so that none starts another meanwhile.
+// so that none starts another meanwhile. At the end it removes the file that its argument names.
 const guardScript = `end() {
 	kill -STOP "$1"
 	for p in $(cat /proc/"$1"/task/*/children || pgrep -P "$1"); do end "$p"; done
 	kill -KILL "$1"
 }
-read -r child && [ "$child" ] && { read -r _ || end "$child"; }`
+read -r child && [ "$child" ] && { read -r _ || end "$child"; }
+rm -f -- "$1"`
 
 // guard kills a child when this process dies. It is a process of its own session, so that signals to the job do not reach it.
 type guard struct{ shell }
 
 // startGuard prepares for a command that has not started yet.
-func startGuard(cmd *exec.Cmd) guard {
-	g := guard{startShell(guardScript, &syscall.SysProcAttr{Setsid: true})}
+func startGuard(cmd *exec.Cmd, temp string) guard {
+	g := guard{startShell(guardScript, &syscall.SysProcAttr{Setsid: true}, temp)}
 	if g.cmd == nil {
 		cmd.SysProcAttr = dieWithParent()
 	}
