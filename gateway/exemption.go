@@ -15,7 +15,7 @@ import (
 const (
 	// exemptTime is for how long tunnels are relayed after inspection has failed.
 	exemptTime = 5 * time.Minute
-	// trustTime is for how long a request shows that its client accepts the CA.
+	// trustTime is for how long a used connection shows that its client accepts the CA.
 	trustTime = 24 * time.Hour
 	// warningsPerMinute bounds the warnings about exemptions. Further ones have level debug.
 	warningsPerMinute = 10
@@ -39,8 +39,8 @@ type fitness int
 
 const (
 	untried fitness = iota
-	doubted         // a connection has ended without a request, which is how some clients reject a certificate
-	working         // a request has come
+	doubted         // a connection has ended unused, which is how some clients reject a certificate
+	working         // a connection was used
 	unfit
 )
 
@@ -50,8 +50,20 @@ type exemptions struct {
 	known recent.Map[pairing, fitness]
 
 	mu       sync.Mutex
+	opening  map[pairing]int // connections that have sent a ClientHello, and may still send their first bytes
 	minute   int64
 	warnings int // in that minute
+}
+
+// countOpening changes the number of connections of a pairing that are opening, and returns it.
+func (e *exemptions) countOpening(p pairing, by int) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n := e.opening[p] + by
+	if e.opening[p] = n; n == 0 {
+		delete(e.opening, p)
+	}
+	return n
 }
 
 func (e *exemptions) has(p pairing) bool {

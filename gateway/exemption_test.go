@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -151,6 +152,50 @@ func TestClientsThatNeedATunnel(t *testing.T) {
 		hangUp(f)
 		f.equal("relayed", f.relays("shop.test:443"), false)
 	})
+}
+
+// A client of HTTP/2 that begins with several requests opens a connection for each, and closes all but one unused.
+func TestHangUpsOfHealthyClients(t *testing.T) {
+	ca := inspect(t).ca
+	type opener func() *tls.Conn
+	for name, c := range map[string]struct {
+		visit   func(*fixture, opener)
+		relayed bool
+	}{
+		"a spare connection ends before the first request": {visit: func(_ *fixture, open opener) {
+			used := open()
+			open().Close()
+			advance(time.Millisecond)
+			io.WriteString(used, "G")
+		}},
+		"the handshake takes too long": {visit: func(f *fixture, _ opener) {
+			c := f.ask("", "CONNECT shop.test:443")
+			tls.Client(c, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
+				advance(3 * time.Second)
+				return c.Close()
+			}}).Handshake()
+		}},
+		"no connection is used": {relayed: true, visit: func(_ *fixture, open opener) {
+			open()
+			open().Close()
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log events
+			virtual(t, func(f *fixture) {
+				c.visit(f, func() *tls.Conn {
+					c := tls.Client(f.ask("", "CONNECT shop.test:443"), &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
+					c.Handshake()
+					return c
+				})
+				advance(3 * time.Second)
+				f.equal("warned", strings.Contains(log.String(), "proxyfleet ca"), c.relayed)
+				f.equal("relayed", (&inspecting{fixture: f, ca: ca}).relays("shop.test:443"), c.relayed)
+			}, func(c *gateway.Config) {
+				c.Inspect, c.CA, c.Logger = []string{"*"}, ca, slog.New(slog.NewTextHandler(&log, nil))
+			})
+		})
+	}
 }
 
 func TestExemptionEnds(t *testing.T) {

@@ -29,7 +29,7 @@ type inspector struct {
 }
 
 func newInspector(c Config) (_ *inspector, err error) {
-	in := new(inspector)
+	in := &inspector{exempt: exemptions{opening: map[pairing]int{}}}
 	if in.hosts, err = destination.ParseHosts("gateway: Inspect", c.Inspect); len(c.Inspect) == 0 {
 		return in, nil
 	}
@@ -47,10 +47,11 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	if to.port == 443 {
 		patience = headTimeout
 	}
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	opened := time.Now()
+	_ = c.SetReadDeadline(opened.Add(patience))
 	switch err := c.readAhead(); {
 	case err == nil && c.ahead[0] == tlsHandshake:
-		g.decrypt(c, u, to)
+		g.decrypt(c, u, to, opened)
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded):
 		g.relay(c, confirmed{}, u, to)
 	default:
@@ -59,7 +60,7 @@ func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 }
 
 // decrypt ends the TLS of a client, or relays it if the gateway does not accept its ClientHello.
-func (g *Gateway) decrypt(c *client, u user, to address) {
+func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 	var in *inspection
 	greeted := &greeting{peer: c.peer}
 	below := &cork{Conn: greeted, buffers: &g.inspector.buffers}
@@ -78,11 +79,16 @@ func (g *Gateway) decrypt(c *client, u user, to address) {
 		SessionTicketsDisabled:      true, // their key would end with this connection
 	})
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
-	switch err := conn.HandshakeContext(g.ctx); {
-	case err == nil:
+	err := conn.HandshakeContext(g.ctx)
+	if err == nil {
 		c.peer, c.inspected, in.cork = peer{Conn: conn}, in, below
 		g.serveDecrypted(c, conn.ConnectionState().NegotiatedProtocol)
 		return
+	}
+	if in != nil {
+		in.exemptions.countOpening(in.pairing, -1)
+	}
+	switch {
 	case !greeted.accepted && !greeted.broken:
 		c.peer = greeted.rewound()
 		g.relay(c, confirmed{}, u, to)
@@ -90,8 +96,8 @@ func (g *Gateway) decrypt(c *client, u user, to address) {
 	case !greeted.accepted, g.ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case isAlert(err):
 		in.noteRejection(unfit)
-	default:
-		in.noteRejection(doubted)
+	case time.Since(opened) < helloTimeout: // later, the client has probably tired of waiting
+		in.noteHangUp(g.ctx)
 	}
 	_ = c.Close()
 }
@@ -109,6 +115,7 @@ func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspec
 	if !listed || in.browser && g.cfg.RelayBrowsers || in.exemptions.has(in.pairing) {
 		return nil, errDeclined
 	}
+	in.exemptions.countOpening(in.pairing, 1)
 	return in, nil
 }
 
@@ -116,10 +123,14 @@ func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspec
 func (g *Gateway) serveDecrypted(c *client, protocol string) {
 	in := c.inspected
 	_ = c.SetReadDeadline(time.Now().Add(helloTimeout))
-	switch err := c.readAhead(); {
+	err := c.readAhead()
+	if err == nil {
+		in.exemptions.confirm(in.pairing)
+	}
+	switch in.exemptions.countOpening(in.pairing, -1); {
 	case err == nil, g.ctx.Err() != nil:
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		in.noteRejection(doubted)
+		in.noteHangUp(g.ctx)
 	case protocol == "" && in.to.port != 443:
 		in.exemptions.add(in.pairing, doubted, "the client waits for the site to speak first")
 	}

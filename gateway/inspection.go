@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/route"
 )
 
@@ -41,6 +42,15 @@ func (in *inspection) noteRejection(f fitness) {
 	} else if f == unfit {
 		in.exemptions.log.Log(context.Background(), in.exemptions.level(), "a browser has rejected the CA",
 			"client", in.client, "host", in.site().String(), "reason", rejectedCA)
+	}
+}
+
+// noteHangUp records that the client has closed the connection unused. It may have opened several and needed one, so those that
+// are still opening get time to show that.
+func (in *inspection) noteHangUp(ctx context.Context) {
+	e := in.exemptions
+	if e.countOpening(in.pairing, 0) == 0 || e.known.Get(in.pairing) != untried || pause.For(ctx, helloTimeout) {
+		in.noteRejection(doubted)
 	}
 }
 
