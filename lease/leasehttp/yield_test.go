@@ -100,7 +100,7 @@ func (g *gate) visit(address int) (served, banned bool) {
 	if address < g.Slow {
 		latency *= 4
 	}
-	defer time.Sleep(latency)
+	defer func() { time.Sleep(latency) }()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	banned = address >= g.Proxies-g.Banned || g.BanAfter > 0 && g.strikes[address] >= g.BanAfter
@@ -111,7 +111,10 @@ func (g *gate) visit(address int) (served, banned bool) {
 		g.blocked[address] = now.Add(g.Block)
 	}
 	g.strikes[address]++
-	g.offences++
+	if g.offences++; g.Refusal == "tarpit" {
+		latency += 15 * time.Second
+		return true, false
+	}
 	return false, banned
 }
 
@@ -187,7 +190,7 @@ func (g *gate) crawl(t *testing.T, fetch func(ctx context.Context, path string) 
 		})
 	}
 	workers.Wait()
-	time.Sleep(2 * g.Latency)
+	time.Sleep(time.Minute) // for the answers under way
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return yield{int(pages.Load()), int(lost.Load()), g.offences}
@@ -265,6 +268,7 @@ func TestYieldOnUsualSites(t *testing.T) {
 		{"ban after five refusals", 3660, 85, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "429", BanAfter: 5}},
 		{"quota", 3600, 80, limitedSite{Limit: "window", Interval: two, Burst: 20, Refusal: "429"}},
 		{"challenge", 3600, 72, limitedSite{Limit: "window", Interval: two, Burst: 10, Refusal: "challenge", Block: 20 * time.Second}},
+		{"tarpit", 3660, 65, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "tarpit", Block: 30 * time.Second}},
 		{"network", 2745, 75, limitedSite{Limit: "bucket", Interval: two, Burst: 5, Refusal: "429", Counts: "network"}},
 		{"all addresses", 3005, 80, limitedSite{Limit: "bucket", Interval: time.Second / 5, Burst: 5, Refusal: "429", Counts: "all"}},
 		{"slow and banned proxies", 7200, 85, limitedSite{Limit: "bucket", Burst: 1, Refusal: "429", Slow: 4, Banned: 2}},

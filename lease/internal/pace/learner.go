@@ -11,7 +11,7 @@ const (
 
 	// The first refusal usually ends a burst, so it says little about the limit. It lengthens the interval as if burstPages had been
 	// beyond the limit, by firstSlowdown at most.
-	burstPages, firstSlowdown, firstInterval = 10, 2.5, time.Second / 2
+	burstPages, firstSlowdown, firstInterval = 10, 2.5, time.Second
 	// A later one lengthens the interval by a factor between these; the fewer pages came before it, the more.
 	minSlowdown, maxSlowdown = 1.1, 2
 	// widest bounds the ratio of start and edge. The mean over a block is sure to be allowed, but may be far below a limit with a penalty.

@@ -41,16 +41,20 @@ func (s *site) teach(a *address, l learner, now time.Time) {
 	}
 }
 
-// follow gives an address the learner of the latest lesson, if that concerns it.
+// follow gives an address the learner of the latest lesson, if that concerns it. An address that the target has never refused, although it
+// refuses slower ones, speeds up again.
 func (s *site) follow(a *address) {
 	l := &s.lesson
 	if a.lesson == l.number || a.block != nil {
 		return
 	}
-	if a.lesson = l.number; a.credit > 0 && l.concerns(a) {
+	switch a.lesson = l.number; {
+	case a.credit > 0 && l.concerns(a):
 		a.learner, a.credit, a.burst = l.learner, a.credit-1, cmp.Or(a.burst, l.burst)
-		s.count(a)
+	case !a.recovered && a.learner.horizon > minHorizon && l.at > scale(a.learner.interval(), alike):
+		a.learner = a.learner.hurried()
 	}
+	s.count(a)
 }
 
 // concerns reports whether an address is likely to share the limit of a lesson.
