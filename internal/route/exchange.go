@@ -251,7 +251,7 @@ func (x *exchange) end(how ending) {
 		} else {
 			x.link.close()
 		}
-		if how != broken && a.Evidence == blame.Served && a.fault == "" {
+		if how != broken && a.provesPace() {
 			x.route.report(a, lease.OK)
 		}
 		a.release()

@@ -56,6 +56,10 @@ type attempt struct {
 	flow     flow
 }
 
+// provesPace reports whether the site has served the attempt as it serves an address that is within its limit. A late page may
+// come from a tarpit.
+func (a *attempt) provesPace() bool { return a.Evidence == blame.Served && a.fault == "" && !a.Late }
+
 func (a *attempt) release() {
 	if !a.released.Swap(true) {
 		a.lease.Release()

@@ -280,7 +280,11 @@ func TestYieldOnUsualSites(t *testing.T) {
 		ours, theirs := medianOf(t, runs, s.fleet), medianOf(t, runs, s.roundRobin)
 		percent := func(y yield) int { return int(math.Round(100 * float64(y.Pages) / float64(site.allowed))) }
 		t.Logf("%s: %d %% %+v, round-robin %d %% %+v", site.name, percent(ours), ours, percent(theirs), theirs)
-		if percent(ours) < site.least || ours.Lost > ours.Pages/100 || ours.Offences > max(100, theirs.Offences/5) {
+		most := max(100, theirs.Offences/5)
+		if s.Refusal == "tarpit" { // it holds up round-robin, which thus has few offences
+			most = ours.Pages / 12
+		}
+		if percent(ours) < site.least || ours.Lost > ours.Pages/100 || ours.Offences > most {
 			t.Errorf("%s: want %d %% of the pages, with few lost ones and offences", site.name, site.least)
 		}
 	}
