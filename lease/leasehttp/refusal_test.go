@@ -270,6 +270,7 @@ func TestRefusalOfAllAddresses(t *testing.T) {
 		"one jar":        func(_, _ int) string { return "Cookie: id=1" },
 		"a jar each":     func(worker, _ int) string { return fmt.Sprint("Cookie: id=", worker) },
 		"rolling cookie": func(worker, page int) string { return fmt.Sprint("Cookie: id=", worker, page) },
+		"several agents": func(worker, page int) string { return fmt.Sprint("User-Agent: ", (worker+page)%5) },
 	}
 	for kind, answer := range answers {
 		for crawler, cookie := range cookies {
