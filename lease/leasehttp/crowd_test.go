@@ -32,7 +32,7 @@ func (s *shop) crowd(workers int, headers ...string) *crowd {
 				if s.crawl(1, headers...) == 1 {
 					c.pages.Add(1)
 				} else {
-					time.Sleep(time.Second)
+					pause.For(ctx, time.Second)
 				}
 			}
 		})
@@ -44,7 +44,7 @@ func (s *shop) crowd(workers int, headers ...string) *crowd {
 func (s *shop) wantSpeed(c *crowd, percent int, d time.Duration) {
 	s.Helper()
 	before := c.pages.Load()
-	time.Sleep(d)
+	pause.For(s.Context(), d)
 	if got := 100 * int(c.pages.Load()-before) / c.workers / int(d/shopLatency); got < percent {
 		s.Errorf("the client runs at %d %% of its speed, want %d %%, after the reports %q", got, percent, s.reported())
 	}
@@ -56,10 +56,10 @@ func TestUnsteadySiteIsCrawledAtFullSpeed(t *testing.T) {
 		inShop(t, fmt.Sprint(percent, " in 100"), func(s *shop) {
 			c := s.crowd(8)
 			defer c.stop()
-			time.Sleep(5 * time.Second)
+			pause.For(s.Context(), 5*time.Second)
 			random := rand.New(rand.NewPCG(1, 2))
 			s.refuse(reply(503), func(string, *http.Request) bool { return random.IntN(100) < percent })
-			time.Sleep(time.Minute) // the first failures may be taken for a limit
+			pause.For(s.Context(), time.Minute) // the first failures may be taken for a limit
 			s.wantSpeed(c, 85, 2*time.Minute)
 		})
 	}
@@ -72,7 +72,7 @@ func TestClientThatLosesItsWelcomeSlowsNoOther(t *testing.T) {
 			defer s.crowd(6, agent).stop()
 			other := s.crowd(2)
 			defer other.stop()
-			time.Sleep(3 * time.Second)
+			pause.For(s.Context(), 3*time.Second)
 			s.refuse(answer, with(agent))
 			s.wantSpeed(other, 70, 10*time.Second)
 			s.wantReports()
@@ -96,9 +96,9 @@ func TestRefusedLoginLeavesTheFleetToLaterClients(t *testing.T) {
 				s.Remove(fmt.Sprint(i))
 			}
 			defer s.crowd(4, test.header).stop()
-			time.Sleep(3 * time.Second)
+			pause.For(s.Context(), 3*time.Second)
 			s.refuse(test.answer, with(test.header))
-			time.Sleep(5 * time.Minute)
+			pause.For(s.Context(), 5*time.Minute)
 			other := s.crowd(2)
 			defer other.stop()
 			s.wantSpeed(other, 70, 10*time.Second)
