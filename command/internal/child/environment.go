@@ -36,10 +36,10 @@ func (e Environment) Exemptions() (found []string) {
 
 // WithProxy returns the environment in which all requests go to the proxy at a URL, without exemptions.
 func (e Environment) WithProxy(url string) Environment {
-	return e.without("no_proxy").
-		Set(url, "http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY").
-		Set(url, "ws_proxy", "wss_proxy"). // for the WebSockets of aiohttp
-		Set("1", "NODE_USE_ENV_PROXY")
+	return e.without("no_proxy", "npm_config_noproxy", "npm_config_proxy", "npm_config_https_proxy"). // some Node clients prefer those of npm
+														Set(url, "http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY").
+														Set(url, "ws_proxy", "wss_proxy"). // for the WebSockets of aiohttp
+														Set("1", "NODE_USE_ENV_PROXY")
 }
 
 // WithBundle returns the environment in which clients trust the certificates in a file.

@@ -12,7 +12,8 @@ import (
 )
 
 func TestNoInheritedVariableBypassesTheProxy(t *testing.T) {
-	inherited := Environment{"no_proxy=a", "No_Proxy=*", "NO_PROXY=", "Https_Proxy=old", "ALL_PROXY=old", "NODE_USE_ENV_PROXY=0", "HOME=/"}
+	inherited := Environment{"no_proxy=a", "No_Proxy=*", "NO_PROXY=", "Https_Proxy=old", "ALL_PROXY=old", "NODE_USE_ENV_PROXY=0", "HOME=/",
+		"npm_config_noproxy=*", "NPM_CONFIG_PROXY=old", "npm_config_https_proxy=old"}
 	if got, want := inherited.Exemptions(), []string{"no_proxy=a", "No_Proxy=*"}; !slices.Equal(got, want) {
 		t.Errorf("exemptions are %q, want %q", got, want)
 	}
