@@ -49,6 +49,14 @@ func (r refusal) convincing() bool {
 		return false // each further report would slow the pace for all callers
 	case r.trial:
 		return !r.everywhere() || r.trusted()
+	}
+	return r.convincingAtFirst()
+}
+
+// convincingAtFirst reports the same for an address that has no reported refusal yet.
+func (r refusal) convincingAtFirst() bool {
+	c := r.caller
+	switch {
 	case r.Evidence.blocks() && r.Past.ForbiddenURLs+1 >= bannedAfter && len(c.proxies) < refusedAt && (r.alone || r.Session):
 		return true // there is little to compare with
 	case !r.clear, r.Evidence != Limited && !r.Past.ServedTarget && !r.tied():
@@ -56,6 +64,9 @@ func (r refusal) convincing() bool {
 	}
 	return c.charge(r.Proxy, r.allowance()) || r.trusted()
 }
+
+// telling reports whether neither an expired login nor an outage explains the refusal.
+func (r refusal) telling() bool { return r.Evidence.marked() || !r.Shed && !r.Credentials }
 
 // tied reports whether a challenge is the only way for the request to get another proxy.
 func (r refusal) tied() bool { return r.Session && r.Credentials && r.Evidence == Challenged }

@@ -162,7 +162,7 @@ func (v Visit) noteRefusal(a Attempt, challenges int, now time.Time) Past {
 	r.many, r.othersServed = site.audience.manyURLs(), site.audience.sent > c.since
 	r.trial, r.Past.Isolated = v.noteAddress(a, site, now)
 	r.clear = v.clearsURL(r, challenges, site.audience.guards(v.url, challenges, now))
-	if r.clear && !c.clear && c.served && (a.Evidence.marked() || !a.Shed && !v.Credentials) {
+	if r.clear && !c.clear && c.served && r.telling() {
 		c.shared = site.audience.trouble(v.who, now)
 	}
 	return r.settle()

@@ -11,9 +11,22 @@ import (
 
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
-	var x *exchange
-	ctx, unsent, visit := req.Context(), req.Body, r.visitOf(req)
+	ctx, visit := req.Context(), r.visitOf(req)
 	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
+	x, err := r.exchanges(ctx, req)
+	if x == nil {
+		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
+	}
+	r.concludeHTTP(x)
+	if err != nil && ctx.Err() != nil && x.failure == nil {
+		x.failure = r.unleased(ctx, ctx.Err())
+	}
+	return x.result()
+}
+
+// exchanges makes the attempts at a request, and returns the one for the caller, if any. The error is that of [Route.run].
+func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, err error) {
+	unsent := req.Body
 	try := func(ctx context.Context, a *attempt) (retry bool) {
 		if x != nil && !r.late.has(x.attempt) {
 			x.abort()
@@ -25,7 +38,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		return retry
 	}
-	err := r.run(ctx, try)
+	err = r.run(ctx, try)
 	for first := r.awaitStragglers(x); first != nil; first = r.awaitStragglers(x) {
 		if x = first; x.verdict.Retry && r.goesOn(ctx, x.attempt) {
 			err = r.run(ctx, try)
@@ -34,14 +47,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	if unsent != nil {
 		_ = unsent.Close()
 	}
-	if x == nil {
-		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
-	}
-	r.concludeHTTP(x)
-	if err != nil && ctx.Err() != nil && x.failure == nil {
-		x.failure = r.unleased(ctx, ctx.Err())
-	}
-	return x.result()
+	return x, err
 }
 
 // exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
