@@ -73,7 +73,8 @@ func (r refusal) tied() bool { return r.Session && r.Credentials && r.Evidence =
 
 // credible reports whether the caller is unlikely to be the cause. A site that fails for all may be down, whoever asks.
 func (r refusal) credible() bool {
-	return r.known && (r.caller.recovered || r.caller.shared || !r.Shed && (r.changing || !r.Credentials && r.alone))
+	down := r.Shed && !r.Late
+	return r.known && (r.caller.recovered || r.caller.shared || !down && (r.changing || !r.Credentials && r.alone))
 }
 
 // trusted reports whether the refusals of the caller may be reported for any number of addresses.

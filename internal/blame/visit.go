@@ -172,7 +172,7 @@ func (v Visit) noteRefusal(a Attempt, challenges int, now time.Time) Past {
 func (v Visit) noteAddress(a Attempt, site *siteState, now time.Time) (trial, isolated bool) {
 	key := through{a.Proxy, v.target}
 	address := v.h.addresses.get(key, now)
-	if a.Shed {
+	if a.Shed && address.reported == 0 { // the failures of a trial are neither chance nor news
 		isolated = a.Past.ServedTarget && site.shedding.shed(&address.last)
 		v.h.addresses.put(key, address, now)
 	}

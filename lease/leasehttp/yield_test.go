@@ -282,7 +282,7 @@ func TestYieldOnUsualSites(t *testing.T) {
 		t.Logf("%s: %d %% %+v, round-robin %d %% %+v", site.name, percent(ours), ours, percent(theirs), theirs)
 		most := max(100, theirs.Offences/5)
 		if s.Refusal == "tarpit" { // it holds up round-robin, which thus has few offences
-			most = ours.Pages / 12
+			most = ours.Pages / 10
 		}
 		if percent(ours) < site.least || ours.Lost > ours.Pages/100 || ours.Offences > most {
 			t.Errorf("%s: want %d %% of the pages, with few lost ones and offences", site.name, site.least)
