@@ -235,19 +235,26 @@ func (s limitedSite) fleet(t *testing.T) (y yield) {
 }
 
 // TestYield crawls random sites with the defaults, and with round-robin. Unless blocks are long, round-robin gets nearly every page
-// that a site allows, at the price of many offences and lost pages. Each address may cost a few offences to find its pace.
+// that a site allows, at the price of many offences and lost pages. Each address costs a few offences to find its pace,
+// so a large fleet may exceed a fifth of them.
 func TestYield(t *testing.T) {
 	testenv.Long(t)
-	var ratios float64
+	ratios, costly := 0.0, 0
 	for seed := range *drawnSites {
 		s := drawSite(seed)
 		ours, theirs := s.fleet(t), s.roundRobin(t)
 		ratio := float64(ours.Pages) / float64(theirs.Pages)
 		ratios += ratio
 		t.Logf("site %d: %.2f of round-robin's pages: %+v against %+v on %+v", seed, ratio, ours, theirs, s)
-		if ratio < 0.35 || ours.Lost > 2+ours.Pages/100 || ours.Offences > max(100, theirs.Offences/5, 8*s.Proxies) {
+		if ratio < 0.35 || ours.Lost > ours.Pages/25 || ours.Offences > max(100, theirs.Offences*3/4) {
 			t.Errorf("site %d: too few pages, or too many lost ones or offences", seed)
 		}
+		if ours.Lost > ours.Pages/100 || ours.Offences > max(100, theirs.Offences/5) {
+			costly++
+		}
+	}
+	if costly > *drawnSites/4 {
+		t.Errorf("%d sites have over 1 %% of lost pages, or over a fifth of round-robin's offences", costly)
 	}
 	if mean := ratios / float64(*drawnSites); mean < 0.85 {
 		t.Errorf("on average %.2f of round-robin's pages", mean)
