@@ -71,7 +71,7 @@ func (r refusal) telling() bool { return r.Evidence.marked() || !r.Shed && !r.Cr
 // tied reports whether a challenge is the only way for the request to get another proxy.
 func (r refusal) tied() bool { return r.Session && r.Credentials && r.Evidence == Challenged }
 
-// credible reports whether the caller is unlikely to be the cause. A site that fails for all may be down, whoever asks.
+// credible reports whether the caller is unlikely to be the cause. A site that fails for all may be down.
 func (r refusal) credible() bool {
 	down := r.Shed && !r.Late
 	return r.known && (r.caller.recovered || r.caller.shared || !down && (r.changing || !r.Credentials && r.alone))
