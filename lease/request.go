@@ -21,8 +21,8 @@ type answered struct {
 }
 
 func (t requestTable) add(a *answered) {
-	a.Selector = maps.Clone(a.Selector) // the caller may change its map
-	a.Exclude, a.Spread = nil, false    // they matter only until the grant
+	a.Selector = maps.Clone(a.Selector)         // the caller may change its map
+	a.Exclude, a.Spread, a.Stay = nil, false, 0 // they matter only until the grant
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a
