@@ -23,6 +23,7 @@ type halfRequest struct {
 
 func newHalfRequest(t *testing.T, s *server) halfRequest {
 	t.Helper()
+	ready(s) // until then the server refuses a lease without reading the body
 	conn, err := net.Dial("tcp", strings.TrimPrefix(s.url, "http://"))
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +80,6 @@ func awaitEnding(s *server) {
 
 func TestTerminatedFleetAnswersFirst(t *testing.T) {
 	s := startEmpty(t)
-	ready(s)
 	request := newHalfRequest(t, s)
 	s.signal(syscall.SIGTERM)
 	awaitEnding(s)
