@@ -57,7 +57,7 @@ func TestEarlierFormatsAreMigrated(t *testing.T) {
 			if diff := cmp.Diff(want, closed(t, openTest(t, Config{Path: path}))); diff != "" {
 				t.Errorf("records (-before +after):\n%s", diff)
 			}
-			for file, want := range map[string]string{path: "proxyfleet state 3", path + ".format" + n: "proxyfleet state " + n} {
+			for file, want := range map[string]string{path: "proxyfleet state " + strconv.Itoa(format), path + ".format" + n: "proxyfleet state " + n} {
 				edit(t, file, func(tx *bbolt.Tx) error {
 					if got := string(tx.Bucket([]byte(bucketMeta)).Get([]byte(boltfile.KeyFormat))); got != want {
 						t.Errorf("%s has the format %q, want %q", file, got, want)
@@ -71,15 +71,20 @@ func TestEarlierFormatsAreMigrated(t *testing.T) {
 
 // The migration changes no record, which is right only while records have every field of the earlier formats.
 func TestFormatsOnlyAddFields(t *testing.T) {
-	fields := testenv.JSONFields(reflect.TypeFor[proxy.Record]())
-	for earlier := 1; earlier < format; earlier++ {
-		list, err := os.ReadFile(filepath.Join("testdata", "format"+strconv.Itoa(earlier)+".txt"))
+	checkEarlierFields[proxy.Record](t, "format", 1)
+	checkEarlierFields[pool.Pool](t, "pools", 3)
+}
+
+func checkEarlierFields[T any](t *testing.T, name string, first int) {
+	fields := testenv.JSONFields(reflect.TypeFor[T]())
+	for earlier := first; earlier < format; earlier++ {
+		list, err := os.ReadFile(filepath.Join("testdata", name+strconv.Itoa(earlier)+".txt"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for field := range strings.SplitSeq(strings.TrimSpace(string(list)), "\n") {
 			if !slices.Contains(fields, field) {
-				t.Errorf("records lack %s of format %d", field, earlier)
+				t.Errorf("%v lacks %s of format %d", reflect.TypeFor[T](), field, earlier)
 			}
 		}
 	}

@@ -17,8 +17,9 @@ import (
 )
 
 // format is the version of what the buckets hold. Format 2 adds spec.healthCheck.urls, spec.rotating and the scheme socks5h.
-// Format 3 adds pools and optional fields, such as status.instance.account; testdata lists the fields of each format.
-const format = 3
+// Format 3 adds pools and optional fields, such as status.instance.account. Format 4 adds optional fields, such as spec.fallback.
+// The folder testdata lists the fields of each format.
+const format = 4
 
 // migrate converts a file to the next format. Every record is valid in all later formats, so no record changes.
 func migrate(*bbolt.Tx, int) error { return nil }

@@ -230,7 +230,7 @@ func TestForeignFiles(t *testing.T) {
 			b, err := tx.CreateBucket([]byte(bucketMeta))
 			return errors.Join(err, b.Put([]byte(boltfile.KeyFormat), []byte("1")))
 		}), []string{"another program"}},
-		{"a later format", setMeta(boltfile.KeyFormat, "proxyfleet state 4"), []string{"format 4", "later"}},
+		{"a later format", setMeta(boltfile.KeyFormat, "proxyfleet state 5"), []string{"format 5", "later"}},
 		{"a format that is no number", setMeta(boltfile.KeyFormat, "proxyfleet state x"), []string{"damaged", "format"}},
 		{"an identity that was edited", setMeta(keyFleet, "00000000 test"), []string{"damaged", "identity"}},
 		{"a number of records that was edited", setMeta(keyRecords, "00000000 3"), []string{"damaged", "number of records"}},
