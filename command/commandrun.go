@@ -19,9 +19,9 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
-	"github.com/proxyfleet/fleet/command/internal/startup"
 	"github.com/proxyfleet/fleet/command/internal/summary"
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/startup"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
 )

@@ -190,7 +190,7 @@ var house = rules{
 			"the tiny guest reads cloud-config, and is no part of the product"},
 		{"./service", ". " + leaves + " ./store/bolt ./lease/boltlog ./metrics ./manifest ./internal/follow ./internal/pause" + tracing,
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
-		{"./command", ". " + leaves + " ./service ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/smallfile ./internal/pause ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
+		{"./command", ". " + leaves + " ./service ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/smallfile ./internal/pause ./internal/startup ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
 		{"./command/internal/remote", "./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/child ./internal/smallfile " +
 			"./internal/keeper ./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
@@ -201,7 +201,7 @@ var house = rules{
 			"it runs a command for the server and for a client, so it knows neither"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
-		{"./command/internal/startup", "./proxy ./health ./listsource ./internal/pause",
+		{"./internal/startup", "./proxy ./health ./listsource ./internal/pause",
 			"it judges records and the status of sources, and does not know where they come from"},
 		{"./command/internal/summary", "./lease ./traffic ./internal/amount ./command/internal/cli",
 			"it prints counts and paces"},
