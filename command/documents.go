@@ -34,6 +34,7 @@ type documents struct {
 	allowInternal bool
 	state         string
 	allowDelete   int
+	fallback      fallbackLists
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
@@ -48,6 +49,7 @@ func (d *documents) addFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
 	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "time between two downloads of a list (default: 10m)")
 	flags.BoolVar(&d.allowInternal, "proxies-allow-internal", false, "accept downloaded entries with loopback or private addresses")
+	d.fallback.addFlags(flags)
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
 	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
 }
@@ -85,25 +87,25 @@ func (d *documents) validate() error {
 		return cli.Usagef("-f FILE is required for YAML documents, or --proxies FILE for a list of proxies")
 	case d.allowDelete < 0:
 		return cli.Usagef("--allow-delete must not be negative")
-	case len(d.lists) == 0 && d.listScheme+d.probeURL != "":
+	case len(d.allLists()) == 0 && d.listScheme+d.probeURL != "":
 		return cli.Usagef("--proxies-scheme and --proxies-probe-url need --proxies FILE")
-	case len(d.lists) == 0 && (d.maxLeases != 0 || d.rotating):
+	case len(d.allLists()) == 0 && (d.maxLeases != 0 || d.rotating):
 		return cli.Usagef("--proxies-max-leases and --proxies-rotating need --proxies FILE; a document has spec.maxLeases and spec.rotating")
 	case !slices.Contains([]proxy.Scheme{"", proxy.HTTP, proxy.HTTPS, proxy.SOCKS5, proxy.SOCKS5H}, proxy.Scheme(d.listScheme)):
 		return cli.Usagef("--proxies-scheme must be http, https or socks5h, not %q", d.listScheme)
 	}
-	return cmp.Or(d.validateProbes(), d.validateDownloads())
+	return cmp.Or(d.validateProbes(), d.validateDownloads(), d.fallback.validate(d.lists))
 }
 
 func (d *documents) validateDownloads() error {
-	if (d.refresh != 0 || d.allowInternal) && !slices.ContainsFunc(d.lists, cli.IsURL) {
+	if (d.refresh != 0 || d.allowInternal) && !slices.ContainsFunc(d.allLists(), cli.IsURL) {
 		return cli.Usagef("--proxies-refresh and --proxies-allow-internal need --proxies URL; a ProxySource has spec.refresh and spec.allowInternal")
 	}
 	return nil
 }
 
 func (d *documents) validateProbes() error {
-	if d.probeInterval != 0 && (len(d.lists) == 0 || d.probeInterval < time.Second) {
+	if d.probeInterval != 0 && (len(d.allLists()) == 0 || d.probeInterval < time.Second) {
 		return cli.Usagef("--proxies-probe-interval needs --proxies, and must be at least 1s")
 	}
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: d.probeURL})); ok {
@@ -112,11 +114,21 @@ func (d *documents) validateProbes() error {
 	return nil
 }
 
-func (d *documents) listFiles() []string { return slices.DeleteFunc(slices.Clone(d.lists), cli.IsURL) }
+// allLists returns the lists of ordinary and of fallback proxies.
+func (d *documents) allLists() []string { return slices.Concat(d.lists, d.fallback.lists) }
+
+func (d *documents) listFiles() []string { return filesAmong(d.lists) }
+
+func filesAmong(lists []string) []string { return slices.DeleteFunc(slices.Clone(lists), cli.IsURL) }
+
+func urlsAmong(lists []string) []string {
+	return slices.DeleteFunc(slices.Clone(lists), func(arg string) bool { return !cli.IsURL(arg) })
+}
 
 func (d *documents) sources() manifest.Sources {
 	lists := manifest.Lists{Files: d.listFiles(), Scheme: proxy.Scheme(d.listScheme), MaxLeases: d.maxLeases, Rotating: d.rotating, MaxEntries: d.maxEntries}
-	lists.URLs = slices.DeleteFunc(slices.Clone(d.lists), func(arg string) bool { return !cli.IsURL(arg) })
+	lists.URLs = urlsAmong(d.lists)
+	lists.FallbackFiles, lists.FallbackURLs, lists.FallbackRotating = filesAmong(d.fallback.lists), urlsAmong(d.fallback.lists), d.fallback.rotating
 	lists.Refresh, lists.AllowInternal = d.refresh, d.allowInternal
 	if d.probeURL != "" {
 		lists.HealthCheck = proxy.HealthCheck{URL: d.probeURL, ExpectedStatus: []int32{200, 204}}

@@ -146,7 +146,8 @@ func (o *runOptions) refuseOtherMode(flags *pflag.FlagSet) error {
 	names, why := o.clusterFlags, "only with --kubernetes"
 	if o.kubernetes {
 		names = []string{"state", "secrets-dir", "allow-delete", "documents-poll", "proxies", "proxies-scheme", "proxies-probe-url",
-			"proxies-max-leases", "proxies-rotating", "proxies-probe-interval", "proxies-max-entries", "proxies-refresh", "proxies-allow-internal"}
+			"proxies-max-leases", "proxies-rotating", "proxies-probe-interval", "proxies-max-entries", "proxies-refresh", "proxies-allow-internal",
+			"fallback-proxies", "fallback-proxies-rotating"}
 		why = "only without --kubernetes: there, proxies, Secrets and state are objects of the cluster, and a list is a ProxySource"
 	}
 	var given []string

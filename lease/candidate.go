@@ -17,6 +17,9 @@ type Candidate struct {
 	Endpoint Endpoint
 	// Attributes are what selectors match.
 	Attributes map[string]string
+	// Fallback marks a proxy that is leased only while the ordinary proxies that match a request are refused by its target or
+	// unhealthy. Defaults to false.
+	Fallback bool
 	// MaxLeases is how many leases may be open at once. Below 1 there are none.
 	MaxLeases int
 	// Healthy reports whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is

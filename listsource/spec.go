@@ -60,6 +60,8 @@ type Template struct {
 	MaxLeases int32 `json:"maxLeases,omitempty"`
 	// Rotating applies unless the list has a value. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
+	// Fallback marks each entry as a fallback proxy, and gives it the attribute fallback=true. Defaults to false.
+	Fallback bool `json:"fallback,omitempty"`
 	// HealthCheck says how entries are probed. Its fields default to the fleet's.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
 }
@@ -70,13 +72,16 @@ const sourceAttribute = "source"
 // spec returns that of an entry of a source.
 func (t *Template) spec(source string, e listformat.Named) proxy.Spec {
 	s := proxy.Spec{
-		Mode: proxy.External, Endpoint: new(e.Endpoint), HealthCheck: t.HealthCheck, Attributes: map[string]string{},
+		Mode: proxy.External, Endpoint: new(e.Endpoint), Fallback: t.Fallback, HealthCheck: t.HealthCheck, Attributes: map[string]string{},
 		MaxLeases: cmp.Or(e.MaxLeases, t.MaxLeases, listformat.DefaultMaxLeases), Rotating: *cmp.Or(e.Rotating, &t.Rotating),
 	}
 	s.Endpoint.Host = strings.Clone(s.Endpoint.Host) // or the record would keep this version of the list in memory
 	maps.Copy(s.Attributes, e.Attributes)
 	maps.Copy(s.Attributes, t.Attributes)
 	s.Attributes[sourceAttribute] = source
+	if t.Fallback {
+		s.Attributes[listformat.FallbackAttribute] = "true"
+	}
 	if e.Username != "" || e.Password != "" {
 		s.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: e.Name}}
 	}

@@ -3,6 +3,8 @@ package manifest
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,31 +35,50 @@ type Lists struct {
 	Refresh time.Duration
 	// AllowInternal accepts downloaded entries with loopback or private addresses. Defaults to false.
 	AllowInternal bool
+
+	// FallbackFiles and FallbackURLs are like Files and URLs, with the same settings. Their entries are fallback proxies, see
+	// [proxy.Spec], and have the attribute fallback=true. The sources are named fallback-url-1 and so on. Defaults to none.
+	FallbackFiles, FallbackURLs []string
+	// FallbackRotating is Rotating for the fallback proxies alone. Defaults to false.
+	FallbackRotating bool
 }
+
+// paths returns the files of ordinary proxies, and then those of fallback proxies.
+func (l *Lists) paths() []string { return slices.Concat(l.Files, l.FallbackFiles) }
+
+// rotating returns the default for the entries of a list.
+func (l *Lists) rotating(fallback bool) bool { return l.Rotating || fallback && l.FallbackRotating }
 
 // listEntry is a line with a valid entry.
 type listEntry struct {
 	*listformat.Entry // nil while the line is known and has not been parsed
 	knownEntry
-	line listformat.Line
-	list *listText
+	line     listformat.Line
+	list     *listText
+	fallback bool
 }
 
 func (e *listEntry) place() place { return place{file: e.list.path, line: e.line.Number} }
 
 func (e *listEntry) key() proxy.Key { return proxy.Key{Namespace: "default", Name: e.name} }
 
-func (l *Lists) spec(e *listformat.Entry) proxy.Spec {
-	return proxy.Spec{
-		Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: l.HealthCheck,
-		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listformat.DefaultMaxLeases), Rotating: *cmp.Or(e.Rotating, &l.Rotating),
+func (l *Lists) spec(e *listEntry) proxy.Spec {
+	s := proxy.Spec{
+		Mode: proxy.External, Endpoint: new(e.Endpoint), Attributes: e.Attributes, HealthCheck: l.HealthCheck, Fallback: e.fallback,
+		MaxLeases: cmp.Or(e.MaxLeases, l.MaxLeases, listformat.DefaultMaxLeases), Rotating: *cmp.Or(e.Rotating, new(l.rotating(e.fallback))),
 	}
+	if e.fallback {
+		s.Attributes = map[string]string{}
+		maps.Copy(s.Attributes, e.Attributes)
+		s.Attributes[listformat.FallbackAttribute] = "true"
+	}
+	return s
 }
 
 // accept validates the parsed line of e.
 func (l *Lists) accept(e *listEntry, entry *listformat.Entry) error {
 	e.Entry, e.hasCredentials = entry, entry.Username != "" || entry.Password != ""
-	return proxy.Validate(l.spec(e.Entry))
+	return proxy.Validate(l.spec(e))
 }
 
 // addLists adds the entries of all lists.
@@ -84,25 +105,26 @@ func (b *builder) addLists(files []file, settings *Lists) {
 func (b *builder) scanLists(files []file, settings *Lists) []*listEntry {
 	entries := make([]*listEntry, 0, len(b.base.entries))
 	var list *listText
+	var fallback bool
 	scanner := listformat.Scanner{Scheme: settings.Scheme, MaxEntries: settings.MaxEntries}
 	scanner.Warn = func(line int, err error) { b.warnings.add(place{file: list.path, line: line}, err) }
 	scanner.Known = func(line listformat.Line) bool {
-		known, ok := b.base.entries[lineFingerprint(line)]
+		known, ok := b.base.entries[lineFingerprint(line, fallback)]
 		if ok = ok && !known.byPassword; ok {
-			entries = append(entries, &listEntry{knownEntry: known, line: line, list: list})
+			entries = append(entries, &listEntry{knownEntry: known, line: line, list: list, fallback: fallback})
 		}
 		return ok
 	}
 	scanner.Add = func(line listformat.Line, entry *listformat.Entry) error {
-		e := &listEntry{line: line, list: list}
+		e := &listEntry{line: line, list: list, fallback: fallback}
 		err := settings.accept(e, entry)
 		if err == nil {
 			entries = append(entries, e)
 		}
 		return err
 	}
-	for _, f := range files {
-		list = &listText{path: f.path}
+	for i, f := range files {
+		list, fallback = &listText{path: f.path}, i >= len(settings.Files)
 		if b.set.lists[f.path] = list; f.err == nil {
 			list.Summary, f.err = scanner.Scan(f.data)
 		}
@@ -149,7 +171,7 @@ func (b *builder) addEntry(e *listEntry, settings *Lists) {
 	if b.skipEntry(e) || !b.ensureParsed(e, settings) {
 		return
 	}
-	spec := settings.spec(e.Entry)
+	spec := settings.spec(e)
 	spec.Endpoint.Host = strings.Clone(e.Endpoint.Host)
 	if e.hasCredentials {
 		spec.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: k.Name}}

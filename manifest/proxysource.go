@@ -23,10 +23,18 @@ func (b *builder) addSourceDocument(at place, object map[string]any) {
 // addURLs names each source by its position, because any part of a URL may be a key.
 func (b *builder) addURLs(l *Lists) {
 	for i, url := range l.URLs {
-		b.addSource(place{file: fmt.Sprint("list URL ", i+1)}, proxy.Key{Namespace: "default", Name: fmt.Sprint("url-", i+1)}, listsource.Spec{
-			URL: url, Refresh: proxy.Duration(l.Refresh), Scheme: l.Scheme, AllowInternal: l.AllowInternal, MaxEntries: l.MaxEntries,
-			Template: listsource.Template{MaxLeases: l.MaxLeases, Rotating: l.Rotating, HealthCheck: l.HealthCheck},
-		}, nil)
+		b.addSource(place{file: fmt.Sprint("list URL ", i+1)}, proxy.Key{Namespace: "default", Name: fmt.Sprint("url-", i+1)}, l.source(url, false), nil)
+	}
+	for i, url := range l.FallbackURLs {
+		k := proxy.Key{Namespace: "default", Name: fmt.Sprint("fallback-url-", i+1)}
+		b.addSource(place{file: fmt.Sprint("fallback list URL ", i+1)}, k, l.source(url, true), nil)
+	}
+}
+
+func (l *Lists) source(url string, fallback bool) listsource.Spec {
+	return listsource.Spec{
+		URL: url, Refresh: proxy.Duration(l.Refresh), Scheme: l.Scheme, AllowInternal: l.AllowInternal, MaxEntries: l.MaxEntries,
+		Template: listsource.Template{MaxLeases: l.MaxLeases, Rotating: l.rotating(fallback), Fallback: fallback, HealthCheck: l.HealthCheck},
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *rereader) read() contents {
 }
 
 func (r *rereader) stat() (infos []fs.FileInfo) {
-	for _, path := range slices.Concat(r.sources.Files, r.sources.Lists.Files) {
+	for _, path := range slices.Concat(r.sources.Files, r.sources.Lists.paths()) {
 		info, _ := os.Stat(path) // nil causes a read, which reports the error
 		infos = append(infos, info)
 	}

@@ -39,7 +39,7 @@ func (s Sources) read() contents {
 }
 
 func (c *contents) readFiles(s Sources) {
-	c.files, c.lists, c.listSettings = readEach(s.Files), readEach(s.Lists.Files), s.Lists
+	c.files, c.lists, c.listSettings = readEach(s.Files), readEach(s.Lists.paths()), s.Lists
 	c.version.files, c.version.lists = digest(c.files), digest(c.lists)
 }
 

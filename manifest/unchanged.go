@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"strconv"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/proxy"
@@ -37,8 +38,9 @@ func fingerprint(text []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func lineFingerprint(l listformat.Line) uint64 {
-	return fingerprint(l.AppendSource(make([]byte, 0, 256)))
+// lineFingerprint changes when the line moves between ordinary and fallback proxies.
+func lineFingerprint(l listformat.Line, fallback bool) uint64 {
+	return fingerprint(strconv.AppendBool(l.AppendSource(make([]byte, 0, 256)), fallback))
 }
 
 // baseline describes a set that was applied completely. With the zero value, every proxy counts as changed.
@@ -75,7 +77,7 @@ type skippedDocument struct {
 
 // skipEntry records the fingerprint of an entry, and reports whether the entry is unchanged.
 func (b *builder) skipEntry(e *listEntry) bool {
-	sum := lineFingerprint(e.line)
+	sum := lineFingerprint(e.line, e.fallback)
 	b.set.fingerprints.entries[sum] = e.knownEntry
 	if b.base.entries[sum] != e.knownEntry || !b.base.isDeclared(e.key()) {
 		return false

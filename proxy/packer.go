@@ -25,6 +25,7 @@ type kind struct {
 	generation  int64
 	scheme      Scheme
 	credentials bool
+	fallback    bool
 	phase       Phase
 }
 
@@ -46,7 +47,7 @@ func (p *packer) pack(r *Record) *row {
 func (p *packer) sharedRest(r *Record) *Record {
 	p.shareMap(&r.Annotations)
 	p.shareMap(&r.Declared)
-	k := kind{namespace: r.Namespace, generation: r.Generation, credentials: r.Spec.Credentials != nil, phase: r.Status.Phase}
+	k := kind{namespace: r.Namespace, generation: r.Generation, credentials: r.Spec.Credentials != nil, fallback: r.Spec.Fallback, phase: r.Status.Phase}
 	if r.Spec.Endpoint != nil {
 		k.scheme = r.Spec.Endpoint.Scheme
 	}

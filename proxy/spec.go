@@ -60,6 +60,8 @@ type Spec struct {
 	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and "{session}" in
 	// its user name is replaced by the session or the ID of each lease. External only. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
+	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. Defaults to false.
+	Fallback bool `json:"fallback,omitempty"`
 	// Attributes are what selectors match: at most 64 of them.
 	//
 	// +kubebuilder:validation:MaxProperties=64

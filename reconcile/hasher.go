@@ -24,7 +24,7 @@ const (
 )
 
 // Hasher computes the hash of the inputs that shape an instance: provider, placement, port, cloud-init and credentials. An
-// instance whose mark has another hash is replaced. Attributes, maxLeases and healthCheck shape nothing.
+// instance whose mark has another hash is replaced. Attributes, maxLeases, fallback and healthCheck shape nothing.
 //
 // The hash is a label that others may read, so secrets enter it through PBKDF2, salted with the identity of the fleet and the
 // UID of the proxy: guessing a password from it is expensive, and equal passwords do not show. All methods

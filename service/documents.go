@@ -35,7 +35,7 @@ func Lists(files ...string) Documents {
 // declares reports whether the documents are the source of the proxies.
 func (c Config) declares() bool {
 	s := c.Documents.Sources
-	return c.Store == nil && (len(s.Files)+len(s.Lists.Files)+len(s.Lists.URLs) > 0 || s.SecretsDir != "")
+	return c.Store == nil && (len(s.Files)+len(s.Lists.Files)+len(s.Lists.URLs)+len(s.Lists.FallbackFiles)+len(s.Lists.FallbackURLs) > 0 || s.SecretsDir != "")
 }
 
 // withDocuments reads the documents, and adds their FleetConfiguration to c.

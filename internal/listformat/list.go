@@ -21,6 +21,9 @@ const maxLine = 4096
 // DefaultMaxLeases is higher than the default of a document, because each connection to the gateway takes a lease.
 const DefaultMaxLeases = 100
 
+// FallbackAttribute is "true" on the entries of a list of fallback proxies, so that a selector can name them.
+const FallbackAttribute = "fallback"
+
 // Entry is one proxy of a list. It holds the credentials as plain strings and must not be printed.
 type Entry struct {
 	Endpoint           proxy.Endpoint

@@ -160,6 +160,7 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 		Incarnation: p.Status.Instance.Incarnation,
 		Endpoint:    endpoint(p, in),
 		Attributes:  p.Spec.Attributes,
+		Fallback:    p.Spec.Fallback,
 		MaxLeases:   int(p.Spec.MaxLeases),
 		Healthy:     leasable && p.Status.Phase == proxy.Ready,
 		Draining:    p.Draining() || retiring(p.Status),

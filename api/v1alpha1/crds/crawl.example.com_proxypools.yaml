@@ -289,6 +289,11 @@ spec:
                     - fieldPath: .tls
                       message: is for scheme https only
                       rule: '!has(self.tls) || self.scheme == ''https'''
+                  fallback:
+                    description: Fallback marks a proxy that serves a target only
+                      while all ordinary proxies are refused by it or unhealthy. Defaults
+                      to false.
+                    type: boolean
                   healthCheck:
                     description: HealthCheck says how the proxy is probed. Its fields
                       default to the fleet's.

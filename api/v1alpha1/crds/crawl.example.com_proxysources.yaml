@@ -102,6 +102,10 @@ spec:
                     description: Attributes override those of the list. Each entry
                       also has the attribute source, with the name of its source.
                     type: object
+                  fallback:
+                    description: Fallback marks each entry as a fallback proxy, and
+                      gives it the attribute fallback=true. Defaults to false.
+                    type: boolean
                   healthCheck:
                     description: HealthCheck says how entries are probed. Its fields
                       default to the fleet's.

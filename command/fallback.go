@@ -1,0 +1,31 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+)
+
+// fallbackLists are the flags for lists of fallback proxies.
+type fallbackLists struct {
+	lists    []string
+	rotating bool
+}
+
+func (f *fallbackLists) addFlags(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.lists, "fallback-proxies", nil, "`FILE` or URL like --proxies, of proxies for the sites that refuse all others; may be repeated")
+	flags.BoolVar(&f.rotating, "fallback-proxies-rotating", false, "like --proxies-rotating, for the fallback proxies alone")
+}
+
+// validate checks the flags against the lists of ordinary proxies.
+func (f *fallbackLists) validate(ordinary []string) error {
+	switch {
+	case f.rotating && len(f.lists) == 0:
+		return cli.Usagef("--fallback-proxies-rotating needs --fallback-proxies FILE")
+	case slices.ContainsFunc(f.lists, func(list string) bool { return slices.Contains(ordinary, list) }):
+		return cli.Usagef("--proxies and --fallback-proxies name the same list: give it to only one of them")
+	}
+	return nil
+}
