@@ -88,7 +88,9 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 		OverRate:   e.OverRate,
 		Excluded:   e.Excluded,
 		Starting:   e.Starting,
+		Closed:     e.Closed,
 
+		ClosedReason:      e.ClosedReason,
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),
 	}
 }

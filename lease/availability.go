@@ -30,7 +30,7 @@ func (m *Memory) Availability() Availability {
 	for key, p := range m.members {
 		switch {
 		case !p.known || !p.candidate.Healthy:
-		case p.suspended():
+		case p.suspended(), p.closure != nil:
 			a.Held[key] = true
 		default:
 			a.Healthy++

@@ -70,6 +70,9 @@ func selectsAny(selector map[string]string, all []map[string]string) bool {
 
 // refuse records a refusal that goes to the caller, and returns it as the answer.
 func (m *Memory) refuse(r *Request, e *NoMatch) answer {
+	if e.Closed > 0 {
+		e.ClosedReason = m.closedReason(r.Selector)
+	}
 	m.config.Recorder.LeaseRefused(e.reason())
 	m.demand.record(r, e)
 	return answer{err: e}

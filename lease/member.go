@@ -17,6 +17,7 @@ const notifyInterval = 5 * time.Second
 type member struct {
 	candidate *Candidate        // never changed, only replaced
 	indexed   *Candidate        // the one that the index has
+	closure   *Closure          // nil unless it is closed
 	failures  *failures         // nil if there are none
 	usage     map[string]*usage // by target
 	lags      map[string]*lag   // by target
@@ -96,6 +97,9 @@ func (p *member) shouldNotify(now time.Time) bool {
 // Obstacle defines "free". It returns the first obstacle to a lease for a target, and when the proxy comes free, or the zero time if
 // that is unknown.
 func (p *member) Obstacle(target string, now time.Time) (index.Obstacle, time.Time) {
+	if p.closure != nil {
+		return index.Closed, p.closure.Until
+	}
 	if !p.candidate.Healthy {
 		return index.Unhealthy, time.Time{}
 	}

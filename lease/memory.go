@@ -45,6 +45,8 @@ type Memory struct {
 	paces     pace.Table
 	lags      lagTable
 	demand    demandTable
+	closures  closureList
+	note      string // see AmendNote
 	log       logBuffer
 
 	touched touched               // what index and waiting do not know yet
@@ -125,7 +127,7 @@ func (m *Memory) Set(c Candidate) {
 		m.lags.forget(p)
 	}
 	m.failures.update(p, &c, now)
-	p.candidate, p.known = &c, true
+	p.candidate, p.known, p.closure = &c, true, m.closures.of(&c)
 	m.cooldowns.setExits(p)
 	m.touched.proxy(p)
 }

@@ -32,15 +32,20 @@ type NoMatch struct {
 	Excluded int
 	// Starting reports whether a pool starts a matching proxy, so that waiting can help even if none was considered.
 	Starting bool
+	// Closed is the part of Unhealthy that a [Closure] takes out of service, as a byte limit does. ClosedReason says why.
+	Closed       int
+	ClosedReason string
 }
 
 // noMatch returns the refusal for a census.
 func noMatch(c index.Census, now time.Time) *NoMatch {
 	e := &NoMatch{Unhealthy: c.Counts[index.Unhealthy], AtCapacity: c.Counts[index.AtCapacity] + c.Counts[index.Paced],
 		InCooldown: c.Counts[index.InCooldown], Eligible: c.Counts[index.None], Paced: c.Counts[index.Paced], Excluded: c.Excluded}
+	e.Closed = c.Counts[index.Closed]
+	e.Unhealthy += e.Closed
 	e.Considered = e.Unhealthy + e.AtCapacity + e.InCooldown + e.Eligible
 	if !c.Next.IsZero() {
-		e.RetryAfter = c.Next.Sub(now)
+		e.RetryAfter = max(c.Next.Sub(now), 0)
 	}
 	return e
 }
@@ -59,10 +64,16 @@ func (e *NoMatch) Error() string {
 	if e.OverRate {
 		return fmt.Sprintf("lease: the rate of the target allows the next lease in %v", e.RetryAfter.Round(time.Millisecond))
 	}
+	if e.Closed == e.Considered {
+		return "lease: " + e.ClosedReason
+	}
 	text := fmt.Sprintf("lease: no proxy is free: of %d that match, %d not ready, %d at capacity, %d in cooldown, %d eligible",
 		e.Considered, e.Unhealthy, e.AtCapacity, e.InCooldown, e.Eligible)
 	if e.Paced > 0 {
 		text += fmt.Sprintf("; the rule of the target holds back %d", e.Paced)
+	}
+	if e.Closed > 0 {
+		text += fmt.Sprintf("; %d closed: %s", e.Closed, e.ClosedReason)
 	}
 	if e.Excluded > 0 {
 		text += fmt.Sprintf("; the request excludes %d more", e.Excluded)

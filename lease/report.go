@@ -42,7 +42,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 		r.Outcome = Failed
 	}
 	switch p := m.members.ofLease(t); {
-	case p == nil && t.exitName(p) == "":
+	case p == nil && t.exitName(p) == "", p.excuses(r.Outcome):
 	case r.Outcome != Failed:
 		m.reportOnTarget(p, t, r, now)
 	case p != nil:

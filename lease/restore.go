@@ -24,6 +24,8 @@ func (m *Memory) restore() error {
 			leases = append(leases, r)
 		case r.Session != "":
 			m.sessions.restore(r, now)
+		case r.Key == noteKey:
+			m.note = r.Incarnation
 		case strings.HasPrefix(r.Key, pacePrefix):
 			paces = append(paces, r)
 		default:

@@ -70,6 +70,9 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			Starting:   said.Starting,
 			Excluded:   said.Excluded,
 			RetryAfter: e.RetryAfter,
+
+			Closed:       said.Closed,
+			ClosedReason: said.ClosedReason,
 		}
 	case wire.UnknownLease:
 		return lease.ErrUnknown

@@ -98,6 +98,8 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 		return fmt.Sprintf(`no proxy matches the selector %s; "proxyfleet get proxies -A -o wide" shows their attributes`, formatAttributes(r.Selector))
 	case r.Count > none.Considered:
 		return fmt.Sprintf("--count %d is above the number of matching proxies (%d): each lease needs a different proxy", r.Count, none.Considered)
+	case none.Closed == none.Considered:
+		return none.ClosedReason
 	case none.OverRate:
 		return "the rate of the target allows no lease now; use --wait, or try again in " + cli.FormatDuration(none.RetryAfter)
 	case none.Eligible > 0 && r.Count > 1:
@@ -107,6 +109,9 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 		none.Considered, none.Unhealthy, none.AtCapacity, none.InCooldown, none.Eligible)
 	if none.Paced > 0 {
 		text += fmt.Sprintf("; the rule of the target holds back %d", none.Paced)
+	}
+	if none.Closed > 0 {
+		text += fmt.Sprintf("; %d closed: %s", none.Closed, none.ClosedReason)
 	}
 	if none.RetryAfter > 0 {
 		text += "; try again in " + cli.FormatDuration(none.RetryAfter)

@@ -26,6 +26,9 @@ type NoMatch struct {
 	Excluded int `json:"excluded,omitempty"`
 	// Starting reports whether a pool starts a matching proxy, so that waiting can help even if none was considered.
 	Starting bool `json:"starting,omitempty"`
+	// Closed is the part of Unhealthy that a byte limit takes out of service. ClosedReason says which one, and until when.
+	Closed       int    `json:"closed,omitempty"`
+	ClosedReason string `json:"closedReason,omitempty"`
 }
 
 // The codes of errors.

@@ -26,6 +26,7 @@ const (
 	AtCapacity
 	InCooldown
 	Paced
+	Closed
 	Obstacles
 )
 

@@ -1,0 +1,79 @@
+package lease_test
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func ofVendor(vendor, name string) lease.Candidate {
+	c := proxy(name, 9)
+	c.Attributes = map[string]string{"vendor": vendor, "name": name}
+	return c
+}
+
+func TestClosedProxiesGetNoLeaseAndRefusalsSayWhy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{}, ofVendor("x", "a"), ofVendor("y", "b"))
+		c := crawler{t, m}
+		named := func(name string) lease.Request { return lease.Request{Selector: map[string]string{"name": name}} }
+		x := lease.Closure{Selector: map[string]string{"vendor": "x"}, Reason: "x is used up", Until: time.Now().Add(time.Hour)}
+		y := lease.Closure{Selector: map[string]string{"vendor": "y"}, Reason: "y is used up", Until: time.Now().Add(time.Minute)}
+		held := c.gets(lease.Request{Session: "s"}, "a")
+
+		m.SetClosures([]lease.Closure{x})
+		m.Set(ofVendor("x", "later"))
+		c.gets(lease.Request{Session: "s", Stay: 2 * time.Hour}, "b")
+		_, err := m.Renew(t.Context(), held.ID, 0)
+		c.failsWith(lease.ErrProxyGone, err)
+
+		m.SetClosures([]lease.Closure{y, x})
+		c.getsNone(named("later"), lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: x.Reason, RetryAfter: time.Hour})
+		c.getsNone(named("b"), lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: y.Reason, RetryAfter: time.Minute})
+		if err := m.Flaw(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestReopenedProxyServesWaitersWithoutPenalty(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{}, proxy("a", 9))
+		c := crawler{t, m}
+		held := []lease.Lease{c.gets(forShop, "a"), c.gets(forShop, "a"), c.gets(forShop, "a")}
+		m.SetClosures([]lease.Closure{{Reason: "used up"}})
+		for _, l := range held {
+			c.reports(l, lease.Failed, "")
+			c.reports(l, lease.Unreachable, "")
+		}
+		time.AfterFunc(time.Second, func() { m.SetClosures(nil) })
+		c.gets(lease.Request{Target: "shop", Wait: 2 * time.Second}, "a")
+	})
+}
+
+func TestNoteOutlastsTheStore(t *testing.T) {
+	reopen := reopener(t, filepath.Join(t.TempDir(), "leases.db"), true)
+	refused, want := errors.New("refused"), ""
+	for _, step := range []struct {
+		add string
+		err error
+	}{{"a", nil}, {"b", refused}, {"c", nil}, {"", nil}} {
+		m := newMemory(t, lease.Config{Log: reopen()})
+		err := m.AmendNote(t.Context(), func(old string) (string, error) {
+			if old != want {
+				t.Errorf("the note is %q, want %q", old, want)
+			}
+			return old + step.add, step.err
+		})
+		if !errors.Is(err, step.err) || m.Cooldowns() != 0 {
+			t.Fatalf("error %v and %d cooldowns, want %v and none", err, m.Cooldowns(), step.err)
+		}
+		if err == nil {
+			want += step.add
+		}
+	}
+}
