@@ -55,6 +55,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /v1/ca":   "gateway lease read",
 
 		"GET /v1/signs":               "lease",
+		"POST /v1/idle":               "lease",
 		"POST /v1/traffic":            "lease",
 		"POST /v1/leases":             "lease",
 		"POST /v1/leases/{id}/admit":  "lease",

@@ -60,6 +60,7 @@ func (a *api) routes() []route {
 		{"POST /v1/leases/{id}/renew", auth.Lease, essential | whenReady, leader, a.renew},
 		{"POST /v1/leases/{id}/report", auth.Lease, essential | whenReady, leader, a.report},
 		{"DELETE /v1/leases/{id}", auth.Lease, essential, leader, a.release},
+		{"POST /v1/idle", auth.Lease, ordinary, leader, a.setIdle},
 		{"POST /v1/traffic", auth.Lease, ordinary, leader, a.addTraffic},
 		{"GET /v1/signs", auth.Lease, whenReady, leader, a.listSigns},
 

@@ -33,11 +33,12 @@ type user struct {
 	session  string
 	target   string
 	wait     time.Duration
+	ownWait  bool // the name has set it
 }
 
 // request returns what the user asks of the request path for a destination.
 func (u user) request(to address) route.Request {
-	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Client: u.name(), Wait: u.wait}
+	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Client: u.name(), Wait: u.wait, Patient: !u.ownWait}
 	if r.Target == "" {
 		r.Target = to.domain()
 	}
@@ -145,6 +146,7 @@ func (u *user) set(name, value string) (err error) {
 	case "target":
 		u.target = strings.ToLower(value)
 	case "wait":
+		u.ownWait = true
 		if u.wait, err = time.ParseDuration(value); err != nil || u.wait < 0 || u.wait > maxWait {
 			return errors.New("want a duration from 0s to 5m")
 		}

@@ -20,6 +20,7 @@ type held struct {
 	usage   *usage      // nil if the rule of the target needs none
 	trials  []*cooldown // the half-open pairs that it tries
 	detour  bool        // the session has another proxy until this lease reports OK
+	idle    bool        // see Idler
 
 	paced    bool        // see Lease.Paced
 	admitted time.Time   // of its last turn, if any
@@ -160,6 +161,9 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	p.open.Drop(h)
 	m.usage.uncount(h)
 	p.ended, p.used, p.drawn = at, m.uses, false
+	if !h.idle {
+		p.worked = at
+	}
 	m.cooldowns.endTrial(h, at, true)
 	m.requests.remove(h, &m.log)
 	m.log.end(h, at)

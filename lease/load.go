@@ -7,10 +7,14 @@ type Load struct {
 	// Offered and Open are the results of [Memory.Offered] and [Memory.Active].
 	Offered bool
 	Open    int
-	// Share is the used part of its tightest limit, Candidate.MaxLeases or a Rule.MaxPerProxy.
+	// Idle is the part of Open that is idle; see [Idler].
+	Idle int
+	// Share is the part of its tightest limit, Candidate.MaxLeases or a Rule.MaxPerProxy, that the other leases use.
 	Share float64
 	// Ended is when a lease last ended, or zero.
 	Ended time.Time
+	// Worked is when a lease last ceased to work, by its end or by turning idle, or zero.
+	Worked time.Time
 	// Bans are its cooldowns after [Banned] that are cooling or half open. A rest of [PaceAuto] counts only if it is as long
 	// as Rule.Cooldown.
 	Bans []Ban
@@ -40,14 +44,15 @@ func (m *Memory) Loads(keys []string) []Load {
 }
 
 func (p *member) load(rules *ruleSet) Load {
-	l := Load{Offered: p.known && p.candidate.Healthy, Open: p.open.Len(), Ended: p.ended}
+	l := Load{Offered: p.known && p.candidate.Healthy, Open: p.open.Len(), Ended: p.ended, Worked: p.worked}
+	l.Idle = l.Open - working(p.open.Items())
 	if !p.known {
 		return l
 	}
-	l.Share = float64(l.Open) / float64(max(1, p.candidate.MaxLeases))
+	l.Share = float64(l.Open-l.Idle) / float64(max(1, p.candidate.MaxLeases))
 	for _, u := range p.usage {
 		if limit := u.rule.MaxPerProxy; limit > 0 {
-			l.Share = max(l.Share, float64(u.open.Len())/float64(limit))
+			l.Share = max(l.Share, float64(working(u.open.Items()))/float64(limit))
 		}
 	}
 	for _, e := range p.exits {

@@ -32,6 +32,7 @@ type member struct {
 	granted uint64
 	used    uint64
 	ended   time.Time
+	worked  time.Time // see Load.Worked
 	front   Rank
 	random  float64
 	node    index.Node[*member]

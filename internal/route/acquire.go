@@ -21,6 +21,8 @@ const (
 	maxCallWait = 30 * time.Second
 	// maxCrowdedStay is how long a session waits for room on its proxy. It exceeds minIdle, and is less than most clients wait.
 	maxCrowdedStay = 15 * time.Second
+	// startWait is how long a patient request waits for a pool that starts. Machines take a minute or two.
+	startWait = 5 * time.Minute
 	// storePause is the time between two calls when the store names none.
 	storePause = time.Second
 )
@@ -166,6 +168,7 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		s.avoid = nil
 		return 0, true
 	}
+	s.outlastStart(none)
 	r, waits := s.route, s.left() > 0 && s.worthWaiting(none)
 	r.starved = true
 	if r.rt.shortage.Warn(r.rt.cfg.Logger, s.request.Target, none, waits); !waits {
@@ -180,6 +183,18 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		return 0, true
 	}
 	return cmp.Or(none.RetryAfter, storePause), true
+}
+
+// outlastStart extends the wait of a patient request once, for it and the other connections of its session.
+func (s *search) outlastStart(none *lease.NoMatch) {
+	r := s.route
+	if !none.Starting || !r.request.Patient || len(r.attempts) > 0 {
+		return
+	}
+	r.request.Patient, s.end = false, r.began.Add(startWait)
+	if r.session != nil {
+		r.session.starting.Store(true)
+	}
 }
 
 // seekRoom prepares to wait for other leases to end.

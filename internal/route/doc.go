@@ -6,7 +6,7 @@
 // route.go has that loop, and retry.go decides whether it goes round again. acquire.go leases, with the help of session.go and
 // room.go. tunnel.go and exchange.go are the two kinds of attempts; late.go lets a slow exchange go on beside the next one. classify.go
 // turns an answer into evidence, and caller.go holds back a client that is refused everywhere. count.go counts each request, meter.go
-// its bytes, and outbox.go delivers both.
+// its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request.
 //
 // # Sessions
 //
@@ -41,8 +41,8 @@
 //
 // A goroutine takes locks from left to right:
 //
-//	Session.turn → Session.mu → room.mu, or the lock of a keeper.Lease
-//	sessionTable.mu
+//	Session.turn → Session.mu → room.mu, idleWatch.mu, or the lock of a keeper.Lease
+//	sessionTable.mu → idleWatch.mu
 //	streamedBody.mu → pool.mu → link.mu
 //	streamedBody.mu, outbox.turn → meter.mu
 //

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
@@ -60,6 +61,7 @@ type Router struct {
 	pool     pool
 	sessions sessionTable
 	room     *room
+	idle     *idleWatch
 	meter    *meter
 	shortage shortage.Warner
 	tunnels  forward.Tunnels
@@ -68,8 +70,9 @@ type Router struct {
 	unpaced  warned // targets with tunnels of HTTP/2
 
 	unanswered recent.Map[sessionProxy, streak]
-	reached    recent.Map[string, time.Time]  // when a rotating proxy last got through, by host
-	reporters  recent.Map[clientTarget, bool] // clients that report rate limits themselves
+	reached    recent.Map[string, time.Time]     // when a rotating proxy last got through, by host
+	reporters  recent.Map[clientTarget, bool]    // clients that report rate limits themselves
+	pauses     recent.Map[string, time.Duration] // the longest after which a tunnel has gone on, by target
 
 	http1Only recent.Map[string, bool] // by the host of a URL
 }
@@ -79,7 +82,7 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), meter: newMeter(c)}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c), meter: newMeter(c)}
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	if c.Gateway {
 		rt.workers = workers.New()
@@ -92,7 +95,10 @@ func New(c Config) *Router {
 // Run lets idle sessions and tunnels make room for waiting requests. The caller ends ctx after it has closed all routes; Run then
 // releases the leases of the sessions.
 func (rt *Router) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	watching.Go(func() { rt.idle.run(ctx) })
 	rt.room.run(ctx)
+	watching.Wait()
 	rt.workers.Close()
 	rt.sessions.close()
 	rt.CloseIdleConnections()

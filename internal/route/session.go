@@ -23,6 +23,8 @@ type Session struct {
 	key  string
 	turn chan struct{} // full while a route acquires a lease
 
+	starting atomic.Bool // that route waits for a pool to start
+
 	routes atomic.Int32 // changed by the table
 	expiry *time.Timer  // guarded by the table; runs while there are no routes
 
@@ -96,6 +98,9 @@ func (s *Session) update(change func()) {
 		s.target = cmp.Or(s.target, s.current.Target)
 		s.rt.room.add(s)
 	}
+	if replaced {
+		s.rt.idle.hold(s, s.current)
+	}
 	s.mu.Unlock()
 	if replaced && previous != nil {
 		previous.Release()
@@ -111,7 +116,7 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 	if err := s.takeTurn(ctx, r); err != nil {
 		return nil, false, err
 	}
-	defer func() { <-s.turn }()
+	defer func() { s.starting.Store(false); <-s.turn }()
 	if l := s.share(r); l != nil {
 		return l, false, nil
 	}
@@ -161,6 +166,10 @@ func (s *Session) takeTurn(ctx context.Context, r *Route) error {
 		r.request.Wait = max(0, time.Until(end))
 		return nil
 	case <-time.After(r.request.Wait + keeper.CallTimeout):
+		if r.request.Patient && s.starting.Load() {
+			r.request.Patient, r.request.Wait = false, time.Until(r.began.Add(startWait))
+			return s.takeTurn(ctx, r)
+		}
 		return errors.New("no proxy is free: another connection of the session is waiting for one")
 	case <-ctx.Done():
 		return ctx.Err()

@@ -62,6 +62,7 @@ func (t *sessionTable) leave(s *Session) {
 	if s.routes.Add(-1) == 0 {
 		s.expiry = time.AfterFunc(sessionIdle, func() { t.remove(s) })
 		s.rt.room.notify()
+		s.rt.idle.ended(s)
 	}
 }
 

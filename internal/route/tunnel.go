@@ -26,6 +26,7 @@ type Tunnel struct {
 	relay   *forward.Tunnel
 	usage   dial.Usage
 	stopped atomic.Bool
+	silent  atomic.Int64 // the last result of notePause
 
 	requests forward.Requests
 	unhold   context.CancelFunc
@@ -97,8 +98,11 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	} else {
 		r.rt.room.add(t)
 		defer r.rt.room.remove(t)
+		r.rt.idle.hold(t, r.last().lease)
+		defer r.rt.idle.hold(t, nil)
 	}
 	t.relay.Relay()
+	t.notePause()
 	switch sent, received := t.relay.Bytes(); {
 	case t.unanswered(time.Since(began)):
 		r.count(traffic.Broken)

@@ -37,8 +37,9 @@ import (
 //
 // The errors are of type [*Error] and say who failed.
 type Transport struct {
-	cfg    Config
-	router *route.Router
+	cfg     Config
+	router  *route.Router
+	patient bool // Config.Wait was not set
 }
 
 // New returns a transport. The error lists all problems of the configuration.
@@ -46,8 +47,9 @@ func New(c Config) (*Transport, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+	patient := c.Wait == 0
 	c = c.withDefaults()
-	return &Transport{c, route.New(c.routing())}, nil
+	return &Transport{c, route.New(c.routing()), patient}, nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -58,7 +60,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
-	request := route.Request{Selector: t.cfg.Selector, Target: t.cfg.Target(r), Wait: t.cfg.Wait}
+	request := route.Request{Selector: t.cfg.Selector, Target: t.cfg.Target(r), Wait: t.cfg.Wait, Patient: t.patient}
 	if t.cfg.Session != nil {
 		request.Session = t.cfg.Session(r)
 	}

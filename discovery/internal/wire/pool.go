@@ -33,3 +33,9 @@ type Pool struct {
 	// Resting has the end of the rest of each zone without capacity.
 	Resting map[string]time.Time `json:"resting,omitempty"`
 }
+
+// IdleRequest says which leases carry no request, so that pools do not count them.
+type IdleRequest struct {
+	// Leases has true for each ID that is idle from now on, and false for each that is working again.
+	Leases map[string]bool `json:"leases"`
+}
