@@ -73,7 +73,7 @@ func (f *Fleet) Ready(ctx context.Context) error { return f.scheduler.Ready(ctx)
 
 // Run runs the fleet until ctx ends. It then stops the passes, which cancel their provider calls, stops the providers, and returns
 // nil. It returns an error if the watch of the store is lost or a provider fails for good; a new Fleet can continue from the
-// same store. Run is called once.
+// same store. Run is called once. From the moment that it stops, the lease store answers with [lease.ErrStopped].
 func (f *Fleet) Run(ctx context.Context) error {
 	providers, stopProviders := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopProviders()
@@ -100,6 +100,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 		start(&passing, ctx, "watch of the store", f.scheduler.Run)
 	}
 	<-ctx.Done()
+	f.leases.Stop() // the proxies are no longer probed
 	passing.Wait()
 	stopProviders()
 	running.Wait()

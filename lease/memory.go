@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,8 @@ type Memory struct {
 
 	mu        sync.Mutex
 	now       time.Time // of the operation that holds the lock
-	stopped   error     // set when the log has failed
+	stopped   error     // set by Stop, or when the log has failed
+	logFailed bool
 	members   memberTable
 	leases    leaseTable // open and recently ended leases, by ID
 	expiry    expiry     // open leases, by expiry time
@@ -147,6 +149,16 @@ func (m *Memory) Remove(key string) {
 	}
 }
 
+// Stop makes Acquire, Admit and Renew fail with [ErrStopped], also those that wait. The owner calls it when it no longer keeps the
+// health of the proxies current. Open leases can still be reported on and released.
+func (m *Memory) Stop() {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
+	m.stopped = ErrStopped
+	m.waiting.fail(ErrStopped)
+}
+
 // advance applies all changes that are due, settles, and returns the current time. Every operation calls it first.
 func (m *Memory) advance() time.Time {
 	now := time.Now()
@@ -218,7 +230,7 @@ func (m *Memory) stopIfFinal(ctx context.Context, err error) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.stopped = ErrNotReady
+	m.stopped, m.logFailed = cmp.Or(m.stopped, ErrNotReady), true
 	m.waiting.fail(ErrNotReady)
 	return fmt.Errorf("%w: its log failed: %w", ErrNotReady, err)
 }

@@ -32,7 +32,7 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 func (m *Memory) report(id string, r Report, now time.Time) (failed string, err error) {
 	t := m.leases.find(id)
 	switch {
-	case m.stopped != nil:
+	case m.logFailed:
 		return "", m.stopped
 	case t == nil:
 		return "", ErrUnknown

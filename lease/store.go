@@ -7,38 +7,16 @@
 // [Memory] is a Store within this process. Its owner supplies the proxies with [Memory.Set] and [Memory.Remove]. The package
 // links only the standard library, package secret and its own parts.
 //
-// # How Memory answers a request
+// A [Rule] limits the requests to one target. Without a rule, the store learns the pace of a target from the reports. A [Policy]
+// decides which free proxy is next, and a [Log] keeps leases and cooldowns across restarts.
 //
-// [Memory.Acquire], in acquire.go, takes these steps:
-//
-//  1. Under the store's one lock, advance applies what is due: it ends leases, cooldowns, penalties and intervals.
-//  2. A request whose ID already has leases gets them again.
-//  3. If the rate of the target allows it, the index chooses the first free proxies in the order of the [Policy].
-//  4. If there are enough, grant opens the leases. Otherwise the request gets a [*NoMatch], or becomes a waiter, for which steps 2
-//     to 4 are repeated after each change that concerns it. A call of [Memory.Admit] is a waiter that is pinned to one proxy.
-//  5. Without the lock, confirm waits until the [Log] has stored the grant.
-//
-// # How a change takes effect
-//
-// Each kind of state has a table that owns its changes and its times, such as cooldownTable, failureTable and usageTable. A table
-// marks the proxy or the target that it has changed as touched. At the beginning and the end of each operation, settle, in
-// touched.go, updates the ranks and the index for these marks, and serves the waiters. No other code does that.
-//
-// # Adding a reason to hold a proxy back
-//
-//  1. Keep the state in a table. Mark each change in touched. If it depends on the target, call Restrict of the index while it exists.
-//  2. Read it in member.Obstacle, which alone defines "free". If it also holds within a lease, read it in pair.freeAt. If a session
-//     should wait for it instead of moving, say so in member.offerToSession. If it only makes a proxy a worse choice, read it in
-//     member.rankBy instead, or for one target in member.lagsFor.
-//  3. If it ends with time, add its table to advance and nextChange. If it outlasts the process, add it to logBuffer and restore.
-//
-// A new kind of refusal needs none of this. Report passes it to package internal/pace (pace.go), whose rest becomes a cooldown, and
-// whose interval a usage.
+// Most crawlers do not call a store themselves: package leasehttp leases a proxy for each request of an HTTP client.
 package lease
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -213,4 +191,7 @@ var (
 	// ErrNotReady means that the store does not serve leases now, because another process does or its log has failed. The caller
 	// tries again later, or elsewhere.
 	ErrNotReady = errors.New("lease: the store does not serve leases now")
+	// ErrStopped means that the store will never serve leases again, so the caller does not try it again. It is also an
+	// [ErrNotReady], because another process may take over.
+	ErrStopped = fmt.Errorf("%w: it has stopped", ErrNotReady)
 )

@@ -2,6 +2,21 @@ package lease
 
 import "time"
 
+// Each kind of state has a table that owns its changes and its times, such as cooldownTable, failureTable and usageTable. A table
+// marks the proxy or the target that it has changed as touched. At the beginning and the end of each operation, settle updates the
+// ranks and the index for these marks, and serves the waiters. No other code does that.
+//
+// To add a reason to hold a proxy back:
+//
+//  1. Keep the state in a table. Mark each change in touched. If it depends on the target, call Restrict of the index while it exists.
+//  2. Read it in member.Obstacle, which alone defines "free". If it also holds within a lease, read it in pair.freeAt. If a session
+//     should wait for it instead of moving, say so in member.offerToSession. If it only makes a proxy a worse choice, read it in
+//     member.rankBy instead, or for one target in member.lagsFor.
+//  3. If it ends with time, add its table to advance and nextChange. If it outlasts the process, add it to logBuffer and restore.
+//
+// A new kind of refusal needs none of this. Report passes it to package internal/pace (pace.go), whose rest becomes a cooldown, and
+// whose interval a usage.
+
 // touched is what has changed since the store has last settled. Code that changes what member.Obstacle or member.rankBy depend on
 // marks that here, and does nothing else about it. A mark too many costs only time.
 type touched struct {

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,7 +17,7 @@ const startPoll = 50 * time.Millisecond
 // counts for [Service.Traffic].
 //
 // Its Acquire returns [lease.ErrNotReady] while [Service.Ready] fails, so a refusal never comes from records that are not read
-// yet. It waits for the start of the service as part of [lease.Request.Wait].
+// yet. It waits for the start of the service as part of [lease.Request.Wait]. Once the service stops, the error is [lease.ErrStopped].
 func (s *Service) Leases() lease.Store { return readyLeases{s.fleet.Leases(), s} }
 
 type readyLeases struct {
@@ -32,16 +33,27 @@ func (l readyLeases) Acquire(ctx context.Context, r lease.Request) (lease.Grant,
 		}
 		r.Wait = max(0, r.Wait-time.Since(began))
 	}
-	if err := l.service.Ready(ctx); err != nil {
-		return lease.Grant{}, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	if err := l.ready(ctx); err != nil {
+		return lease.Grant{}, err
 	}
 	return l.Memory.Acquire(ctx, r)
 }
 
 // Signs keeps a gateway from taking the lack of rules for granted while the documents are not read yet.
 func (l readyLeases) Signs(ctx context.Context) (lease.SignTable, error) {
-	if err := l.service.Ready(ctx); err != nil {
-		return nil, fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	if err := l.ready(ctx); err != nil {
+		return nil, err
 	}
 	return l.Memory.Signs(ctx)
+}
+
+func (l readyLeases) ready(ctx context.Context) error {
+	switch err := l.service.Ready(ctx); {
+	case err == nil:
+		return nil
+	case l.service.stopping():
+		return errors.Join(lease.ErrStopped, l.service.files.err())
+	default:
+		return fmt.Errorf("%w: %w", lease.ErrNotReady, err)
+	}
 }

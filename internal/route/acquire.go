@@ -151,6 +151,8 @@ func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool)
 	switch {
 	case refused:
 		return s.adaptToRefusal(none, waited)
+	case errors.Is(err, lease.ErrStopped):
+		return 0, false
 	case errors.Is(err, errOnlyExcluded): // the store ignores Exclude, but the leases of one grant are on different proxies
 		s.request.Count++
 		s.probing = true
