@@ -3,7 +3,6 @@ package command
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
@@ -46,11 +45,7 @@ func (o *runOptions) defaultCA() func() (tls.Certificate, error) {
 		return nil
 	}
 	return func() (tls.Certificate, error) {
-		path := withoutExtension(o.statePath()) + ".ca.key"
-		if err := authority.Create(path); err != nil {
-			return tls.Certificate{}, fmt.Errorf("the CA in %s: %w", path, err)
-		}
-		return readCA(path, path)
+		return gateway.LoadOrCreateCA(withoutExtension(o.statePath()) + ".ca.key")
 	}
 }
 
@@ -82,27 +77,12 @@ func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certif
 	if f.certFile == "" {
 		c.CA, err = defaultCA()
 	} else {
-		c.CA, err = readCA(f.certFile, f.keyFile)
+		c.CA, err = authority.Load(f.certFile, f.keyFile)
 	}
 	if err != nil {
 		return fmt.Errorf("%sinspect: %w", f.dashes, err)
 	}
 	return nil
-}
-
-func readCA(certFile, keyFile string) (ca tls.Certificate, err error) {
-	cert, certErr := smallfile.Read(certFile)
-	key, keyErr := smallfile.Read(keyFile)
-	if err = errors.Join(certErr, keyErr); err == nil {
-		ca, err = tls.X509KeyPair(cert, key)
-	}
-	if err == nil {
-		_, err = authority.New(ca) // the gateway would refuse it only after the fleet has started
-	}
-	if err != nil {
-		return ca, fmt.Errorf("the CA in %s: %w", certFile, err)
-	}
-	return ca, nil
 }
 
 func systemRootsWith(file string) (*x509.CertPool, error) {

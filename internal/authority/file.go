@@ -9,13 +9,40 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 const validYears = 10
+
+// LoadOrCreate reads the CA in a file, after [Create].
+func LoadOrCreate(path string) (tls.Certificate, error) {
+	if err := Create(path); err != nil {
+		return tls.Certificate{}, fmt.Errorf("the CA in %s: %w", path, err)
+	}
+	return Load(path, path)
+}
+
+// Load reads a CA from PEM files, which may be the same, and checks that it can sign.
+func Load(certFile, keyFile string) (ca tls.Certificate, err error) {
+	cert, certErr := smallfile.Read(certFile)
+	key, keyErr := smallfile.Read(keyFile)
+	if err = errors.Join(certErr, keyErr); err == nil {
+		ca, err = tls.X509KeyPair(cert, key)
+	}
+	if err == nil {
+		_, err = New(ca)
+	}
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("the CA in %s: %w", certFile, err)
+	}
+	return ca, nil
+}
 
 // Create writes the key and the certificate of a new CA to a PEM file with mode 0600, unless the file exists. Of several processes
 // that call it at once, one wins, and a crash leaves no partial file.

@@ -1,0 +1,21 @@
+package gateway
+
+import (
+	"crypto/tls"
+
+	"github.com/proxyfleet/fleet/internal/authority"
+)
+
+// LoadOrCreateCA returns the CA in a PEM file, for [Config.CA]. If the file does not exist, it creates a new CA there, with mode 0600.
+// Several processes may call it at once. With an empty path it returns a new CA that is in no file.
+//
+// The file holds the private key, with which its reader can impersonate any site to the clients. Clients get [CertificatePEM] instead.
+func LoadOrCreateCA(path string) (tls.Certificate, error) {
+	if path == "" {
+		return authority.Generate()
+	}
+	return authority.LoadOrCreate(path)
+}
+
+// CertificatePEM returns the certificate of a CA without its key. Clients of an inspecting gateway must trust it.
+func CertificatePEM(ca tls.Certificate) []byte { return []byte(authority.PEM(ca.Certificate...)) }
