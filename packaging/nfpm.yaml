@@ -24,6 +24,8 @@ contents:
 
 - {dst: /usr/share/doc/proxyfleet/copyright, src: "${WORK}/common/LICENSE", expand: true}
 - {dst: /usr/share/doc/proxyfleet/, src: "${WORK}/common/*.md", expand: true}
+- {dst: /usr/share/doc/proxyfleet/LICENSE, src: copyright, type: symlink}
+- {dst: /usr/share/doc/proxyfleet/docs, src: "${WORK}/common/docs", expand: true, type: tree}
 - {dst: /usr/share/man/man1/, src: "${WORK}/man/*", expand: true}
 - {dst: /usr/share/bash-completion/completions/proxyfleet, src: "${WORK}/common/completions/proxyfleet.bash", expand: true}
 - {dst: /usr/share/fish/vendor_completions.d/proxyfleet.fish, src: "${WORK}/common/completions/proxyfleet.fish", expand: true}

@@ -40,7 +40,8 @@ compile() {
 # common_files collects what is the same on all platforms.
 common_files() {
 	mkdir -p "$common/completions"
-	install -m 644 LICENSE README.md CHANGELOG.md packaging/fleet.yaml "$common"
+	hack/release/docs.sh "$common"
+	install -m 644 packaging/fleet.yaml "$common"
 	hack/release/manual.sh "$program" "$common/man" "${date%T*}"
 	cp -r "$common/man" "$work/man"
 	gzip -9n "$work"/man/*

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -66,6 +67,7 @@ func (r release) inspect(t *testing.T, platform string) {
 	dir := t.TempDir()
 	run(t, dir, "tar", "--strip-components=1", "-xf", r.file(system+"_"+arch+".tar.gz"))
 	run(t, dir, "ls", "LICENSE", "fleet.yaml", "completions/proxyfleet.zsh", "completions/proxyfleet.fish", "man/proxyfleet.1")
+	checkLinks(t, dir)
 	info, err := buildinfo.ReadFile(filepath.Join(dir, "proxyfleet"))
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +75,8 @@ func (r release) inspect(t *testing.T, platform string) {
 	contains(t, info.String(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
 	if system == "linux" {
 		contains(t, run(t, dir, "dpkg-deb", "--field", r.file(arch+".deb")), "Architecture: "+arch, "Version: 1.2.3~rc.1")
+		run(t, dir, "dpkg-deb", "--extract", r.file(arch+".deb"), "deb")
+		checkLinks(t, filepath.Join(dir, "deb/usr/share/doc/proxyfleet"))
 		contains(t, run(t, dir, "rpm", "--dbpath", dir, "-qp", r.file(arch+".rpm")), "1.2.3~rc.1", map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch])
 		contains(t, run(t, dir, "skopeo", "--override-arch", arch, "inspect", "--config", "oci-archive:"+r.file("image.tar")), arch, "/proxyfleet")
 	}
@@ -86,6 +90,20 @@ func (r release) inspect(t *testing.T, platform string) {
 	contains(t, run(t, dir, "./proxyfleet", "__complete", "run", "--lease-policy", ""), "spread")
 	contains(t, run(t, dir, "bash", "-c", ". completions/proxyfleet.bash && complete -p"), "proxyfleet")
 	contains(t, run(t, dir, "man", "--local-file", "man/proxyfleet-get-proxies.1"), "--phase PHASES", "EXAMPLES")
+}
+
+// checkLinks follows the links of the packaged README and manual.
+func checkLinks(t *testing.T, dir string) {
+	t.Helper()
+	contains(t, read(t, dir+"/README.md"), "](docs/first-crawl.md)")
+	pages, _ := filepath.Glob(dir + "/docs/*.md")
+	for _, page := range append(pages, dir+"/README.md") {
+		for _, link := range regexp.MustCompile(`\]\(([^):# ]+)[)#]`).FindAllStringSubmatch(read(t, page), -1) {
+			if _, err := os.Stat(filepath.Join(filepath.Dir(page), link[1])); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
+		}
+	}
 }
 
 // boot runs a script on a fresh Debian. The arguments are the last ones of machine.sh.
