@@ -10,13 +10,5 @@
 //
 // Replicas that do not lead serve the proxies themselves and forward other requests; see [Config.Leader].
 //
-// # How a lease request is answered
-//
-//  1. [New], in handler.go, lists the layers that every request passes: span, log, size limits, token, load limit. They take
-//     the role and the other facts of the route from the table in routes.go.
-//  2. onLeader, in forward.go, sends the request to the leader if this replica does not lead.
-//  3. acquire, in leases.go, checks the body and calls the [lease.Store]. Package lease describes how that chooses a proxy.
-//  4. acquire writes the grant, or fail, in answer.go, turns the error into a status and a code.
-//
 // Package client is the Go client.
 package discovery

@@ -11,6 +11,14 @@ import (
 	"github.com/proxyfleet/fleet/internal/shortage"
 )
 
+// A request for a lease takes this way through the package:
+//
+//  1. New lists the layers that every request passes: span, log, size limits, token, load limit. They take the role and the other
+//     facts of the route from the table in routes.go.
+//  2. onLeader, in forward.go, sends the request to the leader if this replica does not lead.
+//  3. acquire, in leases.go, checks the body and calls the lease store.
+//  4. acquire writes the grant, or fail, in answer.go, turns the error into a status and a code.
+
 // api is the handler.
 type api struct {
 	Config

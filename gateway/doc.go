@@ -9,11 +9,6 @@
 // Any other name, and attr.NAME, is an attribute that the proxy must have. The host proxyfleet.invalid, requested through the
 // gateway, describes a session (GET /) and takes reports on it (POST /banned, /rate_limited, /failed or /ok).
 //
-// # The way of a request
-//
-//  1. gateway.go accepts the connection and recognises its protocol.
-//  2. login.go checks the token and reads the user name; address.go checks the destination.
-//  3. tunnel.go and plain.go pass it to internal/route, which leases, dials, retries and reports, as it does for package leasehttp.
-//     inspect.go turns a tunnel to a host of [Config.Inspect] into plain requests.
-//  4. refusal.go turns any error into an answer.
+// Without inspection, HTTPS passes through a tunnel whose responses the gateway cannot see. With [Config.Inspect] it rotates,
+// retries and paces each HTTPS request too. The clients must then trust its CA; see [LoadOrCreateCA].
 package gateway

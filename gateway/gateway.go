@@ -19,6 +19,14 @@ import (
 	"github.com/proxyfleet/fleet/internal/workers"
 )
 
+// A request takes this way through the package:
+//
+//  1. gateway.go accepts the connection and recognises its protocol.
+//  2. login.go checks the token and reads the user name; address.go checks the destination.
+//  3. tunnel.go and plain.go pass it to internal/route, which leases, dials, retries and reports, as it does for package leasehttp.
+//     inspect.go turns a tunnel to an inspected host into plain requests.
+//  4. refusal.go turns any error into an answer.
+
 // The limits for clients.
 const (
 	maxHead     = 64 << 10         // bytes of a request line and its headers
