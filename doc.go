@@ -1,17 +1,46 @@
-// Package fleet keeps a fleet of forward proxies for web crawlers. [New] makes one, and [Fleet.Run] runs it:
+// Package fleet keeps a fleet of forward proxies for web crawlers. It probes each proxy, and leases the healthy ones at the pace that
+// each site allows. This tour begins with the simplest use, and ends with the parts.
 //
-//	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: providers})
-//	...
-//	go f.Run(ctx)
-//	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com", Wait: time.Minute})
+// # An HTTP client
 //
-// A fleet has four parts that a program can replace, each with an example:
+// Package [github.com/proxyfleet/fleet/proxyclient] turns proxy URLs into an HTTP client:
+//
+//	client, err := proxyclient.New(ctx, proxyclient.Config{Proxies: urls})
+//	if err != nil {
+//		return err
+//	}
+//	defer client.Close()
+//
+// # A complete fleet
+//
+// That client is a thin layer over package [github.com/proxyfleet/fleet/service]. A service also follows lists and YAML documents, keeps
+// its state in files, creates proxies through providers, and serves metrics and an HTTP API:
+//
+//	s, err := service.Start(ctx, service.Config{Documents: service.Lists("proxies.txt")})
+//	if err != nil {
+//		return err
+//	}
+//	defer s.Close()
+//	transport, err := leasehttp.New(leasehttp.Config{Store: s.Leases()})
+//
+// A lease is the right to use one proxy for some time. Package [github.com/proxyfleet/fleet/lease/leasehttp] takes one for each request
+// of a Go client. Package [github.com/proxyfleet/fleet/gateway] does the same behind one proxy address, for clients in any language.
+//
+// # A fleet of your own parts
+//
+// The core of a service is a [Fleet]. [New] makes one from four parts, each with an example:
 //
 //   - The [Store] holds the proxies that the program declares: in memory, in a file or in Kubernetes.
 //   - A [Provider] creates their instances. Proxies that exist already need none.
 //   - The [Prober] tries each proxy. Only healthy ones are leased.
 //   - The [LeasePolicy] chooses among the free ones.
 //
-// Package [github.com/proxyfleet/fleet/service] adds lists and YAML documents, files, garbage collection, metrics and the HTTP API.
-// Its examples turn a list of proxies into an HTTP client and into a gateway.
+// [Fleet.Run] runs it, and [Fleet.Leases] grants its leases:
+//
+//	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: providers})
+//	if err != nil {
+//		return err
+//	}
+//	go func() { stopped <- f.Run(ctx) }()
+//	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com", Wait: time.Minute})
 package fleet

@@ -162,27 +162,18 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 }
 
 func (c *commandRun) awaitProxies(ctx context.Context) error {
-	census, err := startup.Wait(ctx, c.census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
+	s := c.service
+	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: c.pools}
+	census, err := startup.Wait(ctx, f.Census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("ended while waiting for a healthy proxy")
+	case errors.Is(err, startup.ErrProbeURL):
+		return fmt.Errorf("%w by --proxies-probe-url, or in healthCheck", err)
 	case err == nil:
 		c.say("proxies: %v; status page: %s", census, c.apiServer.URL())
 	}
 	return err
-}
-
-func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
-	census := startup.Census{Pools: c.pools, Healthy: c.service.Fleet().Leases().Availability().Healthy}
-	statuses := c.service.ProxySources() // before the records, so that those of a list that was read are there
-	for _, k := range c.sources {
-		census.AddSource(k.Name, statuses[k])
-	}
-	all, err := proxy.View(ctx, c.service.Store())
-	for _, p := range all.All() {
-		census.AddProxy(p, c.started)
-	}
-	return census, err
 }
 
 func (c *commandRun) runCommand(ctx context.Context, bundle string) error {

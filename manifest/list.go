@@ -18,6 +18,8 @@ import (
 // An unreadable line is a warning; a list without a readable line is an error.
 type Lists struct {
 	Files []string
+	// Text is one more list, in memory. Defaults to none.
+	Text secret.Text
 	// Scheme is used for entries without one. Defaults to http.
 	Scheme proxy.Scheme
 	// HealthCheck is that of each entry. Its fields default to the fleet's.

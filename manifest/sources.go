@@ -40,6 +40,9 @@ func (s Sources) read() contents {
 
 func (c *contents) readFiles(s Sources) {
 	c.files, c.lists, c.listSettings = readEach(s.Files), readEach(s.Lists.paths()), s.Lists
+	if text := s.Lists.Text; !text.IsZero() {
+		c.lists = append(c.lists, file{path: "list", data: []byte(text.Reveal())})
+	}
 	c.version.files, c.version.lists = digest(c.files), digest(c.lists)
 }
 

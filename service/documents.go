@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 // Documents are the YAML documents and lists that a service follows; see [manifest.Applier] for the edits that it refuses.
@@ -32,10 +34,16 @@ func Lists(files ...string) Documents {
 	return Documents{Sources: manifest.Sources{Lists: manifest.Lists{Files: files}}}
 }
 
+// Proxies returns the Documents for proxies in memory. Each is a URL such as http://user:password@host:3128, or any other line of a list.
+func Proxies(urls ...string) Documents {
+	return Documents{Sources: manifest.Sources{Lists: manifest.Lists{Text: secret.New(strings.Join(urls, "\n") + "\n")}}}
+}
+
 // declares reports whether the documents are the source of the proxies.
 func (c Config) declares() bool {
 	s := c.Documents.Sources
-	return c.Store == nil && (len(s.Files)+len(s.Lists.Files)+len(s.Lists.URLs)+len(s.Lists.FallbackFiles)+len(s.Lists.FallbackURLs) > 0 || s.SecretsDir != "")
+	lists := slices.Concat(s.Lists.Files, s.Lists.URLs, s.Lists.FallbackFiles, s.Lists.FallbackURLs)
+	return c.Store == nil && (len(s.Files)+len(lists) > 0 || s.SecretsDir != "" || !s.Lists.Text.IsZero())
 }
 
 // withDocuments reads the documents, and adds their FleetConfiguration to c.

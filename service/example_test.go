@@ -31,11 +31,14 @@ func Example_client() {
 	list, remove := proxyList() // such as service.Lists("proxies.txt")
 	defer remove()
 
-	s, err := service.Start(ctx, service.Config{Documents: list, Lease: lease.Config{Policy: lease.Spread{}}})
+	s, err := service.Start(ctx, service.Config{Documents: list})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer s.Close()
+	if err := s.WaitForProxies(ctx); err != nil {
+		log.Fatal(err)
+	}
 	transport, err := leasehttp.New(leasehttp.Config{Store: s.Leases()})
 	if err != nil {
 		log.Fatal(err)

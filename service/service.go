@@ -1,9 +1,11 @@
 // Package service assembles one complete fleet: store, reconciler, probes, checks of providers, garbage collection, leases,
 // metrics and HTTP API.
 //
-// [Start] runs a fleet from lists or YAML documents, and [Service.Leases] connects it to an HTTP client or a gateway. A server calls
-// [New] and [Service.Run] instead, and serves [Service.Handler]. Package [github.com/proxyfleet/fleet/command] adds flags, listeners
-// and signals.
+// [Start] runs a fleet from lists or YAML documents, [Service.WaitForProxies] waits until they work, and [Service.Leases] connects the
+// fleet to an HTTP client or a gateway. A server calls [New] and [Service.Run] instead, and serves [Service.Handler].
+//
+// Package [github.com/proxyfleet/fleet/proxyclient] does all that for an HTTP client. Package [github.com/proxyfleet/fleet/command]
+// adds flags, listeners and signals.
 package service
 
 import (
@@ -12,6 +14,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/lease"
@@ -25,20 +28,23 @@ import (
 
 // Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Apply and Close.
 type Service struct {
-	cfg       Config
-	files     files
-	documents *documents
-	metrics   *metrics.Metrics
-	fleet     *fleet.Fleet
-	monitor   *monitor.Monitor
-	pools     *pool.Controller       // nil without a store for pools
-	sources   *listsource.Controller // nil without a store for sources
-	collector collector
-	handler   http.Handler
-	ending    chan struct{} // closed when Run begins to stop
-	fileErr   error         // the failure of a file that Run returned
-	stop      func() error  // ends the Run that Start began, or is nil
-	closeOnce sync.Once
+	cfg         Config
+	files       files
+	documents   *documents
+	metrics     *metrics.Metrics
+	fleet       *fleet.Fleet
+	monitor     *monitor.Monitor
+	pools       *pool.Controller       // nil without a store for pools
+	sources     *listsource.Controller // nil without a store for sources
+	sourceStore listsource.Store
+	collector   collector
+	handler     http.Handler
+	started     time.Time
+	ending      chan struct{} // closed when Run begins to stop, or by Close
+	endOnce     sync.Once
+	fileErr     error        // the failure of a file that Run returned
+	stop        func() error // ends the Run that Start began, or is nil
+	closeOnce   sync.Once
 }
 
 // New opens the files and the providers, and connects all parts. It calls no backend and does not start the fleet. The caller
@@ -55,7 +61,7 @@ func New(c Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: c.withDefaults(files), files: files, documents: documents, ending: make(chan struct{})}
+	s := &Service{cfg: c.withDefaults(files), files: files, documents: documents, started: time.Now(), ending: make(chan struct{})}
 	if err := s.assemble(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -86,14 +92,14 @@ func Start(ctx context.Context, c Config) (*Service, error) {
 // (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
 func (s *Service) Run(ctx context.Context) error {
 	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
-		close(s.ending)
+		s.end()
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() {
 		s.files.waitForFailure(ctx, s.cfg.Logger)
-		close(s.ending)
+		s.end()
 		stop()
 	})
 	if s.sources != nil {
@@ -114,11 +120,14 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // Close closes the files and removes the fleet's series from the metrics. Call it after Start, after Run has returned, or
-// instead of Run. Further calls do nothing.
+// instead of Run. Requests for leases then fail at once with [lease.ErrStopped]. Further calls do nothing.
 func (s *Service) Close() (err error) {
 	s.closeOnce.Do(func() {
 		if s.stop != nil {
 			err = s.stop()
+		}
+		if s.fleet != nil {
+			s.end() // if Run was never called
 		}
 		if s.metrics != nil {
 			s.metrics.Forget()
@@ -147,6 +156,14 @@ func (s *Service) Ready(ctx context.Context) error {
 		}
 	}
 	return s.fleet.Ready(ctx)
+}
+
+// end stops the leases, and the requests that wait for the service.
+func (s *Service) end() {
+	s.endOnce.Do(func() {
+		s.fleet.Leases().Stop()
+		close(s.ending)
+	})
 }
 
 func (s *Service) stopping() bool {

@@ -27,6 +27,7 @@ func (s *Service) connectSources() (err error) {
 	if path := s.cfg.StateFile; path != "" {
 		c.Dir = strings.TrimSuffix(path, filepath.Ext(path)) + ".lists"
 	}
+	s.sourceStore = c.Sources
 	s.sources, err = listsource.New(c)
 	return err
 }

@@ -147,8 +147,5 @@ func (c Census) explanation() string {
 	if len(lines) == 0 {
 		return ": " + c.String()
 	}
-	if slices.ContainsFunc(c.causes(), blamesProbeURL) {
-		lines = append(lines, "if the proxies reach other sites, name one by --proxies-probe-url, or in healthCheck")
-	}
 	return ":\n  " + strings.Join(lines, "\n  ")
 }

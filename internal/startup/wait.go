@@ -3,7 +3,9 @@ package startup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -22,8 +24,11 @@ const (
 	lastProgress  = 15 * time.Second
 )
 
+// ErrProbeURL ends an error whose cause may be the URL of the probes. The caller appends where that URL is set.
+var ErrProbeURL = errors.New("if the proxies reach other sites, name one")
+
 // Wait takes a census again and again, and returns the one with which a crawler can start. Meanwhile it calls progress from time to
-// time. The error says why no proxy works, or is that of ctx or of take.
+// time. The error says why no proxy works, or is that of take. It wraps that of ctx.
 func Wait(ctx context.Context, take func(context.Context) (Census, error), progress func(Census)) (Census, error) {
 	began, due := time.Now(), firstProgress
 	var firstHealthy time.Time
@@ -37,17 +42,33 @@ func Wait(ctx context.Context, take func(context.Context) (Census, error), progr
 		case err != nil, c.suffices(time.Since(firstHealthy), waited):
 			return c, err
 		case c.hopeless():
-			return c, fmt.Errorf("no proxy works%s", c.explanation())
+			return c, c.failure("no proxy works")
 		case waited >= patience:
-			return c, fmt.Errorf("no proxy works after %v%s", patience, c.explanation())
+			return c, c.failure(fmt.Sprint("no proxy works after ", patience))
 		case waited >= due:
 			progress(c)
 			due = waited + min(waited, lastProgress)
 		}
 		if !pause.For(ctx, max(poll, 4*time.Since(asked))) { // a census of a large fleet must not delay its probes
-			return c, ctx.Err()
+			return c, c.interrupted(ctx.Err())
 		}
 	}
+}
+
+// interrupted returns the result of a wait whose context has ended. A healthy proxy then need not wait for the others.
+func (c Census) interrupted(cause error) error {
+	if c.Healthy > 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", cause, c.failure("no proxy works yet"))
+}
+
+// failure returns an error with the reasons for which no proxy works.
+func (c Census) failure(headline string) error {
+	if slices.ContainsFunc(c.causes(), blamesProbeURL) {
+		return fmt.Errorf("%s%s\n  %w", headline, c.explanation(), ErrProbeURL)
+	}
+	return errors.New(headline + c.explanation())
 }
 
 // suffices reports whether a crawler can start, some time after the first proxy was healthy and after the wait began.

@@ -34,7 +34,7 @@ func TestWait(t *testing.T) {
 		"most hang":            {fates: []fate{{at: s}, {at: never}, {at: never}}, took: s + longGrace},
 		"the last one works":   {fates: []fate{{0, "dial: refused"}, {at: 9 * s}}, took: 9 * s},
 		"none works":           {fates: []fate{{0, "dial: a"}, {s, "proxy_auth: b"}, {s, "proxy_auth: c"}}, took: s, err: "2 of 3, such as p1: proxy_auth: b\n  1 of 3, such as p0: dial: a"},
-		"a wrong probe URL":    {fates: []fate{{0, "status: 404"}}, err: "--proxies-probe-url"},
+		"a wrong probe URL":    {fates: []fate{{0, "status: 404"}}, err: ErrProbeURL.Error()},
 		"an old failure":       {fates: []fate{{-time.Hour, "dial: a"}}, took: staleVerdict, err: "dial: a"},
 		"an instance may boot": {fates: []fate{{0, "dial: a"}}, mode: proxy.Managed, took: patience, err: "after 10m"},
 		"an instance refuses":  {fates: []fate{{s, "proxy_auth: a"}}, mode: proxy.Managed, took: s, err: "proxy_auth: a"},

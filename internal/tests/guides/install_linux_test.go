@@ -24,7 +24,7 @@ func TestInstall(t *testing.T) {
 	}
 	shell(repository, "-c", "git init -q; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm Test; git tag v0.99.0")
 	t.Log(shell(outside, script(t, module+"/docs/install.md")))
-	t.Log(shell(outside, "-c", `for p in . service lease lease/leasehttp gateway; do mkdir -p $p; cp "$0/$p/example_test.go" $p; done
+	t.Log(shell(outside, "-c", `for p in . proxyclient service lease lease/leasehttp gateway; do mkdir -p $p; cp "$0/$p/example_test.go" $p; done
 		go test -mod=mod ./...`, repository))
 }
 

@@ -11,7 +11,7 @@ const (
 	// suites are conformance tests that happen to be importable.
 	suites = "./proxy/storetest ./provider/providertest"
 	// programs put the parts together.
-	programs = "./service ./command/... ./cmd/... ./examples/..."
+	programs = "./service ./proxyclient ./command/... ./cmd/... ./examples/..."
 	// tracing is what a package needs that makes spans with a TracerProvider it is given.
 	tracing = " go.opentelemetry.io/otel/trace go.opentelemetry.io/otel/trace/noop go.opentelemetry.io/otel/attribute go.opentelemetry.io/otel/codes"
 )
@@ -90,7 +90,7 @@ var house = rules{
 			"the request path knows a lease store, and neither of its fronts"},
 		{"./internal/blame ./internal/keeper", "./lease ./internal/pause",
 			"they know leases and outcomes, and no protocol"},
-		{"./internal/authority", "",
+		{"./internal/authority", "./internal/smallfile",
 			"it issues certificates, and knows nothing of the gateway"},
 		{"./gateway/internal/socks5", "",
 			"it has only the messages of the protocol"},
@@ -188,8 +188,10 @@ var house = rules{
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},
-		{"./service", ". " + leaves + " ./store/bolt ./lease/boltlog ./metrics ./manifest ./internal/follow ./internal/pause" + tracing,
+		{"./service", ". " + leaves + " ./store/bolt ./lease/boltlog ./metrics ./manifest ./internal/follow ./internal/pause ./internal/startup" + tracing,
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
+		{"./proxyclient", "./service ./lease/leasehttp ./proxy ./proxylist",
+			"it only joins a service and a transport"},
 		{"./command", ". " + leaves + " ./service ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/smallfile ./internal/pause ./internal/startup ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
 		{"./command/internal/remote", "./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/child ./internal/smallfile " +
@@ -201,7 +203,7 @@ var house = rules{
 			"it runs a command for the server and for a client, so it knows neither"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
-		{"./internal/startup", "./proxy ./health ./listsource ./internal/pause",
+		{"./internal/startup", "./proxy ./lease ./health ./listsource ./internal/pause",
 			"it judges records and the status of sources, and does not know where they come from"},
 		{"./command/internal/summary", "./lease ./traffic ./internal/amount ./command/internal/cli",
 			"it prints counts and paces"},
@@ -235,7 +237,7 @@ var house = rules{
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},
-		{who: "./...", except: "./metrics ./service ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet ./examples/quickstart", never: "github.com/prometheus/...",
+		{who: "./...", except: "./metrics ./service ./proxyclient ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet ./examples/quickstart", never: "github.com/prometheus/...",
 			why: "packages tell their recorders, and the binary decides where the figures go"},
 		{who: "./service ./command ./command/internal/... ./examples/...",
 			never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/client-go/rest/... cloud.google.com/... google.golang.org/api/... " +

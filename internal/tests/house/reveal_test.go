@@ -32,6 +32,7 @@ var reveals = []reveal{
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
 	{"command/entrance.go", "commandRun.withLogin", "gives the user's command the token of its own gateway"},
 	{"command/internal/check/report.go", "report.printList", "prints the working entries of the user's own list, on request"},
+	{"manifest/sources.go", "contents.readFiles", "gives a list in memory to the parser"},
 	{"listsource/origin.go", "origin.read", "shows the vendor its key, and gives a list to the parser and to its private file"},
 	{"lease/endpoint.go", "Endpoint.WithSession", "puts the session into the user name of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},

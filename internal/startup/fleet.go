@@ -1,0 +1,36 @@
+package startup
+
+import (
+	"context"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// Fleet is what a census counts.
+type Fleet struct {
+	Started time.Time
+	Records proxy.Store
+	Leases  *lease.Memory
+	// Sources are the declared sources of lists. Statuses has those that the fleet has begun to read.
+	Sources  []proxy.Key
+	Statuses func() map[proxy.Key]listsource.Status
+	// Pools reports whether a pool is declared.
+	Pools bool
+}
+
+// Census counts the proxies.
+func (f Fleet) Census(ctx context.Context) (Census, error) {
+	census := Census{Pools: f.Pools, Healthy: f.Leases.Availability().Healthy}
+	statuses := f.Statuses() // before the records, so that those of a list that was read are there
+	for _, k := range f.Sources {
+		census.AddSource(k.Name, statuses[k])
+	}
+	all, err := proxy.View(ctx, f.Records)
+	for _, p := range all.All() {
+		census.AddProxy(p, f.Started)
+	}
+	return census, err
+}

@@ -1,0 +1,119 @@
+// Package proxyclient turns a list of proxies into an HTTP client:
+//
+//	client, err := proxyclient.New(ctx, proxyclient.Config{Proxies: urls})
+//	if err != nil {
+//		return err
+//	}
+//	defer client.Close()
+//	resp, err := client.Get("https://example.com/")
+//
+// The client probes the proxies, and takes the healthy ones in turn. It retries a failed request through another proxy, keeps a proxy
+// away from a site that has banned it, and learns the pace that each site allows. No request leaves without a proxy.
+//
+// It keeps nothing on disk. For files, providers, rules or the HTTP API, do what [New] does: start a [service.Service], and give its
+// leases to a [leasehttp.Transport].
+package proxyclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/proxylist"
+	"github.com/proxyfleet/fleet/service"
+)
+
+// maxProblems is how many unreadable proxies an error names.
+const maxProblems = 10
+
+// Config configures a [Client]. Only Proxies is required.
+type Config struct {
+	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
+	// host:port:user:password mean http. Blank elements and repetitions are skipped.
+	Proxies []string
+	// Rotating says that the proxies are endpoints of a vendor, with many exits each. Defaults to false.
+	Rotating bool
+	// ProbeURL must answer 200 or 204 through each proxy. Defaults to the URLs of [proxy.HealthCheck].
+	ProbeURL string
+	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Each field has a default.
+	Transport leasehttp.Config
+	// Logger gets a line for each event that an operator would act on. Defaults to none.
+	Logger *slog.Logger
+}
+
+// Client is an HTTP client with a fleet of its own. It is safe for concurrent use.
+type Client struct {
+	// Client sends each request through a leased proxy. A program may set its Jar, Timeout and CheckRedirect, and pass it to libraries.
+	*http.Client
+	service   *service.Service
+	transport *leasehttp.Transport
+}
+
+// New starts to probe the proxies, and returns when a crawl can start. If no proxy works, its error says why; see
+// [service.Service.WaitForProxies]. No error has a login. The context bounds only the call. The caller must call [Client.Close].
+func New(ctx context.Context, c Config) (*Client, error) {
+	if err := c.validate(); err != nil {
+		return nil, fmt.Errorf("proxyclient: %w", err)
+	}
+	s, err := service.Start(ctx, service.Config{Documents: c.documents(), Logger: c.Logger})
+	if err != nil {
+		return nil, fmt.Errorf("proxyclient: %w", err)
+	}
+	if c.Transport.Store = s.Leases(); c.Transport.Logger == nil {
+		c.Transport.Logger = c.Logger
+	}
+	transport, err := leasehttp.New(c.Transport)
+	if err == nil {
+		err = s.WaitForProxies(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("proxyclient: %w", err), s.Close())
+	}
+	return &Client{Client: &http.Client{Transport: transport}, service: s, transport: transport}, nil
+}
+
+// Service returns the fleet of the client, for its counts, findings and status page. The client closes it.
+func (c *Client) Service() *service.Service { return c.service }
+
+// Close stops the probes and closes idle connections. Requests that wait for a proxy, and later ones, fail at once with
+// [github.com/proxyfleet/fleet/lease.ErrStopped]. Further calls do nothing.
+func (c *Client) Close() error {
+	defer c.transport.CloseIdleConnections()
+	return c.service.Close()
+}
+
+func (c Config) documents() service.Documents {
+	d := service.Proxies(c.Proxies...)
+	d.Sources.Lists.Rotating = c.Rotating
+	if c.ProbeURL != "" {
+		d.Sources.Lists.HealthCheck = proxy.HealthCheck{URL: c.ProbeURL, ExpectedStatus: []int32{200, 204}}
+	}
+	return d
+}
+
+// validate refuses an unreadable proxy, which a list in a file would skip with a warning: a client may have no log.
+func (c Config) validate() error {
+	var problems []error
+	empty := true
+	for i, url := range c.Proxies {
+		if strings.TrimSpace(url) == "" {
+			continue
+		}
+		empty = false
+		if _, err := proxylist.Read(strings.NewReader(url), proxylist.Config{}); err != nil && len(problems) < maxProblems {
+			problems = append(problems, fmt.Errorf("Proxies[%d]: %w", i, err))
+		}
+	}
+	if empty {
+		problems = append(problems, errors.New("Proxies: is empty: add URLs such as http://user:password@host:3128"))
+	}
+	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: c.ProbeURL})); ok {
+		problems = append(problems, fmt.Errorf("ProbeURL: %s", e.Problem))
+	}
+	return errors.Join(problems...)
+}

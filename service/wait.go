@@ -1,0 +1,48 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/proxyfleet/fleet/internal/startup"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// WaitForProxies waits until a crawler can start: a proxy is healthy, and the others have had up to three seconds to follow, so that the
+// first requests do not all leave from one address. A fleet whose only proxies will come from a pool needs no healthy one.
+//
+// If no proxy works, the error names the most common causes, such as a wrong password. It comes as soon as the first probe of each proxy
+// has failed; an instance that boots gets ten minutes. If ctx ends before a proxy is healthy, the error also wraps that of ctx. After the service has stopped, it
+// is [lease.ErrStopped]. [Config.Logger] gets the progress.
+func (s *Service) WaitForProxies(ctx context.Context) error {
+	_, err := startup.Wait(ctx, s.census, func(c startup.Census) { s.cfg.Logger.Info("waiting for proxies", "proxies", c.Progress()) })
+	if errors.Is(err, startup.ErrProbeURL) {
+		return fmt.Errorf("%w as the URL of the probes", err)
+	}
+	return err
+}
+
+func (s *Service) census(ctx context.Context) (startup.Census, error) {
+	switch {
+	case s.stopping():
+		return startup.Census{}, lease.ErrStopped
+	case s.fleet.Ready(ctx) != nil:
+		return startup.Census{Reading: true}, nil //nolint:nilerr // the records are not read yet
+	}
+	pools, err := s.listPools(ctx)
+	if err != nil {
+		return startup.Census{}, err
+	}
+	f := startup.Fleet{Started: s.started, Records: s.cfg.Store, Leases: s.fleet.Leases(), Statuses: s.ProxySources, Pools: len(pools) > 0}
+	if s.sourceStore != nil {
+		sources, err := s.sourceStore.List(ctx)
+		if err != nil {
+			return startup.Census{}, err
+		}
+		f.Sources = slices.Collect(maps.Keys(sources))
+	}
+	return f.Census(ctx)
+}
