@@ -74,7 +74,7 @@ func (e *Engine) take(ctx context.Context) (probeCtx context.Context, p *probe, 
 func (e *Engine) probe(ctx context.Context, t Target) (results []Result) {
 	for _, url := range t.urls() {
 		t.URL, t.URLs = url, nil
-		r := e.request(ctx, t)
+		r := e.requestThroughExits(ctx, t)
 		results = append(results, r)
 		if r.OK || !dependsOnURL(r.Party) || ctx.Err() != nil {
 			break
@@ -105,7 +105,7 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 	defer cancel()
 	ctx, span := e.tracer.Start(ctx, "health.probe", trace.WithNewRoot(), trace.WithAttributes(attribute.String("proxy", t.Key)))
 	defer span.End()
-	r := e.cfg.Prober.Probe(ctx, t)
+	r := e.cfg.Prober.Probe(ctx, t.throughNewExit())
 	if r.At.IsZero() {
 		r.At = time.Now()
 	}

@@ -1,12 +1,13 @@
 package lease
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
+	"maps"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/placeholder"
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -24,8 +25,15 @@ type Endpoint struct {
 	User     secret.Text
 	Password secret.Text
 	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and clients may
-	// retry through it. In a lease, "{session}" in User is replaced by the session of the request, or else by the lease's ID.
-	// After a ban or a rate limit, further leases of the session have another name there.
+	// retry through it. In a lease, these placeholders in User and Password are filled in:
+	//
+	//	{session}      the session of the request, or else the lease's ID; another name once the session has left its exit
+	//	{id}           eight digits that follow from that name and the country
+	//	{country}      the country of the request's selector in lower case; without one, it is left out with its parameter
+	//	{COUNTRY}      the same in upper case
+	//	{country=any}  the same, with a text for requests without a country
+	//
+	// A proxy with a placeholder for the country has the attribute country=*, which matches any code of two letters.
 	Rotating bool
 	// Attributes describe the proxy. All leases of a proxy share this map: do not change it.
 	Attributes map[string]string
@@ -71,17 +79,38 @@ func (e Endpoint) RevealURL() *url.URL {
 	return u
 }
 
-// WithSession returns the endpoint with "{session}" in its user replaced by a name, if it is rotating. A name with characters
-// other than ASCII letters, digits, '-', '_' and '.', or of more than 64, would break the login, so its digest is used instead.
-func (e Endpoint) WithSession(name string) Endpoint {
-	if !e.Rotating {
-		return e
+// WithSession returns the endpoint as a lease without a country has it: if it is rotating, the placeholders of its login are filled
+// in for a name. "{session}" becomes a digest of the name if that has more than 64 characters, or others than ASCII letters and
+// digits. User also takes '-', '_' and '.'.
+func (e Endpoint) WithSession(name string) Endpoint { return e.filled(name, "") }
+
+func (e Endpoint) filled(name, country string) Endpoint {
+	if e.Rotating {
+		l := e.login().Fill(name, country)
+		e.User, e.Password = l.User, l.Password
 	}
-	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
-	if len(name) > 64 || strings.Trim(name, allowed) != "" {
-		sum := sha256.Sum256([]byte(name))
-		name = hex.EncodeToString(sum[:16])
-	}
-	e.User = secret.New(strings.ReplaceAll(e.User.Reveal(), "{session}", name))
 	return e
+}
+
+func (e *Endpoint) login() placeholder.Login {
+	return placeholder.Login{User: e.User, Password: e.Password}
+}
+
+// selectable returns the attributes that selectors match: those of the candidate, and any country if the login chooses one.
+func (c *Candidate) selectable() map[string]string {
+	if !c.Endpoint.Rotating || !c.Endpoint.login().HasCountry() {
+		return c.Attributes
+	}
+	attributes := map[string]string{}
+	maps.Copy(attributes, c.Attributes)
+	attributes[index.Country] = index.AnyCountry
+	return attributes
+}
+
+// countryOn returns the country that a request puts into the login of a proxy, or "".
+func (r *Request) countryOn(c *Candidate) string {
+	if !c.Endpoint.Rotating || c.Attributes[index.Country] != index.AnyCountry {
+		return ""
+	}
+	return strings.ToLower(r.Selector[index.Country])
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -19,6 +20,7 @@ type held struct {
 	session *session    // nil if the request has none
 	usage   *usage      // nil if the rule of the target needs none
 	trials  []*cooldown // the half-open pairs that it tries
+	country string      // in its login, or empty
 	detour  bool        // the session has another proxy until this lease reports OK
 	idle    bool        // see Idler
 
@@ -40,15 +42,27 @@ func (h *held) lease() Lease {
 	if h.vendor != nil {
 		session = h.vendor.name
 	}
-	return Lease{ID: h.id, Proxy: h.granted.Endpoint.WithSession(session), Target: h.target, Expires: h.expires, TTL: h.ttl,
+	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target, Expires: h.expires, TTL: h.ttl,
 		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining}
+}
+
+// leastRequest returns the parts of its request that outlast the grant.
+func (h *held) leastRequest() *Request {
+	r := new(Request)
+	if h.session != nil {
+		r.Session = h.session.name
+	}
+	if h.country != "" {
+		r.Selector = map[string]string{index.Country: h.country}
+	}
+	return r
 }
 
 // open opens a lease on a proxy.
 func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h := m.leases.open(p)
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
-	h.transient = r.Transient
+	h.transient, h.country = r.Transient, r.countryOn(p.candidate)
 	m.expiry.add(h)
 	m.cooldowns.beginTrial(h)
 	p.open.Put(h)

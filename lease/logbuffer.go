@@ -61,8 +61,8 @@ func (b *logBuffer) lease(h *held) {
 	case h.request != nil:
 		request := h.request.Request
 		r.Request, r.Moved, r.Place = &request, h.request.moved, slices.Index(h.request.leases, h)
-	case h.session != nil:
-		r.Request = &Request{Session: h.session.name}
+	case h.session != nil, h.country != "":
+		r.Request = h.leastRequest()
 	}
 	r.Expires, r.TTL = h.expires, h.ttl
 	b.add(r)

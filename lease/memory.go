@@ -115,6 +115,7 @@ func (m *Memory) Set(c Candidate) {
 	p := m.members.ensure(c.Key)
 	c.Key = p.candidate.Key // one copy of the string is enough
 	c.Healthy = c.Healthy && !c.Draining
+	c.Attributes = c.selectable()
 	if p.known && maps.Equal(p.candidate.Attributes, c.Attributes) {
 		c.Attributes = p.candidate.Attributes
 	} else {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -100,6 +101,7 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 	if r.Request == nil {
 		return
 	}
+	h.country = strings.ToLower(r.Request.Selector[index.Country])
 	if s := m.sessions.byName[r.Request.Session]; s != nil && r.Place == 0 {
 		h.session, h.vendor = s, s.vendorFor(h.id)
 	}

@@ -5,7 +5,7 @@
 // for that target only.
 //
 // [Memory] is a Store within this process. Its owner supplies the proxies with [Memory.Set] and [Memory.Remove]. The package
-// links only the standard library, package secret and its own parts.
+// links only the standard library, package secret and internal parts.
 //
 // A [Rule] limits the requests to one target. Without a rule, the store learns the pace of a target from the reports. A [Policy]
 // decides which free proxy is next, and a [Log] keeps leases and cooldowns across restarts.
@@ -76,7 +76,7 @@ type Request struct {
 	// value, such as [crypto/rand.Text]. Defaults to none.
 	ID string
 	// Selector lists the attributes that a proxy must have, each with exactly that value. An empty one matches every proxy.
-	// The key "country" also matches the attribute "countryName".
+	// The key "country" also matches the attribute "countryName", and a rotating proxy whose login takes the country.
 	Selector map[string]string
 	// Target is the site that the lease is for. A proxy in cooldown for it is not granted.
 	Target string

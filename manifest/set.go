@@ -104,6 +104,7 @@ func parse(c contents, base baseline) (*Set, error) {
 	if err := errors.Join(b.problems.all()...); err != nil {
 		return nil, err
 	}
+	b.warnOfPlaceholders()
 	b.set.Warnings = b.warnings.all()
 	return b.set, nil
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/placeholder"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -68,5 +69,17 @@ func Read(r io.Reader, c Config) (List, error) {
 			User: secret.New(e.Username), Password: secret.New(e.Password), Rotating: *cmp.Or(e.Rotating, &c.Rotating), Attributes: e.Attributes,
 		}}
 	}
+	list.warnOfPlaceholders()
 	return list, nil
+}
+
+// warnOfPlaceholders adds a warning for the first entry with each kind of mistake in its login.
+func (l *List) warnOfPlaceholders() {
+	warned := map[error]bool{}
+	for _, e := range l.Entries {
+		if err := (placeholder.Login{User: e.User, Password: e.Password}).Check(e.Rotating); err != nil && !warned[err] {
+			warned[err] = true
+			l.Warnings = append(l.Warnings, fmt.Errorf("line %d: %w", e.Line, err))
+		}
+	}
 }

@@ -28,6 +28,7 @@ type feed struct {
 
 	watched  watched
 	reported reportedExits
+	mistakes mistakes
 }
 
 type login struct {
@@ -60,6 +61,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	}
 	f.watched.track(p)
 	in, source := f.login(s)
+	f.mistakes.warn(ctx, f.log, p, in)
 	probed := source != noLogin && p.Status.Instance.Host != "" && !f.endpointEdited(p, in) && f.probe(ctx, p, in, source)
 	if !probed {
 		f.engine.Remove(s.Key.String())

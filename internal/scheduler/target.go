@@ -13,10 +13,10 @@ import (
 
 // target returns what the health engine probes. The verdict in the status seeds an engine that does not know the proxy yet.
 func target(p *proxy.Proxy, in proxy.Inputs, check proxy.HealthCheck) (health.Target, error) {
-	e := endpoint(p, in).WithSession("probe")
+	e := endpoint(p, in)
 	t := health.Target{
 		Key: p.Key.String(), Incarnation: p.Status.Instance.Incarnation,
-		Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: in.Password,
+		Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: e.Password, Rotating: e.Rotating,
 		URL: check.URL, URLs: check.URLs, Interval: time.Duration(check.Interval), Timeout: time.Duration(check.Timeout),
 		SuccessThreshold: int(check.SuccessThreshold), FailureThreshold: int(check.FailureThreshold),
 		Seed: seed(p), SeedLatency: time.Duration(p.Status.LatencyMillis) * time.Millisecond,

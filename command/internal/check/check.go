@@ -41,7 +41,7 @@ LIST is a file, or - for standard input. The exit code is 1 if no entry works.`,
 	}
 	flags, usual := cmd.Flags(), proxy.HealthCheck{}.WithDefaults(proxy.HealthCheck{})
 	flags.StringVar(&o.list.Scheme, "proxies-scheme", "http", "`SCHEME` of entries that name none: http, https or socks5h")
-	flags.BoolVar(&o.list.Rotating, "proxies-rotating", false, "the entries are rotating proxies, whose user may hold {session}")
+	flags.BoolVar(&o.list.Rotating, "proxies-rotating", false, "the entries are rotating proxies, whose login may hold placeholders such as {id}")
 	flags.IntVar(&o.list.MaxEntries, "proxies-max-entries", 0, "`N` entries may be listed, counting each port of a range (default: 150000)")
 	flags.StringVar(&o.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each entry (default: 204 from "+usual.URL+")")
 	flags.StringVar(&o.exitURL, "exit-url", "", "`URL` that answers with the client's IP address, to show exits and duplicates")
@@ -133,7 +133,7 @@ func (o *options) probe(ctx context.Context, entries []proxylist.Entry, stderr i
 
 func (o *options) target(e proxylist.Entry) health.Target {
 	t := health.Target{
-		Key: e.Name, Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.WithSession("probe").User, Password: e.Password,
+		Key: e.Name, Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: e.Password, Rotating: e.Rotating,
 		URL: o.probeURL, ExpectedStatus: []int{200, 204}, ExitURL: o.exitURL,
 		Timeout: o.timeout, Interval: o.timeout, SuccessThreshold: 1, FailureThreshold: 1,
 	}

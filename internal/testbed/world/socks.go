@@ -24,7 +24,11 @@ func (p *Proxy) serveSOCKS(ctx context.Context) {
 
 func (p *Proxy) tunnelSOCKS(ctx context.Context, c socksClient) {
 	defer c.Close()
-	c.login()
+	c.login(func(string, string) bool { return true })
+	p.connectSOCKS(ctx, c)
+}
+
+func (p *Proxy) connectSOCKS(ctx context.Context, c socksClient) {
 	site, err := p.dial(ctx, "tcp", c.destination())
 	if err != nil {
 		c.reply(socksUnreachable)
@@ -51,17 +55,21 @@ func (c socksClient) send(b ...byte) { _, _ = c.Write(b) }
 
 func (c socksClient) reply(code byte) { c.send(5, code, 0, socksIPv4, 0, 0, 0, 0, 0, 0) }
 
-func (c socksClient) login() {
+// login reports whether it has accepted the client.
+func (c socksClient) login(accepts func(user, password string) bool) bool {
 	c.take(1) // version
 	if !slices.Contains(c.field(), socksLogin) {
 		c.send(5, socksNoLogin)
-		return
+		return accepts("", "")
 	}
 	c.send(5, socksLogin)
 	c.take(1) // version
-	c.field() // user
-	c.field() // password
+	if user := string(c.field()); !accepts(user, string(c.field())) {
+		c.send(1, 1)
+		return false
+	}
 	c.send(1, 0)
+	return true
 }
 
 func (c socksClient) destination() string {

@@ -34,7 +34,7 @@ var reveals = []reveal{
 	{"command/internal/check/report.go", "report.printList", "prints the working entries of the user's own list, on request"},
 	{"manifest/sources.go", "contents.readFiles", "gives a list in memory to the parser"},
 	{"listsource/origin.go", "origin.read", "shows the vendor its key, and gives a list to the parser and to its private file"},
-	{"lease/endpoint.go", "Endpoint.WithSession", "puts the session into the user name of a rotating proxy"},
+	{"internal/placeholder/placeholder.go", "Login.clear", "puts session and country into the login of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"internal/route/link.go", "Router.linkFor", "a connection serves only the login that has opened it"},
 	{"internal/route/link.go", "exchange.newTransport", "shows the proxy that is leased its own credentials"},

@@ -137,12 +137,21 @@ func (x *Index[P]) Intern(attributes map[string]string) map[string]string {
 	return maps.Clone(attributes)
 }
 
-// having returns how many proxies have an attribute.
+// having returns how many proxies may match a selector with an attribute.
 func (x *Index[P]) having(a attribute) int {
-	if s := x.groups[a]; s != nil {
-		return len(s.members)
+	own, further := x.members(a)
+	return len(own) + len(further)
+}
+
+// members returns these proxies: those of its group, and those that serve any country.
+func (x *Index[P]) members(a attribute) (own, further map[*Node[P]]struct{}) {
+	if g := x.groups[a]; g != nil {
+		own = g.members
 	}
-	return 0
+	if a.widens() {
+		further, _ = x.members(attribute{Country, AnyCountry})
+	}
+	return own, further
 }
 
 // worthBuilding reports whether a request should build a lane. Deciding at random needs no counter per selector.
@@ -153,8 +162,14 @@ func (x *Index[P]) build(s scope[P], now time.Time) *Lane[P] {
 	s.selector = maps.Clone(s.selector)
 	l := &Lane[P]{scope: s, key: string(s.appendKey(nil)), shared: x.narrowest(s.selector)}
 	g := x.group(l.shared)
-	for p := range g.members {
+	own, further := x.members(l.shared)
+	for p := range own {
 		if p.Matches(s.selector) {
+			l.addProxy(p, now)
+		}
+	}
+	for p := range further {
+		if _, added := own[p]; !added && p.Matches(s.selector) {
 			l.addProxy(p, now)
 		}
 	}
@@ -255,11 +270,22 @@ func (x *Index[P]) add(p *Node[P], attributes map[string]string, now time.Time) 
 		s := x.group(a)
 		s.members[p] = struct{}{}
 		for l := range s.lanes {
-			if p.Matches(l.selector) {
-				l.addProxy(p, now)
-				x.entries++
+			x.addIfMatches(l, p, now)
+		}
+	}
+	if p.anywhere() {
+		for _, l := range x.lanes {
+			if l.shared.widens() {
+				x.addIfMatches(l, p, now)
 			}
 		}
+	}
+}
+
+func (x *Index[P]) addIfMatches(l *Lane[P], p *Node[P], now time.Time) {
+	if p.Matches(l.selector) {
+		l.addProxy(p, now)
+		x.entries++
 	}
 }
 

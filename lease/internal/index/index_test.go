@@ -101,9 +101,10 @@ func TestAgreesWithScan(t *testing.T) {
 		f, random := newFleet(), rand.New(rand.NewPCG(1, 2))
 		f.Bounds = bounds
 		some := func(n int) string { return fmt.Sprint(random.IntN(n)) }
+		country := func(n int) string { return []string{"de", "us", index.AnyCountry, "France", "es"}[random.IntN(n)] }
 		for step := range 2000 {
 			p := f.set(random.IntN(30), func(p *proxy) {
-				p.name, p.attributes = some(20), map[string]string{"country": some(3), "countryName": some(3), "tier": some(2)}
+				p.name, p.attributes = some(20), map[string]string{"country": country(3), "countryName": country(4), "tier": some(2)}
 			})
 			p.Rank.A, p.obstacle, p.shopOnly = random.Uint64N(5), index.Obstacle(max(0, random.IntN(8)-3)), random.IntN(2) == 0
 			p.until = f.now.Add(time.Duration(random.IntN(100)))
@@ -111,7 +112,7 @@ func TestAgreesWithScan(t *testing.T) {
 				f.Remove(&p.Node)
 				delete(f.proxies, p.Key)
 			}
-			q := query{Selector: map[string]string{"country": some(4), "tier": some(2)}, Target: []string{"", "shop", "news"}[random.IntN(3)],
+			q := query{Selector: map[string]string{"country": country(5), "tier": some(2)}, Target: []string{"", "shop", "news"}[random.IntN(3)],
 				Exclude: []string{some(20)}, Count: 1 + random.IntN(4), Order: []*index.Order[*proxy]{nil, reversed}[random.IntN(2)]}
 			maps.DeleteFunc(q.Selector, func(string, string) bool { return random.IntN(2) == 0 })
 			want, wantCensus := f.scan(q)

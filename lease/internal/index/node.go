@@ -103,11 +103,14 @@ func (p *Node[P]) groups(yield func(attribute) bool) {
 			return
 		}
 	}
-	if name, ok := p.attributes[countryName]; ok && !has(p.attributes, country, name) && !yield(attribute{country, name}) {
+	if name, ok := p.attributes[countryName]; ok && !p.anywhere() && !has(p.attributes, Country, name) && !yield(attribute{Country, name}) {
 		return
 	}
 	yield(attribute{})
 }
+
+// anywhere reports whether the proxy serves any country.
+func (p *Node[P]) anywhere() bool { return p.attributes[Country] == AnyCountry }
 
 // dropEntry removes an entry from p.entries.
 func (p *Node[P]) dropEntry(e *entry[P]) {

@@ -1,0 +1,31 @@
+package health
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/proxyfleet/fleet/internal/placeholder"
+)
+
+// exitsPerProbe is how many exits of a rotating proxy must fail alike. If a third of them are dead, one probe in 80 fails.
+const exitsPerProbe = 4
+
+// requestThroughExits requests one URL, through further exits while the last one may be the cause of a failure.
+func (e *Engine) requestThroughExits(ctx context.Context, t Target) Result {
+	r := e.request(ctx, t)
+	for n := 1; t.Rotating && n < exitsPerProbe && !r.OK && dependsOnURL(r.Party) && ctx.Err() == nil; n++ {
+		spent := r.Bytes
+		r = e.request(ctx, t)
+		r.Bytes += spent
+	}
+	return r
+}
+
+// throughNewExit returns the target with a login that no request has had.
+func (t Target) throughNewExit() Target {
+	if t.Rotating {
+		l := placeholder.Login{User: t.User, Password: t.Password}.Fill("probe"+rand.Text()[:8], "")
+		t.User, t.Password = l.User, l.Password
+	}
+	return t
+}
