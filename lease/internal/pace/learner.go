@@ -17,6 +17,9 @@ const (
 	// widest bounds the ratio of start and edge. The mean over a block is sure to be allowed, but may be far below a limit with a penalty.
 	widest, widestAfterBlock = 4, 256
 
+	// A first block after fewer than fewPages shows no edge: the requests that have caused it may have come at once, and gone unreported.
+	fewPages = 3
+
 	// A horizon has room for pagesPerHorizon pages or lasts amplePages, and for blocksPerHorizon of the target's blocks.
 	minHorizon, maxHorizon      = 20 * time.Second, time.Hour
 	pagesPerHorizon, amplePages = 24, 150 * time.Second
@@ -82,6 +85,9 @@ func (l learner) refused(e evidence) learner {
 	lowest := next.start / widest
 	if e.whole {
 		lowest = next.start / widestAfterBlock
+		if l.start == 0 && e.pages < fewPages {
+			edge = lowest
+		}
 	}
 	next.edge = min(max(edge, lowest), scale(next.start, 1/minSlowdown))
 	next.horizon = min(max(l.horizonFor(next), blocksPerHorizon*e.block), maxHorizon)
