@@ -11,15 +11,13 @@ import (
 	"strings"
 )
 
-const (
-	maxObject   = 16 << 10 // bytes of one entry
-	maxDepth    = 3        // of the objects around an array of entries
-	maxEnvelope = 1000     // fields of those objects
-)
+const maxObject = 16 << 10 // bytes of one entry
 
 var (
 	jsonStart   = regexp.MustCompile(`^\s*(\[\s*[\[\]{"]|\{\s*["}])`)
 	objectStart = regexp.MustCompile(`^\s*\{\s*"`)
+
+	errNoHost = errors.New("is a JSON object without a field such as host, ip or proxy")
 )
 
 // unwrap removes the comments and Markdown fences around JSON, and returns the number of its first line.
@@ -91,79 +89,25 @@ func (v value) line() Line {
 	return Line{text: v.text}
 }
 
-// holdsEntries reports whether one of the first elements of an array is a proxy.
-func (v value) holdsEntries() bool {
-	tries := 10
-	for element := range v.members() {
-		if _, err := element.line().fields(); err == nil {
-			return true
-		}
-		if tries--; tries == 0 {
-			break
-		}
-	}
-	return false
-}
-
-// envelope is what the objects around the entries hold.
-type envelope struct {
-	arrays []value
-	paging Paging
-	fields int
-}
-
-func (e *envelope) search(object value, depth int) {
-	for v := range object.members() {
-		switch e.fields++; {
-		case e.fields > maxEnvelope:
-			return
-		case v.text[0] == '{':
-			if e.paging.readLink(v); depth < maxDepth {
-				e.search(v, depth+1)
-			}
-		case v.text[0] == '[' && v.holdsEntries():
-			e.arrays = append(e.arrays, v)
-		case v.text[0] == '[':
-			e.paging.readLinks(v)
-		case len(v.key) < maxLine:
-			e.paging.read(v.key, v.cell())
-		}
-	}
-}
-
-// openEnvelope finds the arrays of entries in a document.
-func openEnvelope(root value) (e envelope, err error) {
-	if strings.TrimSpace(root.text)[0] == '[' {
-		return envelope{arrays: []value{root}}, nil
-	}
-	switch e.search(root, 1); {
-	case e.fields > maxEnvelope:
-		err = fmt.Errorf("is a JSON object with more than %d fields: put the proxies into an array", maxEnvelope)
-	case len(e.arrays) > 1 && slices.ContainsFunc(e.arrays, func(v value) bool { return !isScheme(v.key) }):
-		err = errors.New("is JSON with several arrays of proxies: keep the one that is meant")
-	}
-	return e, err
-}
-
 func (s *scan) readJSON(text []byte, number int) error {
 	if bad, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
 		return fmt.Errorf("is JSON that is cut off or damaged in line %d", number+bytes.Count(text[:bad.Offset], []byte("\n")))
 	}
 	root := value{text: string(text)}
-	e, err := openEnvelope(root)
+	groups, paging, err := openEnvelope(root)
 	if err != nil {
 		return err
 	}
-	if s.Paging = e.paging; len(e.arrays) == 0 {
+	if s.Paging = paging; len(groups) == 0 {
 		s.read(Line{Number: number, text: root.text})
 	}
 	counted := 0
-	for _, array := range e.arrays {
-		for v := range array.members() {
-			number, counted = number+strings.Count(root.text[counted:v.offset], "\n"), v.offset
+	for _, g := range groups {
+		for v := range g.entries {
+			number, counted = number+strings.Count(root.text[min(counted, v.offset):v.offset], "\n"), max(counted, v.offset)
 			l := v.line()
-			if l.Number = number; len(array.key) <= len("socks5h") && isScheme(array.key) {
-				l.scheme = array.key
+			if l.Number = number; len(g.key) <= len("socks5h") && isScheme(g.key) {
+				l.scheme = g.key
 			}
 			s.read(l)
 			if err := s.checkLimits(); err != nil {
@@ -192,7 +136,7 @@ func parseObject(text string) (fields, error) {
 	}
 	t := newTable(append(outer.titles, inner.titles...))
 	if t == nil {
-		return fields{}, errors.New("is a JSON object without a field such as host, ip or proxy")
+		return fields{}, errNoHost
 	}
 	cells := slices.Concat(outer.cells, inner.cells)
 	for i := range cells {

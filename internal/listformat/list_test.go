@@ -154,6 +154,26 @@ func TestPaging(t *testing.T) {
 		`"has_more":false,"next_offset":1`:                                " false",
 		`"has_more":false,"total":2`:                                      " true",
 		`"next_offset":-1`:                                                " false",
+		`"meta":{"pagination":{"links":{"next":"/2"}}}`:                   "/2 true",
+		`"meta":{"a":{"b":{"c":{"totalPages":"2"}}}}`:                     " true",
+		`"pagination":{"page":1,"pages":2}`:                               " true",
+		`"pagination":{"page":1,"pages":1}`:                               " false",
+		`"result_info":{"total_count":2.0}`:                               " true",
+		`"list_count":2`:                                                  " true",
+		`"list_count":1,"total":1`:                                        " false",
+		`"cursor":"x"`:                                                    " true",
+		`"cursor":"x","next_cursor":null`:                                 " false",
+		`"cursor":null`:                                                   " false",
+		`"pageInfo":{"endCursor":"x","hasNextPage":false}`:                " false",
+		`"next_offset":1,"total":1`:                                       " false",
+		`"last":false`:                                                    " true",
+		`"last":true,"last_update":1700000000`:                            " false",
+		`"is_last_page":false`:                                            " true",
+		`"links":{"last":"/list?page=3"}`:                                 " true",
+		`"links":{"last":"/list?page=1","next":null}`:                     " false",
+		`"has_more":"False"`:                                              " false",
+		`"traffic":{"total":5000},"billing":{"next":"12/25"}`:             " false",
+		`"regions":[{"name":"eu","count":9}]`:                             " false",
 		`"next_update":"12/25","more":false`:                              " false",
 	} {
 		scanner := Scanner{Known: func(Line) bool { return true }}
@@ -161,6 +181,80 @@ func TestPaging(t *testing.T) {
 		if got := fmt.Sprint(s.Paging.Next, " ", s.Paging.Partial(s.Items, 1)); got != want || err != nil {
 			t.Errorf("%s: next page and Partial are %q, %v; want %q", fields, got, err, want)
 		}
+	}
+}
+
+func TestPagingInTheHeader(t *testing.T) {
+	for line, want := range map[string]string{
+		`Link: </1>; rel="prev", </3>; title="a"; rel="next last"`: "/3 true",
+		`Link: </2>;rel=NEXT`:                                      "/2 true",
+		`Link: </?page=2>; rel="last"`:                             " true",
+		`Link: </?page=1>; rel="last", </old>; rel="next-archive"`: " false",
+		`X-Total-Count: 3`:                                         " true",
+		`X-Total-Count: 2`:                                         " false",
+		`X-Wp-Totalpages: 2`:                                       " true",
+		`X-Pagination-Page-Count: 2`:                               " true",
+		`X-Pagination: {"TotalCount":2,"HasNext":true}`:            " true",
+		`X-Next-Page: 2`:                                           " true",
+		`X-Next-Page: `:                                            " false",
+		`X-Next-Cursor: x`:                                         " true",
+		`X-Has-More: false`:                                        " false",
+		`Content-Range: items 0-1/3`:                               " true",
+		`Content-Range: 0-1/2`:                                     " false",
+		`Content-Range: 0-1/*`:                                     " false",
+		`Content-Range: bytes 0-9/11`:                              " true",
+		`Content-Range: bytes 0-9/10`:                              " false",
+		`X-Ratelimit-Remaining: 99`:                                " false",
+		`Retry-After: 5`:                                           " false",
+	} {
+		var p Paging
+		name, text, _ := strings.Cut(line, ": ")
+		p.ReadHeader(map[string][]string{name: {text}})
+		if got := fmt.Sprint(p.Next, " ", p.Partial(2, 1)); got != want {
+			t.Errorf("%s: next page and Partial are %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestEntriesUnderKeys(t *testing.T) {
+	const a, b, both = `{"host":"h","port":1,"count":9}`, `{"host":"h","port":2}`, "http h 1 /; http h 2 /"
+	for _, c := range [][2]string{
+		{`{"11":A,"14":B}`, both},
+		{`{"status":"yes","list_count":2,"list":{"11":A,"14":B}}`, both},
+		{`{"a":{"b":{"c":{"d":{"e":{"first-one":A,"other":B}}}}}}`, both},
+		{`{"api":{"host":"api.example","port":443},"list":{"11":A,"14":B}}`, both},
+		{`{"DE":{"11":A},"US":{"14":B}}`, both},
+		{`{"orders":{"7":{"proxies":[A]},"8":{"proxies":[B]}}}`, both},
+		{`{"orders":[{"id":7,"proxies":{"11":A}},{"id":8,"proxies":{"14":B}}]}`, both},
+		{`[{"11":A},{"14":B}]`, both},
+		{`{"data":{"host":"api.example","port":443,"list":[A,B]}}`, both},
+		{`{"11":"h:1","14":"h:2","time":"12:30"}`, both},
+		{`{"one":"a.b:1","two":"a.b:2"}`, "http a.b 1 /; http a.b 2 /"},
+		{`{"a.b:1":{},"192.0.2.1":{"port":2}}`, "http a.b 1 /; http 192.0.2.1 2 /"},
+		{`{"socks5":{"11":A},"http":{"14":B}}`, "socks5h h 1 /; http h 2 /"},
+		{"{\"11\":A,\n\"12\":{\"host\":\"sesame\"},\n\"14\":B}", "http h 1 /; !2; http h 2 /"},
+		{`{"active":{"11":A},"expired":{"14":B}}`, ""},
+		{`{"error":"a.b:5432 is down","backend":"a.b:1"}`, "!1"},
+	} {
+		text := strings.NewReplacer("A", a, "B", b).Replace(c[0])
+		if got := describe(t, text); got != c[1] {
+			t.Errorf("%s is %q, want %q", c[0], got, c[1])
+		}
+		scanner := Scanner{Known: func(Line) bool { return true }}
+		if s, _ := scanner.Scan([]byte(text)); s.Paging.Partial(s.Items, 1) {
+			t.Errorf("%s counts as a part of a list", c[0])
+		}
+	}
+}
+
+func TestLongListUnderKeys(t *testing.T) {
+	text := []byte(`{"list":{`)
+	for i := range 3000 {
+		text = fmt.Appendf(text, `"%d":{"host":"h","port":%[1]d},`, i+1)
+	}
+	scanner := Scanner{Known: func(Line) bool { return true }}
+	if s, err := scanner.Scan(append(text, `"has_more":true}}`...)); err != nil || s.Items != 3000 || !s.Paging.Partial(s.Items, 1) {
+		t.Errorf("%d entries and %v, want 3000 of a longer list", s.Items, err)
 	}
 }
 

@@ -2,7 +2,9 @@ package listformat
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,43 +13,105 @@ import (
 // ErrPartial is the warning for a list that [Paging.Partial] reports.
 var ErrPartial = errors.New("is only a part of a paged list: ask the vendor for all entries on one page")
 
-// Paging is what a JSON document says of further pages. It must not be printed.
+// Paging is what a JSON document and the header of its response say of further pages. It must not be printed.
 type Paging struct {
 	// Next is the URL of the next page, which may be relative, or "".
 	Next string
 
-	more         bool
-	position     bool // an offset or cursor for the next page is given, as some APIs also do on the last one
-	last         bool // the document says that no page follows
-	items, pages int  // of the whole list
+	more     bool
+	position bool // an offset or cursor for the next page is given, as some APIs also do on the last one
+	cursor   bool // a cursor is given, which may be that of this page
+	last     bool // the document says that no page follows
+	noNext   bool // a field for the next page is empty
+	// total and pages are those of the whole list; count may be that of the page.
+	total, count, pages int
+}
+
+const nouns = `(items?|records?|results?|entry|entries|elements?|prox(y|ies)|rows?|hits|list|ips?|data|objects?)`
+
+// signs say what a field means, by its normalized name. The first match applies.
+var signs = [...]struct {
+	name *regexp.Regexp
+	read func(p *Paging, cell string)
+}{
+	{wholly(`(odata)?next(page|records)?(url|uri|href|link|path)?|(url|link)next`), (*Paging).readNext},
+	{wholly(`next(page)?(cursor|token|offset|marker|key|id|start|number|num|no|index|range)|(ms)?continuation(token)?|continue|lastevaluatedkey`),
+		func(p *Paging, cell string) {
+			p.position, p.noNext = p.position || isSet(cell), p.noNext || !isSet(cell)
+		}},
+	{wholly(`(end|after|page)?cursor|after|marker|pagetoken|scrollid`), func(p *Paging, cell string) { p.cursor = p.cursor || isSet(cell) }},
+	{wholly(`(has|is)?more(pages?|available|` + nouns + `)?|hasnext(page)?`),
+		func(p *Paging, cell string) { p.more, p.last = p.more || isSet(cell), p.last || cell == "false" }},
+	{wholly(`(is)?(truncated|partial|incomplete)(results)?|remaining(pages|` + nouns + `)(count)?|(pages|` + nouns + `)remaining`),
+		func(p *Paging, cell string) { p.more = p.more || isSet(cell) }},
+	{wholly(`(is)?last(page)?(url|link)?`), (*Paging).readLast},
+	{wholly(`(total|num|nb|numberof|max)?pages|pages?(count|total)|(total|max)page(s?count)?`),
+		func(p *Paging, cell string) { p.pages = max(p.pages, wholeNumber(cell)) }},
+	{wholly(`total` + nouns + `?(count|size|num|number)?|(count|` + nouns + `)total`),
+		func(p *Paging, cell string) { p.total = max(p.total, wholeNumber(cell)) }},
+	{wholly(`(odata|` + nouns + `)?count|(num|nb|numberof)(found|` + nouns + `)`),
+		func(p *Paging, cell string) { p.count = max(p.count, wholeNumber(cell)) }},
+}
+
+var (
+	// accountKey matches the keys of objects whose totals and dates are not about the list.
+	accountKey = regexp.MustCompile(`traffic|bandwidth|balance|account|quota|usage|plan|subscription|billing|payment|price|credit|user|` +
+		`ratelimit|^limits|rotation|refresh|replacement|renewal|threads|countries|timing`)
+	pageParameter = regexp.MustCompile(`(?i)[?&]page(?:\[number\]|%5Bnumber%5D)?=(\d+)`)
+	headerPrefix  = regexp.MustCompile(`^(x-)?(wp-|api-|pagination-|paging-|page-meta-)?`)
+	linkValue     = regexp.MustCompile(`(?i)<([^>]*)>[^<]*?;\s*rel\s*=\s*("[^"]*"|'[^']*'|[^\s;,]*)`)
+	contentRange  = regexp.MustCompile(`^(\w*?)[ =]?(\d+)-(\d+)/(\d+)$`)
+)
+
+func wholly(pattern string) *regexp.Regexp { return regexp.MustCompile("^(" + pattern + ")$") }
+
+// wholeNumber returns 0 for a cell that is none.
+func wholeNumber(cell string) int {
+	n, _ := strconv.Atoi(strings.ReplaceAll(whole(cell), ",", ""))
+	return n
+}
+
+// isSet reports whether a cell is none of the values with which APIs mark the end.
+func isSet(cell string) bool {
+	return !slices.Contains([]string{"", "false", "no", "null", "none", "0", "-1"}, strings.ToLower(cell))
 }
 
 func (p *Paging) read(key, cell string) {
-	n, _ := strconv.Atoi(cell)
-	switch normalize(key) {
-	case "next", "nexturl", "nexturi", "nexthref", "nextlink", "odatanextlink", "nextpage", "nextpageurl", "nextpageuri", "nextpagelink":
-		if strings.ContainsAny(cell, "/?") {
-			p.Next = cell
+	if len(key) > 64 {
+		return
+	}
+	if key = normalize(key); isOneOf(cell, "true", "false") {
+		cell = strings.ToLower(cell)
+	}
+	for _, sign := range signs {
+		if sign.name.MatchString(key) {
+			sign.read(p, cell)
+			return
 		}
-		p.more = p.more || isSet(cell)
-	case "nextcursor", "nexttoken", "nextoffset", "nextmarker", "nextpagetoken", "nextpagecursor", "nextpagenumber", "continuationtoken":
-		p.position = p.position || isSet(cell)
-	case "more", "hasmore", "hasmorepages", "hasnext", "hasnextpage":
-		p.last = p.last || cell == "false"
-		fallthrough
-	case "truncated", "istruncated":
-		p.more = p.more || isSet(cell)
-	case "count", "total", "totalcount", "totalitems", "totalrecords", "totalresults", "totalentries", "totalelements", "totalproxies":
-		p.items = max(p.items, n)
-	case "pages", "totalpages", "pagecount", "lastpage":
+	}
+}
+
+func isOneOf(text string, words ...string) bool { return slices.Contains(words, strings.ToLower(text)) }
+
+func (p *Paging) readNext(cell string) {
+	if strings.ContainsAny(cell, "/?") {
+		p.Next = cell
+	}
+	p.more, p.noNext = p.more || isSet(cell), p.noNext || !isSet(cell)
+}
+
+// readLast reads whether this page is the last one, or else the number or the URL of that.
+func (p *Paging) readLast(cell string) {
+	p.more, p.last = p.more || cell == "false", p.last || cell == "true"
+	if m := pageParameter.FindStringSubmatch(cell); m != nil {
+		cell = m[1]
+	}
+	if n := wholeNumber(cell); n < 1e6 { // a greater one is a time or an ID
 		p.pages = max(p.pages, n)
 	}
 }
 
-// isSet reports whether a cell is none of the values with which APIs mark the end.
-func isSet(cell string) bool { return !slices.Contains([]string{"", "false", "0", "-1"}, cell) }
-
-// readLink reads an object that names the next page, by its key or by its field rel.
+// readLink reads an object that names the next or the last page, by its key or by its field rel.
 func (p *Paging) readLink(object value) {
 	if object.text[0] != '{' || len(object.key)+len(object.text) > maxObject {
 		return
@@ -65,9 +129,12 @@ func (p *Paging) readLink(object value) {
 			filled = filled || isSet(cell)
 		}
 	}
-	if slices.Contains([]string{"next", "nextpage"}, normalize(cmp.Or(rel, object.key))) {
-		p.read("next", target)
+	switch normalize(cmp.Or(rel, object.key)) {
+	case "next", "nextpage":
 		p.position = p.position || filled
+		p.readNext(target)
+	case "last":
+		p.readLast(target)
 	}
 }
 
@@ -79,7 +146,61 @@ func (p *Paging) readLinks(array value) {
 	}
 }
 
+// ReadHeader adds what the header of a response says. A link there overrides that of the body.
+func (p *Paging) ReadHeader(header map[string][]string) {
+	for name, values := range header {
+		switch name, text := headerPrefix.ReplaceAllString(strings.ToLower(name), ""), strings.Join(values, ","); {
+		case name == "content-range":
+			p.readRange(text)
+		case objectStart.MatchString(text) && strings.HasPrefix(name, "pag") && json.Valid([]byte(text)):
+			p.add(new(envelope).search(value{text: text}, "", 1))
+		default:
+			p.read(name, text)
+		}
+	}
+	for _, m := range linkValue.FindAllStringSubmatch(strings.Join(header["Link"], ","), -1) {
+		switch rels := strings.Fields(strings.ToLower(strings.Trim(m[2], `"'`))); {
+		case slices.Contains(rels, "next") && m[1] != "":
+			p.Next, p.more = m[1], true
+		case slices.Contains(rels, "last"):
+			p.readLast(m[1])
+		}
+	}
+}
+
+// readRange reads a range such as "items 0-24/319".
+func (p *Paging) readRange(text string) {
+	switch m := contentRange.FindStringSubmatch(text); {
+	case m == nil:
+	case strings.EqualFold(m[1], "bytes"):
+		p.more = p.more || wholeNumber(m[3])-wholeNumber(m[2])+1 < wholeNumber(m[4])
+	default:
+		p.total = max(p.total, wholeNumber(m[4]))
+	}
+}
+
+// add adds the signs in another part of the same page.
+func (p *Paging) add(q Paging) {
+	p.Next = cmp.Or(q.Next, p.Next)
+	p.more, p.position, p.cursor = p.more || q.more, p.position || q.position, p.cursor || q.cursor
+	p.last, p.noNext = p.last || q.last, p.noNext || q.noNext
+	p.total, p.count, p.pages = max(p.total, q.total), max(p.count, q.count), max(p.pages, q.pages)
+}
+
+// After returns p with the totals of the page before it, where p has none. Some APIs give them only on the first page.
+func (p Paging) After(before Paging) Paging {
+	p.total, p.count, p.pages = cmp.Or(p.total, before.total), cmp.Or(p.count, before.count), cmp.Or(p.pages, before.pages)
+	return p
+}
+
+// Ends reports whether the page says that it is the last one.
+func (p Paging) Ends() bool { return !p.more && (p.last || p.noNext) }
+
 // Partial reports whether the list has more than the items and pages that were read up to this page.
 func (p Paging) Partial(items, pages int) bool {
-	return p.more || p.position && !p.last || p.items > items || p.pages > pages
+	if p.more || max(p.total, p.count) > items || p.pages > pages {
+		return true
+	}
+	complete := p.last || p.total == items || p.pages == pages
+	return !complete && (p.position || p.cursor && !p.noNext)
 }
