@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -71,8 +72,8 @@ func filesNeedFlags(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if cli.IsURL(args[0]) {
-		return cli.Usagef("%s takes no arguments: name a URL with --proxies", cmd.Name())
+	if misplaced.URL(args[0]) {
+		return cli.Usagef("%s takes no arguments: name the URL of a list, or a file of proxies, with --proxies", cmd.Name())
 	}
 	flag := "-f"
 	if slices.Contains([]string{".txt", ".csv", ".tsv", ".list"}, strings.ToLower(filepath.Ext(args[0]))) {

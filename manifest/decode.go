@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -153,7 +154,9 @@ var plainName = regexp.MustCompile(`^[-_./A-Za-z0-9]{1,253}$`)
 
 // join appends a name to a path.
 func join(path, name string) string {
-	if !plainName.MatchString(name) {
+	if misplaced.URL(name) {
+		name = misplaced.Shown
+	} else if !plainName.MatchString(name) {
 		name = strconv.Quote(name[:min(len(name), 253)])
 	}
 	if path == "" {

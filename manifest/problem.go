@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // Limits of what is reported.
@@ -37,9 +39,18 @@ func (p place) String() string {
 		s += fmt.Sprintf(", item %d", p.item)
 	}
 	if p.subject != "" {
-		s += ", " + oneLine(p.subject)
+		kind, name, _ := strings.Cut(p.subject, " ")
+		s += ", " + oneLine(strings.TrimSpace(kind+" "+hideKey(name)))
 	}
 	return s
+}
+
+// hideKey returns namespace/name, unless one of them is a URL.
+func hideKey(key string) string {
+	if _, name, _ := strings.Cut(key, "/"); misplaced.URL(name) {
+		return misplaced.Shown
+	}
+	return misplaced.Name(key)
 }
 
 // placeError is an error at a place. Its text is one short line, whatever the document holds.
@@ -48,7 +59,9 @@ type placeError struct {
 	err error
 }
 
-func (e *placeError) Error() string { return e.at.String() + ": " + oneLine(e.err.Error()) }
+func (e *placeError) Error() string {
+	return e.at.String() + ": " + oneLine(misplaced.Hide(e.err.Error()))
+}
 func (e *placeError) Unwrap() error { return e.err }
 
 // oneLine omits the middle of a long text, and escapes characters that do not print.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -14,6 +15,9 @@ import (
 
 // readSecretsDir reads a directory of secrets: dir/NAMESPACE/NAME/KEY.
 func readSecretsDir(dir string) []file {
+	if err := misplaced.Path(dir); err != nil {
+		return []file{{path: "directory of secrets", err: err}}
+	}
 	r := secretsReader{left: maxSecrets}
 	for _, namespace := range r.entries(dir, ".") {
 		for _, name := range r.entries(filepath.Join(dir, namespace), ".") {

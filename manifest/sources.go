@@ -3,9 +3,11 @@ package manifest
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"hash"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -39,7 +41,7 @@ func (s Sources) read() contents {
 }
 
 func (c *contents) readFiles(s Sources) {
-	c.files, c.lists, c.listSettings = readEach(s.Files), readEach(s.Lists.paths()), s.Lists
+	c.files, c.lists, c.listSettings = readEach("file of documents", s.Files), readEach("list", s.Lists.paths()), s.Lists
 	if text := s.Lists.Text; !text.IsZero() {
 		c.lists = append(c.lists, file{path: "list", data: []byte(text.Reveal())})
 	}
@@ -71,9 +73,13 @@ type file struct {
 	key    string
 }
 
-func readEach(paths []string) []file {
+func readEach(kind string, paths []string) []file {
 	files := make([]file, len(paths))
 	for i, path := range paths {
+		if err := misplaced.Path(path); err != nil {
+			files[i] = file{path: fmt.Sprint(kind, " ", i+1), err: err}
+			continue
+		}
 		files[i].path = path
 		files[i].data, files[i].err = textfile.Read(path, maxFile)
 	}

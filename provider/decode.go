@@ -9,11 +9,13 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // DecodeConfig strictly decodes the Config field of a [Config]. Unknown fields at any depth, duplicate fields and trailing data are
-// errors. Unlike in encoding/json, field names are case-sensitive. Empty input and null leave into unchanged. After an error its
-// content is undefined.
+// errors, and so is a URL in a field whose name ends in File or Dir. Unlike in encoding/json, field names are case-sensitive. Empty
+// input and null leave into unchanged. After an error its content is undefined.
 func DecodeConfig(raw json.RawMessage, into any) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return nil
@@ -46,6 +48,9 @@ func (s *strict) value(path string, t reflect.Type) {
 		s.problems = append(s.problems, err)
 		return
 	}
+	if text, ok := token.(string); ok && (strings.HasSuffix(path, "File") || strings.HasSuffix(path, "Dir")) && misplaced.Path(text) != nil {
+		s.problems = append(s.problems, fmt.Errorf("%s: %w", path, misplaced.ErrPath))
+	}
 	switch token {
 	case json.Delim('{'):
 		s.object(path, t)
@@ -67,7 +72,7 @@ func (s *strict) object(path string, t reflect.Type) {
 	for s.decoder.More() {
 		token, _ := s.decoder.Token()
 		key, _ := token.(string)
-		member := path + "." + key
+		member := path + "." + misplaced.Name(key)
 		if seen[key] {
 			s.problems = append(s.problems, fmt.Errorf("%s: the field appears twice", member))
 		}

@@ -13,6 +13,8 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 var labelValue = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
@@ -75,6 +77,9 @@ type Constructor func(env Environment, config json.RawMessage) (Provider, error)
 // Open builds the configured providers and returns them by name; constructors is keyed by type. Each provider gets a copy of env with
 // its name, a logger with that name, and its own subdirectory of StateDir. The error lists the problems of all providers.
 func Open(configs []Config, constructors map[string]Constructor, env Environment) (map[string]Provider, error) {
+	if err := misplaced.Path(env.StateDir); err != nil {
+		return nil, fmt.Errorf("StateDir %w", err)
+	}
 	env = env.withDefaults()
 	providers := make(map[string]Provider, len(configs))
 	var problems []error

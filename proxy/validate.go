@@ -15,6 +15,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // FieldError is one problem of one field.
@@ -119,8 +121,11 @@ func (p *problems) join() error { return errors.Join(*p...) }
 // maxQuoted is how many characters of a refused value an error repeats.
 const maxQuoted = 80
 
-// quote returns s in quotes, or its beginning and its size if it is long.
+// quote returns s in quotes, or its beginning and its size if it is long. It does not show a URL.
 func quote[S ~string](s S) string {
+	if misplaced.URL(string(s)) {
+		return misplaced.Shown
+	}
 	if utf8.RuneCountInString(string(s)) <= maxQuoted {
 		return strconv.Quote(string(s))
 	}
@@ -140,6 +145,20 @@ func (p *problems) text(field, s string) {
 	}
 }
 
+// word is text for a name that the status and the log show.
+func (p *problems) word(field, s string) {
+	if p.text(field, s); strings.Contains(s, "://") || misplaced.Login(s) {
+		p.add(field, "must be a name, not a URL")
+	}
+}
+
+// place is text for a part of a placement, which some backends name by a URL.
+func (p *problems) place(field, s string) {
+	if p.text(field, s); strings.Contains(s, "://") && misplaced.Login(s) {
+		p.add(field, "must not be a URL with a login")
+	}
+}
+
 func (p *problems) managed(s Spec) {
 	if s.Provider == "" {
 		p.add("spec.provider", "is required: the name of a configured provider")
@@ -147,10 +166,10 @@ func (p *problems) managed(s Spec) {
 	if utf8.RuneCountInString(s.Provider) > maxProvider {
 		p.add("spec.provider", "must be at most %d characters long", maxProvider)
 	}
-	p.text("spec.provider", s.Provider)
-	p.text("spec.placement.zone", s.Placement.Zone)
-	p.text("spec.placement.machineType", s.Placement.MachineType)
-	p.text("spec.placement.image", s.Placement.Image)
+	p.word("spec.provider", s.Provider)
+	p.place("spec.placement.zone", s.Placement.Zone)
+	p.place("spec.placement.machineType", s.Placement.MachineType)
+	p.place("spec.placement.image", s.Placement.Image)
 	if s.Placement.DiskSizeGb < 0 {
 		p.add("spec.placement.diskSizeGb", "must be at least 1, not %d", s.Placement.DiskSizeGb)
 	}
@@ -245,7 +264,7 @@ func (p *problems) attributes(attributes map[string]string) {
 		p.add("spec.attributes", "must be at most %d, not %d", maxAttributes, len(attributes))
 	}
 	for _, k := range slices.Sorted(maps.Keys(attributes)) {
-		field := fmt.Sprintf("spec.attributes.%.*s", maxQuoted, k)
+		field := fmt.Sprintf("spec.attributes.%.*s", maxQuoted, misplaced.Name(k))
 		if k == "" || utf8.RuneCountInString(k) > maxAttributeKey {
 			p.add("spec.attributes", "must have keys of 1 to %d characters, not %s", maxAttributeKey, quote(k))
 		}
@@ -347,7 +366,7 @@ func (p *problems) tls(field string, t *TLS) {
 		p.add(field+".ca", "must hold at least one certificate that can be read, as PEM (-----BEGIN CERTIFICATE-----)")
 	}
 	p.text(field+".ca", t.CA)
-	p.text(field+".serverName", t.ServerName)
+	p.word(field+".serverName", t.ServerName)
 	if t.CA != "" && t.InsecureSkipVerify {
 		p.add(field+".insecureSkipVerify", "must not be set beside ca: one of them would have no effect")
 	}

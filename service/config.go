@@ -14,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/manifest"
@@ -126,6 +127,9 @@ func (c Config) validate() error {
 		refuse(c.Store == nil && c.ProxySources != nil, "ProxySources", "must be set only with Store"),
 		refuse(c.Store != nil && c.Secrets != nil, "Secrets", "must not be set with Store, which resolves references itself"),
 		refuse(c.declares() && c.Secrets != nil, "Secrets", "must not be set with Documents, which hold the Secrets"),
+		refuse(misplaced.Path(c.StateFile) != nil, "StateFile", misplaced.ErrPath.Error()),
+		refuse(misplaced.Path(c.LeaseFile) != nil, "LeaseFile", misplaced.ErrPath.Error()),
+		refuse(misplaced.Path(c.ProviderDir) != nil, "ProviderDir", misplaced.ErrPath.Error()),
 		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
 		refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log"),
 		refuse(c.LeaseFile != "" && filepath.Clean(c.LeaseFile) == filepath.Clean(c.StateFile), "LeaseFile", "must differ from StateFile"),

@@ -8,6 +8,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // Limit is how large a file may be. It is far more than a bundle of all certificates of the Web takes.
@@ -15,6 +17,9 @@ const Limit = 4 << 20
 
 // Read returns the content of a regular file, or of the one that a link leads to. Others are not opened: a pipe would block.
 func Read(path string) ([]byte, error) {
+	if err := misplaced.Path(path); err != nil {
+		return nil, refused(misplaced.Shown, err)
+	}
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -35,6 +36,9 @@ func (c Config) validate() error {
 	var problems []error
 	if c.Path == "" {
 		problems = append(problems, errors.New("boltlog: Path is required"))
+	}
+	if err := misplaced.Path(c.Path); err != nil {
+		problems = append(problems, fmt.Errorf("boltlog: Path %w", err))
 	}
 	if c.Timeout < 0 {
 		problems = append(problems, fmt.Errorf("boltlog: Timeout must be positive, not %v", c.Timeout))

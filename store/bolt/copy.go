@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // ErrInUse means that another process has the state file open. [Copy] wraps it.
@@ -18,6 +19,9 @@ var ErrInUse = errors.New("is in use by another process")
 
 // Copy writes the state file at path to w, as [Store.Backup] does. Unlike [Open], it neither creates nor migrates the file.
 func Copy(w io.Writer, path string) error {
+	if err := misplaced.Path(path); err != nil {
+		return fmt.Errorf("the state file %w", err)
+	}
 	err := boltfile.Copy(w, boltfile.Config{Path: path, Kind: "state", Options: bbolt.Options{Timeout: time.Millisecond}})
 	if errors.Is(err, boltfile.ErrInUse) {
 		err = ErrInUse

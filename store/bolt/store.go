@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -42,6 +43,9 @@ func (c Config) validate() error {
 	var problems []error
 	if c.Path == "" {
 		problems = append(problems, errors.New("bolt: Path is required"))
+	}
+	if err := misplaced.Path(c.Path); err != nil {
+		problems = append(problems, fmt.Errorf("bolt: Path %w", err))
 	}
 	if c.Fleet != "" && !fleetIdentity.MatchString(c.Fleet) {
 		problems = append(problems, fmt.Errorf("bolt: Fleet must be 1 to 63 of a-z, 0-9 and -, not %q", c.Fleet))

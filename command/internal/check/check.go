@@ -16,6 +16,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxylist"
 )
@@ -95,8 +96,8 @@ func (o *options) read(path string, stdin io.Reader) (proxylist.List, error) {
 	if path == "-" {
 		return proxylist.Read(stdin, o.list)
 	}
-	if cli.IsURL(path) {
-		return proxylist.List{}, cli.Usagef("LIST must be a file: for a URL, use curl -fsS URL | proxyfleet check -")
+	if misplaced.Path(path) != nil {
+		return proxylist.List{}, cli.Usagef("LIST must be a file: for the URL of a list, use curl -fsS URL | proxyfleet check -; for one proxy, echo PROXY | proxyfleet check -")
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"unicode"
 
 	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // The exit codes other than 0.
@@ -24,7 +26,10 @@ const prefix = "proxyfleet: "
 // Execute runs the command that args name, prints its error, and returns the exit code.
 func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	parsed := false
-	root.PersistentPreRun = func(*cobra.Command, []string) { parsed = true }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		parsed = true
+		return refuseMisplaced(cmd.Flags())
+	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
 	root.SetFlagErrorFunc(suggestFlags)
@@ -36,16 +41,16 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	}
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		if exit.Err != nil {
-			PrintError(stderr, exit.Err)
+			PrintError(stderr, hideArguments(exit.Err, args))
 		}
 		return exit.Code
 	}
 	if _, ok := errors.AsType[*UsageError](err); ok || !parsed {
-		line := strings.Join(strings.Fields(err.Error()), " ") // cobra's suggestions span several lines
+		line := strings.Join(strings.Fields(misplaced.Hide(hideArguments(err, args).Error())), " ") // cobra's suggestions span several lines
 		PrintError(stderr, fmt.Errorf("%s (see '%s --help')", line, command.CommandPath()))
 		return ExitUsage
 	}
-	PrintError(stderr, err)
+	PrintError(stderr, hideArguments(err, args))
 	return ExitFailure
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 func newBackup() *cobra.Command {
@@ -27,6 +28,9 @@ the file in the place of its state file; the lease file stays as it is.`,
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := args[0]
+			if err := misplaced.Path(path); err != nil {
+				return cli.Usagef("FILE %v", err)
+			}
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !force {
 				return fmt.Errorf("%s exists: choose another name, or say --force to replace it", path)
 			}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/valkey-io/valkey-go"
+
+	"github.com/proxyfleet/fleet/internal/misplaced"
 )
 
 // maxFile bounds a file with a password or with certificates.
@@ -67,6 +69,9 @@ func (a *Address) tlsConfig() (*tls.Config, error) {
 }
 
 func readFile(option, path string) ([]byte, error) {
+	if err := misplaced.Path(path); err != nil {
+		return nil, fmt.Errorf("option %s %w", option, err)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("option %s: %w", option, err)
