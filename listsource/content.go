@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/batch"
-	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -79,10 +78,7 @@ func (c *content) refuses(host string, allowInternal bool) bool {
 	if a, err := netip.ParseAddr(host); err == nil {
 		addresses = []netip.Addr{a}
 	}
-	return slices.ContainsFunc(addresses, func(a netip.Addr) bool {
-		a = destination.Embedded(a)
-		return destination.Forbidden(a) != "" || !allowInternal && destination.IsInternal(a)
-	})
+	return slices.ContainsFunc(addresses, func(a netip.Addr) bool { return refused(a, allowInternal) })
 }
 
 func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
@@ -94,8 +90,8 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 		}
 		items += l.lastPage.Items
 	}
-	if l.lastPage.Paging.Partial(items, len(c.Pages)) {
-		return nil, fmt.Errorf("the answer %w", listformat.ErrPartial)
+	if !c.Downloaded && l.lastPage.Paging.Partial(items, 1) { // a download has made this check, with its headers
+		return nil, fmt.Errorf("the list %w", listformat.ErrPartial)
 	}
 	entries, warnings := collector.Finish(source.Name + "\n")
 	l.entries = slices.DeleteFunc(entries, func(e listformat.Named) bool { return c.Downloaded && c.refuses(e.Endpoint.Host, s.AllowInternal) })
@@ -112,16 +108,16 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 	return l, nil
 }
 
-// checkAgainst returns why a list looks like an accident beside the last one, or nil. A list from another place is the
-// operator's choice: refusing it would keep the traffic on proxies that nothing names any more.
-func (l *list) checkAgainst(last *list, s Spec, allowDelete int) error {
-	lost := max(1, len(last.entries)-len(l.entries))
+// checkAgainst returns why a list looks like an accident beside the last one and its length, or nil. A list from another place
+// is the operator's choice: refusing it would keep the traffic on proxies that nothing names any more.
+func (l *list) checkAgainst(had int, last *list, s Spec, allowDelete int) error {
+	lost := max(1, had-len(l.entries))
 	remedy := fmt.Sprintf("if that is intended, set spec.allowDelete or --allow-delete to %d", lost)
 	switch {
-	case len(last.entries) == 0, l.place != last.place, lost <= max(s.AllowDelete, allowDelete):
+	case had == 0, l.place != last.place, lost <= max(s.AllowDelete, allowDelete):
 		return nil
-	case 2*len(l.entries) < len(last.entries):
-		return fmt.Errorf("the list has shrunk from %d entries to %d: %s", len(last.entries), len(l.entries), remedy)
+	case 2*len(l.entries) < had:
+		return fmt.Errorf("the list has shrunk from %d entries to %d: %s", had, len(l.entries), remedy)
 	case s.SecretRef == nil && l.lastPage.CutOff(last.lastPage.Text):
 		return fmt.Errorf("the list looks cut off in its last line: %s", remedy)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -46,6 +47,9 @@ type Controller struct {
 func New(c Config) (*Controller, error) {
 	if c.Sources == nil || c.Proxies == nil || c.Leases == nil {
 		return nil, errors.New("listsource: Sources, Proxies and Leases are required")
+	}
+	if err := misplaced.Path(c.Dir); err != nil {
+		return nil, &proxy.FieldError{Field: "listsource: Dir", Problem: err.Error()}
 	}
 	if c.Ready == nil {
 		c.Ready = func(context.Context) error { return nil }

@@ -1,159 +1,159 @@
 package listsource
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
 )
 
 const (
-	requestTimeout  = time.Minute
-	downloadTimeout = 5 * time.Minute
-	maxRedirects    = 5
+	downloadTimeout = 5 * time.Minute // of the requests between two waits
 	maxPages        = 1000
 )
 
-var (
-	nextLink       = regexp.MustCompile(`(?i)<([^>]*)>[^<]*;\s*rel="?next\b`)
-	errOtherOrigin = errors.New("the answer leads to another origin, which must not get the key: name the final URL")
-)
+// emptyList matches JSON that has an empty array or object.
+var emptyList = regexp.MustCompile(`\[\s*\]|\{\s*\}`)
 
-// download is one read of a URL. No error quotes a URL or the server, because either may hold a key.
+// download is one read of a URL. It keeps its pages while the vendor makes it wait. No error quotes a URL or the server, because
+// either may hold a key.
 type download struct {
-	first  *url.URL // nil if it is invalid
-	header http.Header
-	size   int             // so far
-	linked map[string]bool // the URLs of next pages so far
+	vendor     *vendor
+	next       *url.URL // nil after the last page
+	content    content
+	skim       listformat.Scanner
+	paging     listformat.Paging // of the latest page
+	items      int
+	size       int
+	emptyPages int             // 1 if an empty page has ended the list
+	linked     map[string]bool // the URLs of next pages so far
+	throttle   throttle
 }
 
-func newDownload(rawURL string, h *Header, value string) *download {
-	d := &download{first: parseURL(rawURL), header: http.Header{"User-Agent": {"proxyfleet"}}, linked: map[string]bool{}}
-	if h != nil {
-		d.header.Set(h.Name, strings.TrimSpace(value))
-	}
-	return d
+func newDownload(v *vendor) *download {
+	// The skim counts unreadable lines as entries, so the limit is left to the parser.
+	skim := listformat.Scanner{MaxEntries: listformat.MaxSize, Known: func(listformat.Line) bool { return true }}
+	return &download{vendor: v, next: v.first, skim: skim, linked: map[string]bool{}}
 }
 
-// all returns every page, or errNotModified.
-func (d *download) all(ctx context.Context, known validators, maxEntries int) (*content, error) {
-	if d.first == nil {
-		return nil, errors.New("spec.urlFrom: the Secret holds no http or https URL")
-	}
+// rest requests the missing pages, and returns all or errNotModified. After a [throttleError] it may be called again.
+func (d *download) rest(ctx context.Context, known validators) (*content, error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
-	c := &content{}
-	skim := listformat.Scanner{MaxEntries: maxEntries, Known: func(listformat.Line) bool { return true }}
-	for u := d.first; len(c.Pages) < maxPages; known = (validators{}) {
-		p, err := d.get(ctx, u, known)
+	for d.next != nil {
+		if len(d.content.Pages) == maxPages {
+			return nil, fmt.Errorf("the list has more than %d pages: ask for larger ones", maxPages)
+		}
+		if len(d.content.Pages) > 0 {
+			known = validators{}
+		}
+		p, err := d.get(ctx, known)
+		if err == nil {
+			err = d.add(p)
+		}
 		if err != nil {
 			return nil, err
 		}
-		c.Pages = append(c.Pages, p.body)
-		summary, _ := skim.Scan(p.body) // parse reports the error
-		if u, err = d.next(p, summary.Paging.Next); u == nil {
-			if len(c.Pages) == 1 { // an unchanged page says nothing of the others
-				c.validators = validators{etag: p.header.Get("ETag"), modified: p.header.Get("Last-Modified")}
-			}
-			return c, err
+	}
+	if d.paging.Partial(d.items, len(d.content.Pages)+d.emptyPages) {
+		return nil, fmt.Errorf("the answer %w", listformat.ErrPartial)
+	}
+	return &d.content, nil
+}
+
+// get returns the next page.
+func (d *download) get(ctx context.Context, known validators) (page, error) {
+	p, err := d.vendor.get(ctx, d.next, known, listformat.MaxSize-d.size)
+	switch {
+	case err != nil:
+		return p, err
+	case p.status == http.StatusNotModified && known.etag+known.modified != "":
+		if p.paged() { // the first page is unchanged, but is no longer the only one
+			return d.get(ctx, validators{})
 		}
+		return p, errNotModified
+	case p.status == http.StatusTooManyRequests, p.status == http.StatusServiceUnavailable:
+		return p, d.throttle.refused(p, len(d.content.Pages)+1)
+	case p.status != http.StatusOK && !p.isRange():
+		return p, d.vendor.statusError(p)
 	}
-	return nil, fmt.Errorf("the list has more than %d pages: ask for larger ones", maxPages)
+	d.throttle = throttle{}
+	return p, nil
 }
 
-type page struct {
-	url    *url.URL // after redirects
-	header http.Header
-	body   []byte
+// add keeps a page, and finds the next one.
+func (d *download) add(p page) (err error) {
+	summary, unreadable := d.skim.Scan(p.body)
+	summary.Paging.ReadHeader(p.header)
+	d.paging, d.size = summary.Paging.After(d.paging), d.size+len(p.body)
+	if len(d.content.Pages) > 0 && isEmptyEnd(p.body, summary.Paging) {
+		d.next, d.emptyPages = nil, 1
+		return nil
+	}
+	d.content.Pages, d.items, d.content.validators = append(d.content.Pages, p.body), d.items+summary.Items, validators{}
+	if len(d.content.Pages) == 1 && !p.paged() { // an unchanged page says nothing of the others, nor of its header
+		d.content.validators = validators{etag: p.header.Get("ETag"), modified: p.header.Get("Last-Modified")}
+	}
+	if unreadable != nil {
+		return fmt.Errorf("the list %w", cmp.Or(listformat.Foreign(p.body), unreadable))
+	}
+	d.next, err = d.follow(p, d.paging.Next)
+	return err
 }
 
-// next returns the URL of the page after p, or nil. The header Link overrides the link in the body.
-func (d *download) next(p page, link string) (*url.URL, error) {
-	if m := nextLink.FindStringSubmatch(strings.Join(p.header.Values("Link"), ",")); m != nil {
-		link = m[1]
+// isEmptyEnd reports whether a page has no entry and says that it is the last one. Some APIs link to one after a full page.
+func isEmptyEnd(body []byte, paging listformat.Paging) bool {
+	if paging.Next != "" || !emptyList.Match(body) || !paging.Ends() && !bytes.Equal(bytes.TrimSpace(body), []byte("[]")) {
+		return false
 	}
+	collector := listformat.NewCollector("", 0)
+	_, _ = collector.Scan(body) // an error is expected
+	entries, _ := collector.Finish("")
+	return len(entries) == 0
+}
+
+// follow returns the URL of the page after p, or nil.
+func (d *download) follow(p page, link string) (*url.URL, error) {
 	u, err := p.url.Parse(link)
 	switch {
 	case link == "":
 		return nil, err
-	case err != nil || !d.sameOrigin(u):
-		return nil, errOtherOrigin
+	case err != nil || !d.vendor.owns(u) && originOf(u) != originOf(p.url):
+		return nil, errors.New("the next page is on another origin, which must not get the key: name the final URL")
 	case d.linked[u.String()]:
 		return nil, errors.New("a page names itself or an earlier page as the next one")
 	}
 	d.linked[u.String()] = true
-	u.User = d.first.User
-	return u, nil
+	return u, checkScheme(p.url, u)
 }
 
-func (d *download) sameOrigin(u *url.URL) bool {
-	return u.Scheme == d.first.Scheme && strings.EqualFold(u.Host, d.first.Host)
+// page is a response after all redirects.
+type page struct {
+	url    *url.URL
+	status int
+	header http.Header
+	body   []byte
 }
 
-func (d *download) checkRedirect(r *http.Request, via []*http.Request) error {
-	switch {
-	case !d.sameOrigin(r.URL):
-		return errOtherOrigin
-	case len(via) > maxRedirects:
-		return http.ErrUseLastResponse
-	}
-	r.URL.User = d.first.User // an absolute Location lacks it
-	return nil
+// paged reports whether the header says anything of pages.
+func (p page) paged() bool {
+	var paging listformat.Paging
+	paging.ReadHeader(p.header)
+	return paging != listformat.Paging{}
 }
 
-func (d *download) get(ctx context.Context, u *url.URL, known validators) (page, error) {
-	r := (&http.Request{Method: http.MethodGet, URL: u, Header: d.header.Clone(), Close: true}).WithContext(ctx)
-	if known.etag != "" {
-		r.Header.Set("If-None-Match", known.etag)
-	} else if known.modified != "" {
-		r.Header.Set("If-Modified-Since", known.modified)
-	}
-	answer, err := (&http.Client{Timeout: requestTimeout, CheckRedirect: d.checkRedirect}).Do(r)
-	if err != nil {
-		return page{}, causeOf(err)
-	}
-	defer answer.Body.Close()
-	if code := answer.StatusCode; code == http.StatusNotModified && known.etag+known.modified != "" {
-		return page{}, errNotModified
-	} else if code != http.StatusOK {
-		return page{}, fmt.Errorf("the server answers %d %s", code, http.StatusText(code))
-	}
-	body, err := io.ReadAll(io.LimitReader(answer.Body, int64(listformat.MaxSize-d.size)+1))
-	if err != nil {
-		return page{}, causeOf(err)
-	}
-	if d.size += len(body); d.size > listformat.MaxSize {
-		return page{}, fmt.Errorf("the list is larger than %d MiB", listformat.MaxSize>>20)
-	}
-	return page{answer.Request.URL, answer.Header, body}, nil
-}
-
-// causeOf replaces an error of net/http, which may quote a URL.
-func causeOf(err error) error {
-	var errno syscall.Errno
-	switch {
-	case errors.Is(err, errOtherOrigin):
-		return errOtherOrigin
-	case errors.As(err, new(*net.DNSError)):
-		return errors.New("the host of the URL cannot be resolved")
-	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return errors.New("the certificate of the server is not trusted")
-	case errors.Is(err, context.DeadlineExceeded):
-		return errors.New("the download takes too long")
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return errors.New("the download is cut off")
-	case errors.As(err, &errno):
-		return fmt.Errorf("the download fails: %w", errno)
-	}
-	return errors.New("the download fails: check the scheme of the URL and the value of the header")
+// isRange reports whether the page is a part whose header shows how much is missing.
+func (p page) isRange() bool {
+	_, total, _ := strings.Cut(p.header.Get("Content-Range"), "/")
+	_, err := strconv.Atoi(total)
+	return p.status == http.StatusPartialContent && err == nil
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -28,8 +29,13 @@ type follower struct {
 	busy, reload atomic.Bool
 	status       atomic.Pointer[Status]
 
-	origin      *origin // of the last read; nil before it
-	list        *list   // in use, or nil
+	origin      *origin   // of the last read; nil before it
+	download    *download // while the vendor makes it wait
+	list        *list     // in use, or nil
+	restored    bool      // the saved list was read, or is known to be missing
+	restoreDue  time.Time // of the next attempt
+	inherited   Status    // of the previous leader; it stands for the list until there is one
+	unsaved     unsaved
 	allowDelete int
 	due         time.Time
 	retry       time.Duration
@@ -38,31 +44,21 @@ type follower struct {
 }
 
 func newFollower(c *Config, k proxy.Key) *follower {
-	f := &follower{cfg: c, key: k, log: c.Logger.With("proxySource", k.String()), saved: savedIn(c.Dir, k), allowDelete: c.AllowDelete}
+	f := &follower{cfg: c, key: k, log: c.Logger.With("proxySource", k.String()), saved: savedCopyOf(c, k), allowDelete: c.AllowDelete}
 	f.records = records{cfg: c, source: k, leaving: map[string]time.Time{}}
 	f.status.Store(&Status{})
 	return f
 }
 
-// restore uses the saved list, or else one that needs no download.
-func (f *follower) restore(ctx context.Context, spec Spec) {
-	c, err := f.saved.load()
-	if c != nil {
-		f.list, err = c.parse(f.key, spec)
-	}
-	if err != nil {
-		f.log.Warn("saved list not used", "err", err)
-	}
-	if f.list != nil {
-		f.records.want(f.list.entries, spec.Template)
-	} else if !spec.downloads() {
-		f.readIfDue(ctx, spec)
-	}
-}
-
 // follow is a pass over a declared source.
 func (f *follower) follow(ctx context.Context, spec Spec) {
+	if !f.restored && f.list == nil && !time.Now().Before(f.restoreDue) {
+		f.restoreSaved(ctx, spec)
+	}
 	f.readIfDue(ctx, spec)
+	if u := f.unsaved; u.content != nil && !time.Now().Before(u.due) {
+		_ = f.save(ctx, u.content) // a failure is in f.unsaved
+	}
 	var err error
 	if f.list != nil {
 		err = f.records.sync(ctx)
@@ -82,8 +78,13 @@ func (f *follower) dissolve(ctx context.Context) bool {
 	if f.list != nil {
 		f.records.want(nil, Template{})
 	}
-	f.list, f.origin = nil, nil
-	err := errors.Join(f.records.sync(ctx), f.saved.remove())
+	f.list, f.origin, f.inherited, f.unsaved = nil, nil, Status{}, unsaved{}
+	err := f.records.sync(ctx)
+	if !f.saved.shared {
+		err = errors.Join(err, f.saved.remove(ctx))
+	} else if len(f.records.leaving) == 0 {
+		_ = f.saved.remove(ctx) // or else the next write drops it
+	}
 	return ctx.Err() == nil && f.report(err).Leaving == 0 && err == nil
 }
 
@@ -98,21 +99,43 @@ func (f *follower) readIfDue(ctx context.Context, spec Spec) {
 	if !f.reload.Swap(false) && !changed && time.Now().Before(f.due) {
 		return
 	}
-	if f.origin = o; changed && f.list != nil { // the template applies even if the read fails
+	if changed {
+		f.origin, f.download = o, nil
+	}
+	if changed && f.list != nil { // the template applies even if the read fails
 		f.list.validators = validators{}
 		f.records.want(f.list.entries, spec.Template)
 	}
-	if f.readErr = f.read(ctx); f.readErr == nil {
-		f.retry, f.allowDelete = 0, 0
-	} else {
-		f.retry = min(max(2*f.retry, firstRetry), spec.refresh())
+	wait := f.settle(f.read(ctx), spec.refresh())
+	f.due = time.Now().Add(wait)
+}
+
+// settle records the result of a read, and returns the time until the next one.
+func (f *follower) settle(err error, refresh time.Duration) time.Duration {
+	if e, ok := errors.AsType[*throttleError](err); ok {
+		if !e.usual() {
+			f.readErr = err
+		}
+		f.log.Debug("list waits for its vendor", "cause", err, "wait", e.wait(refresh))
+		return e.wait(refresh)
 	}
-	f.due = time.Now().Add(cmp.Or(f.retry, spec.refresh()))
+	if f.readErr, f.download = err, nil; err == nil {
+		f.retry, f.allowDelete = 0, 0
+		return refresh
+	}
+	if misplaced.Proxy(f.origin.vendor().first) {
+		f.readErr = fmt.Errorf("%w; %w", err, misplaced.ErrProxy)
+	}
+	f.retry = min(max(2*f.retry, firstRetry), refresh)
+	return f.retry
 }
 
 func (f *follower) read(ctx context.Context) error {
 	last, spec := cmp.Or(f.list, &list{}), f.origin.Spec
-	c, err := f.origin.read(ctx, last.validators)
+	if spec.downloads() && (f.download == nil || f.download.throttle.stalled()) {
+		f.download = newDownload(f.origin.vendor())
+	}
+	c, err := f.origin.read(ctx, f.download, last.validators)
 	if errors.Is(err, errNotModified) {
 		if last.time = time.Now(); c != nil {
 			last.validators = c.validators
@@ -125,11 +148,11 @@ func (f *follower) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := next.checkAgainst(last, spec, f.allowDelete); err != nil {
+	if err := f.check(next); err != nil {
 		return err
 	}
-	if err := f.saved.store(c); err != nil {
-		return fmt.Errorf("the list cannot be saved for a restart: %w", err)
+	if err := f.save(ctx, c); err != nil {
+		return err
 	}
 	f.list = next
 	f.records.want(next.entries, spec.Template)
@@ -137,11 +160,29 @@ func (f *follower) read(ctx context.Context) error {
 	return nil
 }
 
+// check returns why a list looks like an accident, or nil. If only the length of the last one is known, a refused list still
+// provides the credentials that it has.
+func (f *follower) check(next *list) error {
+	if f.list != nil {
+		return next.checkAgainst(len(f.list.entries), f.list, f.origin.Spec, f.allowDelete)
+	}
+	err := next.checkAgainst(f.inherited.Entries, &list{place: next.place}, f.origin.Spec, f.allowDelete)
+	if err != nil {
+		f.records.provideLogins(next.entries)
+	}
+	return err
+}
+
 // report updates the status, and logs a problem when it begins, changes or ends.
 func (f *follower) report(problem error) Status {
 	s := Status{Entries: len(f.records.wanted), Ready: f.records.ready(), Leaving: len(f.records.leaving)}
 	if f.list != nil {
 		s.LastSuccess, s.Warnings = proxy.At(f.list.time), f.list.warnings
+	} else {
+		s.Entries, s.LastSuccess = f.inherited.Entries, f.inherited.LastSuccess
+	}
+	if f.unsaved.content != nil {
+		s.Warnings = append([]string{f.unsaved.warning}, s.Warnings...)
 	}
 	if problem != nil {
 		s.Problem = oneLine(problem)

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
@@ -29,7 +31,11 @@ type validators struct {
 }
 
 func resolve(ctx context.Context, store Store, namespace string, s Spec) (*origin, error) {
-	o, problems := &origin{Spec: s, url: secret.New(s.URL)}, []error{Validate(s)}
+	if err := Validate(s); err != nil { // the messages below name the Secrets
+		return nil, err
+	}
+	o := &origin{Spec: s, url: secret.New(s.URL)}
+	var problems []error
 	get := func(ref *proxy.SecretKeyRef, to *secret.Text) {
 		if ref == nil {
 			return
@@ -46,18 +52,30 @@ func resolve(ctx context.Context, store Store, namespace string, s Spec) (*origi
 	if s.Header != nil {
 		get(&s.Header.SecretRef, &o.header)
 	}
+	if len(problems) == 0 && s.downloads() && o.vendor().first == nil {
+		problems = append(problems, errors.New("spec.urlFrom: the Secret holds no http or https URL; a Secret with the list itself belongs in spec.secretRef"))
+	}
 	return o, errors.Join(problems...)
 }
 
+// vendor returns the server of an origin that downloads.
+func (o *origin) vendor() *vendor {
+	v := &vendor{first: parseURL(o.url.Reveal()), header: http.Header{}, allowInternal: o.AllowInternal}
+	if o.Header != nil {
+		v.header.Set(o.Header.Name, strings.TrimSpace(o.header.Reveal()))
+	}
+	return v
+}
+
 // read returns what the origin holds now. With errNotModified, the content is nil unless it was transferred again.
-func (o *origin) read(ctx context.Context, known validators) (c *content, err error) {
+func (o *origin) read(ctx context.Context, d *download, known validators) (c *content, err error) {
 	c = &content{Pages: [][]byte{[]byte(o.text.Reveal())}}
 	if o.File != "" {
 		if c.Pages[0], err = textfile.Read(o.File, listformat.MaxSize); err != nil {
 			return nil, fmt.Errorf("%s %w", o.File, err)
 		}
 	} else if o.downloads() {
-		if c, err = newDownload(o.url.Reveal(), o.Header, o.header.Reveal()).all(ctx, known, o.MaxEntries); err != nil {
+		if c, err = d.rest(ctx, known); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +86,7 @@ func (o *origin) read(ctx context.Context, known validators) (c *content, err er
 	if c.Time, c.validators.digest = time.Now(), string(h.Sum(nil)); c.validators.digest == known.digest {
 		return c, errNotModified
 	}
-	if c.Place, c.Downloaded = o.place(parseURL(o.url.Reveal())), o.downloads(); c.Downloaded {
+	if c.Place, c.Downloaded = o.place(o.vendor().first), o.downloads(); c.Downloaded {
 		err = c.resolveHosts(ctx, o.MaxEntries)
 	}
 	return c, err

@@ -48,6 +48,12 @@ func (r *records) want(entries []listformat.Named, t Template) {
 	r.wanted, r.template, r.due = entries, t, time.Time{}
 	for _, e := range entries {
 		delete(r.leaving, e.Name)
+	}
+	r.provideLogins(entries)
+}
+
+func (r *records) provideLogins(entries []listformat.Named) {
+	for _, e := range entries {
 		r.cfg.Sources.SetLogin(r.key(e.Name), secret.New(strings.Clone(e.Username)), secret.New(strings.Clone(e.Password)))
 	}
 }

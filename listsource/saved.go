@@ -1,6 +1,7 @@
 package listsource
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,49 +14,78 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// savedCopy is the private file with the last good content of a source. Without a path it keeps nothing.
-type savedCopy struct{ path string }
-
-func savedIn(dir string, k proxy.Key) savedCopy {
-	if dir == "" {
-		return savedCopy{}
-	}
-	return savedCopy{filepath.Join(dir, k.Namespace+"."+k.Name+".json")}
+// savedCopy is the last good content of a source.
+type savedCopy struct {
+	archive Archive
+	key     proxy.Key
+	shared  bool // the archive is the store's, and no directory
 }
 
-// load returns nil if there is no copy.
-func (s savedCopy) load() (c *content, err error) {
-	data, err := textfile.Read(s.path, 4*listformat.MaxSize)
-	if err == nil && (json.Unmarshal(data, &c) != nil || c == nil || len(c.Pages) == 0) {
-		err = errors.New("is damaged")
+func savedCopyOf(c *Config, k proxy.Key) savedCopy {
+	if a, ok := c.Sources.(Archive); ok && c.Dir == "" {
+		return savedCopy{a, k, true}
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s %w", s.path, err)
-	}
-	return c, nil
+	return savedCopy{directory(c.Dir), k, false}
 }
 
-// store replaces the copy atomically.
-func (s savedCopy) store(c *content) error {
-	if s.path == "" {
+// load returns nil if there is no copy, and the last published status.
+func (s savedCopy) load(ctx context.Context) (c *content, last Status, err error) {
+	data, last, err := s.archive.Load(ctx, s.key)
+	if data != nil && (json.Unmarshal(data, &c) != nil || c == nil || len(c.Pages) == 0) {
+		return nil, last, errors.New("it is damaged")
+	}
+	return c, last, err
+}
+
+func (s savedCopy) store(ctx context.Context, c *content) error {
+	if s.archive == directory("") {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(s.path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	data, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(f).Encode(c), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), s.path)
+	return s.archive.Save(ctx, s.key, data)
 }
 
-func (s savedCopy) remove() error {
-	if err := os.Remove(s.path); !errors.Is(err, fs.ErrNotExist) {
+func (s savedCopy) remove(ctx context.Context) error { return s.archive.Save(ctx, s.key, nil) }
+
+// directory is an [Archive] with a private file for each source. Without a name it keeps nothing.
+type directory string
+
+func (d directory) path(k proxy.Key) string {
+	if d == "" {
+		return ""
+	}
+	return filepath.Join(string(d), k.Namespace+"."+k.Name+".json")
+}
+
+func (d directory) Load(_ context.Context, k proxy.Key) ([]byte, Status, error) {
+	data, err := textfile.Read(d.path(k), 4*listformat.MaxSize)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, Status{}, fmt.Errorf("%s %w", d.path(k), err)
+	}
+	return data, Status{}, nil
+}
+
+// Save replaces the file atomically.
+func (d directory) Save(_ context.Context, k proxy.Key, data []byte) error {
+	if data == nil {
+		if err := os.Remove(d.path(k)); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
-	return nil
+	f, err := os.OpenFile(d.path(k)+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return os.Rename(f.Name(), d.path(k))
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -56,6 +57,8 @@ type Header struct {
 type Template struct {
 	// Attributes override those of the list. Each entry also has the attribute source, with the name of its source.
 	Attributes map[string]string `json:"attributes,omitempty"`
+	// Credentials are the login of each entry, in place of any that the list has. They may hold placeholders. Defaults to none.
+	Credentials *proxy.Credentials `json:"credentials,omitempty"`
 	// MaxLeases applies unless the list has a value. Defaults to 100.
 	MaxLeases int32 `json:"maxLeases,omitempty"`
 	// Rotating applies unless the list has a value. Defaults to false.
@@ -82,7 +85,9 @@ func (t *Template) spec(source string, e listformat.Named) proxy.Spec {
 	if t.Fallback {
 		s.Attributes[listformat.FallbackAttribute] = "true"
 	}
-	if e.Username != "" || e.Password != "" {
+	if t.Credentials != nil {
+		s.Credentials = new(*t.Credentials)
+	} else if e.Username != "" || e.Password != "" {
 		s.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: e.Name}}
 	}
 	return s
@@ -109,10 +114,12 @@ func Validate(s Spec) error {
 	}
 	requireRef := func(r *proxy.SecretKeyRef, field string) {
 		require(r == nil || r.Name != "" && r.Key != "", field, "needs name and key")
+		require(r == nil || !misplaced.URL(r.Name) && !misplaced.URL(r.Key), field, "must name a Secret and one of its keys, not hold a URL: put that into the Secret")
 	}
 	places := slices.DeleteFunc([]bool{s.File != "", s.URL != "", s.URLFrom != nil, s.SecretRef != nil}, func(set bool) bool { return !set })
 	require(len(places) == 1, "", "needs exactly one of file, url, urlFrom and secretRef")
-	require(s.URL == "" || parseURL(s.URL) != nil, ".url", "must be an http or https URL")
+	require(s.URL == "" || parseURL(s.URL) != nil, ".url", "must be an http or https URL of a list; put the URL of a proxy into a file, and name that")
+	require(misplaced.Path(s.File) == nil, ".file", misplaced.ErrPath.Error())
 	requireRef(s.URLFrom, ".urlFrom")
 	requireRef(s.SecretRef, ".secretRef")
 	if s.Header != nil {

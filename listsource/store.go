@@ -37,6 +37,15 @@ type Store interface {
 	SetLogin(k proxy.Key, username, password secret.Text)
 }
 
+// Archive keeps the last good list of each source for the next leader. A [Store] may implement it; the controller then uses it
+// unless [Config.Dir] is set. All methods may be called concurrently. The controller repeats a call that fails.
+type Archive interface {
+	// Load returns what was saved last for a source, or nil. It also returns the status that was published last, even with an error.
+	Load(ctx context.Context, k proxy.Key) ([]byte, Status, error)
+	// Save replaces that data, which holds passwords. Nil removes it, as does any later call once the source is gone.
+	Save(ctx context.Context, k proxy.Key, data []byte) error
+}
+
 // Proxies holds the entries. Those of a source are declared as "source/NAME" in its namespace.
 type Proxies interface {
 	proxy.Store

@@ -2,7 +2,11 @@ package manifest
 
 import (
 	"fmt"
+	"maps"
+	"net/url"
+	"slices"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -22,18 +26,18 @@ func (b *builder) addSourceDocument(at place, object map[string]any) {
 
 // addURLs names each source by its position, because any part of a URL may be a key.
 func (b *builder) addURLs(l *Lists) {
-	for i, url := range l.URLs {
-		b.addSource(place{file: fmt.Sprint("list URL ", i+1)}, proxy.Key{Namespace: "default", Name: fmt.Sprint("url-", i+1)}, l.source(url, false), nil)
+	for i, address := range l.URLs {
+		b.addSource(place{file: fmt.Sprint("list URL ", i+1)}, proxy.Key{Namespace: "default", Name: fmt.Sprint("url-", i+1)}, l.source(address, false), nil)
 	}
-	for i, url := range l.FallbackURLs {
+	for i, address := range l.FallbackURLs {
 		k := proxy.Key{Namespace: "default", Name: fmt.Sprint("fallback-url-", i+1)}
-		b.addSource(place{file: fmt.Sprint("fallback list URL ", i+1)}, k, l.source(url, true), nil)
+		b.addSource(place{file: fmt.Sprint("fallback list URL ", i+1)}, k, l.source(address, true), nil)
 	}
 }
 
-func (l *Lists) source(url string, fallback bool) listsource.Spec {
+func (l *Lists) source(address string, fallback bool) listsource.Spec {
 	return listsource.Spec{
-		URL: url, Refresh: proxy.Duration(l.Refresh), Scheme: l.Scheme, AllowInternal: l.AllowInternal, MaxEntries: l.MaxEntries,
+		URL: address, Refresh: proxy.Duration(l.Refresh), Scheme: l.Scheme, AllowInternal: l.AllowInternal, MaxEntries: l.MaxEntries,
 		Template: listsource.Template{MaxLeases: l.MaxLeases, Rotating: l.rotating(fallback), Fallback: fallback, HealthCheck: l.HealthCheck},
 	}
 }
@@ -44,10 +48,24 @@ func (b *builder) addSource(at place, k proxy.Key, spec listsource.Spec, problem
 		problems = append(problems, proxy.ValidateKey(k), listsource.Validate(spec))
 	}
 	b.problems.add(at, problems...)
+	if u, _ := url.Parse(spec.URL); misplaced.Proxy(u) {
+		b.warnings.add(at, misplaced.ErrProxy)
+	}
 	if b.set.ProxySources == nil {
 		b.set.ProxySources = map[proxy.Key]listsource.Spec{}
 	}
 	if b.claim(at) {
 		b.set.ProxySources[k] = spec
+	}
+}
+
+// warnOfTemplates warns of mistakes in the login that a template gives to all entries.
+func (b *builder) warnOfTemplates() {
+	for _, k := range slices.SortedFunc(maps.Keys(b.set.ProxySources), proxy.Key.Compare) {
+		t := b.set.ProxySources[k].Template
+		login := b.set.loginOf(k, proxy.Spec{Mode: proxy.External, Credentials: t.Credentials})
+		if err := login.Check(t.Rotating); err != nil {
+			b.warnings.add(b.claimed["ProxySource "+k.String()], fmt.Errorf("spec.template: %w", err))
+		}
 	}
 }

@@ -105,6 +105,7 @@ func parse(c contents, base baseline) (*Set, error) {
 		return nil, err
 	}
 	b.warnOfPlaceholders()
+	b.warnOfTemplates()
 	b.set.Warnings = b.warnings.all()
 	return b.set, nil
 }

@@ -51,8 +51,8 @@ type ProxySourceSpec struct {
 func (p *ProxySource) DeepCopyInto(out *ProxySource) {
 	*out = *p
 	p.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
-	shared := proxy.Spec{Attributes: p.Spec.Template.Attributes, HealthCheck: p.Spec.Template.HealthCheck}.Clone()
-	out.Spec.Template.Attributes, out.Spec.Template.HealthCheck = shared.Attributes, shared.HealthCheck
+	shared := proxy.Spec{Attributes: p.Spec.Template.Attributes, HealthCheck: p.Spec.Template.HealthCheck, Credentials: p.Spec.Template.Credentials}.Clone()
+	out.Spec.Template.Attributes, out.Spec.Template.HealthCheck, out.Spec.Template.Credentials = shared.Attributes, shared.HealthCheck, shared.Credentials
 	out.Status.Warnings = slices.Clone(p.Status.Warnings)
 }
 

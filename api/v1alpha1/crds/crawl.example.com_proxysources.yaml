@@ -102,6 +102,39 @@ spec:
                     description: Attributes override those of the list. Each entry
                       also has the attribute source, with the name of its source.
                     type: object
+                  credentials:
+                    description: Credentials are the login of each entry, in place
+                      of any that the list has. They may hold placeholders. Defaults
+                      to none.
+                    properties:
+                      secretRef:
+                        description: 'SecretRef names a Secret in the proxy''s namespace
+                          that is labelled crawl.example.com/credentials: "true".'
+                        properties:
+                          name:
+                            description: Name is that of the Secret.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                          passwordKey:
+                            default: password
+                            description: PasswordKey defaults to password.
+                            maxLength: 253
+                            pattern: ^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)?$
+                            type: string
+                          usernameKey:
+                            default: username
+                            description: UsernameKey defaults to username, as in Secrets
+                              of type kubernetes.io/basic-auth.
+                            maxLength: 253
+                            pattern: ^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)?$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
                   fallback:
                     description: Fallback marks each entry as a fallback proxy, and
                       gives it the attribute fallback=true. Defaults to false.

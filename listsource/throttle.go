@@ -1,0 +1,78 @@
+package listsource
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	// firstWait follows a 429 or 503 that names no time. It doubles up to the refresh interval.
+	firstWait = 2 * time.Second
+	// maxWait bounds what Retry-After can ask for.
+	maxWait = time.Hour
+	// usualRefusals of one page, each with a wait of at most usualWait, are a vendor's pace and no problem.
+	usualRefusals, usualWait = 3, time.Minute
+	// trustedRefusals is how often in a row a short Retry-After is taken at its word.
+	trustedRefusals = 10
+)
+
+// throttle counts the answers 429 and 503 to the requests for one page.
+type throttle struct {
+	refusals int
+	since    time.Time
+}
+
+// refused counts such an answer.
+func (t *throttle) refused(p page, number int) error {
+	t.refusals, t.since = t.refusals+1, cmp.Or(t.since, time.Now())
+	return &throttleError{status: p.status, page: number, refusals: t.refusals, asked: retryAfter(p.header)}
+}
+
+// stalled reports whether the earlier pages have become too old to be a part of the list.
+func (t *throttle) stalled() bool { return t.refusals > 0 && time.Since(t.since) > 2*maxWait }
+
+// throttleError means that the same page is to be requested again after a wait.
+type throttleError struct {
+	status, page, refusals int
+	asked                  time.Duration
+}
+
+func (e *throttleError) Error() string {
+	text := fmt.Sprintf("the server answers %d %s for page %d", e.status, http.StatusText(e.status), e.page)
+	if e.asked > usualWait {
+		text += ", and asks for a long wait; the next attempt follows within an hour"
+	}
+	return text
+}
+
+func (e *throttleError) wait(refresh time.Duration) time.Duration {
+	if e.asked > 0 && e.refusals <= trustedRefusals {
+		return e.asked
+	}
+	return max(e.asked, min(firstWait<<min(e.refusals-1, 20), refresh))
+}
+
+// usual reports whether the answer is a part of a normal download. A bare 503 for the first page is an outage.
+func (e *throttleError) usual() bool {
+	outage := e.status == http.StatusServiceUnavailable && e.asked == 0 && e.page == 1
+	return !outage && e.refusals <= usualRefusals && e.asked <= usualWait
+}
+
+// retryAfter returns the wait that a response asks for, or 0. A date is taken by the clock of the server.
+func retryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err != nil && !errors.Is(err, strconv.ErrRange) {
+		end, _ := http.ParseTime(text) // the zero time is past
+		now, _ := http.ParseTime(h.Get("Date"))
+		seconds = end.Sub(cmp.Or(now, time.Now())).Seconds()
+	}
+	if seconds > 0 { // NaN is not
+		return time.Duration(min(seconds, maxWait.Seconds()) * float64(time.Second))
+	}
+	return 0
+}
