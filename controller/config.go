@@ -26,6 +26,9 @@ type Config struct {
 	// Fleet is the identity of the fleet. The store hides proxies whose [FleetAnnotation] names another fleet. Defaults to none:
 	// all proxies are visible.
 	Fleet string
+	// ListsSecret names the Secret in which leaders keep the last good list of each ProxySource. The store needs the rights to get
+	// and update it, and to create it if it does not exist. Defaults to none: the lists are only in the memory of the leader.
+	ListsSecret proxy.Key
 	// Timeout bounds each request except watches, which last until the API server ends them or the connection is found dead.
 	// Defaults to 30s.
 	Timeout time.Duration

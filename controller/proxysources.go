@@ -21,6 +21,9 @@ const maxSourceEntries = 2000
 // ProxySources returns the ProxySource objects, which the store follows as it does its [Store.Pools].
 func (s *Store) ProxySources() listsource.Store {
 	s.lists.want()
+	if k := s.cfg.ListsSecret; k.Name != "" {
+		return listArchive{proxySources{s.lists, s}, ownSecret{s.core, k.Namespace, k.Name}}
+	}
 	return proxySources{s.lists, s}
 }
 

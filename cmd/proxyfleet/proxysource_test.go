@@ -54,13 +54,17 @@ func TestListInASecret(t *testing.T) {
 	declare(n, fmt.Sprint("{.status.ready}=", n))
 	before := resolved()
 
+	// The next leader finds a list that this one has refused.
+	declare(1, "{.status.problem}")
 	leader.kill()
 	if l := follower.grants(lease.Request{}); l.Proxy.Password.Reveal() != planted {
 		t.Error("the new leader grants a lease without the password")
 	} else {
 		testenv.Check(t, follower.client.Release(t.Context(), l.ID))
 	}
+	poll.For(t, func() string { return says("list not updated", "shrunk")(nil, follower) })
 	declare(2001, "{.status.problem}")
+	poll.For(t, func() string { return says("list not updated", "2000 entries")(nil, follower) })
 	follower.await(n, "Ready")
 	if resolved() != before {
 		t.Error("proxies were replaced, or were without their credentials")
@@ -70,6 +74,16 @@ func TestListInASecret(t *testing.T) {
 	if strings.Contains(r.kubectl("get", "proxysources,proxies", "--output=json"), planted) {
 		t.Error("an object has the password")
 	}
+
+	saved := func() string {
+		return r.kubectl("get", "secrets", "--all-namespaces", "--field-selector=metadata.name=proxyfleet-lists", "--output=jsonpath={.items[*].data}")
+	}
+	if saved() == "" {
+		t.Error("the list is not saved")
+	}
+	r.kubectl("delete", "proxysource/shop")
+	r.kubectl("delete", "proxies", "--all", "--wait=false")
+	poll.For(t, saved)
 }
 
 func (i *installation) declareSource(name string) {

@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/controller"
+	"github.com/proxyfleet/fleet/proxy"
 )
 
 // Mode returns the value for [command.Program.Cluster]. A process can run one replica only, because client-go has one global
@@ -34,7 +35,9 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 	}
 	where.rest.Wrap(func(rt http.RoundTripper) http.RoundTripper { return traceRequests(rt, r.TracerProvider) })
 	where.rest.UserAgent = "proxyfleet/" + r.Version
-	store, err := controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger})
+	own := cmp.Or(m.electionNamespace, where.namespace)
+	store, err := controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger,
+		ListsSecret: proxy.Key{Namespace: own, Name: m.electionID + "-lists"}})
 	if err != nil {
 		return c, err
 	}
@@ -45,7 +48,7 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 			return c, err
 		}
 	}
-	c.Handover, err = controller.NewHandover(where.rest, cmp.Or(m.electionNamespace, where.namespace), m.electionID+"-leases")
+	c.Handover, err = controller.NewHandover(where.rest, own, m.electionID+"-leases")
 	if err != nil {
 		return c, err
 	}

@@ -1,4 +1,4 @@
-# What a replica needs in its own namespace: the Lease of the election, the Secret in which leaders hand over their leases,
+# What a replica needs in its own namespace: the Lease of the election, the Secrets in which leaders keep leases and lists,
 # and the namespace itself, whose UID is the source of an identity that is not declared.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -16,7 +16,7 @@ rules:
   verbs: [get, update]
 - apiGroups: [""]
   resources: [secrets]
-  resourceNames: [proxyfleet-leases]
+  resourceNames: [proxyfleet-leases, proxyfleet-lists]
   verbs: [get, update]
 # Kubernetes checks the right to read a namespace in that namespace, so a Role is enough.
 - apiGroups: [""]

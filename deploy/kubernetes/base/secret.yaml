@@ -6,3 +6,11 @@ metadata:
   name: proxyfleet-leases
   labels:
     app.kubernetes.io/name: proxyfleet
+---
+# The leader keeps the last good list of each ProxySource here for the next one.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: proxyfleet-lists
+  labels:
+    app.kubernetes.io/name: proxyfleet

@@ -54,7 +54,7 @@ rules:
   verbs: [get, update]
 - apiGroups: [""]
   resources: [secrets]
-  resourceNames: [{{ .Release.Name }}-leases]
+  resourceNames: [{{ .Release.Name }}-leases, {{ .Release.Name }}-lists]
   verbs: [get, update]
 - apiGroups: [""]
   resources: [namespaces]
