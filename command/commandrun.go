@@ -143,10 +143,10 @@ func (c *commandRun) chooseStorage(set *manifest.Set) {
 		c.cache, err = cachelog.Open(path)
 	}
 	if err != nil {
-		c.say("warning: cooldowns and paces are not kept, unless --leases names another file: %v", err)
+		c.say("warning: cooldowns, paces and counts of byte limits are not kept, unless --leases names another file: %v", err)
 		return
 	}
-	c.leaseLog = c.cache
+	c.leaseLog, c.options.service.ByteCounts = c.cache, c.cache
 }
 
 // runFleet runs the server until ctx ends or it fails.

@@ -110,6 +110,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
 	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
+	flags.Func("byte-limit", "`SIZE/PERIOD` that all proxies may carry per day or month (UTC), or those with some attributes, as in 5GB/month,fallback=true; may be repeated", o.addByteLimit)
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
 		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
 }

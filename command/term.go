@@ -73,6 +73,9 @@ func (t *term) serviceConfig() service.Config {
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
 	c.Kubeconfig = cluster.Kubeconfig
 	c.Pools, c.ProxySources = cluster.Pools, cluster.ProxySources
+	if t.replica.engine == nil { // the leases are in memory, which a kill loses
+		c.ByteCounts = cluster.Handover
+	}
 	c.Health.RefreshInterval = healthRefresh
 	c.API = t.replica.apiConfig()
 	c.API.Ending = t.ending

@@ -36,6 +36,29 @@ func TestHandover(t *testing.T) {
 	lead("")
 }
 
+func TestNoteOutlastsLeadersWithoutAHandover(t *testing.T) {
+	cfg := restOf(t, sharedCluster(t).Kubeconfig())
+	var note string
+	for range 3 {
+		h, err := NewHandover(cfg, "default", "note")
+		if err == nil {
+			_, err = h.Take(t.Context())
+		}
+		if err == nil {
+			err = h.AmendNote(t.Context(), func(old string) (string, error) {
+				note = old + "x"
+				return note, nil
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if note != "xxx" {
+		t.Errorf("the note is %q", note)
+	}
+}
+
 // faultySecret stores one Secret. It applies every write, even if it answers with a failure.
 type faultySecret struct {
 	body        []byte

@@ -55,6 +55,11 @@ type Config struct {
 	Pools func(context.Context) ([]*pool.Pool, error)
 	// ProxySources returns the status of each source of a list. Defaults to none.
 	ProxySources func() map[proxy.Key]listsource.Status
+	// ByteLimits returns the state of each byte limit. Defaults to none.
+	ByteLimits func() []traffic.ByteLimit
+	// ChargeBytes counts a batch against the byte limits, within a few seconds, and once for its ID. After an error the client
+	// repeats the batch. Defaults to none.
+	ChargeBytes func(traffic.Batch) (traffic.Receipt, error)
 	// Explain returns the explanation of a proxy within a few seconds, or proxy.ErrNotFound. Defaults to none: explain then
 	// answers 501.
 	Explain func(context.Context, proxy.Key) (Explanation, error)

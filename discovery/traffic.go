@@ -31,7 +31,11 @@ func (a *api) getTraffic(w http.ResponseWriter, _ *http.Request) error {
 	}
 	s := a.Traffic.Summary()
 	clients := showEach(s.Clients, func(r traffic.Row) wire.ClientTraffic { return wire.ClientTraffic{Name: r.Name, Traffic: r.Total} })
-	writeJSON(w, http.StatusOK, wire.Traffic{Since: instant(s.Since), Total: s.Total, ProbeBytes: s.ProbeBytes, Clients: clients, Minutes: s.Minutes[:]})
+	counted := wire.Traffic{Since: instant(s.Since), Total: s.Total, ProbeBytes: s.ProbeBytes, Clients: clients, Minutes: s.Minutes[:]}
+	if a.ByteLimits != nil {
+		counted.ByteLimits = a.ByteLimits()
+	}
+	writeJSON(w, http.StatusOK, counted)
 	return nil
 }
 
@@ -57,8 +61,23 @@ func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
 	if err := a.Traffic.AddTraffic(r.Context(), b); err != nil {
 		return err
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return a.charge(w, b)
+}
+
+// charge counts a batch against the byte limits. The answer has a body only if they have closed some of its proxies.
+func (a *api) charge(w http.ResponseWriter, b traffic.Batch) (err error) {
+	var receipt traffic.Receipt
+	if a.ChargeBytes != nil {
+		receipt, err = a.ChargeBytes(b)
+	}
+	switch {
+	case err != nil:
+	case len(receipt.Closed) > 0:
+		writeJSON(w, http.StatusOK, receipt)
+	default:
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
 }
 
 // withTraffic adds the counts of a proxy, if this replica has any.

@@ -127,6 +127,9 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 	}
 	known, r, now := p.entry, decisive(results), time.Now()
 	known.planNext(p.started, now)
+	if r.Party == PartyCanceled {
+		return nil
+	}
 	if r.Party == PartyLocal {
 		known.history.add(newSample(r))
 		if !e.local.allow() {

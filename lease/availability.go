@@ -10,6 +10,8 @@ type Availability struct {
 	Cooling map[string]int
 	// Held has the keys of the healthy proxies that are suspended, or in cooldown for any target.
 	Held map[string]bool
+	// Closed has the reason of each proxy that a [Closure] covers, by key. No other field counts them. It is nil if there is none.
+	Closed map[string]string
 }
 
 // Usable returns the number of healthy proxies that are not in cooldown for a target.
@@ -29,8 +31,10 @@ func (m *Memory) Availability() Availability {
 	byExits := map[[exitKinds]*exit][]string{} // many proxies may share an exit with many cooldowns
 	for key, p := range m.members {
 		switch {
+		case p.known && p.closure != nil:
+			a.close(key, p.closure)
 		case !p.known || !p.candidate.Healthy:
-		case p.suspended(), p.closure != nil:
+		case p.suspended():
 			a.Held[key] = true
 		default:
 			a.Healthy++

@@ -24,6 +24,11 @@ func (c Closure) Covers(attributes map[string]string) bool {
 	return index.Matches(c.Selector, attributes)
 }
 
+// Refusal returns the error for a request that could use only one proxy, which the closure covers.
+func (c Closure) Refusal() *NoMatch {
+	return &NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: c.Reason, RetryAfter: max(time.Until(c.Until), 0)}
+}
+
 // SetClosures replaces all closures. They also apply to proxies that are set later. It visits every proxy.
 func (m *Memory) SetClosures(all []Closure) {
 	m.mu.Lock()
@@ -63,6 +68,13 @@ func (m *Memory) closedReason(selector map[string]string) string {
 		}
 	}
 	return m.closures[last].Reason
+}
+
+func (a *Availability) close(key string, c *Closure) {
+	if a.Closed == nil {
+		a.Closed = map[string]string{}
+	}
+	a.Closed[key] = c.Reason
 }
 
 // excuses reports whether an outcome may be due to the closure of the proxy, which ends its transfers. p may be nil.

@@ -19,8 +19,10 @@ type Configuration struct {
 	ExitURL string `json:"exitURL,omitempty"`
 	// Providers are the providers that Managed proxies may use.
 	Providers []Provider `json:"providers,omitempty"`
-	// Targets are the rules for single targets. Unlike the other fields they may change while the fleet runs.
+	// Targets are the rules for single targets. Unlike the fields above they may change while the fleet runs.
 	Targets []Target `json:"targets,omitempty"`
+	// ByteLimits limit the bytes of proxies per day or month. They may change while the fleet runs, too.
+	ByteLimits []ByteLimit `json:"byteLimits,omitempty"`
 }
 
 // Provider is one configured provider.
@@ -53,6 +55,9 @@ func (c *Configuration) validate() []error {
 		all = append(all, err)
 	}
 	if err := proxy.ValidateURL("exitURL", c.ExitURL); err != nil {
+		all = append(all, err)
+	}
+	if err := ValidateByteLimits(c.ByteLimits); err != nil {
 		all = append(all, err)
 	}
 	names := map[string]bool{}

@@ -104,7 +104,7 @@ func registrableDomain(name string) string {
 func (c *Configuration) withoutTargets() (rest Configuration) {
 	if c != nil {
 		rest = *c
-		rest.Targets = nil
+		rest.Targets, rest.ByteLimits = nil, nil
 	}
 	return rest
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // alone is a registry without the series of runtime and process, which differ from run to run.
@@ -119,7 +120,10 @@ func sources() metrics.Sources {
 		},
 		Leases:    func() map[string]int { return map[string]int{"default/a": 2, "default/b": 1} },
 		Cooldowns: func() int { return 4 },
-		Queued:    func() map[string]int { return map[string]int{"": 0, "cloud": 5, "typo": 1, "slip": 2} },
+		ByteLimits: func() []traffic.ByteLimit {
+			return []traffic.ByteLimit{{Name: "vendor", Per: "month", Bytes: 100, Used: 85, Warning: "85% are used"}}
+		},
+		Queued: func() map[string]int { return map[string]int{"": 0, "cloud": 5, "typo": 1, "slip": 2} },
 		Targets: func() []lease.TargetStats {
 			return []lease.TargetStats{{Name: "*.example.com", Grants: 9, Bans: 2, RateLimits: 3, Waits: 4, Waited: 5 * time.Second, Cooling: []string{"default/a"}}}
 		},

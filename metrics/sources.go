@@ -12,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // readTimeout bounds how long a scrape waits for the records.
@@ -38,6 +39,8 @@ type Sources struct {
 	Pools func(context.Context) ([]*pool.Pool, error)
 	// Lists returns the status of each ProxySource.
 	Lists func() map[proxy.Key]listsource.Status
+	// ByteLimits returns the state of each byte limit.
+	ByteLimits func() []traffic.ByteLimit
 	// Unapplied reports whether the latest edit of the documents was refused or could not be stored.
 	Unapplied func() bool
 }
@@ -85,6 +88,9 @@ func (m *Metrics) Read(s Sources) error {
 	}
 	if s.Lists != nil {
 		all = append(all, newLists(s.Lists))
+	}
+	if s.ByteLimits != nil {
+		all = append(all, newByteLimits(s.ByteLimits))
 	}
 	if s.Pools != nil {
 		all = append(all, newPools(s.Pools))

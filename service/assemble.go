@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
@@ -26,6 +27,7 @@ func (s *Service) assemble() (err error) {
 	if err != nil {
 		return err
 	}
+	s.connectByteLimits()
 	var fleetErr, monitorErr, gcErr error
 	s.fleet, fleetErr = s.newFleet(providers)
 	s.monitor, monitorErr = newMonitor(s.cfg, providers)
@@ -36,7 +38,7 @@ func (s *Service) assemble() (err error) {
 	if err := s.documents.connect(s.cfg, s.fleet.Leases()); err != nil {
 		return err
 	}
-	if err := errors.Join(s.connectPools(), s.connectSources()); err != nil {
+	if err := errors.Join(s.connectPools(), s.connectSources(), s.limits.apply(s.Configuration())); err != nil {
 		return err
 	}
 	if s.handler, err = s.newHandler(); err != nil {
@@ -89,6 +91,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 		}
 	}
 	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic}, m
+	c.Health.Prober = s.limits.Prober(c.Health.Prober)
 	var writers int
 	if c.StateFile != "" {
 		writers = stateFileWriters
@@ -130,6 +133,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings
+	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.limits.Charge
 	api.Pools, api.ProxySources = s.listPools, s.ProxySources
 	if api.Ending == nil {
 		api.Ending = s.ending
@@ -139,7 +143,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 
 // warnings returns the fleet's warnings, followed by the program's own.
 func (s *Service) warnings() []string {
-	warnings := append(s.fleet.Warnings(), s.sourceWarnings()...)
+	warnings := slices.Concat(s.byteLimitWarnings(), s.fleet.Warnings(), s.sourceWarnings())
 	if s.documents.unapplied() { // without the problems: they quote the files, and /readyz needs no token
 		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")
 	}
@@ -161,6 +165,8 @@ func (s *Service) metricSources() metrics.Sources {
 		Pools:     s.listPools,
 		Lists:     s.ProxySources,
 		Checks:    s.monitor.Results,
+
+		ByteLimits: s.ByteLimits,
 	}
 	if s.documents.applier != nil {
 		sources.Unapplied = s.documents.unapplied

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -70,6 +71,12 @@ type Config struct {
 	// The caller closes its Log. The service is not ready during an outage of a [lease.RemoteLog], and stops when a log fails that
 	// has the methods Failed and Err, as boltlog and valkeylog do.
 	Lease lease.Config
+	// ByteLimits limit the bytes of proxies per day or month, beside those of the Documents. Gateways and transports are counted if
+	// they lease through [Service.Leases] or the API. Defaults to none.
+	ByteLimits []manifest.ByteLimit
+	// ByteCounts keeps the counts of the byte limits. Defaults to the lease store, which keeps them across restarts if there is a
+	// LeaseFile or a Lease.Log.
+	ByteCounts NoteStore
 	// Intervals are the delays and timeouts of the reconciler. Each has a default.
 	Intervals fleet.Intervals
 	// Checks configures the checks of providers. Each field has a default.
@@ -140,6 +147,7 @@ func (c Config) validate() error {
 func (c Config) validateWith(set *manifest.Set) error {
 	d := configuration(set)
 	return errors.Join(
+		manifest.ValidateByteLimits(slices.Concat(c.ByteLimits, d.ByteLimits)),
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),

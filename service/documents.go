@@ -17,7 +17,7 @@ import (
 // Documents are the YAML documents and lists that a service follows; see [manifest.Applier] for the edits that it refuses.
 //
 // Their FleetConfiguration supplies Fleet, HealthCheck and ExitURL of the [Config], and adds to its Providers and Lease.Targets.
-// Edits of targets apply at once. With [Config.Store], the documents may hold only a FleetConfiguration.
+// Edits of targets and byte limits apply at once. With [Config.Store], the documents may hold only a FleetConfiguration.
 type Documents struct {
 	// Sources are the files. Defaults to none.
 	Sources manifest.Sources
@@ -139,6 +139,6 @@ func (s *Service) Reload() {
 	}
 }
 
-// Configuration returns the FleetConfiguration in force: that of the start, with the latest targets. It is never nil, and must not
-// be modified.
+// Configuration returns the FleetConfiguration in force: that of the start, with the latest targets and byte limits. It is never
+// nil, and must not be modified.
 func (s *Service) Configuration() *manifest.Configuration { return s.documents.targets.inForce.Load() }

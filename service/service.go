@@ -37,6 +37,7 @@ type Service struct {
 	pools       *pool.Controller       // nil without a store for pools
 	sources     *listsource.Controller // nil without a store for sources
 	sourceStore listsource.Store
+	limits      byteLimits
 	collector   collector
 	handler     http.Handler
 	started     time.Time
@@ -102,6 +103,9 @@ func (s *Service) Run(ctx context.Context) error {
 		s.end()
 		stop()
 	})
+	s.limits.Load(ctx)
+	parts.Go(func() { s.limits.Run(ctx) })
+	parts.Go(func() { s.watchSelectors(ctx) })
 	if s.sources != nil {
 		s.sources.Restore(ctx)
 		parts.Go(func() { s.sources.Run(ctx) })

@@ -19,6 +19,7 @@ type targets struct {
 	fixed   []lease.Rule // of the program
 	inForce atomic.Pointer[manifest.Configuration]
 	leases  *lease.Memory
+	limits  *byteLimits
 	log     *slog.Logger
 }
 
@@ -31,6 +32,7 @@ func sameTargets(a, b *manifest.Configuration) bool { return slices.Equal(a.Targ
 // apply gives the store the targets of a configuration, which may be nil, if they have changed.
 func (t *targets) apply(c *manifest.Configuration) {
 	c = cmp.Or(c, &manifest.Configuration{})
+	t.applyByteLimits(c)
 	next := *t.inForce.Load()
 	if sameTargets(c, &next) {
 		return
@@ -54,7 +56,7 @@ func (t *targets) follow(ctx context.Context, d Documents) {
 			}
 			return configuration(set), nil
 		},
-		Equal:   sameTargets,
+		Equal:   func(a, b *manifest.Configuration) bool { return sameTargets(a, b) && sameByteLimits(a, b) },
 		Settle:  true,
 		Changed: t.apply,
 		Failed: func(err error) {

@@ -443,3 +443,26 @@ tests:
             exp_annotations:
               summary: 'Pool default/eu cannot grow or replace its members'
               description: 'proxyfleet explain pool/NAME names the limit.'
+  - name: 'ByteLimitNear and ByteLimitClosed: a limit is used up'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_byte_limit_warning{job="proxyfleet", instance="a", limit="acme", per="day"}', values: '0x9 1x20'}
+      - {series: 'proxyfleet_byte_limit_closed{job="proxyfleet", instance="a", limit="acme", per="day"}', values: '0x19 1x10'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ByteLimitNear, exp_alerts: []}
+      - {eval_time: 15m, alertname: ByteLimitClosed, exp_alerts: []}
+      - {eval_time: 25m, alertname: ByteLimitNear, exp_alerts: []}
+      - eval_time: 15m
+        alertname: ByteLimitNear
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, limit: acme, per: day, severity: warning}
+            exp_annotations:
+              summary: '80% of the byte limit for acme per day are used'
+              description: 'Its proxies close at the limit. Crawl less, or raise it.'
+      - eval_time: 25m
+        alertname: ByteLimitClosed
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, limit: acme, per: day, severity: critical}
+            exp_annotations:
+              summary: 'The byte limit for acme per day has closed its proxies'
+              description: 'The status page and the log say why, and until when.'

@@ -222,3 +222,21 @@ spec:
           annotations:
             summary: "Pool {{ $labels.pool }} cannot grow or replace its members"
             description: "proxyfleet explain pool/NAME names the limit."
+
+        - alert: ByteLimitNear
+          expr: proxyfleet_byte_limit_warning == 1 unless proxyfleet_byte_limit_closed == 1
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: "80% of the byte limit for {{ $labels.limit }} per {{ $labels.per }} are used"
+            description: "Its proxies close at the limit. Crawl less, or raise it."
+
+        - alert: ByteLimitClosed
+          expr: proxyfleet_byte_limit_closed == 1
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The byte limit for {{ $labels.limit }} per {{ $labels.per }} has closed its proxies"
+            description: "The status page and the log say why, and until when."

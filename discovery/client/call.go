@@ -26,15 +26,16 @@ const (
 
 // call is one request of the API.
 type call struct {
-	method   string
-	path     string // escaped
-	query    url.Values
-	body     any           // sent as JSON; nil is none
-	into     any           // gets the answer, which is JSON; nil discards it
-	wait     time.Duration // how much longer than others it may take
-	once     bool          // never repeat it
-	failFast bool          // return a 503, because the caller retries
-	leader   bool          // prefer the leader's answer
+	method     string
+	path       string // escaped
+	query      url.Values
+	body       any           // sent as JSON; nil is none
+	mayBeEmpty bool          // an answer without a body leaves into as it is
+	into       any           // gets the answer, which is JSON; nil discards it
+	wait       time.Duration // how much longer than others it may take
+	once       bool          // never repeat it
+	failFast   bool          // return a 503, because the caller retries
+	leader     bool          // prefer the leader's answer
 }
 
 // do makes a call and decodes its answer. It repeats the call after a lost answer, and after the Retry-After of a 503, within
@@ -70,7 +71,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // read decodes an answer.
 func (k call) read(answer []byte) error {
-	if k.into == nil {
+	if k.into == nil || k.mayBeEmpty && len(answer) == 0 {
 		return nil
 	}
 	if len(answer) >= maxAnswer {

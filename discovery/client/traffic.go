@@ -16,7 +16,7 @@ type (
 	TrafficOfClient = wire.ClientTraffic
 )
 
-var _ traffic.Sink = (*Client)(nil)
+var _ traffic.ReceiptSink = (*Client)(nil)
 
 // GetTraffic returns the counts in total, by client and by minute. Those of proxies and targets come with their lists.
 func (c *Client) GetTraffic(ctx context.Context) (Traffic, error) {
@@ -27,9 +27,16 @@ func (c *Client) GetTraffic(ctx context.Context) (Traffic, error) {
 
 // AddTraffic implements [traffic.Sink]. It discards the batch if the server counts no traffic, like those up to 0.2.0.
 func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
-	err := c.do(ctx, call{method: http.MethodPost, path: "/v1/traffic", body: b, once: true})
-	if answered, ok := errors.AsType[*APIError](err); ok && (answered.Code == wire.NotFound || answered.Code == wire.NotSupported) {
-		return nil
-	}
+	_, err := c.DeliverTraffic(ctx, b)
 	return err
+}
+
+// DeliverTraffic implements [traffic.ReceiptSink].
+func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
+	var receipt traffic.Receipt
+	err := c.do(ctx, call{method: http.MethodPost, path: "/v1/traffic", body: b, once: true, into: &receipt, mayBeEmpty: true})
+	if answered, ok := errors.AsType[*APIError](err); ok && (answered.Code == wire.NotFound || answered.Code == wire.NotSupported) {
+		err = nil
+	}
+	return receipt, err
 }

@@ -17,14 +17,21 @@ func Interrupt(ctx context.Context, conn net.Conn) (stop func() bool) {
 }
 
 // Abort closes a connection of a [Dialer] at once. Closing its TLS would first send an alert, which can block.
-func Abort(conn net.Conn) { _ = Socket(conn).Close() }
+func Abort(conn net.Conn) { _ = belowTLS(conn).Close() }
 
 // Socket returns the connection that DialContext has made, below any layers of TLS.
 func Socket(conn net.Conn) net.Conn {
-	if secured, ok := conn.(*tls.Conn); ok {
-		return Socket(secured.NetConn())
+	conn = belowTLS(conn)
+	if c, ok := conn.(*counted); ok {
+		return c.Conn
 	}
-	conn, _ = Uncounted(conn)
+	return conn
+}
+
+func belowTLS(conn net.Conn) net.Conn {
+	if secured, ok := conn.(*tls.Conn); ok {
+		return belowTLS(secured.NetConn())
+	}
 	return conn
 }
 

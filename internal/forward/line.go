@@ -39,7 +39,7 @@ func NewLine(conn, socket net.Conn, settings *http.Transport) *Line {
 
 // Reusable reports whether the line can take another request: the server has sent one whole response, and nothing since.
 func (l *Line) Reusable() bool {
-	if !l.free.Load() || pending(l.socket) > 0 {
+	if !l.free.Load() || Pending(l.socket) > 0 {
 		return false
 	}
 	_ = l.conn.SetReadDeadline(time.Unix(1, 0)) // so only buffers are read

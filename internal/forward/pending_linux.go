@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pending returns how many bytes can be read from a socket without waiting, or 0 if that is unknown.
-func pending(conn net.Conn) (n int) {
+// Pending returns how many bytes can be read from a socket without waiting, or 0 if that is unknown.
+func Pending(conn net.Conn) (n int) {
 	if socket, ok := conn.(*net.TCPConn); ok {
 		if raw, err := socket.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) {

@@ -4,5 +4,5 @@ package forward
 
 import "net"
 
-// pending returns 0, because only Linux copies between sockets in the kernel.
-func pending(net.Conn) int { return 0 }
+// Pending returns 0, because only Linux copies between sockets in the kernel.
+func Pending(net.Conn) int { return 0 }

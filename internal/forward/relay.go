@@ -189,7 +189,7 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 		t.endedBy.CompareAndSwap(nil, to)
 	}
 	for t.touch(); err == nil && len(message) >= shortMessage; t.touch() {
-		n := int64(min(pending(from.Conn), maxChunk))
+		n := int64(min(Pending(from.Conn), maxChunk))
 		if n == 0 || t.asked.Load() != (from == &t.client) { // a change of direction must pass turnTo
 			break
 		}

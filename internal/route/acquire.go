@@ -221,6 +221,8 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	switch {
 	case none.Considered < s.request.Count:
 		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway)
+	case none.Closed == none.Considered && none.RetryAfter > s.left():
+		return none.Starting
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
 		return true
 	}

@@ -6,7 +6,8 @@
 // route.go has that loop, and retry.go decides whether it goes round again. acquire.go leases, with the help of session.go and
 // room.go. tunnel.go and exchange.go are the two kinds of attempts; late.go lets a slow exchange go on beside the next one. classify.go
 // turns an answer into evidence, and caller.go holds back a client that is refused everywhere. count.go counts each request, meter.go
-// its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request.
+// its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request. closure.go ends
+// the use of proxies at a byte limit.
 //
 // # Sessions
 //
@@ -44,7 +45,7 @@
 //	Session.turn → Session.mu → room.mu, idleWatch.mu, or the lock of a keeper.Lease
 //	sessionTable.mu → idleWatch.mu
 //	streamedBody.mu → pool.mu → link.mu
-//	streamedBody.mu, outbox.turn → meter.mu
+//	streamedBody.mu, outbox.turn → meter.mu → link.mu
 //
 // The end of a body reports its attempt, so streamedBody.mu also precedes Session.mu. All other locks are leaves. The room copies
 // its holders before it calls them. The store is called with no lock held but the two turns and streamedBody.mu.

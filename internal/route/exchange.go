@@ -85,7 +85,8 @@ func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *
 	}))
 	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
 	x.link = r.rt.linkFor(x)
-	a.flow.usage = &x.link.usage
+	a.flow.usage, a.flow.link = &x.link.usage, x.link
+	a.flow.usage.Limit(r.rt.allowance(a.Proxy))
 	r.rt.meter.open(&a.flow)
 	r.firstByte, r.status = 0, 0
 	return x
@@ -263,9 +264,12 @@ func (x *exchange) failed(err error) *Error {
 	if cause, silent := errors.AsType[silenceError](context.Cause(x.ctx)); silent {
 		err = cause
 	}
+	closed := x.route.closed(&x.link.usage)
 	switch dialErr, dialling := errors.AsType[*dial.Error](err); {
 	case ended(x.request.Context()):
 		return x.route.failed(abandoned(), err)
+	case closed != nil:
+		return closed
 	case x.body != nil && x.body.broken.Load():
 		return x.route.failed(Error{By: Client, Doing: "reading the body of the request"}, err)
 	case dialling:

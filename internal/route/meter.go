@@ -24,8 +24,10 @@ type flow struct {
 	key     traffic.Key
 	usage   *dial.Usage
 	relay   *forward.Tunnel // set if its bytes bypass usage
-	further atomic.Int64    // requests inside a tunnel since the last reading
-	held    atomic.Int64    // the milliseconds that they have waited
+	link    *link           // that of an exchange, or else
+	tunnel  *Tunnel
+	further atomic.Int64 // requests inside a tunnel since the last reading
+	held    atomic.Int64 // the milliseconds that they have waited
 
 	// Guarded by the meter, and final once the flow is closed.
 	sent, received           int64
@@ -47,6 +49,15 @@ func (f *flow) read() (c traffic.Counts) {
 	return c
 }
 
+// end interrupts the flow, without blocking.
+func (f *flow) end() {
+	if f.link != nil {
+		f.link.hangUp()
+	} else {
+		f.tunnel.relay.HangUp()
+	}
+}
+
 // meter collects the counts of a router. Its timer runs only while there is traffic, so it needs no closing.
 type meter struct {
 	recorder Recorder // or nil
@@ -58,10 +69,10 @@ type meter struct {
 	running bool
 }
 
-func newMeter(c Config) *meter {
+func newMeter(c Config, closed func(map[string]traffic.Closure)) *meter {
 	m := &meter{recorder: c.Recorder, flows: map[*flow]struct{}{}, pending: map[traffic.Key]traffic.Counts{}}
 	if sink, ok := c.Store.(traffic.Sink); ok {
-		m.outbox = &outbox{sink: sink, log: c.Logger, turn: make(chan struct{}, 1)}
+		m.outbox = &outbox{sink: sink, closed: closed, log: c.Logger, turn: make(chan struct{}, 1)}
 	}
 	return m
 }
@@ -131,11 +142,24 @@ func (m *meter) tick() {
 	}
 }
 
-// flush reads the open flows, and delivers all counts.
+// endFlows interrupts the open flows that meet a condition.
+func (m *meter) endFlows(condition func(*flow) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for f := range m.flows {
+		if condition(f) {
+			f.end()
+		}
+	}
+}
+
+// flush reads the open flows, ends those that a byte limit has closed although they are silent, and delivers all counts.
 func (m *meter) flush(ctx context.Context) error {
 	m.mu.Lock()
 	for f := range m.flows {
-		m.collect(f)
+		if m.collect(f); f.usage.Err() != nil {
+			f.end()
+		}
 	}
 	m.mu.Unlock()
 	if m.outbox == nil {

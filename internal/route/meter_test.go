@@ -36,7 +36,7 @@ func (s lossySink) AddTraffic(ctx context.Context, b traffic.Batch) error {
 func TestCountsSurviveAnOutageInBoundedMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sink := lossySink{t: t, ledger: traffic.NewLedger(), until: time.Now().Add(time.Minute)}
-		m := newMeter(Config{Store: sink, Logger: slog.New(slog.DiscardHandler)})
+		m := newMeter(Config{Store: sink, Logger: slog.New(slog.DiscardHandler)}, nil)
 		m.count(traffic.Key{Proxy: "a", Target: strings.Repeat("x", 1<<17)}, traffic.Counts{Requests: 1})
 		const n = 2 * maxPending
 		for i := range n {

@@ -23,8 +23,9 @@ const (
 
 // outbox delivers counts to a sink.
 type outbox struct {
-	sink traffic.Sink
-	log  *slog.Logger
+	sink   traffic.Sink
+	closed func(map[string]traffic.Closure) // gets the proxies that a receipt names
+	log    *slog.Logger
 
 	turn   chan struct{} // full during a delivery; guards the rest
 	unsent []traffic.Batch
@@ -52,12 +53,24 @@ func (o *outbox) deliver(ctx context.Context, take func() map[traffic.Key]traffi
 
 func (o *outbox) send(ctx context.Context) error {
 	for ; len(o.unsent) > 0; o.unsent = o.unsent[1:] {
-		if err := o.sink.AddTraffic(ctx, o.unsent[0]); err != nil {
+		if err := o.sendBatch(ctx, o.unsent[0]); err != nil {
 			return err
 		}
 	}
 	o.unsent = nil
 	return nil
+}
+
+func (o *outbox) sendBatch(ctx context.Context, b traffic.Batch) error {
+	sink, ok := o.sink.(traffic.ReceiptSink)
+	if !ok {
+		return o.sink.AddTraffic(ctx, b)
+	}
+	receipt, err := sink.DeliverTraffic(ctx, b)
+	if len(receipt.Closed) > 0 {
+		o.closed(receipt.Closed)
+	}
+	return err
 }
 
 func batches(counts map[traffic.Key]traffic.Counts) (all []traffic.Batch) {

@@ -63,6 +63,7 @@ type Router struct {
 	room     *room
 	idle     *idleWatch
 	meter    *meter
+	limits   limitingStore // or nil
 	shortage shortage.Warner
 	tunnels  forward.Tunnels
 	workers  *workers.Pool // nil without Gateway
@@ -82,7 +83,9 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c), meter: newMeter(c)}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c)}
+	rt.meter = newMeter(c, rt.leaveClosed)
+	rt.limits, _ = c.Store.(limitingStore)
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	if c.Gateway {
 		rt.workers = workers.New()

@@ -42,7 +42,8 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	r.page = r.rt.history.Page(r.request.Target, hostPort)
 	r.advice = r.page.Advise()
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
-		a.flow.usage = &t.usage
+		a.flow.usage, a.flow.tunnel = &t.usage, t
+		t.usage.Limit(r.rt.allowance(a.Proxy))
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			a.Evidence = failure.evidence
 			r.rt.meter.close(&a.flow)
@@ -74,7 +75,7 @@ func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string
 	case ended(ctx):
 		return t.route.failed(abandoned(), err)
 	}
-	return t.route.failed(dialFailure(err), err)
+	return cmp.Or(t.route.closed(&t.usage), t.route.failed(dialFailure(err), err))
 }
 
 // Relay copies between the client and the destination until the tunnel or ctx ends. The attempt is judged here, by whether the
@@ -117,7 +118,7 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 // unanswered reports whether a tunnel has ended without a byte that the site owed.
 func (t *Tunnel) unanswered(lasted time.Duration) bool {
 	switch sent, received := t.relay.Bytes(); {
-	case received > 0, t.stopped.Load():
+	case received > 0, t.stopped.Load(), t.usage.Err() != nil:
 		return false
 	case lasted < promptEnd:
 		return t.relay.HungUp()

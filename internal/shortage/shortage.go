@@ -16,6 +16,7 @@ const (
 	InCooldown = "in_cooldown"
 	AtCapacity = "at_capacity"
 	Paced      = "paced"
+	ByteLimit  = "byte_limit"
 )
 
 // linesPerMinute bounds the warnings of one reason.
@@ -33,6 +34,8 @@ func Reason(n *lease.NoMatch) string {
 		return AtCapacity
 	case n.InCooldown > 0:
 		return InCooldown
+	case n.Closed > 0:
+		return ByteLimit
 	case n.Unhealthy > 0:
 		return Unhealthy
 	}
@@ -63,6 +66,8 @@ func (w *Warner) Warn(log *slog.Logger, target string, n *lease.NoMatch, waits b
 	case InCooldown:
 		log.Warn(`a target has no proxy left: crawl it more slowly, or add proxies; "proxyfleet get cooldowns" shows the bans`,
 			"next", n.RetryAfter.Round(time.Second).String())
+	case ByteLimit:
+		log.Warn("a target has no proxy left, because of a byte limit: raise it, or add proxies without one", "limit", n.ClosedReason)
 	case Unhealthy:
 		log.Warn(`a target has no proxy left, because none works: "proxyfleet get proxies" shows why`)
 	default:

@@ -39,8 +39,12 @@ type reason struct {
 
 // AddProxy counts a proxy of a fleet that has started at a time.
 func (c *Census) AddProxy(p *proxy.Proxy, started time.Time) {
-	c.Total++
 	message, final := problem(p, started)
+	c.add(p, message, final)
+}
+
+func (c *Census) add(p *proxy.Proxy, message string, final bool) {
+	c.Total++
 	if final {
 		c.failed++
 	}

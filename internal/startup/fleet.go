@@ -23,14 +23,19 @@ type Fleet struct {
 
 // Census counts the proxies.
 func (f Fleet) Census(ctx context.Context) (Census, error) {
-	census := Census{Pools: f.Pools, Healthy: f.Leases.Availability().Healthy}
+	available := f.Leases.Availability()
+	census := Census{Pools: f.Pools, Healthy: available.Healthy}
 	statuses := f.Statuses() // before the records, so that those of a list that was read are there
 	for _, k := range f.Sources {
 		census.AddSource(k.Name, statuses[k])
 	}
 	all, err := proxy.View(ctx, f.Records)
 	for _, p := range all.All() {
-		census.AddProxy(p, f.Started)
+		if reason, closed := available.Closed[p.Key.String()]; closed {
+			census.add(p, "byte_limit: "+reason, true)
+		} else {
+			census.AddProxy(p, f.Started)
+		}
 	}
 	return census, err
 }

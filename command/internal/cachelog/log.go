@@ -101,6 +101,17 @@ func (l *Log) Append(records ...lease.Record) uint64 {
 // Sync returns at once.
 func (*Log) Sync(context.Context, uint64) error { return nil }
 
+// AmendNote changes the note of the file at once, as [lease.Memory.AmendNote] does, so that processes share their byte limits.
+func (l *Log) AmendNote(ctx context.Context, change func(old string) (string, error)) error {
+	return l.withFile(func(file lease.Log) error {
+		store, err := lease.NewMemory(lease.Config{Log: file})
+		if err != nil {
+			return err
+		}
+		return store.AmendNote(ctx, change)
+	})
+}
+
 // Run saves changes until ctx ends, and then once more. It returns the error of that last save, which repeats failed ones.
 func (l *Log) Run(ctx context.Context) error {
 	for pause.For(ctx, saveInterval) {

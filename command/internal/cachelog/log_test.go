@@ -74,3 +74,19 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 	save(t, l, cooldown("b", 2))
 	expect(t, l.path, map[string]int64{"a": 1, "b": 2})
 }
+
+func TestProcessesShareTheNote(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases.db")
+	a, b := open(t, path), open(t, path)
+	var note string
+	for _, l := range []*Log{a, b, a} {
+		testenv.Check(t, l.AmendNote(t.Context(), func(old string) (string, error) {
+			note = old + "x"
+			return note, nil
+		}))
+		save(t, l, cooldown("a", 2))
+	}
+	if note != "xxx" {
+		t.Errorf("the note is %q", note)
+	}
+}

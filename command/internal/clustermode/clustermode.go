@@ -110,4 +110,6 @@ type Handover interface {
 	Take(ctx context.Context) ([]byte, error)
 	// Put stores a message of at most 900 KiB. It fails if a later term has called Take.
 	Put(ctx context.Context, message []byte) error
+	// AmendNote changes a text that outlasts every term, as service.NoteStore describes. A term calls it between the other two.
+	AmendNote(ctx context.Context, change func(old string) (string, error)) error
 }

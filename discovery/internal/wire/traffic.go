@@ -17,6 +17,8 @@ type Traffic struct {
 	Clients []ClientTraffic `json:"clients"`
 	// Minutes is the last hour, oldest first.
 	Minutes []traffic.Counts `json:"minutes"`
+	// ByteLimits have counts of their own, which outlast the server.
+	ByteLimits []traffic.ByteLimit `json:"byteLimits,omitempty"`
 }
 
 // ClientTraffic has the counts of one client.

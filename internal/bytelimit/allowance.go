@@ -1,0 +1,181 @@
+package bytelimit
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// memory is how long the limiter knows a batch, and a proxy that was deleted. Senders repeat a batch for 5 minutes.
+const memory = 10 * time.Minute
+
+var errNotRunning = fmt.Errorf("%w: byte limits are not counted", lease.ErrNotReady)
+
+// allowance connects the transfers through one proxy to its limits.
+type allowance struct {
+	*Limiter
+	attributes map[string]string
+}
+
+// Allowance returns what the connections through the proxy namespace/name spend from, or nil if it has no limit.
+func (l *Limiter) Allowance(proxy string) dial.Allowance {
+	if a, ok := l.allowanceOf(proxy); ok {
+		return a
+	}
+	return nil
+}
+
+func (l *Limiter) allowanceOf(proxy string) (a allowance, limited bool) {
+	if !l.limited.Load() {
+		return a, false
+	}
+	attributes, exists := l.cfg.Attributes(proxy)
+	if !exists {
+		attributes = l.seen.Get(proxy)
+	}
+	l.seen.Set(proxy, attributes, memory, func(map[string]string) bool { return true })
+	a = allowance{l, attributes}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return a, a.has(func(*watched) bool { return true })
+}
+
+// has reports whether one of its accounts meets a condition. The caller holds the lock.
+func (a allowance) has(condition func(*watched) bool) bool {
+	return slices.ContainsFunc(a.accounts, func(w *watched) bool { return condition(w) && w.Covers(a.attributes) })
+}
+
+// add counts bytes. The caller holds the lock.
+func (a allowance) add(n int64) {
+	now := time.Now()
+	for _, w := range a.accounts {
+		if w.Covers(a.attributes) {
+			w.account = w.at(now)
+			w.spent += n
+		}
+	}
+	a.review()
+}
+
+// await waits until all that was spent is reserved, or cannot be. The caller holds the lock.
+func (a allowance) await() {
+	for a.running && !a.failing && a.has(func(w *watched) bool { return w.spent > w.reserved }) {
+		a.saved.Wait()
+	}
+}
+
+// closure returns the closure of the proxy that ends last, and reports whether there is one. The caller holds the lock.
+func (a allowance) closure() (last lease.Closure, closed bool) {
+	for _, w := range a.accounts {
+		if w.shown < unstored || !w.Covers(a.attributes) {
+			continue
+		}
+		if c := w.closure(w.shown); !closed || c.Until.After(last.Until) {
+			last, closed = c, true
+		}
+	}
+	return last, closed
+}
+
+func (a allowance) err() error {
+	if c, closed := a.closure(); closed {
+		return c.Refusal()
+	}
+	if !a.running {
+		return errNotRunning
+	}
+	return nil
+}
+
+// Err implements [dial.Allowance].
+func (a allowance) Err() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.err()
+}
+
+// Spend implements [dial.Allowance].
+func (a allowance) Spend(n int) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.add(int64(n))
+	a.await()
+	return a.err()
+}
+
+// Discard implements [dial.Allowance].
+func (a allowance) Discard(socket net.Conn) {
+	if n := forward.Pending(socket); n > 0 {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.add(int64(n))
+	}
+}
+
+// Charge counts a batch of another process, once for its ID, and returns when that count is durable or the proxies are closed.
+// After an error the sender repeats the batch, and reaches the next process.
+func (l *Limiter) Charge(b traffic.Batch) (r traffic.Receipt, err error) {
+	if !l.limited.Load() {
+		return r, nil
+	}
+	bytes, limited := map[string]int64{}, map[string]allowance{}
+	for _, e := range b.Entries {
+		bytes[e.Proxy] += e.Sent + e.Received
+	}
+	for proxy := range bytes {
+		if a, ok := l.allowanceOf(proxy); ok && proxy != "" {
+			limited[proxy] = a
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.running {
+		return r, errNotRunning
+	}
+	if b.ID == "" || l.charged.Set(b.ID, true, memory, func(known bool) bool { return !known }) {
+		for proxy, a := range limited {
+			a.add(bytes[proxy])
+		}
+	}
+	return receipt(limited), nil
+}
+
+// receipt waits for the reservations of some proxies, and names those that are closed. The caller holds the lock.
+func receipt(limited map[string]allowance) traffic.Receipt {
+	r := traffic.Receipt{Closed: map[string]traffic.Closure{}}
+	for proxy, a := range limited {
+		a.await()
+		if c, closed := a.closure(); closed {
+			r.Closed[proxy] = traffic.Closure{Reason: c.Reason, Until: c.Until}
+		}
+	}
+	return r
+}
+
+// Prober returns a prober that counts the bytes of another one, and omits the probes of closed proxies. next defaults to
+// [health.HTTPProber].
+func (l *Limiter) Prober(next health.Prober) health.Prober {
+	if next == nil {
+		next = health.HTTPProber{}
+	}
+	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
+		a, limited := l.allowanceOf(t.Key)
+		if !limited {
+			return next.Probe(ctx, t)
+		}
+		if err := a.Err(); err != nil {
+			return health.Result{Party: health.PartyCanceled, Message: err.Error()}
+		}
+		r := next.Probe(ctx, t)
+		_ = a.Spend(int(r.Bytes)) // the probe is over
+		return r
+	})
+}

@@ -1,0 +1,43 @@
+package traffic
+
+import (
+	"context"
+	"time"
+)
+
+// ByteLimit is the state of a limit on the bytes that some proxies carry in a day or a month.
+type ByteLimit struct {
+	Name string `json:"name"`
+	// Per is "day" or "month".
+	Per string `json:"per"`
+	// Selector lists the attributes of its proxies. An empty one matches every proxy.
+	Selector map[string]string `json:"selector,omitempty"`
+	// Bytes is the limit, and Used the count of the period that ends at Until.
+	Bytes int64     `json:"bytes"`
+	Used  int64     `json:"usedBytes"`
+	Until time.Time `json:"until"`
+	// Closed reports whether its proxies are out of service: the limit is reached, or the count cannot be stored.
+	Closed bool `json:"closed"`
+	// Warning says why they are closed, or that 80% are used. Otherwise it is empty.
+	Warning string `json:"warning,omitempty"`
+}
+
+// Receipt is the answer to a [Batch].
+type Receipt struct {
+	// Closed has the proxies of the batch that a byte limit has closed, by namespace/name. The sender ends their transfers.
+	Closed map[string]Closure `json:"closed,omitempty"`
+}
+
+// Closure says why a proxy is closed.
+type Closure struct {
+	Reason string `json:"reason"`
+	// Until is when the proxy comes back, or zero if that is unknown.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// ReceiptSink is a [Sink] that answers each batch.
+type ReceiptSink interface {
+	Sink
+	// DeliverTraffic is like AddTraffic. The receipt is empty after an error.
+	DeliverTraffic(ctx context.Context, b Batch) (Receipt, error)
+}
