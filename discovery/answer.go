@@ -89,6 +89,8 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 		Excluded:   e.Excluded,
 		Starting:   e.Starting,
 		Closed:     e.Closed,
+		Failure:    e.Failure,
+		Stalled:    e.Stalled,
 
 		ClosedReason:      e.ClosedReason,
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),

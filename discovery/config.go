@@ -51,7 +51,7 @@ type Config struct {
 	CA string
 	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
-	// Pools returns all pools. Defaults to none: /v1/pools then answers 501, as it does after an error.
+	// Pools returns all pools. Defaults to none: /v1/pools then answers 501.
 	Pools func(context.Context) ([]*pool.Pool, error)
 	// ProxySources returns the status of each source of a list. Defaults to none.
 	ProxySources func() map[proxy.Key]listsource.Status

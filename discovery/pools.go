@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -15,7 +16,7 @@ func (a *api) listPools(w http.ResponseWriter, r *http.Request) error {
 	}
 	pools, err := a.Pools(r.Context())
 	if err != nil {
-		return NotOffered("the pools cannot be read; in a cluster, apply the CRDs and roles of this release")
+		return fmt.Errorf("the pools cannot be read: %w", err)
 	}
 	writeJSON(w, http.StatusOK, wire.PoolList{Pools: showEach(pools, showPool), Count: len(pools)})
 	return nil

@@ -25,6 +25,9 @@ type Candidate struct {
 	// Healthy reports whether the proxy may be leased. A proxy that is known but must not be leased, for whatever reason, is
 	// counted as unhealthy when a request finds nothing.
 	Healthy bool
+	// Failure says why the proxy is not healthy, as "cause: details". Refusals show it to clients, so it must hold no secret.
+	// Defaults to unknown.
+	Failure string
 	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
 	Draining bool
 	// DrainEnd is the time from which renewals return [ErrProxyGone]. Defaults to never.

@@ -75,6 +75,7 @@ func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 	}
 	m.config.Recorder.LeaseRefused(e.reason())
 	m.demand.record(r, e)
+	m.addCause(r, e, time.Now())
 	return answer{err: e}
 }
 

@@ -49,6 +49,7 @@ type Memory struct {
 	demand    demandTable
 	closures  closureList
 	note      string // see AmendNote
+	stalls    []Stall
 	log       logBuffer
 
 	touched touched               // what index and waiting do not know yet

@@ -35,6 +35,10 @@ type NoMatch struct {
 	// Closed is the part of Unhealthy that a [Closure] takes out of service, as a byte limit does. ClosedReason says why.
 	Closed       int
 	ClosedReason string
+	// Failure is the most common Candidate.Failure of the Unhealthy ones, or empty. In a large fleet it is that of a sample.
+	Failure string
+	// Stalled says why a pool adds no matching proxy, if none was considered. RetryAfter is then the time until it can.
+	Stalled string
 }
 
 // noMatch returns the refusal for a census.
@@ -55,6 +59,9 @@ func (e *NoMatch) Error() string {
 	if e.Starting && e.Considered == 0 {
 		return "lease: no proxy is ready yet: a pool is starting one"
 	}
+	if e.Stalled != "" {
+		return "lease: no proxy is ready: " + e.Stalled
+	}
 	if e.Considered == 0 && e.Excluded > 0 {
 		return fmt.Sprintf("lease: the request excludes every proxy that matches the selector (%d)", e.Excluded)
 	}
@@ -67,6 +74,10 @@ func (e *NoMatch) Error() string {
 	if e.Closed == e.Considered {
 		return "lease: " + e.ClosedReason
 	}
+	return e.describeObstacles()
+}
+
+func (e *NoMatch) describeObstacles() string {
 	text := fmt.Sprintf("lease: no proxy is free: of %d that match, %d not ready, %d at capacity, %d in cooldown, %d eligible",
 		e.Considered, e.Unhealthy, e.AtCapacity, e.InCooldown, e.Eligible)
 	if e.Paced > 0 {
@@ -77,6 +88,9 @@ func (e *NoMatch) Error() string {
 	}
 	if e.Excluded > 0 {
 		text += fmt.Sprintf("; the request excludes %d more", e.Excluded)
+	}
+	if e.Failure != "" {
+		text += "; most common failure: " + e.Failure
 	}
 	return text
 }

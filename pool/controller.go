@@ -69,6 +69,7 @@ func New(c Config) (*Controller, error) {
 // Run keeps the pools until ctx ends. It is called once.
 func (c *Controller) Run(ctx context.Context) {
 	defer c.cfg.Leases.Expect(nil, nil)
+	defer c.cfg.Leases.SetStalls(nil)
 	for running := true; running; running = pause.For(ctx, passInterval) {
 		c.passAll(ctx)
 	}
@@ -81,6 +82,7 @@ func (c *Controller) passAll(ctx context.Context) {
 	}
 	elastic := elasticPools(pools, c.states)
 	c.cfg.Leases.Expect(elastic.attributes, elastic.starting)
+	c.cfg.Leases.SetStalls(stalls(pools, time.Now()))
 	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
 		return
 	}

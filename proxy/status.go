@@ -174,6 +174,21 @@ func (s *Status) Condition(t ConditionType) (Condition, bool) {
 	return Condition{Type: t, Status: Unknown}, false
 }
 
+// Failure returns the condition that says why the proxy does not work, and reports whether there is one: its inputs cannot be
+// resolved, its instance has failed, or its probes fail.
+func (s *Status) Failure() (Condition, bool) {
+	if c, _ := s.Condition(Resolved); c.Status == False {
+		return c, true
+	}
+	if c, _ := s.Condition(Provisioned); c.Status == False && s.Phase == Failed {
+		return c, true
+	}
+	if c, ok := s.Condition(Healthy); ok && c.Status != True {
+		return c, true
+	}
+	return Condition{}, false
+}
+
 // SetCondition puts a condition in the place of the one of its type. The time of the last transition is kept while the
 // status of the condition is.
 func (s *Status) SetCondition(c Condition) {

@@ -68,6 +68,8 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			Paced:      said.Paced,
 			OverRate:   said.OverRate,
 			Starting:   said.Starting,
+			Failure:    said.Failure,
+			Stalled:    said.Stalled,
 			Excluded:   said.Excluded,
 			RetryAfter: e.RetryAfter,
 

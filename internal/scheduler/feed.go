@@ -165,10 +165,24 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 		Fallback:    p.Spec.Fallback,
 		MaxLeases:   int(p.Spec.MaxLeases),
 		Healthy:     leasable && p.Status.Phase == proxy.Ready,
+		Failure:     failureOf(p),
 		Draining:    p.Draining() || retiring(p.Status),
 		DrainEnd:    p.DrainEnd(),
 		Latency:     time.Duration(p.Status.LatencyMillis) * time.Millisecond,
 	}
+}
+
+// failureOf returns why a proxy does not work, or "". Every client may see it, so it quotes no provider.
+func failureOf(p *proxy.Proxy) string {
+	switch c, _ := p.Status.Failure(); c.Type {
+	case proxy.Healthy:
+		return c.Message
+	case proxy.Resolved:
+		return c.Reason + ": " + c.Message
+	case proxy.Provisioned:
+		return c.Reason + ": the instance has failed"
+	}
+	return ""
 }
 
 // retiring reports whether the reconciler has taken the instance out of service to replace it.

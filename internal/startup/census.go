@@ -1,14 +1,13 @@
 package startup
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/causes"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -27,14 +26,8 @@ type Census struct {
 	Reading, Pools bool
 
 	failed  int
-	reasons map[string]reason // by cause
-	sources []string          // the problems of lists
-}
-
-// reason is one cause of failures, with the first proxy as an example.
-type reason struct {
-	proxies int
-	example string
+	reasons causes.Tally
+	sources []string // the problems of lists
 }
 
 // AddProxy counts a proxy of a fleet that has started at a time.
@@ -48,43 +41,25 @@ func (c *Census) add(p *proxy.Proxy, message string, final bool) {
 	if final {
 		c.failed++
 	}
-	if message == "" {
-		return
-	}
-	if c.reasons == nil {
-		c.reasons = map[string]reason{}
-	}
-	cause := causeOf(message)
-	r := c.reasons[cause]
-	if r.proxies++; r.example == "" {
-		r.example = p.Name + ": " + message
-	}
-	c.reasons[cause] = r
+	c.reasons.Add(p.Name, message)
 }
 
 // problem returns why a proxy does not work, if that is known, and reports whether waiting is unlikely to help.
 func problem(p *proxy.Proxy, started time.Time) (message string, final bool) {
-	for _, t := range []proxy.ConditionType{proxy.Resolved, proxy.Provisioned} {
-		if c, ok := p.Status.Condition(t); ok && c.Status == proxy.False && (t == proxy.Resolved || p.Status.Phase == proxy.Failed) {
-			return c.Reason + ": " + c.Message, true
-		}
-	}
-	c, ok := p.Status.Condition(proxy.Healthy)
-	if !ok || c.Status == proxy.True {
+	c, failing := p.Status.Failure()
+	if !failing {
 		return "", false
 	}
-	return c.Message, !stale(p, started) && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causeOf(c.Message)))
+	if c.Type != proxy.Healthy {
+		return c.Reason + ": " + c.Message, true
+	}
+	return c.Message, !stale(p, started) && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causes.Of(c.Message)))
 }
 
 // stale reports whether the health of a proxy may be that which an earlier process has stored. Stored times are whole seconds.
 func stale(p *proxy.Proxy, started time.Time) bool {
 	restored := p.Created.Std().Before(started.Truncate(time.Second))
 	return restored && !p.Status.LastHealthCheckTime.Std().After(started) && time.Since(started) < staleVerdict
-}
-
-func causeOf(message string) string {
-	cause, _, _ := strings.Cut(message, ":")
-	return cause
 }
 
 // mayBoot reports whether an instance fails its probes in that way while it boots.
@@ -121,18 +96,19 @@ func (c Census) String() string {
 
 // Progress is like String, and adds an example of the most frequent failure while no proxy works.
 func (c Census) Progress() string {
-	if causes := c.causes(); c.Healthy == 0 && len(causes) > 0 {
-		return fmt.Sprintf("%v; %s", c, c.reasons[causes[0]].example)
+	if top := c.reasons.Top(1); c.Healthy == 0 && len(top) > 0 {
+		return fmt.Sprintf("%v; %s: %s", c, top[0].Proxy, top[0].Failure)
 	}
 	return c.String()
 }
 
 // causes returns the most frequent causes of failures.
 func (c Census) causes() []string {
-	causes := slices.SortedFunc(maps.Keys(c.reasons), func(a, b string) int {
-		return cmp.Or(cmp.Compare(c.reasons[b].proxies, c.reasons[a].proxies), cmp.Compare(a, b))
-	})
-	return causes[:min(len(causes), maxReasons)]
+	var names []string
+	for _, r := range c.reasons.Top(maxReasons) {
+		names = append(names, r.Cause)
+	}
+	return names
 }
 
 // blamesProbeURL reports whether a cause may lie beyond the proxy.
@@ -144,9 +120,8 @@ func blamesProbeURL(cause string) bool {
 // explanation returns the end of a sentence, with a line for each reason.
 func (c Census) explanation() string {
 	lines := slices.Sorted(slices.Values(c.sources))
-	for _, cause := range c.causes() {
-		r := c.reasons[cause]
-		lines = append(lines, fmt.Sprintf("%d of %d, such as %s", r.proxies, c.Total, r.example))
+	for _, r := range c.reasons.Top(maxReasons) {
+		lines = append(lines, fmt.Sprintf("%d of %d, such as %s: %s", r.Proxies, c.Total, r.Proxy, r.Failure))
 	}
 	if len(lines) == 0 {
 		return ": " + c.String()

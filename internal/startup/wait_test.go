@@ -71,7 +71,7 @@ func TestWait(t *testing.T) {
 					}
 					return c, nil
 				}, func(c Census) {
-					if lines++; c.Healthy == 0 && len(c.reasons) > 0 && !strings.Contains(c.Progress(), "; p0: dial: ") {
+					if lines++; c.Healthy == 0 && len(c.causes()) > 0 && !strings.Contains(c.Progress(), "; p0: dial: ") {
 						t.Errorf("the progress has no reason: %s", c.Progress())
 					}
 				})

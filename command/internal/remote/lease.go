@@ -92,6 +92,8 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 	switch {
 	case none.Starting:
 		return "no proxy is ready yet, and a pool is starting one; use --wait, or try again in " + cli.FormatDuration(none.RetryAfter)
+	case none.Stalled != "":
+		return "no proxy is ready: " + none.Stalled
 	case none.Considered == 0 && len(r.Selector) == 0:
 		return "the fleet has no proxies: declare some in its documents"
 	case none.Considered == 0:
@@ -105,13 +107,21 @@ func refusal(r lease.Request, none *lease.NoMatch) string {
 	case none.Eligible > 0 && r.Count > 1:
 		text = fmt.Sprintf("too few proxies are free for --count %d", r.Count)
 	}
-	text += fmt.Sprintf(": of %d that match, %d are not ready, %d at capacity, %d in cooldown and %d eligible",
+	return text + ": " + obstacles(none)
+}
+
+// obstacles says why the matching proxies are not free.
+func obstacles(none *lease.NoMatch) string {
+	text := fmt.Sprintf("of %d that match, %d are not ready, %d at capacity, %d in cooldown and %d eligible",
 		none.Considered, none.Unhealthy, none.AtCapacity, none.InCooldown, none.Eligible)
 	if none.Paced > 0 {
 		text += fmt.Sprintf("; the rule of the target holds back %d", none.Paced)
 	}
 	if none.Closed > 0 {
 		text += fmt.Sprintf("; %d closed: %s", none.Closed, none.ClosedReason)
+	}
+	if none.Failure != "" {
+		text += "; most common failure: " + none.Failure
 	}
 	if none.RetryAfter > 0 {
 		text += "; try again in " + cli.FormatDuration(none.RetryAfter)

@@ -29,6 +29,10 @@ type NoMatch struct {
 	// Closed is the part of Unhealthy that a byte limit takes out of service. ClosedReason says which one, and until when.
 	Closed       int    `json:"closed,omitempty"`
 	ClosedReason string `json:"closedReason,omitempty"`
+	// Failure is the most common failure of the unhealthy proxies.
+	Failure string `json:"failure,omitempty"`
+	// Stalled says why a pool adds no matching proxy.
+	Stalled string `json:"stalled,omitempty"`
 }
 
 // The codes of errors.
