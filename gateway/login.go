@@ -55,6 +55,9 @@ func (g *Gateway) login(c *client, name, password string) (user, error) {
 	if err != nil {
 		return user{}, badRequest("%v", err)
 	}
+	if c.portUser == "" && owner.Token.IsZero() && pairInPassword.MatchString(password) {
+		return user{}, badRequest("a colon ends the user name: %v", errSeparator)
+	}
 	u.owner, u.address = owner, c.address
 	return u, nil
 }
@@ -120,9 +123,12 @@ func parseUser(text string) (user, error) {
 	for i, part := range strings.Split(text, ",") {
 		name, value, isPair := strings.Cut(part, "=")
 		if i == 0 && !isPair { // a label, for clients that need some user name
+			if err := checkLabel(part); err != nil {
+				return user{}, fmt.Errorf("part %.80q of the user name: %w", part, err)
+			}
 			continue
 		}
-		err := u.set(name, value)
+		err := cmp.Or(checkSeparators(name, value), u.set(name, value))
 		if seen[name] {
 			err = errRepeated
 		}
