@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -15,7 +16,7 @@ import (
 
 const (
 	logQueue = 8192            // lines that wait for the writer
-	logChunk = 64 << 10        // bytes after which lines are written, even if more are waiting
+	logChunk = 4096            // bytes of one write: a pipe mixes longer ones with those of other writers
 	logGrace = 2 * time.Second // for the last lines
 )
 
@@ -29,6 +30,7 @@ type accessLog struct {
 	lines    chan accessLine
 	dropped  atomic.Int64
 	warning  minutely
+	torn     bool // a failed write has left a part of a line
 }
 
 type accessLine struct {
@@ -104,8 +106,12 @@ func (l *accessLog) run(stopping <-chan struct{}) {
 	for {
 		select {
 		case line := <-l.lines:
-			if _ = encoder.Encode(line); len(l.lines) == 0 || chunk.Len() >= logChunk {
-				l.write(&chunk)
+			earlier := chunk.Len()
+			if _ = encoder.Encode(line); earlier > 0 && chunk.Len() > logChunk {
+				l.write(chunk.Next(earlier))
+			}
+			if len(l.lines) == 0 {
+				l.write(chunk.Next(chunk.Len()))
 			}
 		case <-stopping:
 			if len(l.lines) == 0 {
@@ -115,9 +121,17 @@ func (l *accessLog) run(stopping <-chan struct{}) {
 	}
 }
 
-func (l *accessLog) write(chunk *bytes.Buffer) {
-	if _, err := chunk.WriteTo(l.out); err != nil {
-		l.drop(bytes.Count(chunk.Bytes(), []byte("\n")), err)
-		chunk.Reset()
+// write writes whole lines. It first ends a line that an earlier write has torn.
+func (l *accessLog) write(lines []byte) {
+	data := lines
+	if l.torn {
+		data = append([]byte{'\n'}, lines...)
+	}
+	n, err := l.out.Write(data)
+	if n > 0 {
+		l.torn = data[n-1] != '\n'
+	}
+	if lost := min(len(data)-n, len(lines)); lost > 0 {
+		l.drop(bytes.Count(lines[len(lines)-lost:], []byte("\n")), cmp.Or(err, io.ErrShortWrite))
 	}
 }

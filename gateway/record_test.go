@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -140,6 +141,39 @@ func TestStuckAccessLogDelaysNothing(t *testing.T) {
 		f.equal("dropped lines", o.dropped.Load(), 8)
 		f.equal("warnings", strings.Count(o.log.String(), "WARN"), 1)
 	}, o.observe, func(c *gateway.Config) { disk, c.AccessLog = io.Pipe() })
+}
+
+// smallDisk takes bytes until it has no room.
+type smallDisk struct {
+	room atomic.Int64
+	text strings.Builder
+}
+
+func (d *smallDisk) Write(p []byte) (int, error) {
+	n := min(len(p), int(d.room.Load()))
+	d.room.Add(-int64(n))
+	if d.text.Write(p[:n]); n < len(p) {
+		return n, errors.New("no space left on device")
+	}
+	return n, nil
+}
+
+func TestTornLineOfTheAccessLogIsNotJoinedToTheNext(t *testing.T) {
+	var o observer
+	var disk smallDisk
+	virtual(t, func(f *fixture) {
+		f.working("a")
+		for _, room := range []int64{10, 0, 1, 10, 1000} {
+			disk.room.Store(room)
+			f.fetch("", get)
+			advance(time.Second)
+		}
+		f.stop()
+		lines := strings.Split(disk.text.String(), "\n")
+		f.equal("bytes of the torn lines", []int{len(lines[0]), len(lines[1])}, "[10 10]")
+		f.equal("the last line is whole", len(lines) == 4 && json.Valid([]byte(lines[2])), true)
+		f.equal("dropped lines", o.dropped.Load(), 4)
+	}, o.observe, func(c *gateway.Config) { c.AccessLog = &disk })
 }
 
 func TestShortagesAreLoggedAtABoundedRate(t *testing.T) {
