@@ -50,7 +50,7 @@ func ruleFields(line string) (map[string]any, error) {
 		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
 		isText := slices.Contains([]string{"blockedHeader", "blockedRedirect", "blockedText"}, name)
 		value, rest = cutValue(rest, isText)
-		if value == "" || !isText && strings.ContainsAny(value, "=, ") || fields[name] != nil {
+		if value == "" || !isText && holdsFields(name, value) || fields[name] != nil {
 			return nil, errors.New("want NAME,FIELD=VALUE,... with each field once, such as example.com,interval=200ms")
 		}
 		fields[name] = value
@@ -59,6 +59,15 @@ func ruleFields(line string) (map[string]any, error) {
 		}
 	}
 	return fields, nil
+}
+
+// holdsFields reports whether a value has further fields after a wrong separator. A misspelt name is left to its warning.
+func holdsFields(field, value string) bool {
+	if field == "name" {
+		beforeQuery, _, _ := strings.Cut(value, "?")
+		return strings.Contains(beforeQuery, "=") || len(rightNames(value)) != 1 && strings.ContainsAny(value, ", ")
+	}
+	return strings.ContainsAny(value, "=, ")
 }
 
 // cutValue splits a line before its next field.

@@ -2,14 +2,8 @@ package manifest
 
 import (
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
-
-	"golang.org/x/net/idna"
-	"golang.org/x/net/publicsuffix"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -59,6 +53,9 @@ func (c *Configuration) validateTargets() (problems []error) {
 		problems = append(problems, err)
 	}
 	for i, t := range c.Targets {
+		if right := rightNames(t.Name); len(right) > 0 && lease.ValidateRules([]lease.Rule{{Name: t.Name}}) != nil {
+			problems = append(problems, fmt.Errorf("targets[%d].name: %s", i, advice(right)))
+		}
 		if !slices.Contains([]string{"", "honour", "honor", "ignore"}, t.RetryAfter) {
 			problems = append(problems, fmt.Errorf("targets[%d].retryAfter: must be honour or ignore, not %.64q", i, t.RetryAfter))
 		}
@@ -75,29 +72,11 @@ func (c *Configuration) validateTargets() (problems []error) {
 // targetWarnings returns a warning for each rule that clients with their default settings never match.
 func (c *Configuration) targetWarnings() (warnings []error) {
 	for i, t := range c.Targets {
-		name := strings.TrimPrefix(t.Name, "*.")
-		if domain := registrableDomain(name); domain != name {
-			warnings = append(warnings, fmt.Errorf("targets[%d].name: %q matches only if clients choose their targets themselves; "+
-				"by default they send the registrable domain, so write %q", i, t.Name, domain))
+		if err := nameWarning(t.Name); err != nil {
+			warnings = append(warnings, fmt.Errorf("targets[%d].name: %w", i, err))
 		}
 	}
 	return warnings
-}
-
-// registrableDomain returns the registrable domain of a host name or URL, and any other name as it is.
-func registrableDomain(name string) string {
-	u, err := url.Parse("//" + strings.TrimPrefix(strings.TrimPrefix(name, "https://"), "http://"))
-	if err != nil {
-		return name
-	}
-	host, err := idna.Lookup.ToASCII(strings.TrimSuffix(u.Hostname(), "."))
-	if _, notAddress := netip.ParseAddr(host); err != nil || notAddress == nil {
-		return name
-	}
-	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil {
-		return domain
-	}
-	return name
 }
 
 // withoutTargets returns the part of a configuration, which may be nil, that applies only at the start.

@@ -49,7 +49,10 @@ func TestTargetThatClientsNeverSend(t *testing.T) {
 	for name, suggested := range map[string]string{
 		"example.com": "", "*.example.com": "", "*.co.uk": "", "*": "", "Shop": "", "192.0.2.1": "", "2001:db8::1": "", "me.github.io": "",
 		"www.example.co.uk": "example.co.uk", "*.api.example.com": "example.com", "Example.com": "example.com",
-		"https://example.com:8443/a": "example.com", "bücher.de": "xn--bcher-kva.de",
+		"https://example.com:8443/a": "example.com", "bücher.de": "xn--bcher-kva.de", "*.COM": "*.com", ".com": "*.com", "co.uk": "*.co.uk",
+		"192.0.2.1:8080": "192.0.2.1", "http://192.0.2.1/": "192.0.2.1", "[2001:DB8::1]:443": "2001:db8::1", "[::1]": "::1",
+		"localhost:8080": "localhost", "http://localhost": "localhost", "*.com": "", "localhost": "", "my_shop.example.com": "example.com",
+		"example.com example.org": "example.org", "example.com,example.org": "example.org",
 	} {
 		set, err := loadTarget(t, fmt.Sprintf("name: %q", name))
 		if err != nil {
@@ -57,6 +60,28 @@ func TestTargetThatClientsNeverSend(t *testing.T) {
 		}
 		if warned := len(set.Warnings) > 0; warned != (suggested != "") || warned && !strings.Contains(set.Warnings[0].Error(), `"`+suggested+`"`) {
 			t.Errorf("%s: warnings %v, want the suggestion %q", name, set.Warnings, suggested)
+		}
+	}
+}
+
+func TestMisspeltNameGetsTheRightOne(t *testing.T) {
+	for _, name := range []string{
+		"HTTPS://Example.com", "socks5://example.com", "//example.com", "https:/example.com", "https//example.com", "https://me:pw@example.com",
+		"example.com/", "example.com/a?b=c", "example.com#a", "example.com:443", "example.com:", "example.com.", ".example.com", "example..com",
+		"WWW.EXAMPLE.COM", "*.www.example.com", "*.Example.com", "*.example.com.", "*example.com", "**.example.com", "https://*.example.com/*",
+		"www.*.example.com", "example.com*", "example.com/*", `^.*\.example\.com$`, " example.com", "\texample.com", "example .com", "example,com",
+		"\u00a0example.com", "exam\u200bple.com", "\ufeffexample.com", "ｅｘａｍｐｌｅ。com", "“example.com”", "<example.com>", "example.com;",
+	} {
+		set, err := loadTarget(t, fmt.Sprintf("name: %+q", name))
+		said := fmt.Sprint(err)
+		if err == nil {
+			said = fmt.Sprint(set.Warnings)
+		}
+		_, warning, err := manifest.ParseRule(name + ",interval=1s")
+		for _, said := range []string{said, fmt.Sprint(warning, err)} {
+			if !strings.Contains(said, `write "example.com"`) {
+				t.Errorf("%q: got %s", name, said)
+			}
 		}
 	}
 }
