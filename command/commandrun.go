@@ -106,7 +106,7 @@ func (c *commandRun) say(format string, args ...any) {
 func (c *commandRun) open(ctx context.Context, o runOptions) error {
 	p, set, err := openWithDocuments(ctx, o, c.logger(o))
 	if err != nil {
-		return withInvalidExitCode(err, o.invalidExitCode)
+		return err
 	}
 	c.standalone, c.pools = &standalone{process: p}, len(set.Pools) > 0
 	for k := range set.ProxySources {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -33,15 +34,15 @@ type replica struct {
 func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica, error) {
 	a, err := readAccess(o, log)
 	if err != nil {
-		return nil, err
+		return nil, invalid.Mark(err)
 	}
-	c, err := o.loadConfiguration()
+	c, err := o.loadConfiguration(log)
 	if err != nil {
-		return nil, err
+		return nil, invalid.Mark(err)
 	}
 	r := &replica{}
 	if r.process, err = openProcess(ctx, o, a, c, log); err != nil {
-		return nil, err
+		return nil, invalid.Mark(err)
 	}
 	if err := r.join(ctx); err != nil {
 		return nil, errors.Join(err, r.discard())
@@ -50,7 +51,7 @@ func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica,
 }
 
 // loadConfiguration reads and validates the documents of a replica: a FleetConfiguration, or none.
-func (o *runOptions) loadConfiguration() (*manifest.Configuration, error) {
+func (o *runOptions) loadConfiguration(log *slog.Logger) (*manifest.Configuration, error) {
 	set, err := manifest.Load(o.sources())
 	if err != nil {
 		return nil, err
@@ -71,6 +72,9 @@ func (o *runOptions) loadConfiguration() (*manifest.Configuration, error) {
 	if n := len(others); n > 0 {
 		return nil, fmt.Errorf("with --kubernetes, -f holds a FleetConfiguration and nothing else, but there is %s and %d more: give it to kubectl apply -f",
 			others[0], n-1)
+	}
+	for _, warning := range set.Warnings {
+		log.Warn("a file has a likely mistake", "problem", warning.Error())
 	}
 	c := configuration(set)
 	// These providers only validate their configuration. Each term opens its own, with the final identity.

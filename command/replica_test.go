@@ -484,7 +484,7 @@ func TestDocumentsOfACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 			o := runOptions{documents: documents{files: []string{file}}}
-			c, err := o.loadConfiguration()
+			c, err := o.loadConfiguration(slog.New(slog.DiscardHandler))
 			switch {
 			case test.want == "" && (err != nil || c.FleetID != "home"):
 				t.Errorf("got %+v, %v", c, err)
@@ -493,7 +493,7 @@ func TestDocumentsOfACluster(t *testing.T) {
 			}
 		})
 	}
-	if c, err := (&runOptions{}).loadConfiguration(); err != nil || c == nil {
+	if c, err := (&runOptions{}).loadConfiguration(slog.New(slog.DiscardHandler)); err != nil || c == nil {
 		t.Errorf("without documents: %v, %v", c, err)
 	}
 }

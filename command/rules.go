@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/proxyfleet/fleet/lease"
@@ -21,5 +22,16 @@ func (o *runOptions) addRule(text string) error {
 		o.ruleWarnings = append(o.ruleWarnings, warning)
 	}
 	*rules = append(*rules, rule)
+	return nil
+}
+
+// checkRules refuses a name that has a rule both in a flag and in the documents. A service would refuse it too, but a replica makes
+// its first one only when it leads.
+func (o *runOptions) checkRules(c *manifest.Configuration) error {
+	for _, r := range o.service.Lease.Targets {
+		if slices.ContainsFunc(c.Targets, func(t manifest.Target) bool { return t.Name == r.Name }) {
+			return fmt.Errorf("--rule: %.64q has a rule already in the FleetConfiguration: merge the two", r.Name)
+		}
+	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/internal/invalid"
 )
 
 const runHelp = `run keeps the fleet that lists or YAML documents declare.
@@ -84,9 +85,9 @@ func newRun(p Program) *cobra.Command {
 				return err
 			}
 			if len(o.command) > 0 {
-				return runWithCommand(cmd, o)
+				return o.withExitCode(runWithCommand(cmd, o))
 			}
-			return runServer(cmd.Context(), o, logging.New(cmd.ErrOrStderr(), o.logFormat, o.logLevel))
+			return o.withExitCode(runServer(cmd.Context(), o, logging.New(cmd.ErrOrStderr(), o.logFormat, o.logLevel)))
 		},
 	}
 	if p.Cluster != nil {
@@ -129,6 +130,14 @@ func (o *runOptions) complete(flags *pflag.FlagSet) error {
 		o.service.Lease.CooldownWindow = 0 // the same length, but the store then learns paces
 	}
 	return nil
+}
+
+// withExitCode gives an error of the configuration the code of --invalid-exit-code. Wrong flags have a code of their own.
+func (o *runOptions) withExitCode(err error) error {
+	if !invalid.Is(err) || errors.As(err, new(*cli.UsageError)) {
+		return err
+	}
+	return &cli.ExitError{Code: int(o.invalidExitCode), Err: err}
 }
 
 // server is a standalone server or a replica.

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
-	"syscall"
 
-	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
@@ -26,7 +24,7 @@ type standalone struct {
 func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*standalone, error) {
 	p, set, err := openWithDocuments(ctx, o, log)
 	if err != nil {
-		return nil, withInvalidExitCode(err, o.invalidExitCode)
+		return nil, err
 	}
 	s := &standalone{process: p}
 	if err := s.open(ctx, set); err != nil {
@@ -47,25 +45,16 @@ func openStandalone(ctx context.Context, o runOptions, log *slog.Logger) (*stand
 func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*process, *manifest.Set, error) {
 	a, err := readAccess(o, log)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, invalid.Mark(err)
 	}
 	done := logIfSlow(log, "reading the documents and lists")
 	set, _, err := o.load(o.program.Providers)
 	done()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, invalid.Mark(err)
 	}
 	p, err := openProcess(ctx, o, a, configuration(set), log)
-	return p, set, err
-}
-
-// withInvalidExitCode gives an error of the configuration the exit code that was asked for. A file, an address or a name that the
-// system refuses may be there at the next start, and wrong flags have a code of their own.
-func withInvalidExitCode(err error, code uint8) error {
-	if errors.As(err, new(syscall.Errno)) || errors.As(err, new(*net.DNSError)) || errors.As(err, new(*cli.UsageError)) {
-		return err
-	}
-	return &cli.ExitError{Code: int(code), Err: err}
+	return p, set, invalid.Mark(err)
 }
 
 // open makes the service and declares the proxies of set in it.

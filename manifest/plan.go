@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/internal/batch"
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -44,7 +45,7 @@ type record struct {
 type refusedError struct{ err error }
 
 func (e *refusedError) Error() string { return e.err.Error() }
-func (e *refusedError) Unwrap() error { return e.err }
+func (e *refusedError) Unwrap() error { return invalid.Mark(e.err) }
 
 func isRefusal(err error) bool {
 	_, ok := errors.AsType[*refusedError](err)

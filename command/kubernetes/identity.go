@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/metadata"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/internal/invalid"
 )
 
 // identityTimeout bounds the read of the namespace from which an identity is derived.
@@ -21,18 +22,18 @@ const identityTimeout = 30 * time.Second
 // UID of the election's namespace.
 func (m *mode) identity(ctx context.Context, r clustermode.Replica, where location) (string, error) {
 	if m.fleetID != "" && r.FleetID != "" && m.fleetID != r.FleetID {
-		return "", fmt.Errorf("--fleet-id is %s, and the FleetConfiguration says fleetID: %s: set only one of them", m.fleetID, r.FleetID)
+		return "", invalid.Mark(fmt.Errorf("--fleet-id is %s, and the FleetConfiguration says fleetID: %s: set only one of them", m.fleetID, r.FleetID))
 	}
 	if id := cmp.Or(m.fleetID, r.FleetID); id != "" {
 		return id, nil
 	}
 	if len(r.OutsideProviders) > 0 {
-		return "", fmt.Errorf("--fleet-id or a fleetID in the FleetConfiguration is required: instances of provider %q outlive the cluster and are found again by it; "+
-			"choose one that no other fleet there has, and never change it", r.OutsideProviders[0])
+		return "", invalid.Mark(fmt.Errorf("--fleet-id or a fleetID in the FleetConfiguration is required: instances of provider %q outlive the cluster and are found again by it; "+
+			"choose one that no other fleet there has, and never change it", r.OutsideProviders[0]))
 	}
 	client, err := metadata.NewForConfig(where.rest)
 	if err != nil {
-		return "", err
+		return "", invalid.Mark(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()

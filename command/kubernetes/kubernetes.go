@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/command"
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
 	"github.com/proxyfleet/fleet/controller"
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -28,11 +29,19 @@ func (m *mode) Join(ctx context.Context, r clustermode.Replica) (c clustermode.C
 	klog.SetSlogLogger(r.Logger)
 	where, err := m.locate()
 	if err != nil {
+		return c, invalid.Mark(err)
+	}
+	fleet, err := m.identity(ctx, r, where)
+	if err != nil {
 		return c, err
 	}
-	if c.Fleet, err = m.identity(ctx, r, where); err != nil {
-		return c, err
-	}
+	c, err = m.newCluster(r, where, fleet)
+	return c, invalid.Mark(err)
+}
+
+// newCluster makes the clients. It sends no request.
+func (m *mode) newCluster(r clustermode.Replica, where location, fleet string) (c clustermode.Cluster, err error) {
+	c.Fleet = fleet
 	where.rest.Wrap(func(rt http.RoundTripper) http.RoundTripper { return traceRequests(rt, r.TracerProvider) })
 	where.rest.UserAgent = "proxyfleet/" + r.Version
 	own := cmp.Or(m.electionNamespace, where.namespace)

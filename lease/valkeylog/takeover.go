@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
@@ -24,7 +25,10 @@ func (w *writer) takeOver(ctx context.Context) error {
 	var logged string
 	for {
 		err := w.tryTakeOver(ctx)
-		if err == nil || engine.Misconfigured(err) || errors.Is(err, errUnreadable) {
+		if engine.Misconfigured(err) {
+			return invalid.Mark(err)
+		}
+		if err == nil || errors.Is(err, errUnreadable) {
 			return err
 		}
 		if !pause.For(ctx, w.address.Retry()) {

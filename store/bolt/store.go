@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -118,8 +119,8 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 	case err != nil:
 		return nil, err
 	case cfg.Fleet != "" && cfg.Fleet != s.fleet:
-		return nil, fmt.Errorf("belongs to fleet %q, not to the declared %q: declare the one that it belongs to, or name another file",
-			s.fleet, cfg.Fleet)
+		return nil, invalid.Mark(fmt.Errorf("belongs to fleet %q, not to the declared %q: declare the one that it belongs to, or name another file",
+			s.fleet, cfg.Fleet))
 	}
 	return s, nil
 }

@@ -202,7 +202,7 @@ var house = rules{
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
 		{"./proxyclient", "./service ./lease/leasehttp ./proxy ./proxylist",
 			"it only joins a service and a transport"},
-		{"./command", ". ./internal/misplaced " + leaves + " ./service ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/smallfile ./internal/pause ./internal/startup ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
+		{"./command", ". ./internal/misplaced " + leaves + " ./service ./internal/invalid ./gateway ./internal/hostheader ./internal/authority ./lease/leasehttp ./internal/route ./internal/destination ./internal/follow ./internal/smallfile ./internal/pause ./internal/startup ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
 		{"./command/internal/remote", "./internal/misplaced ./traffic ./internal/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/child ./internal/smallfile " +
 			"./internal/keeper ./internal/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
