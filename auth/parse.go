@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -18,11 +19,16 @@ const (
 )
 
 // Parse reads up to 256 lines of the form "NAME ROLE TOKEN". It skips empty lines and those that begin with #. The error names
-// all invalid lines, and quotes none, because any word may be a misplaced token.
+// all invalid lines, and quotes none, because any word may be a misplaced token. The text may have a byte-order mark, be UTF-16
+// with one, and end its lines with LF, CRLF or CR.
 func Parse(text string) ([]Client, error) {
+	decoded, err := textfile.Decode([]byte(text))
+	if err != nil {
+		return nil, err
+	}
 	var clients []Client
 	var problems []error
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(decoded), "\n") {
 		words := strings.Fields(line)
 		if len(words) == 0 || words[0][0] == '#' {
 			continue

@@ -19,6 +19,23 @@ type access struct {
 	clients func() []auth.Client // likewise; nil without --clients-file
 	anyHost bool                 // clients on other machines may do everything without a token
 	private bool                 // there is no token, and only this user may connect
+	files   []followedFile
+}
+
+// followedFile is a file whose last valid content stays in use.
+type followedFile struct {
+	flag string
+	err  func() error // returns why the latest edit is refused
+}
+
+// warnings returns a sentence for each file whose latest edit is refused. It omits the reason, because /readyz needs no token.
+func (a access) warnings() (warnings []string) {
+	for _, f := range a.files {
+		if f.err() != nil {
+			warnings = append(warnings, "The latest edit of "+f.flag+" is not applied, so removed tokens are still valid; the log of the server has the reason.")
+		}
+	}
+	return warnings
 }
 
 // withOwnToken returns the access with a token that only this process knows.
@@ -37,10 +54,31 @@ func (a access) forCommand() access {
 }
 
 func followAccess(tokenFile, clientsFile string, log *slog.Logger) (a access, err error) {
-	if a.tokens, err = followTokens(tokenFile, log); err == nil {
-		a.clients, err = followClients(clientsFile, a.tokens != nil, log)
+	if err := a.setTokens(tokenFile, log); err != nil || clientsFile == "" {
+		return a, err
 	}
-	return a, err
+	clients, err := followClients(clientsFile, a.tokens != nil, log)
+	if err != nil {
+		return a, err
+	}
+	a.clients, a.files = clients.Get, append(a.files, followedFile{"--clients-file", clients.Err})
+	return a, nil
+}
+
+// setTokens takes the tokens of a file or, without one, of the environment.
+func (a *access) setTokens(path string, log *slog.Logger) error {
+	if path == "" {
+		fixed, err := cli.ReadTokens("")
+		if len(fixed) > 0 {
+			a.tokens = func() []secret.Text { return fixed }
+		}
+		return err
+	}
+	tokens, err := followTokens(path, log)
+	if err == nil {
+		a.tokens, a.files = tokens.Get, append(a.files, followedFile{"--token-file", tokens.Err})
+	}
+	return err
 }
 
 // readAccess reads the tokens. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.

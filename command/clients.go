@@ -12,22 +12,21 @@ import (
 	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
-// followClients returns a function for the current clients of a file, or nil without a path. An optional file has no clients
-// while it is missing, like a Secret that is created later.
-func followClients(path string, optional bool, log *slog.Logger) (func() []auth.Client, error) {
-	if path == "" {
-		return nil, nil
+// readClients returns the clients of a file. An optional file has none while it is missing, like a Secret that is created later.
+func readClients(path string, optional bool) (clients []auth.Client, err error) {
+	content, err := smallfile.Read(path)
+	if err == nil || optional && errors.Is(err, fs.ErrNotExist) {
+		clients, err = auth.Parse(string(content))
 	}
-	read := func() (clients []auth.Client, err error) {
-		content, err := smallfile.Read(path)
-		if err == nil || optional && errors.Is(err, fs.ErrNotExist) {
-			clients, err = auth.Parse(string(content))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--clients-file %s: %w", path, err)
-		}
-		return clients, nil
+	if err != nil {
+		return nil, fmt.Errorf("--clients-file %s: %w", path, err)
 	}
+	return clients, nil
+}
+
+// followClients follows the clients of a file; see readClients.
+func followClients(path string, optional bool, log *slog.Logger) (*follow.Value[[]auth.Client], error) {
+	read := func() ([]auth.Client, error) { return readClients(path, optional) }
 	clients, err := read()
 	if err != nil {
 		return nil, err
@@ -45,7 +44,7 @@ func followClients(path string, optional bool, log *slog.Logger) (func() []auth.
 		Failed: func(err error) {
 			log.Error("the clients file changed and cannot be used: the last tokens stay in use", "err", err)
 		},
-	}).Get, nil
+	}), nil
 }
 
 func sameClient(a, b auth.Client) bool {

@@ -26,7 +26,7 @@ func TestClientsFileIsFollowed(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(tokenMaxAge)
-			if c, _ := auth.Identify("x", current, nil); string(c.Role) != step[1] {
+			if c, _ := auth.Identify("x", current.Get, nil); string(c.Role) != step[1] {
 				t.Errorf("after %q the role is %q, want %q", step[0], c.Role, step[1])
 			}
 		}

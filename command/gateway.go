@@ -110,7 +110,12 @@ func openGatewayProcess(ctx context.Context, o runOptions, a access, log *slog.L
 // serveGatewayMetrics serves the metrics address. A gateway is always ready, because its clients wait for a server that is not.
 func (p *process) serveGatewayMetrics(ctx context.Context) {
 	p.log.Info("serving metrics", "url", p.metricsServer.URL()+"/metrics")
-	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
+	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "ok\n")
+		for _, warning := range p.warnings() {
+			_, _ = io.WriteString(w, "warning: "+warning+"\n")
+		}
+	})
 	if err := p.metricsServer.Run(ctx, metricsHandler(p.metrics.Handler(), ok)); err != nil {
 		p.log.Error("metrics are no longer served", "err", err)
 	}

@@ -145,12 +145,22 @@ func (p *process) apiConfig() discovery.Config {
 		Ending:         p.ending,
 		Tokens:         p.access.tokens,
 		Clients:        p.access.clients,
+		Warnings:       p.warnings,
 		AllowedHosts:   p.options.allowedHosts,
 		AnyHost:        p.access.anyHost,
 		Logger:         p.log,
 		TracerProvider: p.spans,
 		Recorder:       p.metrics,
 	}
+}
+
+// warnings returns a sentence for each file of the process whose latest edit is refused.
+func (p *process) warnings() []string {
+	warnings := p.access.warnings()
+	if p.apiServer != nil && p.apiServer.CertificateErr() != nil {
+		warnings = append(warnings, "The latest edit of the TLS certificate is not applied; the log of the server has the reason.")
+	}
+	return warnings
 }
 
 func (p *process) warnOfRules() {

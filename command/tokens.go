@@ -13,15 +13,11 @@ import (
 // tokenMaxAge is how long tokens are used before their file is read again.
 const tokenMaxAge = time.Second
 
-// followTokens returns a function for the current tokens of a file or of the environment, or nil if there are none. A file that
-// turns missing, empty or invalid neither opens the API nor locks clients out.
-func followTokens(path string, log *slog.Logger) (func() []secret.Text, error) {
+// followTokens follows the tokens of a file. One that turns missing, empty or invalid neither opens the API nor locks clients out.
+func followTokens(path string, log *slog.Logger) (*follow.Value[[]secret.Text], error) {
 	tokens, err := cli.ReadTokens(path)
-	switch {
-	case len(tokens) == 0:
+	if err != nil {
 		return nil, err
-	case path == "":
-		return func() []secret.Text { return tokens }, nil
 	}
 	return follow.New(tokens, follow.Config[[]secret.Text]{
 		Read:   func() ([]secret.Text, error) { return cli.ReadTokens(path) },
@@ -33,5 +29,5 @@ func followTokens(path string, log *slog.Logger) (func() []secret.Text, error) {
 		Failed: func(err error) {
 			log.Error("the token file changed and cannot be used: the last tokens stay in use", "err", err)
 		},
-	}).Get, nil
+	}), nil
 }

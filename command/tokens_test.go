@@ -22,7 +22,7 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 		if err := errors.Join(written, err, os.Remove(path)); err != nil {
 			t.Fatal(err)
 		}
-		if len(current()) != 1 {
+		if len(current.Get()) != 1 {
 			t.Error("a missing file removed the token")
 		}
 		for _, step := range []struct{ content, want string }{
@@ -40,7 +40,7 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 			}
 			time.Sleep(tokenMaxAge)
 			var got []string
-			for _, token := range current() {
+			for _, token := range current.Get() {
 				got = append(got, token.Reveal())
 			}
 			if strings.Join(got, " ") != step.want {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +21,8 @@ import (
 )
 
 const validateHelp = `validate reports what run would refuse, and changes nothing. It also warns of likely mistakes, of skipped
-lines of a list, and of proxies that could not be created as declared.
+lines of a list, and of proxies that could not be created as declared. It checks the files of --token-file
+and --clients-file too, with or without documents.
 
 If the state file exists, validate compares the files with it, to find too many deletions and changes of mode or
 fleetID. If a running fleet holds the state file, validate asks the server at --server for the state. If that
@@ -27,40 +31,76 @@ fails, it warns that it checked the documents alone.`
 func newValidate(types map[string]ProviderType) *cobra.Command {
 	var d documents
 	cmd := &cobra.Command{
-		Use:     "validate (-f FILE | --proxies FILE)...",
-		Short:   "Check documents and lists without applying them",
+		Use:     "validate (-f FILE | --proxies FILE | --token-file FILE | --clients-file FILE)...",
+		Short:   "Check documents, lists and files of tokens without applying them",
 		Long:    validateHelp,
-		Example: "  proxyfleet validate -f fleet.yaml\n  proxyfleet validate --proxies proxies.txt",
+		Example: "  proxyfleet validate -f fleet.yaml\n  proxyfleet validate --proxies proxies.txt\n  proxyfleet validate --clients-file clients",
 		Args:    filesNeedFlags,
 	}
 	d.addFlags(cmd.Flags())
-	backup := remote.StateDownloader(cmd)
+	var server remote.Server
+	server.AddFlags(cmd)
+	clientsFile := cmd.Flags().String("clients-file", "", "`FILE` with lines NAME ROLE TOKEN")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := d.validate(); err != nil {
-			return err
+		var r validation
+		err := r.checkTokens(server.TokenFile(), *clientsFile)
+		if server.TokenFile()+*clientsFile == "" || !reflect.ValueOf(d).IsZero() {
+			err = errors.Join(r.checkDocuments(cmd.Context(), &d, types, server.Backup), err)
 		}
-		set, providers, err := d.load(types)
-		if err != nil {
-			return err
-		}
-		warnings, err := dryRun(cmd.Context(), set, providers)
-		if err != nil {
-			return err
-		}
-		err = stateCheck{path: d.statePath(), allowDelete: d.allowDelete, backup: backup}.check(cmd.Context(), set)
-		if errors.Is(err, errStateUnavailable) {
-			warnings, err = append(warnings, err), nil
-		}
-		for _, warning := range slices.Concat(set.Warnings, warnings) {
+		for _, warning := range r.warnings {
 			cli.PrintError(cmd.ErrOrStderr(), fmt.Errorf("warning: %w", warning))
 		}
 		if err == nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "valid: proxies %d, Secrets %d, providers %d%s\n", len(set.Proxies), len(set.Secrets), len(providers),
-				countIfAny("pools", len(set.Pools))+countIfAny("unread sources", len(set.ProxySources)))
+			fmt.Fprintln(cmd.OutOrStdout(), "valid:", strings.Join(append(r.documents, r.tokens...), ", "))
 		}
 		return err
 	}
 	return cmd
+}
+
+// validation collects what validate prints besides errors.
+type validation struct {
+	documents, tokens []string // counts, such as "proxies 3"
+	warnings          []error
+}
+
+// checkTokens checks the files that are named.
+func (r *validation) checkTokens(tokenFile, clientsFile string) error {
+	var problems []error
+	if tokenFile != "" {
+		tokens, err := cli.ReadTokens(tokenFile)
+		r.tokens, problems = append(r.tokens, fmt.Sprint("tokens ", len(tokens))), append(problems, err)
+	}
+	if clientsFile != "" {
+		clients, err := readClients(clientsFile, false)
+		r.tokens, problems = append(r.tokens, fmt.Sprint("clients ", len(clients))), append(problems, err)
+		if err == nil && len(clients) == 0 {
+			r.warnings = append(r.warnings, fmt.Errorf("--clients-file %s has no line NAME ROLE TOKEN", clientsFile))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (r *validation) checkDocuments(ctx context.Context, d *documents, types map[string]ProviderType, backup func(context.Context, io.Writer) error) error {
+	if err := d.validate(); err != nil {
+		return err
+	}
+	set, providers, err := d.load(types)
+	if err != nil {
+		return err
+	}
+	warnings, err := dryRun(ctx, set, providers)
+	if err != nil {
+		return err
+	}
+	err = stateCheck{path: d.statePath(), allowDelete: d.allowDelete, backup: backup}.check(ctx, set)
+	if errors.Is(err, errStateUnavailable) {
+		warnings, err = append(warnings, err), nil
+	}
+	r.warnings = slices.Concat(set.Warnings, warnings, r.warnings)
+	r.documents = []string{fmt.Sprintf("proxies %d, Secrets %d, providers %d%s", len(set.Proxies), len(set.Secrets), len(providers),
+		countIfAny("pools", len(set.Pools))+countIfAny("unread sources", len(set.ProxySources)))}
+	return err
 }
 
 // dryRun applies a set to a temporary store, and returns a warning for each proxy that could not be created.

@@ -79,7 +79,7 @@ type Config struct {
 	// none.
 	Held func() map[string]int
 	// Warnings returns a sentence for each problem that needs an operator but does not stop leasing, such as a refused edit.
-	// The status page, the list of proxies and /readyz show them, so it must be quick and return no secrets. Defaults to none.
+	// The status page, /v1/warnings, /v1/proxies and /readyz show them, so it must be quick and return no secrets. Defaults to none.
 	Warnings func() []string
 	// MaxRequests is how many requests may be in progress; seven eighths of them may wait for a lease. Further ones get 503,
 	// except releases, renewals, reports, /healthz and /readyz. Keep it below the server's connection limit. Defaults to no

@@ -75,6 +75,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /v1/providers":                          "read",
 		"GET /v1/sources":                            "read",
 		"GET /v1/pools":                              "read",
+		"GET /v1/warnings":                           "read",
 		"GET /v1/gc/plan":                            "read",
 
 		"GET /v1/leases?ids=true":                          "",

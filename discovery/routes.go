@@ -76,6 +76,7 @@ func (a *api) routes() []route {
 		{"GET /v1/providers", auth.Read, ordinary, leader, a.listProviders},
 		{"GET /v1/sources", auth.Read, ordinary, leader, a.listSources},
 		{"GET /v1/pools", auth.Read, ordinary, leader, a.listPools},
+		{"GET /v1/warnings", auth.Read, ordinary, a.sameFleet, a.listWarnings},
 		{"GET /v1/gc/plan", auth.Read, sensitive, a.onLeader(sweepTimeout), a.planSweep},
 
 		{"POST /v1/proxies/{namespace}/{name}/skip-cleanup", auth.Admin, ordinary, here, a.skipCleanup},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
@@ -141,18 +140,6 @@ func (s *Service) newHandler() (http.Handler, error) {
 	return discovery.New(api)
 }
 
-// warnings returns the fleet's warnings, followed by the program's own.
-func (s *Service) warnings() []string {
-	warnings := slices.Concat(s.byteLimitWarnings(), s.fleet.Warnings(), s.sourceWarnings())
-	if s.documents.unapplied() { // without the problems: they quote the files, and /readyz needs no token
-		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")
-	}
-	if own := s.cfg.API.Warnings; own != nil {
-		warnings = append(warnings, own()...)
-	}
-	return warnings
-}
-
 // metricSources returns what the metrics read at each scrape.
 func (s *Service) metricSources() metrics.Sources {
 	leases := s.fleet.Leases()
@@ -168,7 +155,7 @@ func (s *Service) metricSources() metrics.Sources {
 
 		ByteLimits: s.ByteLimits,
 	}
-	if s.documents.applier != nil {
+	if s.documents.applier != nil || len(s.cfg.Documents.Sources.Files) > 0 {
 		sources.Unapplied = s.documents.unapplied
 	}
 	return sources

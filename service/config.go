@@ -151,7 +151,7 @@ func (c Config) validateWith(set *manifest.Set) error {
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
-		refuse(!c.declares() && len(set.Proxies)+len(set.Pools)+len(set.ProxySources)+len(set.Secrets) > 0, "Documents", "may hold proxies and Secrets only with Sources and without Store"),
+		refuse(!c.declares() && declaresObjects(set), "Documents", "may hold proxies and Secrets only with Sources and without Store"),
 	)
 }
 

@@ -115,7 +115,9 @@ func (d *documents) run(ctx context.Context, c Documents) {
 }
 
 // unapplied reports whether the latest edit was refused or could not be stored.
-func (d *documents) unapplied() bool { return d.applier != nil && len(d.applier.Problems()) > 0 }
+func (d *documents) unapplied() bool {
+	return d.targets.refused.Load() || d.targets.invalid.Load() || d.applier != nil && len(d.applier.Problems()) > 0
+}
 
 // Apply declares the proxies of the documents that [New] read. [Service.Run] begins with it; call it before Run to learn of a
 // refusal before serving. After a success it does nothing.

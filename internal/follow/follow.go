@@ -31,7 +31,7 @@ type Value[T any] struct {
 	mu             sync.Mutex
 	accepted, seen T
 	readAt         time.Time
-	failure        string // of the last read
+	failure        error // of the last read
 }
 
 // New returns a Value that holds first until the files differ from it.
@@ -56,18 +56,26 @@ func (v *Value[T]) Poll() (value T, fresh bool) {
 	return v.accepted, fresh
 }
 
+// Err polls, and returns why the files cannot be used, or nil.
+func (v *Value[T]) Err() error {
+	v.Poll()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.failure
+}
+
 // read reports whether it accepted what the files hold.
 func (v *Value[T]) read() bool {
 	now, err := v.cfg.Read()
 	if err != nil {
-		if v.cfg.Failed != nil && err.Error() != v.failure {
+		if v.cfg.Failed != nil && (v.failure == nil || err.Error() != v.failure.Error()) {
 			v.cfg.Failed(err)
 		}
-		v.seen, v.failure = v.accepted, err.Error()
+		v.seen, v.failure = v.accepted, err
 		return false
 	}
 	settled := !v.cfg.Settle || v.cfg.Equal(now, v.seen)
-	v.seen, v.failure = now, ""
+	v.seen, v.failure = now, nil
 	if !settled {
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -34,23 +35,28 @@ func ReadToken(path string) (secret.Text, error) {
 func ReadTokens(path string) ([]secret.Text, error) {
 	if path == "" {
 		text, set := os.LookupEnv(TokenVariable)
-		if set && strings.TrimSpace(text) == "" {
-			return nil, fmt.Errorf("%s is set but empty: give it the token, or unset it for none", TokenVariable)
+		tokens, err := parseTokens(TokenVariable, []byte(text))
+		if set && err == nil && len(tokens) == 0 {
+			err = fmt.Errorf("%s is set but empty: give it the token, or unset it for none", TokenVariable)
 		}
-		return parseTokens(TokenVariable, text)
+		return tokens, err
 	}
 	content, err := smallfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("token file: %w", err)
 	}
-	text := strings.TrimSpace(string(content))
-	if text == "" {
-		return nil, fmt.Errorf("token file %s is empty: put the token into it", path)
+	tokens, err := parseTokens("token file "+path, content)
+	if err == nil && len(tokens) == 0 {
+		err = fmt.Errorf("token file %s is empty: put the token into it", path)
 	}
-	return parseTokens("token file "+path, text)
+	return tokens, err
 }
 
-func parseTokens(origin, text string) (tokens []secret.Text, err error) {
+func parseTokens(origin string, content []byte) (tokens []secret.Text, err error) {
+	if content, err = textfile.Decode(content); err != nil {
+		return nil, fmt.Errorf("%s %w", origin, err)
+	}
+	text := string(content)
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue

@@ -23,6 +23,7 @@ import (
 type connection struct {
 	server, tokenFile, caFile string
 	serverProxy               bool
+	warnings                  *fleetWarner // nil unless the command shows them
 }
 
 // addFlags adds them to a command and its subcommands.
@@ -40,6 +41,7 @@ func (c *connection) call(do func(*client.Client) error) error {
 	if err != nil {
 		return err
 	}
+	c.warnings.ask(fleet)
 	return c.withRemedy(do(fleet))
 }
 

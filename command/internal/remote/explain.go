@@ -52,6 +52,7 @@ fleet made over it. For pool/NAME it says what the pool does next, and why it wa
 		},
 	}
 	c.addFlags(cmd)
+	c.showWarnings(cmd)
 	namespace.addFlag(cmd.Flags())
 	output.addFlag(cmd)
 	return cmd

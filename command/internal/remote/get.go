@@ -19,6 +19,7 @@ func newGet() *cobra.Command {
 		RunE:       cli.RequireSubcommand,
 	}
 	c.addFlags(cmd)
+	c.showWarnings(cmd)
 	cmd.AddCommand(newGetProxies(&c), newGetProxy(&c), newGetPools(&c), newGetLeases(&c), newGetProviders(&c), newGetCooldowns(&c), newGetTargets(&c), newGetClients(&c))
 	return cmd
 }

@@ -21,10 +21,12 @@ type listing struct {
 	document  any // for JSON and YAML
 	header    []string
 	items     []item
-	summary   string // stands above a long table
-	summarize bool   // also above a short one
-	empty     string // stands in for a table without rows
-	warnings  []string
+	summary   string   // stands above a long table
+	summarize bool     // also above a short one
+	empty     string   // stands in for a table without rows
+	warnings  []string // about the list itself
+
+	fleetWarnings []string // if the answer has them
 }
 
 // item is one proxy, provider or lease.
@@ -61,14 +63,24 @@ func (f *listFlags) run(cmd *cobra.Command, c *connection, read func(context.Con
 		p.table.width = 0
 	}
 	return c.call(func(fleet *client.Client) error {
-		first, err := read(cmd.Context(), fleet)
+		next := func() (listing, error) {
+			l, err := read(cmd.Context(), fleet)
+			if err == nil {
+				c.warnings.fallBackOn(l.fleetWarnings)
+			}
+			return l, err
+		}
+		first, err := next()
 		if err != nil {
 			return err
 		}
 		if err := p.print(first); err != nil || !f.watch {
 			return err
 		}
-		return p.watch(cmd.Context(), func() (listing, error) { return read(cmd.Context(), fleet) })
+		return p.watch(cmd.Context(), func() (listing, error) {
+			c.warnings.ask(fleet)
+			return next()
+		})
 	})
 }
 
@@ -78,7 +90,7 @@ type listPrinter struct {
 	stdout, stderr io.Writer
 	table          table
 	printed        map[string]item // by key; nil before the first listing
-	warned         []string
+	warnings       warner
 }
 
 // watch prints changes until ctx ends. It outlasts a restart of the server.
@@ -103,7 +115,7 @@ func (p *listPrinter) watch(ctx context.Context, read func() (listing, error)) e
 }
 
 func (p *listPrinter) print(l listing) error {
-	p.warn(l.warnings)
+	p.warnings.print(p.stderr, l.warnings)
 	first := p.printed == nil
 	changed := p.changes(l.items)
 	switch {
@@ -121,16 +133,6 @@ func (p *listPrinter) print(l listing) error {
 		return p.printNames(changed)
 	}
 	return p.printRows(l, changed)
-}
-
-// warn prints the warnings that the last listing did not have.
-func (p *listPrinter) warn(warnings []string) {
-	for _, warning := range warnings {
-		if !slices.Contains(p.warned, warning) {
-			fmt.Fprintln(p.stderr, "warning:", cli.Printable(warning))
-		}
-	}
-	p.warned = warnings
 }
 
 // changes returns the items that are new, changed or gone since the last call, in natural order.

@@ -22,7 +22,7 @@ const (
 	firstCallTimeout = 3 * time.Second
 )
 
-// Server holds the flags by which a long-running command selects its server.
+// Server holds the flags by which a command outside this package selects its server.
 type Server struct{ flags connection }
 
 // AddFlags adds the flags that all client commands have.

@@ -12,7 +12,19 @@ import (
 )
 
 // certificate follows a pair of PEM files. It reads them for each connection, which is cheap beside a handshake.
-type certificate struct{ current func() *tls.Certificate }
+type certificate struct {
+	files *follow.Value[*tls.Certificate]
+}
+
+func (c *certificate) current() *tls.Certificate { return c.files.Get() }
+
+// CertificateErr returns why the latest edit of the certificate's files is refused, or nil.
+func (s *Server) CertificateErr() error {
+	if s.cert == nil {
+		return nil
+	}
+	return s.cert.files.Err()
+}
 
 func openCertificate(certFile, keyFile string, log *slog.Logger) (*certificate, error) {
 	files := &pemFiles{certFile: certFile, keyFile: keyFile}
@@ -27,7 +39,7 @@ func openCertificate(certFile, keyFile string, log *slog.Logger) (*certificate, 
 		Failed: func(err error) {
 			log.Error("the TLS certificate changed and cannot be used: the last one stays in use", "err", err)
 		},
-	}).Get}, nil
+	})}, nil
 }
 
 // pemFiles are a certificate and its key, with their last valid content.

@@ -1,0 +1,7 @@
+package wire
+
+// WarningList is the answer of GET /v1/warnings.
+type WarningList struct {
+	// Warnings describe problems of the fleet that need an operator, such as a refused edit.
+	Warnings []string `json:"warnings"`
+}
