@@ -69,6 +69,8 @@ func (e *entry) count(r Result) {
 		e.tally.pass(e.target.check.SuccessThreshold)
 	case e.refusals.excused():
 		e.excuse()
+	case e.confirmsAccountError(r):
+		e.tally.fail(1, r.Party)
 	default:
 		e.tally.fail(e.target.check.FailureThreshold, r.Party)
 	}

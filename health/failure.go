@@ -40,6 +40,8 @@ func (p Party) unlessExplained(err error) Party {
 func dialFailure(e *dial.Error, destination string) *failure {
 	blame := func(p Party) *failure { return &failure{p.unlessExplained(e.Err), e.Error()} }
 	switch {
+	case e.Sign == dial.NoTraffic:
+		return blame(PartyProxyTraffic)
 	case e.Stage == dial.Connecting:
 		return blame(PartyDial)
 	case e.Stage == dial.Securing:

@@ -29,8 +29,9 @@ import (
 //
 // For an http URL through an HTTP proxy, the response may come from the
 // proxy itself. That is certain only for 407, and for a 401 that names tinyproxy, which refuses wrong credentials that way; both
-// are PartyProxyAuth. A 403, 502, 503 or 504 may also come from the target or its gateway, whatever the headers say, and is
-// PartyStatus. An https URL has no such ambiguity. Requests ask caches for a fresh response.
+// are PartyProxyAuth. The errors that known vendors mark as their own count as the proxy's too. Any other 403, 502, 503 or 504 may
+// come from the target or its gateway, and is PartyStatus.
+// An https URL has no such ambiguity. Requests ask caches for a fresh response.
 //
 // HTTPProber does not use an [net/http.Transport], so that it can name the phase that failed. That is also cheaper than a new
 // transport per probe.
@@ -115,7 +116,7 @@ func (a *attempt) run(ctx context.Context) *failure {
 
 func (a *attempt) proxy() dial.Proxy {
 	t := &a.target
-	return dial.Proxy{Scheme: t.Scheme, Host: t.Host, Port: t.Port, User: t.User, Password: t.Password, TLS: t.ProxyTLS}
+	return dial.Proxy{Scheme: t.Scheme, Host: t.Host, Port: t.Port, User: t.User, Password: t.Password, Rotating: t.Rotating, TLS: t.ProxyTLS}
 }
 
 // tunneled reports whether the request goes through a tunnel.
@@ -170,6 +171,9 @@ func (a *attempt) requestFromProxy() *failure {
 	header, err := a.get(a.url.Scheme+"://"+a.url.Host+a.url.RequestURI(), headers)
 	if err != nil {
 		return a.broken(PartyProxyProtocol, "waiting for the answer through the proxy", err).unanswered(err, a.destination())
+	}
+	if sign := dial.SignOf(a.status, header, a.target.Rotating); sign != "" && !slices.Contains(a.target.ExpectedStatus, a.status) {
+		return dialFailure(dial.Refusal(a.proxy(), a.status, sign), a.destination())
 	}
 	tinyproxy := strings.HasPrefix(header.Get("Server"), "tinyproxy/")
 	if a.status == http.StatusProxyAuthRequired || a.status == http.StatusUnauthorized && tinyproxy {

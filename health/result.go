@@ -36,6 +36,8 @@ const (
 	PartyProxyTLS Party = "proxy_tls"
 	// PartyProxyAuth: the credentials are wrong or missing.
 	PartyProxyAuth Party = "proxy_auth"
+	// PartyProxyTraffic: the vendor says that the traffic of the account is used up.
+	PartyProxyTraffic Party = "proxy_traffic"
 	// PartyProxyRefusal: the proxy understood and declined to connect to the target, or could not.
 	PartyProxyRefusal Party = "proxy_refusal"
 	// PartyProxyProtocol: the proxy closed the connection or violated its protocol.

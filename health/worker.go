@@ -96,7 +96,7 @@ func decisive(results []Result) Result {
 
 // dependsOnURL reports whether the URL can be the cause of a failure.
 func dependsOnURL(p Party) bool {
-	return !slices.Contains([]Party{PartyConfig, PartyDial, PartyProxyTLS, PartyProxyAuth, PartyLocal}, p)
+	return !slices.Contains([]Party{PartyConfig, PartyDial, PartyProxyTLS, PartyProxyAuth, PartyProxyTraffic, PartyLocal}, p)
 }
 
 // request calls the prober for one URL.

@@ -111,7 +111,7 @@ func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 	}
 	var preferred *index.Node[*member]
 	if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && p.node.Matches(r.Selector) && !r.excludes(p) {
-		switch granted, refusal := p.offerToSession(r, now); {
+		switch granted, refusal := m.offerToSession(p, r, now); {
 		case granted:
 			preferred = &p.node
 		case refusal != nil && r.count() == 1:
@@ -152,6 +152,7 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	} else if r.Session != "" {
 		previous = m.sessions.join(r.Session, leases[0], now)
 	}
+	m.chooseExit(leases[0], r, now)
 	if r.ID != "" {
 		m.requests.add(&answered{Request: *r, leases: slices.Clone(leases), moved: moved, previous: previous, receivers: 1})
 	}

@@ -131,7 +131,7 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 	}
 }
 
-// cool starts a cooldown for the report of a lease. On a rotating proxy it ends the vendor session instead. p is nil if the proxy
+// cool starts a cooldown for the report of a lease. On a rotating proxy it concerns the vendor session instead. p is nil if the proxy
 // is gone.
 func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 	r, last := m.rules.of(report.Target), m.cooldowns.latest(p, by, report.Target)
@@ -149,7 +149,7 @@ func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 		m.cooldowns.start(c, w, now)
 	}
 	if by.vendor != nil && p != nil && p.candidate.Endpoint.Rotating {
-		by.vendor.refused = true
+		m.sessions.exitRefused(by, report, r, now)
 	}
 }
 

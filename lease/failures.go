@@ -77,7 +77,7 @@ func (t *failureTable) fail(p *member, by *slot, now time.Time) {
 // worked ends the series of failures, because a target has answered through the proxy. It does not end a suspension: the
 // answer may be older.
 func (t *failureTable) worked(p *member) {
-	if !p.suspended() {
+	if p.failedExits = 0; !p.suspended() {
 		t.forget(p)
 	}
 }
@@ -85,6 +85,9 @@ func (t *failureTable) worked(p *member) {
 // countRelease ends a series of failures for clients that report no successes. One release proves nothing, because its report
 // may still come.
 func (t *failureTable) countRelease(h *held) {
+	if h.granted.Endpoint.Rotating && !h.failed {
+		h.proxy.failedExits = max(h.proxy.failedExits-1, 0)
+	}
 	if f := h.proxy.failures; f != nil && !h.failed {
 		if f.released++; f.released >= forgetAfter {
 			t.worked(h.proxy)

@@ -38,9 +38,10 @@ type member struct {
 	node    index.Node[*member]
 
 	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
-	turns    map[string]*queue // pinned to it, by target
-	notified time.Time         // when Config.Failed was last called
-	asked    time.Time         // when Config.Probe was last called
+	turns       map[string]*queue // pinned to it, by target
+	failedExits int               // of a rotating proxy: those that have failed since a success, less the leases that have not
+	notified    time.Time         // when Config.Failed was last called
+	asked       time.Time         // when Config.Probe was last called
 }
 
 // The types of the index, for the store's proxies.

@@ -188,7 +188,7 @@ func (m *Memory) advance() time.Time {
 func (m *Memory) nextChange() (next time.Time) {
 	for _, t := range [...]time.Time{
 		m.expiry.order.Next(), m.cooldowns.order.Next(), m.failures.order.Next(), m.usage.order.Next(), m.rates.order.Next(),
-		m.sessions.expiry.Next(),
+		m.sessions.expiry.Next(), m.sessions.rests.Next(),
 	} {
 		next = timeline.Earlier(next, t)
 	}

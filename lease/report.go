@@ -46,7 +46,9 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	case r.Outcome != Failed:
 		m.reportOnTarget(p, t, r, now)
 	case p != nil:
-		m.failures.fail(p, t, now)
+		if m.blamesProxy(p, t, r) {
+			m.failures.fail(p, t, now)
+		}
 		if p.shouldNotify(now) {
 			failed = p.candidate.Key
 		}
@@ -68,6 +70,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
 			m.sessions.follow(t.open, now)
+			m.sessions.exitServed(t, r.Target, now)
 		}
 		return
 	case RateLimited:

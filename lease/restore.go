@@ -103,7 +103,7 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 	}
 	h.country = strings.ToLower(r.Request.Selector[index.Country])
 	if s := m.sessions.byName[r.Request.Session]; s != nil && r.Place == 0 {
-		h.session, h.vendor = s, s.vendorFor(h.id)
+		h.session, h.vendor = s, s.vendorIn(h.country)
 	}
 	if r.Request.ID == "" {
 		return

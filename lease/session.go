@@ -15,11 +15,19 @@ type session struct {
 	forget           time.Time
 	logged           time.Time // when to forget it according to the log; not before forget
 	timeline.Position
-	vendor *vendorSession // nil until it uses a rotating proxy
+	vendors map[string]*vendorSession // by country; nil until it uses a rotating proxy
 }
 
 // offerToSession decides what a request gets of the proxy of its session: the proxy, or a refusal that makes it wait for the proxy.
 // With neither, the session moves.
+func (m *Memory) offerToSession(p *member, r *Request, now time.Time) (granted bool, refusal *NoMatch) {
+	if granted, refusal = p.offerToSession(r, now); granted {
+		refusal = m.awaitExit(p, r, now)
+	}
+	return granted && refusal == nil, refusal
+}
+
+// offerToSession is the same by the obstacles of the proxy alone.
 func (p *member) offerToSession(r *Request, now time.Time) (granted bool, refusal *NoMatch) {
 	o, free := p.Obstacle(r.Target, now)
 	if o == index.InCooldown || o == index.AtCapacity {
@@ -80,30 +88,13 @@ func (c *cooldown) waitedOutBy(h *held) bool {
 	return h != nil && c.isRateLimit() && !timeline.Later(h.since, h.admitted).Before(c.until)
 }
 
-// vendorSession is the name under which a rotating proxy keeps a session on one address. The leases with that name share it, so
-// a late report does not affect its successor. It is not logged.
-type vendorSession struct {
-	name    string
-	refused bool // a target has banned or limited the address
-}
-
-// vendorFor returns the vendor session for a lease. The first has the name of the session, later ones the ID of their first lease.
-func (s *session) vendorFor(id string) *vendorSession {
-	switch {
-	case s.vendor == nil:
-		s.vendor = &vendorSession{name: s.name}
-	case s.vendor.refused:
-		s.vendor = &vendorSession{name: id}
-	}
-	return s.vendor
-}
-
 func (s *session) Due() time.Time { return s.forget }
 
 // sessionTable holds the sessions.
 type sessionTable struct {
 	byName  map[string]*session
 	expiry  timeline.Timeline[*session]
+	rests   timeline.Timeline[*exitRest]
 	ttl     time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
 	touched *touched
 	log     *logBuffer
@@ -134,9 +125,6 @@ func (t *sessionTable) move(s *session, h *held) {
 // attach makes a lease one of a session, without moving the session.
 func (t *sessionTable) attach(s *session, h *held, now time.Time) {
 	h.session = s
-	if h.granted.Endpoint.Rotating {
-		h.vendor = s.vendorFor(h.id)
-	}
 	t.extend(s, h.transient, now)
 }
 
@@ -180,6 +168,7 @@ func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 }
 
 func (t *sessionTable) expire(now time.Time) {
+	t.endRests(now)
 	for s := range t.expiry.Until(now) {
 		t.remove(s)
 	}

@@ -93,6 +93,8 @@ type Request struct {
 	// Exclude lists proxies that must not be granted, by [Endpoint.FullName]. A session whose proxy is usable but excluded gets
 	// another one for this lease, and moves there only if the lease reports [OK] while it is open. A store may ignore the list,
 	// and so does the repetition of a granted request, so check the grant. Remote stores accept 100 names. Defaults to none.
+	//
+	// The ID of an earlier lease of the session on a rotating proxy excludes only the exit of that lease, in the same way.
 	Exclude []string
 	// Spread asks for the policy [Spread], unless the store's configuration or the rule of the target names a policy. A store may
 	// ignore it. Defaults to false.
@@ -150,6 +152,7 @@ const (
 	Banned Outcome = "banned"
 	// Failed means that the proxy itself did not work. It starts no cooldown, but asks for a probe. [Memory] offers the proxy last
 	// for 30 seconds. After three such leases in a row it suspends the proxy for 30 seconds, doubling up to 10 minutes.
+	// On a rotating proxy it means the exit of the lease: its session gets another, and the rest applies from the tenth exit in a row.
 	Failed Outcome = "failed"
 	// Unreachable means that the proxy does not get through to the target, although another one does. [Memory] starts a cooldown
 	// of this proxy for this target of 30 seconds, doubling up to 10 minutes. It counts neither as a ban nor as a failure. Without
@@ -168,6 +171,8 @@ type Report struct {
 	// Detected marks a refusal that a client has inferred from responses. Such a client sees every response, and also reports each
 	// success. [Memory] then learns the target's pace, and starts a short cooldown: see [PaceAuto]. There [Unreachable] counts as
 	// [RateLimited], which suits a limit that the target enforces without a word. A store may ignore it. Defaults to false.
+	//
+	// With [Failed] on a rotating proxy it means that the proxy itself has failed, and not one exit.
 	Detected bool
 	// Took is the time from sending a request to the header of its response, for [OK]. With Request.Spread, [Memory] offers a proxy
 	// last if it is much slower than the others for the target. A store may ignore it. Defaults to unknown.

@@ -57,10 +57,11 @@ func (e Evidence) marked() bool { return e == Limited || e == Challenged }
 
 // The lengths of the series that are evidence by themselves.
 const (
-	bannedAfter      = 5 // forbidden URLs of one target
-	unreachableAfter = 3 // refusals for a target that the proxy has served, so that an unsteady site keeps its proxies
-	outdoneAfter     = 5 // refusals for any URLs of a target that other proxies serve
-	failedAfter      = 3 // refused targets that other proxies reach
+	bannedAfter      = 5  // forbidden URLs of one target
+	unreachableAfter = 3  // refusals for a target that the proxy has served, so that an unsteady site keeps its proxies
+	outdoneAfter     = 5  // refusals for any URLs of a target that other proxies serve
+	failedAfter      = 3  // refused targets that other proxies reach
+	exitsFailedAfter = 10 // the same for a rotating proxy, some of whose exits are always dead
 )
 
 // Attempt is one try of a request through one proxy.
@@ -145,12 +146,19 @@ func (a Attempt) failureFault() lease.Outcome {
 		return lease.RateLimited
 	case a.Evidence != Refused:
 		return ""
-	case a.Past.RefusedTargets+1 >= failedAfter:
+	case a.Past.RefusedTargets+1 >= a.failedAfter():
 		return lease.Failed
 	case a.Past.ServedTarget && a.Past.Refusals+1 < unreachableAfter:
 		return ""
 	}
 	return lease.Unreachable
+}
+
+func (a Attempt) failedAfter() int {
+	if a.Rotating {
+		return exitsFailedAfter
+	}
+	return failedAfter
 }
 
 // showsLimit reports whether the site has shed the attempt to limit its address. Without an answer, that takes an address that gets

@@ -195,7 +195,7 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 	case "":
 		t.suspects = withLast(t.suspects, a.Proxy, maxSuspects)
 	case lease.Unreachable, lease.Failed:
-		h.refusing.put(a.Proxy, withLast(h.refusing.get(a.Proxy, now), p.target, failedAfter), now)
+		h.refusing.put(a.Proxy, withLast(h.refusing.get(a.Proxy, now), p.target, a.failedAfter()), now)
 	}
 }
 

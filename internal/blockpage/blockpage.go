@@ -53,7 +53,7 @@ func Contains(h http.Header, body []byte, texts ...string) bool {
 	if len(texts) == 0 {
 		return false
 	}
-	body = decode(h, body)
+	body = Decode(h, body)
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
 }
 

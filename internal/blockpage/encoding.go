@@ -20,9 +20,9 @@ const (
 	maxZstdWindow = 8 << 20 // the limit for HTTP in RFC 9659
 )
 
-// decode removes the content encodings from the beginning of a body. It skips an encoding that is unknown or does not match
+// Decode removes the content encodings from the beginning of a body. It skips an encoding that is unknown or does not match
 // the data.
-func decode(h http.Header, body []byte) []byte {
+func Decode(h http.Header, body []byte) []byte {
 	encodings := strings.Split(strings.Join(h.Values("Content-Encoding"), ","), ",")
 	for _, encoding := range slices.Backward(encodings[max(0, len(encodings)-maxEncodings):]) {
 		r := newDecoder(strings.ToLower(strings.TrimSpace(encoding)), body)

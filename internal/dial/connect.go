@@ -17,7 +17,7 @@ func (h *handshake) connect(d Dialer, hostPort string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	refusal := h.checkStatus(answer.Status)
+	refusal := h.checkStatus(answer)
 	if d.OnResponse != nil {
 		response := answer.response() //nolint:bodyclose // it has no body
 		response.Request = &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: hostPort}, Host: hostPort, Header: d.Header}
@@ -51,16 +51,30 @@ func appendAll(b []byte, texts ...string) []byte {
 }
 
 // checkStatus returns the refusal that the status of an answer to CONNECT stands for, if any.
-func (h *handshake) checkStatus(status int) error {
-	if status/100 == 2 {
+func (h *handshake) checkStatus(a Answer) error {
+	if a.Status/100 == 2 {
 		return nil
 	}
-	h.status = status
-	if status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized { // tinyproxy uses 401
+	h.status, h.sign = a.Status, SignOf(a.Status, a.response().Header, h.proxy.Rotating) //nolint:bodyclose // it has no body
+	switch {
+	case h.status == http.StatusPaymentRequired && h.proxy.Rotating: // no site has answered
+		h.sign = NoTraffic
+	case h.sign == NoTraffic:
+	case h.status == http.StatusProxyAuthRequired, h.status == http.StatusUnauthorized: // tinyproxy uses 401
 		h.stage = LoggingIn
-		return LoginRefused(h.proxy, status).Err
+		return h.sign.explain(LoginRefused(h.proxy, h.status).Err)
 	}
-	return refusalError("the proxy answered CONNECT with status " + strconv.Itoa(status))
+	return h.sign.explain(refusalError("the proxy answered CONNECT with status " + strconv.Itoa(h.status)))
+}
+
+// Refusal returns the error for an HTTP proxy that has answered a request in absolute form itself.
+func Refusal(p Proxy, status int, sign Sign) *Error {
+	e := &Error{Stage: AskingHTTP, Status: status, Sign: sign, Err: refusalError("the proxy answered " + strconv.Itoa(status))}
+	if sign == WrongLogin {
+		e.Stage, e.Err = LoggingIn, LoginRefused(p, status).Err
+	}
+	e.Err = sign.explain(e.Err)
+	return e
 }
 
 // LoginRefused returns the error for an HTTP proxy that refused the login with a status.

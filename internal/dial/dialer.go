@@ -101,6 +101,7 @@ type handshake struct {
 	buffer []byte // empty; its capacity holds each message in turn
 	stage  Stage
 	status int  // of an HTTP refusal
+	sign   Sign // likewise
 	reply  byte // of a SOCKS5 refusal
 }
 
@@ -108,5 +109,5 @@ func (h *handshake) failure(err error) *Error {
 	if IsAlert(err) { // a server checks the client's certificate after the client has ended its handshake
 		return &Error{Stage: Securing, Err: err}
 	}
-	return &Error{Stage: h.stage, Status: h.status, Reply: h.reply, Err: err}
+	return &Error{Stage: h.stage, Status: h.status, Sign: h.sign, Reply: h.reply, Err: err}
 }

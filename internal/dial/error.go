@@ -37,6 +37,8 @@ type Error struct {
 	Stage Stage
 	// Status is that of an HTTP proxy's refusal, or 0.
 	Status int
+	// Sign is that of an HTTP proxy's refusal, or empty.
+	Sign Sign
 	// Reply is the code of a SOCKS5 proxy's refusal, or 0.
 	Reply byte
 	// Err is the cause. Unlike the text of the Error, its text may quote the proxy's certificate.

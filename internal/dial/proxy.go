@@ -16,6 +16,8 @@ type Proxy struct {
 	Port int
 	// User and Password are offered unless both are empty.
 	User, Password secret.Text
+	// Rotating marks a vendor's proxy, whose statuses count as signs without a header.
+	Rotating bool
 	// TLS is used towards an https proxy. Defaults to the system's roots; its ServerName defaults to Host.
 	TLS *tls.Config
 }

@@ -49,7 +49,7 @@ func (r *Route) avoided() []string {
 		return nil
 	case first:
 		return r.advice.AvoidFirst
-	case sticky && r.last().fault == lease.RateLimited: // nor does a rate limit
+	case sticky && (r.last().fault == lease.RateLimited || r.last().exitSuspect): // nor does a rate limit, or a dead exit
 		return nil
 	}
 	avoid := slices.Clone(r.advice.AvoidLater)

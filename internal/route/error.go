@@ -30,6 +30,7 @@ type Error struct {
 	ProxyStatus []string
 
 	evidence blame.Evidence
+	sign     dial.Sign
 	shed     bool // the site may have reset the connection, or kept silent
 	final    bool // no other proxy can do better
 }
@@ -47,11 +48,13 @@ func (r *Route) failed(e Error, cause error) *Error {
 }
 
 // dialFailure describes an error of the dialer.
-func dialFailure(err error) Error {
-	switch e, _ := errors.AsType[*dial.Error](err); e.Fault() {
-	case dial.Local:
+func (a *attempt) dialFailure(err error) Error {
+	switch e, _ := errors.AsType[*dial.Error](err); {
+	case e.Fault() == dial.Local:
 		return Error{By: Client, Doing: "opening a connection"}
-	case dial.Unusable:
+	case e.Sign != "":
+		return vendorFailure(e)
+	case e.Fault() == dial.Unusable && !a.hangsAtLogin(e):
 		return Error{By: Proxy, Doing: "opening a connection", Status: e.Status, evidence: blame.Unusable}
 	default:
 		failure := refusalFailure(e.Status)
@@ -67,6 +70,13 @@ func refusalFailure(status int) Error {
 		e.By, e.shed = Target, true
 	}
 	return e
+}
+
+// vendorFailure describes a vendor's own error. It shows no limit of the site.
+func vendorFailure(e *dial.Error) Error {
+	failure := refusalFailure(e.Status)
+	failure.By, failure.sign, failure.shed = Proxy, e.Sign, false
+	return failure
 }
 
 func abandoned() Error { return Error{By: Client, Doing: "giving up"} }

@@ -138,16 +138,21 @@ func (x *exchange) classify() {
 	a := x.attempt
 	if x.failure = x.receive(); x.failure != nil {
 		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
+		x.route.weighSign(a, x.failure)
 		x.verdict, a.Evidence = x.classifyFailure(x.failure)
-		a.unclear = x.sent.Load() && x.failure.Status/100 != 4
+		a.unclear = x.sent.Load() && x.failure.Status/100 != 4 && a.sign == ""
 		a.Shed = x.route.rt.cfg.Classify == nil && x.failure.shed
 		return
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
 	a.unclear, a.Took = x.resp.StatusCode/100 != 4, x.arrival.took
 	a.Shed = x.route.rt.cfg.Classify == nil && x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
+	a.exitSuspect = a.Rotating && a.Evidence == blame.Refused && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
 	if x.verdict.refuses() {
 		a.RetryAfter = RetryAfter(x.resp.Header)
+	}
+	if x.mayQuote() {
+		x.censor()
 	}
 }
 
@@ -157,16 +162,32 @@ func (x *exchange) receive() *Error {
 	if err != nil {
 		return x.failed(err)
 	}
-	if x.relayed() && isProxyError(resp) {
+	if e := x.proxyError(resp); e != nil {
 		_ = resp.Body.Close()
-		e := refusalFailure(resp.StatusCode)
-		e.ProxyStatus = resp.Header.Values("Proxy-Status")
-		return x.route.failed(e, fmt.Errorf("the proxy answered %d", resp.StatusCode))
+		return e
 	}
 	x.resp, resp.Request = resp, x.request
 	x.route.firstByte, x.route.status = time.Since(x.route.began), resp.StatusCode
 	x.stage.Store(receiving)
 	return x.readAhead()
+}
+
+// proxyError describes a response that is marked as the proxy's own. It returns nil for any other.
+func (x *exchange) proxyError(resp *http.Response) *Error {
+	if !x.relayed() {
+		return nil
+	}
+	sign := dial.SignOf(resp.StatusCode, resp.Header, x.attempt.Rotating)
+	if sign == "" && !isProxyError(resp) {
+		return nil
+	}
+	if sign != "" && sign != dial.NoExit {
+		x.sent.Store(false) // the vendor has not passed the request on, so it is safe to repeat
+	}
+	refusal := dial.Refusal(x.login(), resp.StatusCode, sign)
+	e := x.attempt.dialFailure(refusal)
+	e.ProxyStatus = x.proxyStatus(resp.Header)
+	return x.route.failed(e, refusal)
 }
 
 // wasStale reports whether a reused connection has ended before the response to a request that is safe to repeat. HTTP/2
@@ -181,6 +202,9 @@ func (x *exchange) readAhead() *Error {
 	resp, size := x.resp, x.route.rt.cfg.Buffer
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return nil
+	}
+	if x.mayQuote() {
+		size = max(size, peekSize)
 	}
 	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
 		return x.peek()
@@ -267,18 +291,18 @@ func (x *exchange) failed(err error) *Error {
 	closed := x.route.closed(&x.link.usage)
 	switch dialErr, dialling := errors.AsType[*dial.Error](err); {
 	case ended(x.request.Context()):
-		return x.route.failed(abandoned(), err)
+		return x.route.failed(abandoned(), x.withoutQuote(err))
 	case closed != nil:
 		return closed
 	case x.body != nil && x.body.broken.Load():
 		return x.route.failed(Error{By: Client, Doing: "reading the body of the request"}, err)
 	case dialling:
-		return x.route.failed(dialFailure(dialErr), dialErr)
+		return x.route.failed(x.attempt.dialFailure(dialErr), dialErr)
 	}
 	if e := x.unfit(err); e != nil {
 		return e
 	}
-	return x.route.failed(x.stageFailure(err), err)
+	return x.route.failed(x.stageFailure(err), x.withoutQuote(err))
 }
 
 func (x *exchange) stageFailure(err error) Error {
@@ -286,7 +310,7 @@ func (x *exchange) stageFailure(err error) Error {
 	case preparing:
 		return Error{By: Client, Doing: "preparing the request"}
 	case connecting:
-		return dialFailure(&dial.Error{Stage: dial.Connecting, Err: err})
+		return x.attempt.dialFailure(&dial.Error{Stage: dial.Connecting, Err: err})
 	case asking:
 		e := refusalFailure(0)
 		e.shed = TimedOut(err)

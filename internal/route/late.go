@@ -89,6 +89,19 @@ func (s *stragglers) drop(except *exchange) {
 	*s = stragglers{}
 }
 
+// patienceWith returns the time after which an exchange is late, or 0 for none. usual is what its target suggests, or 0.
+func (r *Route) patienceWith(x *exchange, usual time.Duration) time.Duration {
+	switch a := x.attempt; {
+	case r.rt.cfg.Classify != nil, !mayOverlap(x.request):
+		return 0
+	case !a.Rotating:
+		return usual << len(r.late.all)
+	case usual == 0 && x.relayed(): // no tunnel shows whether the exit is alive
+		return a.patience
+	}
+	return grown(usual, len(r.late.all))
+}
+
 // await returns the exchange whose result is next, which is x or a straggler. It returns nil if x is late: it has been connecting, or
 // waiting for the response, for longer than the patience. A patience of 0 has no end.
 func (r *Route) await(x *exchange, patience time.Duration) *exchange {
@@ -114,8 +127,13 @@ func (r *Route) await(x *exchange, patience time.Duration) *exchange {
 func (r *Route) overtaken(x *exchange) bool {
 	a := x.attempt
 	a.Evidence, a.Late, a.Shed, a.unclear = blame.Refused, true, x.stage.Load() >= asking, true
+	a.exitSuspect = a.Rotating
 	r.judge()
-	if staying := r.request.Session != "" && a.fault == "" && x.sent.Load(); staying || !r.planRetry(a) {
+	staying := r.request.Session != "" && x.sent.Load()
+	if a.Rotating {
+		staying = r.tiedTo(a)
+	}
+	if staying && a.fault == "" || !r.planRetry(a) {
 		return false
 	}
 	r.late.add(x)
@@ -124,7 +142,10 @@ func (r *Route) overtaken(x *exchange) bool {
 
 // leaveBehind ends the stragglers of a session that goes on at another address, because the answer must come from there.
 func (r *Route) leaveBehind(next *attempt) {
-	if r.request.Session != "" && len(r.late.all) > 0 && (next.Rotating || next.Proxy != r.late.all[0].attempt.Proxy) {
+	if r.request.Session == "" || len(r.late.all) == 0 {
+		return
+	}
+	if first := r.late.all[0].attempt; next.Proxy != first.Proxy || first.Rotating && first.fault != "" {
 		r.late.drop(nil)
 	}
 }
@@ -140,7 +161,9 @@ func (r *Route) prefer(x, last *exchange) {
 		last.abort()
 	}
 	r.late.drop(x)
-	r.excluded = slices.DeleteFunc(r.excluded, func(proxy string) bool { return proxy == x.attempt.Proxy }) // its answer decides that
+	r.excluded = slices.DeleteFunc(r.excluded, func(name string) bool { // its answer decides that
+		return name == x.attempt.Proxy || name == x.attempt.lease.ID
+	})
 	r.attempts = append(slices.DeleteFunc(r.attempts, func(a *attempt) bool { return a == x.attempt }), x.attempt)
 }
 

@@ -158,7 +158,11 @@ func (l *link) close() {
 // net/http, which outlives the exchange.
 func (x *exchange) dial(address string) (net.Conn, error) {
 	rt := x.route.rt
-	ctx, cancel := context.WithTimeout(x.ctx, rt.cfg.DialTimeout)
+	timeout := rt.cfg.DialTimeout
+	if !x.relayed() {
+		timeout = rt.tunnelTimeout(x.attempt)
+	}
+	ctx, cancel := context.WithTimeout(x.ctx, timeout)
 	defer cancel()
 	proxy := rt.dialProxy(x.attempt.lease.Proxy)
 	x.stage.Store(connecting)
@@ -172,6 +176,7 @@ func (x *exchange) dial(address string) (net.Conn, error) {
 	}
 	conn, _, err := d.Tunnel(ctx, proxy, address) // HTTP and TLS servers send nothing ahead
 	if err == nil {
+		rt.noteTunnel(x.attempt)
 		x.stage.Store(securing)
 	}
 	return conn, err
@@ -204,7 +209,7 @@ func (x *exchange) tunnelDialer(ctx context.Context, address string, socks bool)
 
 // dialProxy describes an endpoint to the dialer.
 func (rt *Router) dialProxy(e lease.Endpoint) dial.Proxy {
-	p := dial.Proxy{Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: e.Password, TLS: rt.cfg.ProxyTLS}
+	p := dial.Proxy{Scheme: e.Scheme, Host: e.Host, Port: e.Port, User: e.User, Password: e.Password, Rotating: e.Rotating, TLS: rt.cfg.ProxyTLS}
 	if e.TLS == (lease.TLS{}) {
 		return p
 	}

@@ -10,8 +10,12 @@ func (r *Route) planRetry(a *attempt) bool {
 	switch {
 	case !r.mayRetry(a):
 		return false
-	case a.Rotating, a.fault != "" && a.fault != lease.Failed:
-		return true // the store changes the address, or keeps the proxy back until its cooldown ends
+	case a.refusedByVendor():
+	case a.Rotating:
+		r.leaveExit(a)
+		return true
+	case a.fault != "" && a.fault != lease.Failed:
+		return true // the store keeps the proxy back until its cooldown ends
 	case a.fault == "" && r.request.Session != "" && r.insistsOn(a):
 		return r.rt.cfg.Classify != nil && a.Evidence != blame.Refused // the caller has asked for it
 	}

@@ -13,6 +13,7 @@ import (
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, visit := req.Context(), r.visitOf(req)
 	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
+	r.excludeDoubted(req.URL.Host)
 	x, err := r.exchanges(ctx, req)
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
@@ -52,13 +53,12 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 
 // exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
 func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
-	var patience time.Duration
-	if x.attempt.Sent, patience = r.visit.Begin(x.attempt.Proxy); r.rt.cfg.Classify != nil || !mayOverlap(x.request) {
-		patience = 0
-	}
+	var usual time.Duration
+	x.attempt.Sent, usual = r.visit.Begin(x.attempt.Proxy)
+	patience := r.patienceWith(x, usual)
 	r.leaveBehind(x.attempt)
 	x.start(body, patience > 0 || len(r.late.all) > 0)
-	first := r.await(x, patience<<len(r.late.all))
+	first := r.await(x, patience)
 	if first == nil {
 		if r.overtaken(x) {
 			return x

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/dial"
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -41,7 +42,7 @@ type Route struct {
 	late     stragglers
 	advice   blame.Advice
 	attempts []*attempt
-	excluded []string      // proxies that further attempts do not use
+	excluded []string      // proxies that further attempts do not use, and leases whose exits they do not
 	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
 	detour   bool          // the store has not moved the session to the proxy of the last grant
 	end      func()        // ends the last attempt, or nil
@@ -56,6 +57,11 @@ type attempt struct {
 	fault    lease.Outcome  // that was reported, if any
 	released atomic.Bool
 	flow     flow
+
+	began       time.Time
+	patience    time.Duration // see exitPatience
+	sign        dial.Sign     // of a vendor's own error
+	exitSuspect bool          // the exit of a rotating proxy may be the cause of its failure, and the next attempt has another
 }
 
 // provesPace reports whether the site has served the attempt as it serves an address that is within its limit. A late page may
@@ -148,16 +154,16 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	case !first:
 		r.rt.meter.count(r.key(), traffic.Counts{Retries: 1})
 	}
-	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l}
+	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l, began: time.Now()}
 	r.attempts = append(r.attempts, a)
-	a.flow.key = r.key()
+	a.flow.key, a.patience = r.key(), r.exitPatience(a)
 	return a, nil
 }
 
 // mayRetry reports whether another attempt may do better. [Route.planRetry] decides.
 func (r *Route) mayRetry(a *attempt) bool {
 	switch {
-	case len(r.attempts) > r.rt.cfg.Retries:
+	case r.spentRetries(nil):
 		return false
 	case !a.Evidence.Ambiguous() && a.Evidence != blame.Limited, a.fault != "" && !a.Rotating:
 		return true
@@ -214,13 +220,15 @@ func (r *Route) report(a *attempt, outcome lease.Outcome) {
 		}
 	case lease.Banned:
 		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged
-	case lease.Failed, lease.Unreachable:
+	case lease.Failed:
+		report.Detected = a.Rotating // the fault is not that of one exit
+	case lease.Unreachable:
 	}
 	_ = r.rt.report(r.request.Client, a.lease, r.session, report)
 }
 
 func (r *Route) excludes(l lease.Lease) bool {
-	return len(r.excluded) > 0 && slices.Contains(r.excluded, l.Proxy.FullName())
+	return len(r.excluded) > 0 && (slices.Contains(r.excluded, l.Proxy.FullName()) || slices.Contains(r.excluded, l.ID))
 }
 
 // unleased is the error of a request for which there is no lease.

@@ -75,6 +75,11 @@ type Router struct {
 	reporters  recent.Map[clientTarget, bool]    // clients that report rate limits themselves
 	pauses     recent.Map[string, time.Duration] // the longest after which a tunnel has gone on, by target
 
+	exits         recent.Map[sessionProxy, *lease.Endpoint] // the login through which a site has last answered a session
+	doubted       recent.Map[sessionHost, string]           // the ID of a lease; see doubtExit
+	dialTimes     recent.Map[string, time.Duration]         // the usual one, by rotating proxy
+	accountErrors recent.Map[proxyTarget, bool]             // see weighSign
+
 	http1Only recent.Map[string, bool] // by the host of a URL
 }
 

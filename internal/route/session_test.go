@@ -1,7 +1,6 @@
 package route_test
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -264,30 +263,6 @@ func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
 			f.Errorf("logins %q, want the banned one and then another one twice", all)
 		}
 	})
-}
-
-func TestSessionLeavesDeadAddressOfRotatingProxy(t *testing.T) {
-	for siteIsDown, faults := range map[bool]string{false: "a unreachable shop.test", true: ""} {
-		eachKind(t, func(f *rig, fetch func(route.Request) string) {
-			working := f.relay("a", status(200))
-			f.proxy("a", working, rotating)
-			fetch(shop("s"))
-			f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
-				if siteIsDown || r.Header.Get("Proxy-Authorization") == "Basic "+base64.StdEncoding.EncodeToString([]byte("s:")) {
-					w.WriteHeader(http.StatusBadGateway)
-				} else {
-					working(w, r)
-				}
-			}, rotating)
-			for range 3 {
-				advance(time.Second)
-				fetch(shop(""))
-				fetch(shop("s"))
-			}
-			f.equal("faults", &f.store.faults, faults)
-			f.equal("the session works", fetch(shop("s")) == "200 a", !siteIsDown)
-		})
-	}
 }
 
 func TestReportedRateLimitMovesSession(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/blame"
+	"github.com/proxyfleet/fleet/internal/dial"
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -31,7 +32,7 @@ type streak struct {
 // settleRequest applies the end of an HTTP request to its session, if any. responded means that the client gets a response.
 func (r *Route) settleRequest(host string, responded bool) {
 	switch a := r.last(); {
-	case a.Evidence == blame.None, a.fault != "":
+	case a.Evidence == blame.None && !a.stalled(), a.fault != "", a.refusedByVendor(), a.sign == dial.Busy:
 	case responded && a.Evidence != blame.Refused:
 		r.follow(host)
 	case r.request.Session != "":
@@ -44,9 +45,9 @@ func (r *Route) settleTunnel(to string, opened bool) {
 	switch a := r.last(); {
 	case a.Evidence == blame.Served:
 		r.follow(to)
-	case r.session == nil, a.Evidence != blame.Refused:
-	case a.Rotating: // excluding it would not change the address
-		r.countUnanswered(a, to)
+	case r.session == nil, a.Evidence != blame.Refused && !a.stalled(), a.refusedByVendor(), a.sign == dial.Busy:
+	case a.Rotating:
+		r.countUnanswered(r.attempts[0], to)
 	case opened:
 		r.session.countDeadTunnel(a.lease, to)
 	}
@@ -54,6 +55,9 @@ func (r *Route) settleTunnel(to string, opened bool) {
 
 // countUnanswered counts a request that has not reached its host. After a whole series the next request begins another.
 func (r *Route) countUnanswered(a *attempt, host string) {
+	if a.Rotating {
+		r.doubtExit(a, host)
+	}
 	key := sessionProxy{r.request.Session, a.Proxy}
 	s := r.rt.unanswered.Get(key)
 	if s.length == 0 {
@@ -64,7 +68,7 @@ func (r *Route) countUnanswered(a *attempt, host string) {
 	case s.length > 0:
 	case a.Rotating && r.rt.reached.Get(host).After(s.began): // other addresses get through, so that of the session is dead
 		r.report(a, lease.Unreachable)
-	case r.session != nil:
+	case r.session != nil && !a.Rotating:
 		r.session.giveUp(a.lease)
 	}
 }
@@ -74,7 +78,7 @@ func (r *Route) countUnanswered(a *attempt, host string) {
 func (r *Route) follow(host string) {
 	a, detour := r.last(), r.detour
 	if a.Rotating {
-		r.rt.reached.Set(host, time.Now(), settleMemory, always)
+		r.tie(a, host)
 	}
 	if r.request.Session == "" {
 		return

@@ -38,6 +38,7 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	if r.session != nil {
 		r.excluded = r.session.doubtedFor(hostPort)
 	}
+	r.excludeDoubted(hostPort)
 	var failure *Error
 	r.page = r.rt.history.Page(r.request.Target, hostPort)
 	r.advice = r.page.Advise()
@@ -45,6 +46,7 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 		a.flow.usage, a.flow.tunnel = &t.usage, t
 		t.usage.Limit(r.rt.allowance(a.Proxy))
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
+			r.weighSign(a, failure)
 			a.Evidence = failure.evidence
 			r.rt.meter.close(&a.flow)
 		}
@@ -63,19 +65,20 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 }
 
 func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string) *Error {
-	rt := t.route.rt
-	bounded, cancel := context.WithTimeout(ctx, rt.cfg.DialTimeout)
+	rt, a := t.route.rt, t.route.last()
+	bounded, cancel := context.WithTimeout(ctx, rt.tunnelTimeout(a))
 	defer cancel()
-	_, end := rt.span(ctx, "dial", t.route.last().Proxy)
+	_, end := rt.span(ctx, "dial", a.Proxy)
 	var err error
 	t.far.Conn, t.far.Ahead, err = dial.Dialer{DialContext: rt.cfg.Base.DialContext, Usage: &t.usage}.Tunnel(bounded, rt.dialProxy(proxy), hostPort)
 	switch end(err != nil); {
 	case err == nil:
+		rt.noteTunnel(a)
 		return nil
 	case ended(ctx):
 		return t.route.failed(abandoned(), err)
 	}
-	return cmp.Or(t.route.closed(&t.usage), t.route.failed(dialFailure(err), err))
+	return cmp.Or(t.route.closed(&t.usage), t.route.failed(a.dialFailure(err), err))
 }
 
 // Relay copies between the client and the destination until the tunnel or ctx ends. The attempt is judged here, by whether the

@@ -99,6 +99,17 @@ func (f *Fleet) Kill() {
 	_ = f.process.Wait()
 }
 
+// Log returns what the process has logged. The caller has killed it.
+func (f *Fleet) Log() string { return f.log.String() }
+
+// Ask runs a client command of the program against the fleet, and returns its output.
+func (f *Fleet) Ask(args ...string) string {
+	ask := exec.CommandContext(f.t.Context(), f.args[0], append(args, "--server", "http://"+f.API)...)
+	ask.Env = []string{}
+	output, _ := ask.CombinedOutput() // a failure shows in the output
+	return string(output)
+}
+
 // PID returns the ID of the process.
 func (f *Fleet) PID() int { return f.process.Process.Pid }
 

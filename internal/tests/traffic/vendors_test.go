@@ -1,11 +1,13 @@
 package traffic
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
@@ -85,5 +87,49 @@ func checkLogins(t *testing.T, f vendorFleet) {
 	}
 	if _, err := f.get("country=us-session-1", plain); err == nil || !strings.Contains(err.Error(), "503") {
 		t.Errorf("a country with a parameter in it: %v, want status 503", err)
+	}
+}
+
+func TestDeadExitsOfVendorCostNoPage(t *testing.T) {
+	deaths := []*world.Answer{{}, {Status: 502}, {Status: 502, Header: "X-Brd-Error: No peer"}}
+	dead := func(n int) *world.Answer {
+		return map[int]*world.Answer{1: deaths[0], 2: deaths[1], 6: deaths[2]}[n%10]
+	}
+	f := startVendorFleet(t, world.Build(t), "Bright Data", world.VendorConfig{Dead: dead})
+	for i := range 24 {
+		page := []string{"http://", "https://"}[i%2] + world.Host(i) + "/"
+		f.exit("any", page)
+		session := fmt.Sprint("session=", i)
+		f.vendor.KillExit(f.exit(session, page), deaths[i%3])
+		if second, third := f.exit(session, page), f.exit(session, page); second != third {
+			t.Errorf("after its exit has died, a session has %s and then %s", second, third)
+		}
+	}
+}
+
+func TestRefusedAccountIsShownAndComesBack(t *testing.T) {
+	p, page := world.Build(t), "https://"+world.Host(0)+"/"
+	for cause, answer := range map[string]*world.Answer{
+		"traffic used up": {Status: 402, Header: "X-Webshare-Reason: bandwidthlimit"},
+		"wrong login":     {Status: 407},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			f := startVendorFleet(t, p, "Webshare", world.VendorConfig{})
+			f.exit("any", page)
+			f.vendor.Refuse(answer)
+			_, first := f.get("any", "http://"+world.Host(0)+"/")
+			poll.Until(t, "get proxies shows the cause", func() bool { return strings.Contains(f.Ask("get", "proxies"), cause) })
+			name, _, _ := strings.Cut(strings.Split(f.Ask("get", "proxies"), "\n")[1], " ")
+			shown := map[string]string{"the first error": fmt.Sprint(first), "explain": f.Ask("explain", name)}
+			f.vendor.Refuse(nil)
+			f.exit("any", page)
+			f.Kill()
+			shown["the log"] = f.Log()
+			for where, text := range shown {
+				if !strings.Contains(text, cause) || strings.Contains(text, world.VendorPassword) || strings.Contains(text, "acme7") {
+					t.Errorf("%s lacks the cause, or has the login: %s", where, text)
+				}
+			}
+		})
 	}
 }

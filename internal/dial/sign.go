@@ -1,0 +1,90 @@
+package dial
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Sign is what a vendor has marked an answer as: an error of its own, and not of the site. Its text quotes nothing.
+type Sign string
+
+// The signs. The empty one is that of any other answer.
+const (
+	NoExit     Sign = "the vendor's exit has failed"
+	WrongLogin Sign = "wrong login, or the account is suspended or spent"
+	NoTraffic  Sign = "traffic used up at the vendor"
+	Denied     Sign = "the vendor does not allow this site, port, country or parameter"
+	Busy       Sign = "the account has too many connections or requests at the vendor"
+)
+
+// OfAccount reports whether the sign claims that no request can succeed.
+func (s Sign) OfAccount() bool { return s == WrongLogin || s == NoTraffic }
+
+// The statuses by which proxies.fo marks its errors.
+const (
+	statusNoTraffic    = 452
+	statusBusy         = 453
+	statusUnknownPlace = 454
+)
+
+var (
+	// aboutTraffic finds the cause among the vendors that use status 407 or 403 for it.
+	aboutTraffic = regexp.MustCompile(`(?i)(traffic|bandwidth|usage|data)[ _-]?limit|(traffic|bandwidth|quota|balance)\b.*\b(used up|exceeded|exhausted|reached)`)
+	// ownTrouble finds the error types of RFC 9209 that are no observation of the site.
+	ownTrouble = regexp.MustCompile(`error="?(destination_unavailable|proxy_internal_error|proxy_configuration_error|connection_limit_reached)`)
+)
+
+// SignOf returns the sign of an answer. A status without a header counts only for a rotating proxy, because sites and other proxies may use any.
+func SignOf(status int, h http.Header, rotating bool) Sign {
+	if status < http.StatusBadRequest {
+		return ""
+	}
+	switch reason := vendorReason(h); {
+	case reason != "" && status < http.StatusInternalServerError && aboutTraffic.MatchString(reason):
+		return NoTraffic
+	case reason != "":
+		return signOfMarked(status)
+	case status >= http.StatusInternalServerError && ownTrouble.MatchString(h.Get("Proxy-Status")):
+		return NoExit
+	case rotating && slices.Contains([]int{http.StatusProxyAuthRequired, statusNoTraffic, statusBusy, statusUnknownPlace}, status):
+		return signOfMarked(status)
+	}
+	return ""
+}
+
+// vendorReason returns the values of the headers that Bright Data, Oxylabs, Webshare and Zyte add to their own errors.
+func vendorReason(h http.Header) string {
+	var values []string
+	for _, name := range [...]string{"X-Brd-Err-Code", "X-Brd-Error", "X-Error-Description", "X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error"} {
+		values = append(values, h[name]...)
+	}
+	return strings.Join(values, " ")
+}
+
+// signOfMarked leaves statuses such as 404 to the site, whose header may have the same name by chance.
+func signOfMarked(status int) Sign {
+	switch status {
+	case http.StatusProxyAuthRequired:
+		return WrongLogin
+	case http.StatusPaymentRequired, statusNoTraffic:
+		return NoTraffic
+	case http.StatusTooManyRequests, statusBusy:
+		return Busy
+	case http.StatusBadRequest, http.StatusForbidden, statusUnknownPlace:
+		return Denied
+	}
+	if status >= http.StatusInternalServerError {
+		return NoExit
+	}
+	return ""
+}
+
+// explain adds the sign, if any, to a refusal.
+func (s Sign) explain(refusal error) error {
+	if s == "" {
+		return refusal
+	}
+	return refusalError(refusal.Error() + ": " + string(s))
+}

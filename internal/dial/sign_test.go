@@ -1,0 +1,61 @@
+package dial_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+func TestSignOf(t *testing.T) {
+	for _, c := range []struct {
+		status      int
+		name, value string
+		want        dial.Sign
+	}{
+		{407, "x-brd-err-code", "client_10020", dial.WrongLogin},
+		{403, "x-brd-err-code", "policy_20050", dial.Denied},
+		{429, "x-brd-error", "rate limit exceeded", dial.Busy},
+		{407, "X-Error-Description", "Traffic limit reached", dial.NoTraffic},
+		{525, "X-Error-Description", "No exit found", dial.NoExit},
+		{402, "X-Webshare-Reason", "bandwidthlimit", dial.NoTraffic},
+		{503, "X-Crawlera-Error", "banned", dial.NoExit},
+		{452, "Server", "any", dial.NoTraffic},
+		{404, "X-Error-Description", "no such page", ""},
+		{200, "Zyte-Error-Type", "any", ""},
+		{429, "Server", "any", ""},
+		{504, "Proxy-Status", "v; error=connection_timeout", ""},
+	} {
+		h := http.Header{}
+		h.Set(c.name, c.value)
+		if got := dial.SignOf(c.status, h, true); got != c.want {
+			t.Errorf("%d with %s: %q, want %q", c.status, h, got, c.want)
+		}
+	}
+	if got := dial.SignOf(452, nil, false); got != "" {
+		t.Errorf("a site's 452 is %q", got)
+	}
+}
+
+func TestQuotes(t *testing.T) {
+	q := dial.Proxy{User: secret.New("customer-acme77-session-12345678"), Password: secret.New(`s&s/me "1_country-de`)}.Quotes(true)
+	for text, want := range map[string]bool{
+		`S&S/ME "1 is wrong`:              true,
+		`?p=s%26s%2Fme+%221`:              true,
+		`?p=s%2526s%252fme%2520%25221`:    true,
+		`s&amp;s/me &#34;1`:               true,
+		`{"p":"s\u0026s\/me \"1"}`:        true,
+		"no account acme77":               true,
+		"cyZzL21lICIx":                    true,
+		"dear customer, session 12345678": false,
+	} {
+		if q.In(text) != want {
+			t.Errorf("%s: want %v", text, want)
+		}
+	}
+	word := dial.Proxy{User: secret.New("me"), Password: secret.New("secret")}
+	if !word.Quotes(true).In("/secret") || word.Quotes(false).In("/secret") || !word.Quotes(false).In("me:secret") {
+		t.Error("a password of letters must count only with words, or with its user")
+	}
+}

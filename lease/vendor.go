@@ -1,0 +1,178 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+// firstExitRest is how long a session waits after a first rate limit without a time.
+const firstExitRest = 2 * time.Second
+
+// vendorSession is the name under which a rotating proxy keeps a session on one exit. The leases with that name share it, so
+// a late report does not affect its successor. It is not logged.
+type vendorSession struct {
+	name     string
+	session  string
+	served   bool                 // a target has answered through the exit
+	refused  bool                 // further leases get another
+	failed   bool                 // the exit counts in member.failedExits
+	rests    map[string]*exitRest // by target
+	trial    *vendorSession       // what the requests get that exclude this one, or nil
+	replaces *vendorSession       // of a trial: the one that it replaces at its first success
+}
+
+// exitRest is the time for which a session waits out a rate limit at its exit.
+type exitRest struct {
+	session string
+	until   time.Time
+	length  time.Duration
+	timeline.Position
+}
+
+func (r *exitRest) Due() time.Time { return r.until }
+
+// restLeft returns for how long the exit still rests for a target.
+func (v *vendorSession) restLeft(target string, now time.Time) time.Duration {
+	if r := v.rests[target]; r != nil {
+		return max(r.until.Sub(now), 0)
+	}
+	return 0
+}
+
+// serves reports whether a lease for a target may have the exit. v may be nil.
+func (v *vendorSession) serves(target string, now time.Time) bool {
+	return v != nil && !v.refused && v.restLeft(target, now) == 0
+}
+
+// vendorIn returns the vendor session for a country. The first has the name of the session, later ones the ID of their first lease.
+func (s *session) vendorIn(country string) *vendorSession {
+	if s.vendors[country] == nil {
+		if s.vendors == nil {
+			s.vendors = map[string]*vendorSession{}
+		}
+		s.vendors[country] = &vendorSession{name: s.name, session: s.name}
+	}
+	return s.vendors[country]
+}
+
+// excludesExit reports whether a request excludes a lease of a vendor session.
+func (m *Memory) excludesExit(r *Request, v *vendorSession) bool {
+	return slices.ContainsFunc(r.Exclude, func(id string) bool {
+		t := m.leases.find(id)
+		return t != nil && t.vendor == v
+	})
+}
+
+// chooseExit gives a new lease its vendor session, if it has a session and a rotating proxy.
+func (m *Memory) chooseExit(h *held, r *Request, now time.Time) {
+	s := h.session
+	if s == nil || !h.granted.Endpoint.Rotating {
+		return
+	}
+	switch v := s.vendorIn(h.country); {
+	case !v.refused && m.excludesExit(r, v):
+		if !v.trial.serves(r.Target, now) || m.excludesExit(r, v.trial) {
+			v.trial = &vendorSession{name: h.id, session: s.name, replaces: v}
+		}
+		h.vendor = v.trial
+	case v.serves(r.Target, now):
+		h.vendor = v
+	default:
+		h.vendor = &vendorSession{name: h.id, session: s.name}
+		s.vendors[h.country] = h.vendor
+	}
+}
+
+// awaitExit returns the refusal that makes a request wait for the exit of its session on a proxy, or nil.
+func (m *Memory) awaitExit(p *member, r *Request, now time.Time) *NoMatch {
+	if !p.candidate.Endpoint.Rotating {
+		return nil
+	}
+	v := m.sessions.byName[r.Session].vendors[r.countryOn(p.candidate)]
+	if v == nil || v.refused || m.excludesExit(r, v) {
+		return nil
+	}
+	if left := v.restLeft(r.Target, now); left > 0 && left <= r.Stay {
+		return &NoMatch{Considered: 1, InCooldown: 1, RetryAfter: left}
+	}
+	return nil
+}
+
+// exitServed applies a success to the vendor session of a lease, if any.
+func (t *sessionTable) exitServed(by *slot, target string, now time.Time) {
+	v := by.vendor
+	if v == nil {
+		return
+	}
+	if v.served = true; v.restLeft(target, now) == 0 {
+		delete(v.rests, target)
+	}
+	if h := by.open; h != nil && v.replaces != nil && h.session.vendors[h.country] == v.replaces {
+		h.session.vendors[h.country], v.replaces = v, nil
+		t.touched.session(v.session)
+	}
+}
+
+// exitRefused applies a refusal to the vendor session of a lease. A session waits out a rate limit at an exit that a site knows it by.
+func (t *sessionTable) exitRefused(by *slot, r Report, rule *rule, now time.Time) {
+	v := by.vendor
+	if r.Outcome != RateLimited || !r.Detected || rule.Pace == PaceFixed || !v.served || !by.granted.Endpoint.login().HasSession() {
+		t.dropExit(v)
+		return
+	}
+	rest, asked := v.rests[r.Target], rule.retryAfter(r.RetryAfter)
+	if rest == nil {
+		if v.rests == nil {
+			v.rests = map[string]*exitRest{}
+		}
+		rest = &exitRest{session: v.session}
+		v.rests[r.Target] = rest
+	}
+	if !now.Before(rest.until) { // requests that were under way together count once
+		rest.length = min(max(2*rest.length, firstExitRest), rule.MaxCooldown)
+		rest.until = now.Add(cmp.Or(asked, rest.length))
+	}
+	rest.until = timeline.Later(rest.until, now.Add(asked))
+	t.rests.Put(rest)
+	t.touched.session(v.session)
+}
+
+// dropExit makes further leases of a session get another exit.
+func (t *sessionTable) dropExit(v *vendorSession) {
+	v.refused = true
+	t.touched.session(v.session)
+}
+
+// endRests wakes the requests that wait for a rest that is over.
+func (t *sessionTable) endRests(now time.Time) {
+	for r := range t.rests.Until(now) {
+		t.rests.Drop(r)
+		t.touched.session(r.session)
+	}
+}
+
+// failedExitsInARow is how many exits of a rotating proxy must fail before further ones count as failures of the proxy.
+const failedExitsInARow = 10
+
+// blamesProxy applies a report of Failed to the exit of its lease, and reports whether it counts against the proxy.
+func (m *Memory) blamesProxy(p *member, by *slot, r Report) bool {
+	if !p.candidate.Endpoint.Rotating || r.Detected {
+		return true
+	}
+	known := by.failed
+	if v := by.vendor; v != nil {
+		known, v.failed = v.failed, true
+		m.sessions.dropExit(v)
+	}
+	if !known {
+		p.failedExits = min(p.failedExits+1, failedExitsInARow)
+	}
+	if known || p.failedExits < failedExitsInARow {
+		by.failed = true
+		return false
+	}
+	return true
+}
