@@ -37,6 +37,9 @@ type Config struct {
 	// PermitCreate may refuse a new instance, as [github.com/proxyfleet/fleet/reconcile.Reconciler] describes. Pools keep their
 	// budget with it. Defaults to permitting all.
 	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)
+	// PermitReplace may refuse to replace a running instance. Pools keep one with it until its successor may be created. Defaults
+	// to permitting all.
+	PermitReplace func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// HealthCheck supplies the fields that a spec omits. Its fields default to those that [proxy.HealthCheck] names.
 	HealthCheck proxy.HealthCheck
 	// ExitURL answers with the client's IP address as plain text. The fleet requests it through each proxy that does not rotate,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -35,5 +36,18 @@ func showPool(p *pool.Pool) wire.Pool {
 		Replicas: *spec.Replicas, MaxInstances: spec.MaxInstances,
 		Desired: s.Desired, Members: s.Replicas, Ready: s.Ready, Due: s.Due, Leaving: s.Leaving, InstanceHours: s.Usage.Hours(now),
 		Next: cmp.Or(s.Next, "waits for its first pass"), Conditions: showEach(s.Conditions, showCondition), Resting: resting,
+		Sizing: showSizing(p, spec, now),
 	}
+}
+
+func showSizing(p *pool.Pool, spec pool.Spec, now time.Time) *wire.PoolSizing {
+	s := p.Status.Sizing
+	shown := &wire.PoolSizing{
+		Cause: s.Cause, Working: s.Working, Idle: s.Idle, Demand: spec.Demand != nil, Waiting: s.Waiting, WaitingForPace: s.WaitingForPace,
+		Banned: s.Banned, CreatesPerHour: spec.CreatesPerHour, CreatesLeft: p.CreatesLeft(now),
+	}
+	if i := slices.IndexFunc(p.Status.Creates, func(c pool.Creates) bool { return c.Until.Std().After(now) }); i >= 0 {
+		shown.MoreCreates = p.Status.Creates[i].Until.Std()
+	}
+	return shown
 }

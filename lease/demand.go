@@ -25,6 +25,8 @@ type Demand struct {
 	Proxies int
 	// MaxPerProxy is that of the rule for their target.
 	MaxPerProxy int
+	// Waited is for how long the first of them has waited.
+	Waited time.Duration
 }
 
 // Matches reports whether the requests accept a proxy with these attributes.
@@ -36,6 +38,7 @@ func (d Demand) Matches(attributes map[string]string) bool {
 type demandTable struct {
 	expected, starting []map[string]string
 	refused            map[string]unmet // by selector and target
+	paced              paceWatch
 }
 
 // unmet is a request with its refusal.
@@ -43,6 +46,7 @@ type unmet struct {
 	Request
 	NoMatch
 	waiting int
+	waited  time.Duration
 }
 
 // Expect announces the attributes of proxies that the owner of the store adds on demand, and takes ownership of them. Requests that
@@ -76,6 +80,9 @@ func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 	m.config.Recorder.LeaseRefused(e.reason())
 	m.demand.record(r, e)
 	m.addCause(r, e, time.Now())
+	if k := m.notePaced(r, e, m.now); k != nil {
+		k.refused++
+	}
 	return answer{err: e}
 }
 
@@ -113,7 +120,7 @@ func (m *Memory) Demand() (all []Demand) {
 			open = m.expiry.countBy(func(h *held) string { return h.target })
 		}
 		if byInterval := u.Paced > 0 && (limit == 0 || open[u.Target] < u.Paced*limit); !byInterval {
-			all = append(all, Demand{Selector: u.Selector, Waiting: u.waiting, Proxies: u.AtCapacity + u.count(), MaxPerProxy: limit})
+			all = append(all, Demand{Selector: u.Selector, Waiting: u.waiting, Proxies: u.AtCapacity + u.count(), MaxPerProxy: limit, Waited: u.waited})
 		}
 	}
 	return all
@@ -123,7 +130,7 @@ func (m *Memory) unmetWaiters(now time.Time) (all []unmet) {
 	for q := range m.waiting.requests {
 		r := &q.head().request
 		if _, refusal := m.choose(r, now); refusal != nil && m.demand.helps(r, refusal) {
-			all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count()})
+			all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count(), now.Sub(q.Due())})
 		}
 	}
 	return all

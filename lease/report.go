@@ -41,6 +41,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	if r.Target = cmp.Or(r.Target, t.target); r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
+	m.demand.paced.countReport(r)
 	switch p := m.members.ofLease(t); {
 	case p == nil && t.exitName(p) == "", p.excuses(r.Outcome):
 	case r.Outcome != Failed:

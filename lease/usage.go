@@ -45,6 +45,7 @@ func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
 		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval)))
 	}
 	m.rates.charge(target, l.rate, now)
+	m.demand.paced.countRequest(target)
 }
 
 // adjustLimits applies changed rules and paces to the open leases, and shortens the running delays that exceed them.

@@ -55,8 +55,8 @@ func (q inLane) Pos() *timeline.Position { return &q.lanePosition }
 // targetQueues holds the queues of one target. It exists while there are any.
 type targetQueues struct {
 	name     string
-	requests map[string]*queue // by key
-	pinned   int               // queues, which are in member.turns
+	requests map[string]*queue   // by key
+	pinned   map[*queue]struct{} // they are in member.turns too
 	awake    timeline.Timeline[*queue]
 	woken    bool // it is in waitQueue.woken
 	wakeAll  bool // all queues of requests count as awake
@@ -156,7 +156,10 @@ func (wq *waitQueue) addTurn(w *waiter, p *member) {
 		}
 		q = &queue{target: wq.queuesOf(w.request.Target), pinned: p}
 		p.turns[q.target.name] = q
-		q.target.pinned++
+		if q.target.pinned == nil {
+			q.target.pinned = map[*queue]struct{}{}
+		}
+		q.target.pinned[q] = struct{}{}
 	}
 	wq.insert(q, w)
 	wq.wake(q)
@@ -211,7 +214,7 @@ func (wq *waitQueue) dropQueue(q *queue) {
 	t.awake.Drop(q)
 	if q.pinned != nil {
 		delete(q.pinned.turns, t.name)
-		t.pinned--
+		delete(t.pinned, q)
 	} else {
 		delete(t.requests, q.key)
 		wq.byLane[q.lane].Drop(inLane{q})
@@ -220,7 +223,7 @@ func (wq *waitQueue) dropQueue(q *queue) {
 		}
 	}
 	wq.watch(q, "", "")
-	if t.pinned+len(t.requests) == 0 {
+	if len(t.pinned)+len(t.requests) == 0 {
 		delete(wq.byTarget, t.name)
 	}
 }
@@ -229,6 +232,17 @@ func (wq *waitQueue) dropQueue(q *queue) {
 func (wq *waitQueue) requests(yield func(*queue) bool) {
 	for _, t := range wq.byTarget {
 		for _, q := range t.requests {
+			if !yield(q) {
+				return
+			}
+		}
+	}
+}
+
+// turns yields the pinned queues, in random order.
+func (wq *waitQueue) turns(yield func(*queue) bool) {
+	for _, t := range wq.byTarget {
+		for q := range t.pinned {
 			if !yield(q) {
 				return
 			}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -27,12 +29,29 @@ func (b *builder) addPool(at place, object map[string]any) {
 		problems = append(problems, proxy.ValidateKey(key), pool.Validate(doc.Spec))
 	}
 	b.problems.add(at, problems...)
+	if errors.Join(problems...) == nil {
+		b.warnings.add(at, checkMaxAge(doc.Spec.WithDefaults()))
+	}
 	if b.set.Pools == nil {
 		b.set.Pools = map[proxy.Key]pool.Spec{}
 	}
 	if b.claim(at) {
 		b.set.Pools[key] = doc.Spec
 	}
+}
+
+// checkMaxAge returns a warning if the budget of a pool is too small to replace its members as they age.
+func checkMaxAge(s pool.Spec) error {
+	if s.MaxAge == 0 {
+		return nil
+	}
+	_, members := bounds(s)
+	age := time.Duration(max(s.MaxAge/10*9, s.MinAge, 1)) // members expire at 80 to 100 % of MaxAge
+	if creates := math.Ceil(float64(members) / age.Hours()); creates > float64(s.CreatesPerHour) {
+		return &proxy.FieldError{Field: "spec.maxAge", Problem: fmt.Sprintf(
+			"replacing %d members after %v takes %.0f creates an hour, but createsPerHour is %d: raise one of the two", members, s.MaxAge, creates, s.CreatesPerHour)}
+	}
+	return nil
 }
 
 // poolPlan is the part of a plan for the pools.

@@ -68,25 +68,22 @@ func (w *writes) try(ctx context.Context, event, member string, do func() error,
 	}
 }
 
-// writeStatus replaces the status of a pool, unless more than its budget has changed since it was read.
+// writeStatus replaces the status of a pool, unless more than its creates have changed since it was read.
 func (c *Controller) writeStatus(ctx context.Context, read *Pool, status Status) error {
-	c.status.Lock()
-	defer c.status.Unlock()
-	p, err := c.cfg.Pools.Get(ctx, read.Key)
+	err := c.editStatus(ctx, read.Key, func(p *Pool) (bool, error) {
+		expected := *read
+		expected.Version, expected.Status.Creates, status.Creates = p.Version, p.Status.Creates, p.Status.Creates
+		if !reflect.DeepEqual(&expected, p) {
+			return false, proxy.ErrConflict
+		}
+		p.Status = status
+		return true, nil
+	})
 	if err != nil {
 		return err
 	}
-	expected := *read
-	expected.Version, expected.Status.Creates, status.Creates = p.Version, p.Status.Creates, p.Status.Creates
-	if !reflect.DeepEqual(&expected, p) {
-		return proxy.ErrConflict
-	}
-	p.Status = status
-	if err := c.cfg.Pools.UpdateStatus(ctx, p); err != nil {
-		return err
-	}
 	if limit := status.Condition(Limited); limit.Status == proxy.True && limit.Reason != read.Status.Condition(Limited).Reason {
-		c.cfg.Logger.WarnContext(ctx, "pool limited", "pool", p.Key, "reason", limit.Reason, "message", limit.Message)
+		c.cfg.Logger.WarnContext(ctx, "pool limited", "pool", read.Key, "reason", limit.Reason, "message", limit.Message)
 	}
 	return nil
 }
@@ -94,12 +91,10 @@ func (c *Controller) writeStatus(ctx context.Context, read *Pool, status Status)
 // uncountRefusal corrects the status for a banned member that stays, and that the next pass counts again. If that fails too, the
 // series of replacements stops earlier.
 func (c *Controller) uncountRefusal(ctx context.Context, key proxy.Key) {
-	c.status.Lock()
-	defer c.status.Unlock()
-	if p, err := c.cfg.Pools.Get(ctx, key); err == nil && p.Status.Bans.Refused > 0 {
+	_ = c.editStatus(ctx, key, func(p *Pool) (bool, error) {
 		p.Status.Bans.Refused--
-		_ = c.cfg.Pools.UpdateStatus(ctx, p)
-	}
+		return p.Status.Bans.Refused >= 0, nil
+	})
 }
 
 func (c *Controller) declare(ctx context.Context, f *facts, at placement) error {

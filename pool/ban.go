@@ -21,6 +21,8 @@ type BanSeries struct {
 	Until proxy.Time `json:"until,omitzero"`
 	// Refused counts the former members that were made during the series, and banned too.
 	Refused int `json:"refused,omitempty"`
+	// Trial is the UID of the one member that gets a new address because all were banned.
+	Trial string `json:"trial,omitempty"`
 }
 
 // markBanned makes banned members due, unless new addresses are unlikely to help.
@@ -38,12 +40,13 @@ func (p *plan) markBanned() {
 	banned, refused := count(p.kept, func(m *member) bool { return m.banned }), count(p.kept, func(m *member) bool { return m.refused })
 	switch total := len(p.kept) + len(p.due); {
 	case banned == 0:
-	case series.Refused+refused >= maxRefusals:
+	case series.Refused+refused >= maxRefusals, series.Trial != "" && refused > 0:
 		p.limit = notef(reasonBansPersist, "new addresses are banned too; bans replace no member until %v", series.Until)
 	case banned-refused > max(1, total/2):
 		p.limit = notef(reasonBansPersist, "%d of %d members are banned, so the site probably rejects the crawler or the network", banned, total)
+		p.tryOneAddress(banned == total)
 	default:
-		p.replaceBanned()
+		p.replaceBanned(func(*member) bool { return true })
 	}
 }
 
@@ -56,12 +59,25 @@ func (m *member) readBans(rule *ReplaceOnBan, series BanSeries) {
 	m.refused = m.banned && successor
 }
 
-func (p *plan) replaceBanned() {
+// tryOneAddress replaces one member in a series, if all are banned. A site that bans each address after some pages bans evenly used
+// members together.
+func (p *plan) tryOneAddress(allBanned bool) {
+	series := &p.status.Bans
+	if i := slices.IndexFunc(p.kept, func(m *member) bool { return !m.young && !m.refused }); allBanned && series.Trial == "" && i >= 0 {
+		series.Trial = p.kept[i].UID
+	}
+	if series.Trial != "" {
+		p.replaceBanned(func(m *member) bool { return m.UID == series.Trial })
+	}
+}
+
+// replaceBanned makes the selected ones of the banned members due.
+func (p *plan) replaceBanned(selected func(*member) bool) {
 	if p.status.Bans.Since.IsZero() {
-		p.status.Bans = BanSeries{Since: proxy.At(p.now), Until: proxy.At(p.now.Add(banSeries))}
+		p.status.Bans.Since, p.status.Bans.Until = proxy.At(p.now), proxy.At(p.now.Add(banSeries))
 	}
 	for _, m := range p.kept {
-		if m.banned && !m.young {
+		if m.banned && !m.young && selected(m) {
 			m.due = causeBan
 		}
 	}

@@ -23,12 +23,14 @@ func passOver(t testing.TB, n int32) func() {
 	}
 	c, _ := New(Config{Pools: NewMemory(nil, p), Members: records, Leases: leases})
 	c.passAll(t.Context())
+	c.passes.Wait()
 	if got, _ := c.cfg.Pools.Get(t.Context(), p.Key); got.Status.Ready != int(n) {
 		t.Fatalf("status: %+v", got.Status)
 	}
 	return func() {
 		c.states = nil
 		c.passAll(t.Context())
+		c.passes.Wait()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/proxy"
@@ -17,13 +18,33 @@ type Creates struct {
 	Until proxy.Time `json:"until"`
 }
 
+// Reservation sets a create aside, from the decision to replace a working instance until its successor is created.
+type Reservation struct {
+	// UID is that of the member.
+	UID   string     `json:"uid"`
+	Since proxy.Time `json:"since"`
+}
+
+const (
+	// reservationGrace is how long a reservation stays although its member shows no replacement yet.
+	reservationGrace = time.Minute
+	// budgetSpent begins the text of each refusal.
+	budgetSpent = "the pool has used its"
+)
+
+// CreatesLeft returns how many more instances the budget of the pool allows at a time.
+func (p *Pool) CreatesLeft(now time.Time) int {
+	spec := p.Spec.WithDefaults()
+	return max(0, p.Status.createsLeft(&spec, now))
+}
+
 // recentCreates returns the creates that still count.
 func (s Status) recentCreates(now time.Time) []Creates {
 	return slices.DeleteFunc(slices.Clone(s.Creates), func(c Creates) bool { return !now.Before(c.Until.Std()) })
 }
 
 func (s Status) createsLeft(spec *Spec, now time.Time) int {
-	left := int(spec.CreatesPerHour)
+	left := int(spec.CreatesPerHour) - len(s.Reserved)
 	for _, c := range s.recentCreates(now) {
 		left -= c.Count
 	}
@@ -31,7 +52,7 @@ func (s Status) createsLeft(spec *Spec, now time.Time) int {
 }
 
 func (s Status) budgetMessage(spec *Spec, now time.Time) string {
-	text := fmt.Sprintf("the pool has used its %d createsPerHour", spec.CreatesPerHour)
+	text := fmt.Sprintf("%s %d createsPerHour", budgetSpent, spec.CreatesPerHour)
 	if recent := s.recentCreates(now); len(recent) > 0 {
 		text += fmt.Sprintf("; it gets more at %v", recent[0].Until)
 	}
@@ -42,31 +63,82 @@ func (p *plan) budgetLimit() note {
 	return note{reasonCreatesPerHour, p.status.budgetMessage(&p.spec, p.now)}
 }
 
-// PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or
-// returns why that allows none. It permits all proxies without a pool, and may be called concurrently.
-func (c *Controller) PermitCreate(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
-	name := member.Annotations[Annotation]
-	if name == "" {
-		return "", nil
+// dropReservations ends the reservations of members that are gone, or are not replaced after all.
+func (p *plan) dropReservations() {
+	if len(p.status.Reserved) == 0 {
+		return
 	}
-	c.status.Lock()
-	defer c.status.Unlock()
-	p, err := c.cfg.Pools.Get(ctx, proxy.Key{Namespace: member.Namespace, Name: name})
-	switch {
-	case errors.Is(err, proxy.ErrNotFound):
-		return "", nil
-	case err != nil:
-		return "", err
+	replaced := map[string]bool{} // has every member
+	for _, m := range p.members {
+		replaced[m.UID] = m.leaving() || m.Status.Instance.Retiring != ""
 	}
-	now, spec := time.Now(), p.Spec.WithDefaults()
-	if p.Status.createsLeft(&spec, now) <= 0 {
-		return p.Status.budgetMessage(&spec, now), nil
-	}
-	recent, until := p.Status.recentCreates(now), proxy.At(now.Truncate(time.Minute).Add(time.Hour+time.Minute))
+	p.status.Reserved = slices.DeleteFunc(p.status.Reserved, func(r Reservation) bool {
+		is, exists := replaced[r.UID]
+		return !is && (!exists || p.now.Sub(r.Since.Std()) >= reservationGrace)
+	})
+}
+
+// reserve sets a create aside for the successor of a member, in place of an earlier one.
+func (s *Status) reserve(uid string, now time.Time) {
+	s.unreserve(uid)
+	s.Reserved = append(s.Reserved, Reservation{uid, proxy.At(now)})
+}
+
+func (s *Status) unreserve(uid string) {
+	s.Reserved = slices.DeleteFunc(s.Reserved, func(r Reservation) bool { return r.UID == uid })
+}
+
+// countCreate adds a create to those of the last hour.
+func (s *Status) countCreate(_ string, now time.Time) {
+	recent, until := s.recentCreates(now), proxy.At(now.Truncate(time.Minute).Add(time.Hour+time.Minute))
 	if len(recent) == 0 || recent[len(recent)-1].Until != until {
 		recent = append(recent, Creates{Until: until})
 	}
 	recent[len(recent)-1].Count++
-	p.Status.Creates = recent
-	return "", c.cfg.Pools.UpdateStatus(ctx, p)
+	s.Creates = recent
+}
+
+// awaitsBudget reports whether the budget has refused the member an instance, or the replacement of the one that it has.
+func (m *member) awaitsBudget() bool {
+	c := m.provisioned()
+	return c.Reason == proxy.ReasonCreateRefused || strings.Contains(c.Message, budgetSpent)
+}
+
+// PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or
+// returns why that allows none. It permits all proxies without a pool, and may be called concurrently.
+func (c *Controller) PermitCreate(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
+	return c.permit(ctx, member, (*Status).countCreate)
+}
+
+// PermitReplace is the function of that name for the fleet's configuration. It is like [Controller.PermitCreate], but only sets
+// the create aside for the member, so that its successor is permitted whatever happens meanwhile.
+func (c *Controller) PermitReplace(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
+	return c.permit(ctx, member, (*Status).reserve)
+}
+
+// permit lets charge take a create from the budget, or the one that is reserved for the member.
+func (c *Controller) permit(ctx context.Context, member *proxy.Proxy, charge func(*Status, string, time.Time)) (refusal string, err error) {
+	name := member.Annotations[Annotation]
+	if name == "" {
+		return "", nil
+	}
+	err = c.editStatus(ctx, proxy.Key{Namespace: member.Namespace, Name: name}, func(p *Pool) (bool, error) {
+		now, spec, s := time.Now(), p.Spec.WithDefaults(), &p.Status
+		reserved := len(s.Reserved)
+		s.unreserve(member.UID)
+		left := s.createsLeft(&spec, now)
+		if len(s.Reserved) < reserved { // after an edit of createsPerHour, reservations must not block each other
+			left += len(s.Reserved)
+		}
+		if left <= 0 {
+			refusal = s.budgetMessage(&spec, now)
+			return false, nil
+		}
+		charge(s, member.UID, now)
+		return true, nil
+	})
+	if errors.Is(err, proxy.ErrNotFound) {
+		return "", nil
+	}
+	return refusal, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -41,23 +42,27 @@ type Config struct {
 type Controller struct {
 	cfg    Config
 	states map[proxy.Key]*state // used by Run only
-	status sync.Mutex           // held from reading a status until it is written
+	passes sync.WaitGroup
+	locks  statusLocks
 }
 
 // state is what the controller remembers of a pool between passes. A successor does without it.
 type state struct {
+	busy   atomic.Bool // a pass is under way, and owns the fields after growth
+	growth atomic.Int32
+
 	members []proxy.Key
 	counted time.Time // when members was read from the store
 	sampled time.Time // when the leases were
-	load    float64   // of the open leases, in members
+	load    float64   // of the working leases, in members
 	needs   peaks
-	growth  growth
+	pacer   pacer
 	watched map[string]bool // member.watched, by UID
 	failure string          // of the last pass
 	retryAt time.Time
 }
 
-// New returns a controller. The fleet must call its [Controller.PermitCreate].
+// New returns a controller. The fleet must call its [Controller.PermitCreate] and [Controller.PermitReplace].
 func New(c Config) (*Controller, error) {
 	if c.Pools == nil || c.Members == nil || c.Leases == nil {
 		return nil, errors.New("pool: Pools, Members and Leases are required")
@@ -70,11 +75,13 @@ func New(c Config) (*Controller, error) {
 func (c *Controller) Run(ctx context.Context) {
 	defer c.cfg.Leases.Expect(nil, nil)
 	defer c.cfg.Leases.SetStalls(nil)
+	defer c.passes.Wait()
 	for running := true; running; running = pause.For(ctx, passInterval) {
 		c.passAll(ctx)
 	}
 }
 
+// passAll begins a pass over each pool whose last one has ended, so that a slow pool delays no other.
 func (c *Controller) passAll(ctx context.Context) {
 	pools, err := c.cfg.Pools.List(ctx)
 	if err != nil {
@@ -86,26 +93,45 @@ func (c *Controller) passAll(ctx context.Context) {
 	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
 		return
 	}
-	c.sampleLoads(elastic.pools)
-	demand := elastic.assign(c.cfg.Leases.Demand())
+	due := c.prepare(pools)
+	demand := elastic.assign(c.cfg.Leases.Demand(), c.cfg.Leases.PaceDemand())
+	for _, p := range due {
+		s := c.states[p.Key]
+		s.busy.Store(true)
+		c.passes.Go(func() {
+			defer s.busy.Store(false)
+			c.noteResult(ctx, p, s, c.pass(ctx, p, s, demand[p.Key]))
+		})
+	}
+}
+
+// prepare gives each pool a state, and returns those whose pass is due, with their loads sampled.
+func (c *Controller) prepare(pools []*Pool) (due []*Pool) {
 	states := make(map[proxy.Key]*state, len(pools))
 	for _, p := range pools {
 		s := c.states[p.Key]
+		if states[p.Key] = s; s != nil && s.busy.Load() {
+			continue
+		}
 		if s == nil || p.Status.ObservedGeneration == 0 && s.failure == "" {
 			s = &state{sampled: time.Now(), needs: peaks{{p.Status.Desired, time.Now()}}} // the earlier need may have lasted until now
 		}
-		if states[p.Key] = s; !time.Now().Before(s.retryAt) {
-			c.noteResult(ctx, p, s, c.pass(ctx, p, s, demand[p.Key]))
+		if states[p.Key] = s; time.Now().Before(s.retryAt) {
+			continue
+		}
+		if due = append(due, p); p.Spec.Demand != nil {
+			c.sampleLoad(s)
 		}
 	}
 	c.states = states
+	return due
 }
 
 // pass observes, decides and acts. It decides on cached records only that nothing needs to change.
-func (c *Controller) pass(ctx context.Context, p *Pool, s *state, demand []lease.Demand) error {
+func (c *Controller) pass(ctx context.Context, p *Pool, s *state, r requests) error {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	f, err := c.observe(ctx, p, s, demand)
+	f, err := c.observe(ctx, p, s, r)
 	if err != nil {
 		return err
 	}

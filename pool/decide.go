@@ -37,6 +37,7 @@ type plan struct {
 func decide(f *facts) decision {
 	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}}
 	p.prove()
+	p.dropReservations()
 	p.classify()
 	switch {
 	case f.pool.Deleting:
@@ -44,7 +45,7 @@ func decide(f *facts) decision {
 		p.deleteDrained()
 		p.shrink()
 	case f.invalid == nil && !f.spec.Paused:
-		p.status.Desired = min(max(int(*f.spec.Replicas), f.need), int(f.spec.MaxInstances))
+		p.status.Desired = min(max(int(*f.spec.Replicas), f.need.members), int(f.spec.MaxInstances))
 		p.deleteDrained()
 		p.surveyZones()
 		p.markBanned()
@@ -179,6 +180,7 @@ func (p *plan) makeRoom() {
 	}
 	if last := p.due[i].ready() && count(p.active(), (*member).ready) == 1; !last || len(p.members) == 1 {
 		p.retire(p.due[i], "")
+		p.status.reserve(p.due[i].UID, p.now) // or a repair could use up the budget during the drain
 		p.due = slices.Delete(p.due, i, i+1)
 	}
 }

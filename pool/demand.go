@@ -2,9 +2,7 @@ package pool
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -23,7 +21,7 @@ func elasticPools(pools []*Pool, states map[proxy.Key]*state) (e elastic) {
 		if p.Spec.Demand == nil || p.Spec.Paused || p.Deleting || Validate(p.Spec) != nil {
 			continue
 		}
-		attributes, g := p.Spec.memberSpec(p.Name, "").Attributes, cmp.Or(states[p.Key], &state{}).growth
+		attributes, g := p.Spec.memberSpec(p.Name, "").Attributes, growth(cmp.Or(states[p.Key], &state{}).growth.Load())
 		e.pools, e.attributes, e.grows = append(e.pools, p), append(e.attributes, attributes), append(e.grows, canGrow(p, g))
 		if g != stalled {
 			e.starting = append(e.starting, attributes)
@@ -32,25 +30,41 @@ func elasticPools(pools []*Pool, states map[proxy.Key]*state) (e elastic) {
 	return e
 }
 
-// assign gives each demand to the first matching pool that can grow. The matching pools before it get it too, so that they show
-// their limit.
-func (e elastic) assign(demand []lease.Demand) map[proxy.Key][]lease.Demand {
-	assigned := map[proxy.Key][]lease.Demand{}
-	for _, d := range demand {
-		for i, p := range e.pools {
-			if !d.Matches(e.attributes[i]) {
-				continue
-			}
-			if assigned[p.Key] = append(assigned[p.Key], d); e.grows[i] {
-				break
-			}
-		}
+// requests are those that a pool could serve with more members.
+type requests struct {
+	capacity []lease.Demand
+	pace     []lease.PaceDemand
+}
+
+// assign gives each demand to the first matching pool that can grow for it. The matching pools before it get it too, so that they
+// show their limit.
+func (e elastic) assign(capacity []lease.Demand, pace []lease.PaceDemand) map[proxy.Key]requests {
+	assigned := map[proxy.Key]requests{}
+	for i, p := range e.pools {
+		var r requests
+		r.capacity, capacity = take(capacity, e.attributes[i], e.grows[i])
+		r.pace, pace = take(pace, e.attributes[i], e.grows[i] && p.Spec.Demand.GrowOnPace)
+		assigned[p.Key] = r
 	}
 	return assigned
 }
 
+// take returns the demands that match some attributes, and those for the next pool.
+func take[D interface{ Matches(map[string]string) bool }](all []D, attributes map[string]string, serves bool) (taken, left []D) {
+	for _, d := range all {
+		matches := d.Matches(attributes)
+		if matches {
+			taken = append(taken, d)
+		}
+		if !matches || !serves {
+			left = append(left, d)
+		}
+	}
+	return taken, left
+}
+
 // growth reports whether the places and the budget of a pool allow another Ready member.
-type growth int
+type growth int32
 
 const (
 	possible growth = iota // a member is on its way, or can be added
@@ -77,42 +91,4 @@ func growthOf(f *facts) growth {
 func canGrow(p *Pool, g growth) bool {
 	blocked := []string{reasonNoCapacity, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
 	return g == possible && p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
-}
-
-// need returns how many members the open leases and the unmet requests call for.
-func need(f *facts, demand []lease.Demand, s *state) int {
-	var least, ready, broken int
-	for i := range f.members {
-		m := &f.members[i]
-		if !m.load.Ended.Before(s.sampled) {
-			least = 1 // its leases may all fall between samples
-		}
-		if m.ready() {
-			ready++
-		} else if m.broken() {
-			broken++
-		}
-	}
-	load, capacity := s.load, int(f.spec.Template.MaxLeases)
-	for _, d := range demand {
-		load += float64(d.Waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
-		least = max(least, broken+min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time
-	}
-	const rounding = 1e-10
-	return max(least, int(math.Ceil(load*100/float64(100-*f.spec.Demand.Free)-rounding)))
-}
-
-// peaks holds each need that no later one has reached, oldest first.
-type peaks []peak
-
-type peak struct {
-	need int
-	at   time.Time
-}
-
-// add records a need, and returns the highest within the last window.
-func (p *peaks) add(need int, now time.Time, window time.Duration) int {
-	*p = slices.DeleteFunc(*p, func(old peak) bool { return old.need <= need || now.Sub(old.at) >= window })
-	*p = append(*p, peak{need, now})
-	return (*p)[0].need
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -20,7 +19,7 @@ type facts struct {
 	spec    Spec  // with defaults
 	invalid error // of the spec
 	members []member
-	need    int    // the highest of the last Demand.Settle
+	need    need   // zero without Demand
 	failure string // of the last pass
 
 	// confirm adds these.
@@ -28,27 +27,21 @@ type facts struct {
 	unseen int             // records that have the name of a member, and that the cache lacks
 }
 
-// sampleLoads adds up the open leases of each pool. It runs before the waiting requests are read, or one that is granted in between
+// sampleLoad adds up the working leases of a pool. It runs before the waiting requests are read, or one that is granted in between
 // would count twice.
-func (c *Controller) sampleLoads(pools []*Pool) {
-	for _, p := range pools {
-		s := c.states[p.Key]
-		if s == nil {
-			continue
-		}
-		names := make([]string, len(s.members))
-		for i, k := range s.members {
-			names[i] = k.String()
-		}
-		s.load = 0
-		for _, load := range c.cfg.Leases.Loads(names) {
-			s.load += load.Share
-		}
+func (c *Controller) sampleLoad(s *state) {
+	names := make([]string, len(s.members))
+	for i, k := range s.members {
+		names[i] = k.String()
+	}
+	s.load = 0
+	for _, load := range c.cfg.Leases.Loads(names) {
+		s.load += load.Share
 	}
 }
 
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
-func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []lease.Demand) (f *facts, err error) {
+func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests) (f *facts, err error) {
 	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
 	if f.now.Sub(s.counted) >= recountInterval {
 		if err := c.recount(ctx, p, s); err != nil {
@@ -58,12 +51,13 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, demand []le
 	if f.members, err = c.readMembers(ctx, s); err != nil {
 		return nil, err
 	}
-	if d := f.spec.Demand; d != nil && f.invalid == nil {
-		f.need = s.needs.add(need(f, demand, s), f.now, time.Duration(d.Settle))
+	if f.spec.Demand != nil && f.invalid == nil {
+		f.need = s.measureNeed(f, r)
 	} else {
-		s.needs = peaks{{p.Status.Desired, f.now}}
+		s.needs, s.pacer = peaks{{p.Status.Desired, f.now}}, pacer{}
 	}
-	s.sampled, s.growth = f.now, growthOf(f)
+	s.sampled = f.now
+	s.growth.Store(int32(growthOf(f)))
 	return f, nil
 }
 

@@ -84,10 +84,13 @@ type Status struct {
 	Proven string `json:"proven,omitempty"`
 	// Creates are those of the last hour, oldest first.
 	Creates []Creates `json:"creates,omitempty"`
+	// Reserved are the creates that are set aside for the successors of members.
+	Reserved []Reservation `json:"reserved,omitempty"`
 	// Resting are the zones whose last create found no capacity.
 	Resting []Rest    `json:"resting,omitempty"`
 	Bans    BanSeries `json:"bans,omitzero"`
 	Usage   Usage     `json:"usage,omitzero"`
+	Sizing  Sizing    `json:"sizing,omitzero"`
 }
 
 // Condition returns the condition of a type. Its status is Unknown before the first pass.
@@ -98,7 +101,7 @@ func (s Status) Condition(t proxy.ConditionType) proxy.Condition {
 
 // Clone returns a copy that shares nothing with s.
 func (s Status) Clone() Status {
-	s.LastReplicas = clone(s.LastReplicas)
+	s.LastReplicas, s.Reserved = clone(s.LastReplicas), slices.Clone(s.Reserved)
 	s.Conditions, s.Creates, s.Resting = slices.Clone(s.Conditions), slices.Clone(s.Creates), slices.Clone(s.Resting)
 	return s
 }

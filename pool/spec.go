@@ -32,7 +32,7 @@ type Spec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=2000
 	MaxInstances int32 `json:"maxInstances"`
-	// CreatesPerHour limits the new instances within any hour. Defaults to MaxInstances, and at least 20.
+	// CreatesPerHour limits the new instances within any hour. Defaults to three times MaxInstances, and at least 20.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
@@ -74,6 +74,9 @@ type Demand struct {
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 10m"
 	Settle proxy.Duration `json:"settle,omitempty"`
+	// GrowOnPace adds members while clients wait for what a site allows each address, and keeps those that bring more pages.
+	// Defaults to false: the pool then only reports that it is limited.
+	GrowOnPace bool `json:"growOnPace,omitempty"`
 }
 
 // ReplaceOnBan says which bans replace a member.
@@ -114,7 +117,7 @@ func (s Spec) WithDefaults() Spec {
 	s = s.Clone()
 	s.Template = s.Template.Canonical()
 	s.Replicas = cmp.Or(s.Replicas, new(int32(1)))
-	s.CreatesPerHour = cmp.Or(s.CreatesPerHour, max(s.MaxInstances, 20))
+	s.CreatesPerHour = cmp.Or(s.CreatesPerHour, max(3*s.MaxInstances, 20)) // to fill, to wake, and to repair each member
 	s.DrainTimeout = cmp.Or(s.DrainTimeout, proxy.Duration(5*time.Minute))
 	if d := s.Demand; d != nil {
 		d.Free, d.Settle = cmp.Or(d.Free, new(int32(20))), cmp.Or(d.Settle, proxy.Duration(10*time.Minute))

@@ -18,6 +18,8 @@ const (
 	reasonNoCapacity     = "NoCapacity"
 	reasonTemplateFails  = "TemplateFails"
 	reasonBansPersist    = "BansPersist"
+	reasonPace           = "Pace"
+	reasonPacePersists   = "PacePersists"
 	reasonWriteFailed    = "WriteFailed"
 	reasonInvalidSpec    = "InvalidSpec"
 )
@@ -41,6 +43,7 @@ func (p *plan) summarize() {
 	p.setCondition(Limited, p.limit.reason != "", cmp.Or(p.limit, note{reason: "WithinLimits"}))
 	ready, why := p.readiness()
 	p.setCondition(Ready, ready, why)
+	p.explainSize()
 	s.Next = message.Join("", p.next())
 }
 
@@ -62,14 +65,34 @@ func (p *plan) worstLimit() note {
 	case p.failure != "":
 		return note{reasonWriteFailed, p.failure}
 	case p.limit.reason != "":
-	case slices.ContainsFunc(p.kept, func(m *member) bool { return m.provisioned().Reason == proxy.ReasonCreateRefused }):
+	case slices.ContainsFunc(p.kept, (*member).awaitsBudget):
 		return p.budgetLimit()
 	case failing >= 0:
 		return note{reasonTemplateFails, p.kept[failing].describe()}
-	case p.need > int(p.spec.MaxInstances):
+	case p.need.members > int(p.spec.MaxInstances):
 		return notef(reasonMaxInstances, "the leases need more than the %d members of maxInstances", p.spec.MaxInstances)
+	case p.need.pace.limited && !p.spec.Paused && !p.pool.Deleting:
+		return p.paceLimit()
 	}
 	return p.limit
+}
+
+// paceLimit says why clients that wait for a pace get no more members. It is zero while the pool finds out whether they should.
+func (p *plan) paceLimit() note {
+	pace := p.need.pace
+	waits := fmt.Sprintf("clients wait for the pace of %q", pace.target)
+	switch {
+	case !p.spec.Demand.GrowOnPace:
+		return notef(reasonPace, "%s; if it limits each address, more members get more pages: set demand.growOnPace", waits)
+	case pace.trying:
+	case p.now.Before(pace.resume):
+		return notef(reasonPacePersists, "%s, and more addresses have brought no more pages; the pool tries again at %v", waits, proxy.At(pace.resume))
+	case p.status.Desired >= int(p.spec.MaxInstances):
+		return notef(reasonMaxInstances, "%s; more than the %d members of maxInstances may get more pages", waits, p.spec.MaxInstances)
+	case p.budget <= 0:
+		return p.budgetLimit()
+	}
+	return note{}
 }
 
 func (p *plan) readiness() (bool, note) {

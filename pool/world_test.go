@@ -92,8 +92,9 @@ func (w *world) lead() {
 	var c *pool.Controller
 	cfg := fleet.Config{
 		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{"lab": cloud{w.backend.Open("test"), w}},
-		Prober:       health.ProberFunc(w.probe),
-		PermitCreate: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitCreate(ctx, p) },
+		Prober:        health.ProberFunc(w.probe),
+		PermitCreate:  func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitCreate(ctx, p) },
+		PermitReplace: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitReplace(ctx, p) },
 	}
 	closeLog := func() error { return nil }
 	if w.leaseFile != "" {

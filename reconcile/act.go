@@ -91,7 +91,7 @@ func (r *Reconciler) delete(ctx context.Context, f *facts, st step) (newFacts bo
 	return false, nil
 }
 
-// retire writes the status that closes the proxy to new leases, if the limiter permits it.
+// retire writes the status that closes the proxy to new leases, if the limiter and PermitReplace permit it.
 func (r *Reconciler) retire(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
 	permit, refusal := r.limiter.permitRetire(ctx, r.Store, f.record)
 	if refusal != nil {
@@ -99,6 +99,10 @@ func (r *Reconciler) retire(ctx context.Context, f *facts, st step) (newFacts bo
 		return true, nil
 	}
 	defer permit.release()
+	if f.permitErr = r.askToReplace(ctx, f.record); f.permitErr != nil {
+		r.limiter.update(f.record) // it does not take the place of another
+		return true, nil
+	}
 	return false, r.writeStatus(ctx, f, st)
 }
 

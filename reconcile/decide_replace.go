@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/proxyfleet/fleet/internal/message"
@@ -28,13 +29,15 @@ func decideReplace(f *facts, s *status) step {
 	return discard(f, s, ReasonReplacing, "")
 }
 
-// decideRetire closes the proxy to new leases, unless too many others are being replaced.
+// decideRetire closes the proxy to new leases, unless too many others are being replaced or its successor is refused.
 func decideRetire(f *facts, s *status) step {
 	switch {
 	case isLimit(f.permitErr):
 		st := keep(f, s, note{text: f.permitErr.Error()})
 		st.after = f.intervals.ProvisioningPoll
 		return st
+	case errors.As(f.permitErr, new(refusedError)):
+		return keep(f, s, note{text: message.Join("replacement waits", f.permitErr.Error())})
 	case f.permitErr != nil:
 		return fail(f.permitErr)
 	}

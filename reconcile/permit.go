@@ -6,7 +6,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// refusedError is a refusal by Reconciler.PermitCreate. Its text is the message for the condition.
+// refusedError is a refusal by Reconciler.PermitCreate or PermitReplace. Its text is the message for the condition.
 type refusedError string
 
 func (e refusedError) Error() string { return string(e) }
@@ -16,12 +16,24 @@ func (r *Reconciler) askPermission(ctx context.Context, p *proxy.Proxy) error {
 	if _, unused := r.permitted.Load(p.Key); unused || r.PermitCreate == nil {
 		return nil
 	}
-	switch refusal, err := r.PermitCreate(ctx, p); {
-	case err != nil:
+	if err := asRefusal(r.PermitCreate(ctx, p)); err != nil {
 		return err
-	case refusal != "":
-		return refusedError(refusal)
 	}
 	r.permitted.Store(p.Key, true)
 	return nil
+}
+
+// askToReplace calls PermitReplace.
+func (r *Reconciler) askToReplace(ctx context.Context, p *proxy.Proxy) error {
+	if r.PermitReplace == nil {
+		return nil
+	}
+	return asRefusal(r.PermitReplace(ctx, p))
+}
+
+func asRefusal(refusal string, err error) error {
+	if err == nil && refusal != "" {
+		return refusedError(refusal)
+	}
+	return err
 }

@@ -47,6 +47,9 @@ type Reconciler struct {
 	// PermitCreate is called before an instance is created, concurrently for different proxies. A refusal is shown in the status,
 	// and the call is repeated later. One permission covers all attempts until an instance exists. Defaults to permitting all.
 	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)
+	// PermitReplace is called like PermitCreate, before a running instance is taken out of service for a successor. After a refusal
+	// the instance serves on. A permission should ensure that PermitCreate permits the successor. Defaults to permitting all.
+	PermitReplace func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// Hasher hashes inputs. Defaults to NewHasher(Fleet).
 	Hasher *Hasher
 	// Health returns the verdict on an incarnation. Defaults to none: no proxy becomes Ready.

@@ -101,6 +101,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 		Providers:       providers,
 		MaxInstances:    limits,
 		PermitCreate:    s.permitCreate,
+		PermitReplace:   s.permitReplace,
 		HealthCheck:     c.HealthCheck,
 		ExitURL:         c.ExitURL,
 		Health:          c.Health,

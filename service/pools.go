@@ -38,6 +38,13 @@ func (s *Service) permitCreate(ctx context.Context, p *proxy.Proxy) (refusal str
 	return s.pools.PermitCreate(ctx, p)
 }
 
+func (s *Service) permitReplace(ctx context.Context, p *proxy.Proxy) (refusal string, err error) {
+	if s.pools == nil {
+		return "", nil
+	}
+	return s.pools.PermitReplace(ctx, p)
+}
+
 func (s *Service) listPools(ctx context.Context) ([]*pool.Pool, error) {
 	if s.cfg.Pools == nil {
 		return nil, nil

@@ -13,6 +13,9 @@ type PoolList = wire.PoolList
 // Pool is the state of a pool.
 type Pool = wire.Pool
 
+// PoolSizing says why a pool has its size.
+type PoolSizing = wire.PoolSizing
+
 // ListPools returns the pools of all namespaces.
 func (c *Client) ListPools(ctx context.Context) (PoolList, error) {
 	var list PoolList

@@ -66,7 +66,7 @@ spec:
             properties:
               createsPerHour:
                 description: CreatesPerHour limits the new instances within any hour.
-                  Defaults to MaxInstances, and at least 20.
+                  Defaults to three times MaxInstances, and at least 20.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
@@ -82,6 +82,11 @@ spec:
                     maximum: 90
                     minimum: 0
                     type: integer
+                  growOnPace:
+                    description: |-
+                      GrowOnPace adds members while clients wait for what a site allows each address, and keeps those that bring more pages.
+                      Defaults to false: the pool then only reports that it is limited.
+                    type: boolean
                   settle:
                     description: Settle is how long the pool keeps the members for
                       its highest need. Defaults to 10m.
@@ -575,6 +580,10 @@ spec:
                     format: date-time
                     pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
                     type: string
+                  trial:
+                    description: Trial is the UID of the one member that gets a new
+                      address because all were banned.
+                    type: string
                   until:
                     format: date-time
                     pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
@@ -662,6 +671,25 @@ spec:
                 description: Replicas is the number of members that are neither draining
                   nor being deleted.
                 type: integer
+              reserved:
+                description: Reserved are the creates that are set aside for the successors
+                  of members.
+                items:
+                  description: Reservation sets a create aside, from the decision
+                    to replace a working instance until its successor is created.
+                  properties:
+                    since:
+                      format: date-time
+                      pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
+                      type: string
+                    uid:
+                      description: UID is that of the member.
+                      type: string
+                  required:
+                  - since
+                  - uid
+                  type: object
+                type: array
               resting:
                 description: Resting are the zones whose last create found no capacity.
                 items:
@@ -681,6 +709,40 @@ spec:
                   - since
                   type: object
                 type: array
+              sizing:
+                description: Sizing says why a pool has its size. Its figures are
+                  a few seconds old.
+                properties:
+                  banned:
+                    description: Banned is the number of members that a target has
+                      banned.
+                    type: integer
+                  cause:
+                    description: Cause says what sets the desired number of members,
+                      for people.
+                    type: string
+                  idle:
+                    description: Idle is the number of leases that only keep a session
+                      or a connection.
+                    type: integer
+                  since:
+                    description: Since is when the figures last changed.
+                    format: date-time
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
+                    type: string
+                  waiting:
+                    description: Waiting is the number of requests that wait for capacity.
+                      Only a pool with demand counts them.
+                    type: integer
+                  waitingForPace:
+                    description: WaitingForPace is the number of requests that wait
+                      for what a site allows each address. Only a pool with demand
+                      counts them.
+                    type: integer
+                  working:
+                    description: Working is the number of leases that carry requests.
+                    type: integer
+                type: object
               usage:
                 description: Usage sums up how long the instances of a pool have existed.
                 properties:

@@ -32,6 +32,28 @@ type Pool struct {
 	Conditions []Condition `json:"conditions"`
 	// Resting has the end of the rest of each zone without capacity.
 	Resting map[string]time.Time `json:"resting,omitempty"`
+	// Sizing says why the pool has its size. Servers up to 0.3.0 leave it out.
+	Sizing *PoolSizing `json:"sizing,omitempty"`
+}
+
+// PoolSizing has the facts that set the size of a pool. They are a few seconds old.
+type PoolSizing struct {
+	// Cause says what sets Pool.Desired, for people.
+	Cause string `json:"cause"`
+	// Working leases carry requests. Idle ones only keep a session or a connection.
+	Working int `json:"working"`
+	Idle    int `json:"idle"`
+	// Demand reports whether the pool follows demand. Only then are the requests counted that wait for capacity or for a pace.
+	Demand         bool `json:"demand"`
+	Waiting        int  `json:"waiting"`
+	WaitingForPace int  `json:"waitingForPace"`
+	// Banned is the number of members that a target has banned.
+	Banned int `json:"banned"`
+	// CreatesLeft is the part of CreatesPerHour that is neither used nor set aside for a replacement.
+	CreatesPerHour int32 `json:"createsPerHour"`
+	CreatesLeft    int   `json:"createsLeft"`
+	// MoreCreates is when the oldest creates stop counting, or zero.
+	MoreCreates time.Time `json:"moreCreates,omitzero"`
 }
 
 // IdleRequest says which leases carry no request, so that pools do not count them.

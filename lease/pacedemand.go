@@ -1,0 +1,183 @@
+package lease
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
+)
+
+// paceMemory is how long the store follows a target after its last page and its last wait for a pace.
+const paceMemory = time.Minute
+
+// PaceDemand describes requests that wait, or have lately waited, for what a target allows each address: an interval, configured or
+// learned, or the end of a rest or a rate limit. More proxies serve them only if the target counts by address, which Pages shows.
+type PaceDemand struct {
+	// Selector is that of the requests. It must not be modified.
+	Selector map[string]string
+	Target   string
+	// Waiting is the number of those that wait now. If none has lately, it is the number of those refused since the last call.
+	Waiting int
+	// Proxies is the number of healthy proxies that the last of them could choose from, or 0 if that is unknown.
+	Proxies int
+	// Pages counts the pages of the target through all proxies, from some earlier time on. For clients that report no success, each
+	// grant and each turn is a page unless it is reported as a fault.
+	Pages int64
+}
+
+// Matches reports whether the requests accept a proxy with these attributes.
+func (d PaceDemand) Matches(attributes map[string]string) bool {
+	return index.Matches(d.Selector, attributes)
+}
+
+// paceWatch follows the targets for whose pace requests wait that an expected proxy could serve.
+type paceWatch struct {
+	targets map[string]*watchedTarget
+	kinds   map[string]*pacedKind // by selector and target
+}
+
+// watchedTarget counts what became of the requests to one target.
+type watchedTarget struct {
+	sent, served, faults int64
+	seen                 int64 // sent and served at the last call of PaceDemand
+	active               time.Time
+}
+
+// pacedKind is the requests with one selector and target.
+type pacedKind struct {
+	PaceDemand
+	refused int
+	waited  time.Time
+}
+
+// note returns the entry for a request that a pace holds back. Beyond the bound it returns one that is not kept.
+func (w *paceWatch) note(selector map[string]string, target string, now time.Time) *pacedKind {
+	key := index.Key(selector, target)
+	if w.kinds[key] == nil {
+		if len(w.kinds) >= maxRefusals {
+			return new(pacedKind)
+		}
+		if w.kinds == nil {
+			w.kinds, w.targets = map[string]*pacedKind{}, map[string]*watchedTarget{}
+		}
+		w.kinds[key] = &pacedKind{PaceDemand: PaceDemand{Selector: maps.Clone(selector), Target: target}}
+	}
+	if w.targets[target] == nil {
+		w.targets[target] = new(watchedTarget)
+	}
+	w.targets[target].active = now
+	return w.kinds[key]
+}
+
+// countRequest counts a grant or a turn.
+func (w *paceWatch) countRequest(target string) {
+	if t := w.targets[target]; t != nil {
+		t.sent++
+	}
+}
+
+func (w *paceWatch) countReport(r Report) {
+	switch t := w.targets[r.Target]; {
+	case t == nil:
+	case r.Outcome == OK:
+		t.served++
+	default:
+		t.faults++
+	}
+}
+
+// collect returns the demands, and begins the next count.
+func (w *paceWatch) collect(now time.Time) (all []PaceDemand) {
+	maps.DeleteFunc(w.targets, func(_ string, t *watchedTarget) bool {
+		if t.sent+t.served > t.seen {
+			t.active, t.seen = now, t.sent+t.served
+		}
+		return now.Sub(t.active) >= paceMemory
+	})
+	for key, k := range w.kinds {
+		t := w.targets[k.Target]
+		if t == nil {
+			delete(w.kinds, key)
+			continue
+		}
+		if k.Pages = max(t.served, t.sent-t.faults); k.Waiting > 0 {
+			k.waited = now
+		} else if now.Sub(k.waited) >= paceMemory { // a gateway asks without a wait before each wait
+			k.Waiting = k.refused
+		}
+		all = append(all, k.PaceDemand)
+		k.Waiting, k.refused = 0, 0
+	}
+	return all
+}
+
+// PaceDemand returns the requests that a pace holds back, if their selector matches an expected proxy. It follows 256 pairs of
+// selector and target. One caller should call it about once a second.
+func (m *Memory) PaceDemand() []PaceDemand {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	if len(m.demand.expected) > 0 {
+		m.notePacedRequests(now)
+		m.notePacedTurns(now)
+	}
+	return m.demand.paced.collect(now)
+}
+
+func (m *Memory) notePacedRequests(now time.Time) {
+	for q := range m.waiting.requests {
+		r := &q.head().request
+		if _, refusal := m.choose(r, now); refusal != nil {
+			if k := m.notePaced(r, refusal, now); k != nil {
+				k.Waiting += q.waiters.Len()
+			}
+		}
+	}
+}
+
+// notePacedTurns counts the calls of Admit. They are tied to their proxies, but the leases that follow them are not.
+func (m *Memory) notePacedTurns(now time.Time) {
+	for q := range m.waiting.turns {
+		attributes, target := q.pinned.candidate.Attributes, q.target.name
+		if !m.overConfiguredRate(target, now) && selectsAny(attributes, m.demand.expected) {
+			k := m.demand.paced.note(attributes, target, now)
+			k.Waiting, k.waited = k.Waiting+q.waiters.Len(), now
+		}
+	}
+}
+
+// notePaced returns the entry for a refused request, or nil unless a pace is the obstacle and an expected proxy matches.
+func (m *Memory) notePaced(r *Request, e *NoMatch, now time.Time) *pacedKind {
+	if !selectsAny(r.Selector, m.demand.expected) || !m.waitsForPace(r.Target, e, now) {
+		return nil
+	}
+	k := m.demand.paced.note(r.Selector, r.Target, now)
+	if r.Session == "" { // a session considers only its own proxy
+		k.Proxies = e.Considered - e.Unhealthy + e.Excluded
+	}
+	return k
+}
+
+// waitsForPace reports whether a refusal is for what a target allows each address.
+func (m *Memory) waitsForPace(target string, e *NoMatch, now time.Time) bool {
+	switch rule := m.rules.of(target); {
+	case e.OverRate: // the learned pace spaces the requests of all proxies
+		return e.Considered > e.Unhealthy && !m.overConfiguredRate(target, now)
+	case e.Paced > 0:
+		return rule.Interval > 0 || m.paces.Refuses(target)
+	}
+	return e.AtCapacity == 0 && e.InCooldown > 0 && (m.paces.Refuses(target) || m.cooldowns.hasRateLimit(target))
+}
+
+// overConfiguredRate reports whether Rule.Rate holds back the requests to a target. It is the same for any number of proxies.
+func (m *Memory) overConfiguredRate(target string, now time.Time) bool {
+	return m.rates.delay(target, now) > 0 && m.rates.byTarget[target].rate == m.rules.of(target).Rate
+}
+
+// hasRateLimit reports whether one of some cooldowns for a target is for a rate limit. It looks at a bounded number, because each
+// refusal may call it.
+func (t *cooldownTable) hasRateLimit(target string) bool {
+	all := t.order.Items()
+	return slices.ContainsFunc(all[:min(len(all), maxRefusals)], func(c *cooldown) bool { return c.target == target && c.outcome == RateLimited })
+}

@@ -1,0 +1,165 @@
+package pool
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// A pool cannot know whether a target counts requests by address, so it tries. A step changes the number of members, and the pages
+// before and after it decide how many stay:
+//
+//	step   pages                        what follows
+//	up     rise with the addresses      the next step up
+//	up     rise less                    the members that account for the rise stay; a pause
+//	up     do not rise                  the new members go; a pause; a step down
+//	down   do not fall                  the next step down
+//	down   fall                         the members return
+//
+// The controller keeps this in memory. A new leader begins with the members that it finds.
+const (
+	// minGain is the factor by which pages must rise to be more than chance.
+	minGain = 1.15
+	// fullShare is the part of their share of pages that new members must bring. They still have to learn their pace.
+	fullShare = 0.7
+	// The pause after a step up that has not paid, which doubles each time.
+	firstPause, lastPause = 10 * time.Minute, time.Hour
+	// headroom is the part of its pace that each member keeps in reserve while no client waits.
+	headroom = 0.2
+)
+
+// pacer finds the number of members for clients that wait for a pace. Its methods read no clock and have no other effects.
+type pacer struct {
+	meter paceMeter
+	size  int      // the members that the pace calls for
+	from  *reading // before the step that is under way, or nil
+	cut   bool     // the last call of observe has given members back
+
+	perAddress float64 // the pages per second of one address, while clients wait
+	useful     int     // a size at which each member has brought pages
+	needed     int     // a size below which pages have fallen
+	pause      time.Duration
+	resume     time.Time // of the steps up
+}
+
+// bounds are the sizes that a step may choose. most is below the present size while members are surplus.
+type bounds struct{ least, most int }
+
+// observe takes the sample of one pass.
+func (p *pacer) observe(s paceSample, b bounds) {
+	p.cut = false
+	if len(s.pages) == 0 { // the crawl is over
+		*p = pacer{}
+		return
+	}
+	r, done := p.meter.add(s)
+	switch {
+	case !done:
+	case !r.starved:
+		p.relax(r)
+	case p.from == nil:
+		p.plan(r, b)
+	case p.size > p.from.members:
+		p.judgeGrowth(r, b)
+	default:
+		p.judgeCut(r, b)
+	}
+}
+
+// relax keeps the members that the pages need, now that clients no longer wait.
+func (p *pacer) relax(r reading) {
+	if p.from != nil {
+		p.from, p.size = nil, max(r.members, p.from.members)
+	}
+	if p.perAddress > 0 {
+		p.size = min(p.size, max(0, int(math.Ceil(r.total()/p.perAddress/(1-headroom)))-r.others))
+	}
+}
+
+// plan begins a step if one is due.
+func (p *pacer) plan(r reading, b bounds) {
+	if r.total() == 0 || b.most < r.members {
+		return
+	}
+	p.size, p.perAddress = r.members, cmp.Or(p.perAddress, r.perAddress())
+	switch {
+	case r.perAddress() < p.perAddress/2 && p.stepDown(r, r.members, b): // the target has changed its limit
+	case r.at.Before(p.resume), p.stepUp(r, b, 2):
+	case r.members > p.useful:
+		p.stepDown(r, r.members, b)
+	}
+}
+
+// stepUp multiplies the addresses, and reports whether there is room. It leaves no remainder that is too small to be judged.
+func (p *pacer) stepUp(r reading, b bounds, factor int) bool {
+	size := r.members + (factor-1)*r.addresses()
+	if 3*size > 2*b.most {
+		size = b.most
+	}
+	if size <= r.members {
+		return false
+	}
+	p.from, p.size, p.perAddress = &r, size, r.perAddress()
+	return true
+}
+
+// stepDown halves a number of members, and reports whether it may. The result is compared with r.
+func (p *pacer) stepDown(r reading, members int, b bounds) bool {
+	size := max(members/2, b.least)
+	if size >= members {
+		return false
+	}
+	p.from, p.size, p.cut = &r, size, true
+	return true
+}
+
+func (p *pacer) judgeGrowth(r reading, b bounds) {
+	from := *p.from
+	p.from, p.size = nil, usefulMembers(from, r)
+	if p.size > from.members && p.size == r.members {
+		p.useful, p.pause, p.perAddress = r.members, 0, r.perAddress()
+		p.stepUp(r, b, 3)
+		return
+	}
+	p.pause = min(max(2*p.pause, firstPause), lastPause)
+	p.resume, p.cut = r.at.Add(p.pause), true
+	if clear := 2*r.addresses() >= 3*from.addresses(); clear && p.size == from.members && p.size != p.needed {
+		p.stepDown(from, from.members, b) // the earlier members may be no better
+	}
+}
+
+func (p *pacer) judgeCut(r reading, b bounds) {
+	from := *p.from
+	p.from, p.size, p.perAddress = nil, usefulMembers(r, from), r.perAddress()
+	switch p.useful = p.size; {
+	case r.members >= from.members: // minAge or other work has kept them
+	case p.size == r.members:
+		p.stepDown(from, r.members, b)
+	case p.size == from.members:
+		p.needed = p.size
+	}
+}
+
+// usefulMembers returns how many of the members of a larger pool bring pages, given the reading of a smaller one.
+func usefulMembers(small, large reading) int {
+	added := large.members - small.members
+	if added <= 0 {
+		return small.members
+	}
+	gain, expected := large.gainOver(small), float64(added)/float64(small.addresses())
+	if gain-1 < min(minGain-1, expected/2) {
+		return small.members
+	}
+	return small.members + int(math.Ceil(float64(added)*min(1, (gain-1)/expected/fullShare)))
+}
+
+// trying reports whether the size is a step up that has not been judged.
+func (p *pacer) trying() bool { return p.from != nil && p.size > p.from.members }
+
+// settled returns the members that pages have justified.
+func (p *pacer) settled() int {
+	if p.trying() {
+		return p.from.members
+	}
+	return p.size
+}
