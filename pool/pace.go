@@ -52,9 +52,16 @@ func (p *pacer) observe(s paceSample, b bounds) {
 		*p = pacer{}
 		return
 	}
-	r, done := p.meter.add(s)
+	if p.meter.limited && p.from == nil && s.members <= b.most && !s.at.Before(p.resume) {
+		p.size = max(p.size, s.members) // a reading may take longer than Demand.Settle
+	}
+	if r, done := p.meter.add(s); done {
+		p.judge(r, b)
+	}
+}
+
+func (p *pacer) judge(r reading, b bounds) {
 	switch {
-	case !done:
 	case !r.starved:
 		p.relax(r)
 	case p.from == nil:
@@ -71,9 +78,11 @@ func (p *pacer) relax(r reading) {
 	if p.from != nil {
 		p.from, p.size = nil, max(r.members, p.from.members)
 	}
+	needed := 0
 	if p.perAddress > 0 {
-		p.size = min(p.size, max(0, int(math.Ceil(r.total()/p.perAddress/(1-headroom)))-r.others))
+		needed = int(math.Ceil(r.total()/p.perAddress/(1-headroom))) - r.others
 	}
+	p.size = min(p.size, max(0, needed))
 }
 
 // plan begins a step if one is due.
@@ -123,7 +132,7 @@ func (p *pacer) judgeGrowth(r reading, b bounds) {
 	}
 	p.pause = min(max(2*p.pause, firstPause), lastPause)
 	p.resume, p.cut = r.at.Add(p.pause), true
-	if clear := 2*r.addresses() >= 3*from.addresses(); clear && p.size == from.members && p.size != p.needed {
+	if large := 2*r.addresses() >= 3*from.addresses(); large && p.size == from.members && p.size != p.needed {
 		p.stepDown(from, from.members, b) // the earlier members may be no better
 	}
 }

@@ -42,6 +42,7 @@ type world struct {
 	leases      *lease.Memory
 	kill        func()
 	spec        pool.Spec
+	boot        time.Duration
 	otherPlaces int // maxInstances of further pools
 
 	mu sync.Mutex
@@ -67,7 +68,7 @@ func fixed(replicas, maxInstances int32) pool.Spec {
 // run calls test when the pool has had two minutes to start.
 func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"}), pools: pool.NewMemory(nil), spec: spec,
+		w := &world{T: t, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"}), pools: pool.NewMemory(nil), spec: spec, boot: boot,
 			instances: map[string]provider.Request{}, held: map[string]lease.Lease{}}
 		for _, prepare := range before {
 			prepare(w)
@@ -253,7 +254,7 @@ func (c cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, er
 func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error) {
 	switch {
 	case err != nil:
-	case time.Since(in.Created) < boot, c.w.instances[in.Incarnation].Placement.Image == badImage:
+	case time.Since(in.Created) < c.w.boot, c.w.instances[in.Incarnation].Placement.Image == badImage:
 		in.State = provider.Provisioning
 	case c.w.diesAtBoot:
 		in.State = provider.Stopped
