@@ -113,7 +113,7 @@ func (f *follower) readIfDue(ctx context.Context, spec Spec) {
 // settle records the result of a read, and returns the time until the next one.
 func (f *follower) settle(err error, refresh time.Duration) time.Duration {
 	if e, ok := errors.AsType[*throttleError](err); ok {
-		if !e.usual() {
+		if !e.usual(f.list != nil) {
 			f.readErr = err
 		}
 		f.log.Debug("list waits for its vendor", "cause", err, "wait", e.wait(refresh))

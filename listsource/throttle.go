@@ -56,9 +56,10 @@ func (e *throttleError) wait(refresh time.Duration) time.Duration {
 	return max(e.asked, min(firstWait<<min(e.refusals-1, 20), refresh))
 }
 
-// usual reports whether the answer is a part of a normal download. A bare 503 for the first page is an outage.
-func (e *throttleError) usual() bool {
-	outage := e.status == http.StatusServiceUnavailable && e.asked == 0 && e.page == 1
+// usual reports whether the answer is a part of a normal download. A bare 503 for the first page is an outage. Without a list in use
+// it counts only from the third, because a problem then ends the wait of a crawler that starts.
+func (e *throttleError) usual(inUse bool) bool {
+	outage := e.status == http.StatusServiceUnavailable && e.asked == 0 && e.page == 1 && (inUse || e.refusals > 2)
 	return !outage && e.refusals <= usualRefusals && e.asked <= usualWait
 }
 
