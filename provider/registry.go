@@ -120,7 +120,9 @@ func newProblem(i int, c Config, err error) error {
 	return problem{fmt.Sprintf("provider %q: ", c.Name), err}
 }
 
-func (p problem) Error() string { return p.of + strings.ReplaceAll(p.err.Error(), "\n", "\n"+p.of) }
+func (p problem) Error() string {
+	return misplaced.Hide(p.of + strings.ReplaceAll(p.err.Error(), "\n", "\n"+p.of))
+}
 
 func (p problem) Unwrap() error { return p.err }
 

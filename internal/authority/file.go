@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
@@ -22,6 +23,9 @@ const validYears = 10
 
 // LoadOrCreate reads the CA in a file, after [Create].
 func LoadOrCreate(path string) (tls.Certificate, error) {
+	if err := misplaced.Path(path); err != nil {
+		return tls.Certificate{}, fmt.Errorf("the file of the CA %w", err)
+	}
 	if err := Create(path); err != nil {
 		return tls.Certificate{}, fmt.Errorf("the CA in %s: %w", path, err)
 	}

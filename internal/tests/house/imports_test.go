@@ -100,7 +100,7 @@ var house = rules{
 			"the request path knows a lease store, and neither of its fronts"},
 		{"./internal/blame ./internal/keeper", "./lease ./internal/pause",
 			"they know leases and outcomes, and no protocol"},
-		{"./internal/authority", "./internal/smallfile",
+		{"./internal/authority", "./internal/misplaced ./internal/smallfile",
 			"it issues certificates, and knows nothing of the gateway"},
 		{"./gateway/internal/socks5", "",
 			"it has only the messages of the protocol"},
