@@ -106,7 +106,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	l := &o.service.Lease
 	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "TTL of a lease whose request names none")
 	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "longest TTL that may be asked for")
-	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban; if given, also after a 429")
+	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban; giving it turns learning of paces off, so a 429 starts it too")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
 	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
