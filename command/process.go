@@ -46,7 +46,7 @@ type process struct {
 
 // openProcess sets up spans and metrics, and binds the addresses.
 func openProcess(ctx context.Context, o runOptions, a access, c *manifest.Configuration, log *slog.Logger) (_ *process, err error) {
-	if err := o.checkRules(c); err != nil {
+	if err := o.checkConflicts(c); err != nil {
 		return nil, err
 	}
 	p := &process{options: o, configuration: c, access: a, log: log, ending: make(chan struct{})}

@@ -25,9 +25,12 @@ func (o *runOptions) addRule(text string) error {
 	return nil
 }
 
-// checkRules refuses a name that has a rule both in a flag and in the documents. A service would refuse it too, but a replica makes
-// its first one only when it leads.
-func (o *runOptions) checkRules(c *manifest.Configuration) error {
+// checkConflicts refuses a rule or a byte limit that both a flag and the documents declare. A service would refuse it too, but a
+// replica makes its first one only when it leads.
+func (o *runOptions) checkConflicts(c *manifest.Configuration) error {
+	if err := manifest.ValidateByteLimits(slices.Concat(o.service.ByteLimits, c.ByteLimits)); err != nil {
+		return fmt.Errorf("--byte-limit conflicts with the FleetConfiguration: %w", err)
+	}
 	for _, r := range o.service.Lease.Targets {
 		if slices.ContainsFunc(c.Targets, func(t manifest.Target) bool { return t.Name == r.Name }) {
 			return fmt.Errorf("--rule: %.64q has a rule already in the FleetConfiguration: merge the two", r.Name)

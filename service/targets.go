@@ -26,7 +26,7 @@ type targets struct {
 
 	// These describe the latest edit.
 	invalid      atomic.Bool // follow cannot read it
-	refused      atomic.Bool // the store refuses its rules
+	refused      atomic.Bool // its rules or byte limits conflict with those of the program
 	needsRestart atomic.Bool // it changes more than the targets
 }
 
@@ -46,14 +46,18 @@ func sameAtStart(a, b manifest.Configuration) bool {
 func (t *targets) apply(c *manifest.Configuration) {
 	c = cmp.Or(c, &manifest.Configuration{})
 	t.applyByteLimits(c)
+	t.applyRules(c)
+	now := t.inForce.Load()
+	t.refused.Store(!sameTargets(c, now) || !sameByteLimits(c, now))
+	t.needsRestart.Store(!sameAtStart(*c, *now))
+}
+
+func (t *targets) applyRules(c *manifest.Configuration) {
 	next := *t.inForce.Load()
-	t.needsRestart.Store(!sameAtStart(*c, next))
 	if sameTargets(c, &next) {
-		t.refused.Store(false)
 		return
 	}
-	err := t.leases.SetTargets(t.rules(c))
-	if t.refused.Store(err != nil); err != nil {
+	if err := t.leases.SetTargets(t.rules(c)); err != nil {
 		t.log.Error("the rules for targets are not applied", "err", err)
 		return
 	}

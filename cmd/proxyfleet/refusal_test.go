@@ -35,6 +35,7 @@ func TestRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := map[string]string{"empty": "", "blank": "\n", "token": "secret\n", "phrase": "open sesame\n", "json.db": `{"proxies": []}`, "truncated.db": string(whole[:5000])}
+	files["kubeconfig"] = "{current-context: a, contexts: [{name: a, context: {cluster: a}}], clusters: [{name: a, cluster: {server: 'http://127.0.0.1:1'}}]}"
 	for name, content := range files {
 		if err := os.WriteFile(p.path(name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -47,6 +48,11 @@ func TestRefusals(t *testing.T) {
 	supervised := func(flags ...string) []string {
 		return append([]string{"run", "-f", "{file}", "--invalid-exit-code", "78"}, flags...)
 	}
+	const configuration = "apiVersion: crawl.example.com/v1alpha1\nkind: FleetConfiguration\nfleetID: home\n"
+	configured := func(field string) string {
+		return strings.Replace(ok, "kind: FleetConfiguration", "kind: FleetConfiguration\n"+field, 1)
+	}
+	cluster := []string{"--kubernetes", "--kubeconfig", "{dir}/kubeconfig"}
 	tests := []struct {
 		name     string
 		document string   // defaults to a good one
@@ -63,6 +69,13 @@ func TestRefusals(t *testing.T) {
 		{name: "invalid token, for a supervisor", args: supervised("--token-file", "{dir}/phrase"), code: 78, want: "holds characters"},
 		{name: "invalid clients, for a supervisor", args: supervised("--clients-file", "{dir}/phrase"), code: 78, want: "want three words"},
 		{name: "invalid certificate, for a supervisor", args: supervised("--tls-cert-file", "{dir}/token", "--tls-key-file", "{dir}/token"), code: 78, want: "TLS certificate"},
+		{name: "another fleet's state, for a supervisor", document: configured("fleetID: other"), args: supervised("--state", "{dir}/other.db"), code: 78, want: `belongs to fleet "`},
+		{name: "a rule twice, for a supervisor", document: configured("targets: [{name: a.test}]"), args: supervised("--rule", "a.test"), code: 78, want: "has a rule already"},
+		{name: "not YAML, with Valkey", document: "kind: [Proxy", args: supervised("--leases", "valkey://127.0.0.1:1/a"), code: 78, want: "document 1: "},
+		{name: "not YAML, in a cluster", document: "kind: [Proxy", args: supervised(cluster...), code: 78, want: "document 1: "},
+		{name: "invalid kubeconfig, for a supervisor", document: configuration, args: supervised("--kubernetes", "--kubeconfig", "{dir}/phrase"), code: 78, want: "no cluster was found"},
+		{name: "two identities, for a supervisor", document: configuration, args: supervised(append(cluster, "--fleet-id", "other")...), code: 78, want: "set only one of them"},
+		{name: "locked state, for a supervisor", args: supervised("--state", "{dir}/locked.db"), want: "is in use by another process"},
 		{name: "missing token, for a supervisor", args: supervised("--token-file", "{dir}/nowhere"), want: "no such file"},
 		{name: "missing certificate, for a supervisor", args: supervised("--tls-cert-file", "{dir}/nowhere", "--tls-key-file", "{dir}/token"), want: "no such file"},
 		{name: "address in use, for a supervisor", args: supervised("--listen", taken.Addr().String()), want: "address already in use"},
@@ -78,7 +91,7 @@ func TestRefusals(t *testing.T) {
 		{name: "unknown type of provider", document: strings.Replace(ok, "type: local", "type: lokal", 1), want: `provider "here": type: "lokal" is not known; the types are ec2, example, gcp, kvm, kvm2, local, pod, proxmox`},
 		{name: "unknown field of a provider", document: strings.Replace(ok, "addresses:", "adresses:", 1), want: "config.adresses: there is no such field"},
 		{name: "no identity for what lasts", document: lasting, want: `fleetID is required: instances of provider "here" outlive this process`},
-		{name: "identity of another fleet", document: strings.Replace(ok, "kind: FleetConfiguration", "kind: FleetConfiguration\nfleetID: other", 1),
+		{name: "identity of another fleet", document: configured("fleetID: other"),
 			args: []string{"run", "-f", "{file}", "--state", "{dir}/other.db"}, want: `belongs to fleet "`},
 
 		{name: "empty token file", args: []string{"run", "-f", "{file}", "--token-file", "{dir}/empty"}, want: "token file {dir}/empty is empty"},
