@@ -73,7 +73,7 @@ slow-kvm2:
 	CONFORMANCE=all $(SLOWTEST) -race -run '^Test(ConformanceOverQEMU)$$' ./provider/kvm2
 
 slow-guest:
-	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBecomesProxy)$$' ./nocloud
+	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBecomesProxy|DebianFinishesInterruptedSetUp)$$' ./nocloud
 
 slow-backend-guests:
 	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBootsWhatProvidersSend)$$' ./nocloud

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,6 +120,48 @@ func TestDebianBecomesProxy(t *testing.T) {
 	})
 	if t.Failed() {
 		t.Logf("what cloud-init says:\n%s", debian.run(t, "cat /run/cloud-init/result.json; tail -n 60 /var/log/cloud-init-output.log"))
+	}
+}
+
+// The guest is reset while dpkg installs Squid, and finds no mirror at first when it is back. It boots what Proxmox VE gets, whose
+// set-up has the most steps.
+func TestDebianFinishesInterruptedSetUp(t *testing.T) {
+	if os.Getenv("GUESTS") == "" {
+		t.Skip("set GUESTS=1 to boot a Debian")
+	}
+	b := newBed(t)
+	var down atomic.Bool
+	mirror := b.serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if down.Load() {
+			http.NotFound(w, r)
+			return
+		}
+		packages.ServeHTTP(w, r)
+	}))
+	image := command(t, 20*time.Minute, "", "../hack/testenv/libvirt/full.sh")
+	seed := sentToProxmox(t, strings.TrimSuffix(b.userData(t, mirror), awkward)+withoutAgent, b.Gateway+"/32")
+	debian := b.start(t, guest{name: "debian", image: image, mebibytes: 1024, firmware: uefi}, seed)
+
+	debian.await(t, `timeout 300 sh -c 'until [ -e /usr/sbin/squid ]; do sleep 0.5; done' && systemctl kill --signal=STOP cloud-final`)
+	if debian.run(t, "dpkg --audit squid") == "" {
+		t.Fatal("Squid was installed before the reset")
+	}
+	down.Store(true)
+	b.virsh(t, "reset", "debian")
+	t.Log("the guest was reset")
+	debian.await(t, `sleep 5; [ "$(systemctl show --value -p NRestarts proxyfleet-setup)" -gt 0 ]`)
+	down.Store(false)
+	t.Log("an attempt has failed, and the mirror is back")
+	debian.await(t, `sleep 10; journalctl -n 20 -u proxyfleet-setup; [ "$(systemctl is-enabled proxyfleet-setup)" = disabled ]`)
+
+	proxy, target := net.JoinHostPort(debian.address, "3128"), b.serve(t, http.HandlerFunc(headers))
+	b.tryProxy(t, proxy, target)
+	holdTunnels(t, proxy, target, 1000)
+	if got := b.virsh(t, "domifaddr", "debian", "--source", "agent"); !strings.Contains(got, debian.address) {
+		t.Errorf("the agent reports %q, want %s", got, debian.address)
+	}
+	if got := debian.run(t, "cloud-init status --wait >/dev/null; dpkg --audit; cat /root/ran"); got != "ran once" {
+		t.Errorf("dpkg and the user's command left %q, want only %q", got, "ran once")
 	}
 }
 
@@ -303,8 +346,25 @@ func (b bed) start(t *testing.T, g guest, seed []byte) login {
 // run runs a command as root and returns its output.
 func (l login) run(t *testing.T, script string) string {
 	t.Helper()
-	return command(t, 15*time.Minute, script, "ssh", "-F", "none", "-i", l.key, "-o", "BatchMode=yes", "-o", "ConnectTimeout=30",
-		"-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "LogLevel=ERROR", "debian@"+l.address, "sudo sh -s")
+	return command(t, 15*time.Minute, script, "ssh", l.arguments()...)
+}
+
+// await repeats a command until it succeeds, also while the guest boots.
+func (l login) await(t *testing.T, script string) {
+	t.Helper()
+	poll.Within(t, 25*time.Minute, func() string {
+		cmd := exec.CommandContext(t.Context(), "ssh", l.arguments()...)
+		cmd.Stdin = strings.NewReader(script)
+		if said, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Sprintf("%s: %v: %s", script, err, said)
+		}
+		return ""
+	})
+}
+
+func (l login) arguments() []string {
+	return []string{"-F", "none", "-i", l.key, "-o", "BatchMode=yes", "-o", "ConnectTimeout=30", "-o", "StrictHostKeyChecking=no",
+		"-o", "UserKnownHostsFile=/dev/null", "-o", "LogLevel=ERROR", "debian@" + l.address, "sudo sh -s"}
 }
 
 // command runs a program of this machine and returns its output.

@@ -29,11 +29,17 @@ func TestCloudInitReadsWhatProvidersSend(t *testing.T) {
 		t.Errorf("parts of EC2's user data (-want +got):\n%s", diff)
 	}
 	seed := files(t, sentToProxmox(t, user))
+	withAgent := sample()
+	withAgent.GuestAgent = true
+	setup = part{setup.Kind, []byte(vendorData(t, withAgent).Reveal())}
 	got = taken(t, secret.New(seed["vendor-data"]))
-	if seed["user-data"] != user || len(got) != 2 || !cmp.Equal(got[0], setup) || got[1].Kind != setup.Kind {
-		t.Errorf("the seed has the user-data %q and the vendor-data %q, want the set-up and the agent's script", seed["user-data"], got)
+	if seed["user-data"] != user || !cmp.Equal(got, []part{setup}) {
+		t.Errorf("the seed has the user-data %q and the vendor-data %q, want the set-up with the agent", seed["user-data"], got)
 	}
 }
+
+// withoutAgent is cloud-config that makes the guest lack QEMU's agent, as cloud images do.
+const withoutAgent = "bootcmd: [systemctl stop qemu-guest-agent, dpkg --purge qemu-guest-agent]\n"
 
 // The bytes that a provider sends to its backend make a proxy of a stock Debian.
 func TestDebianBootsWhatProvidersSend(t *testing.T) {
@@ -41,7 +47,6 @@ func TestDebianBootsWhatProvidersSend(t *testing.T) {
 		t.Skip("set GUESTS=1 to boot a Debian")
 	}
 	t.Run("proxmox", func(t *testing.T) {
-		const withoutAgent = "bootcmd: [systemctl stop qemu-guest-agent, dpkg --purge qemu-guest-agent]\n" // as in cloud images
 		b := newBed(t)
 		debian := b.becomesProxy(t, sentToProxmox(t, b.userData(t, b.serve(t, packages))+withoutAgent, b.Gateway+"/32"))
 		if got := debian.run(t, "grep -c 'install qemu-guest-agent' /var/log/apt/history.log"); got != "1" {

@@ -33,6 +33,9 @@ type Proxy struct {
 	AllowedDestinations []netip.Prefix
 	// AllowMailPorts allows destination ports 25, 465 and 587. Clouds suspend accounts that send spam. Defaults to false.
 	AllowMailPorts bool
+	// GuestAgent makes [VendorData] also install and start QEMU's guest agent, which tells a hypervisor the machine's address. Defaults to
+	// false.
+	GuestAgent bool
 }
 
 var (
@@ -43,14 +46,18 @@ var (
 )
 
 // VendorData returns a shell script that cloud-init runs at the end of the first boot. It is not cloud-config, because a key such as
-// runcmd in the user's document would replace the set-up. The script is deterministic and holds only a hash of the password. The error
-// lists all problems of p.
+// runcmd in the user's document would replace the set-up. If the set-up fails or a reboot interrupts it, the systemd service
+// proxyfleet-setup repeats it until it succeeds. The script is deterministic and holds only a hash of the password. The error lists
+// all problems of p.
 func VendorData(p Proxy) (secret.Text, error) {
 	config, passwd, err := p.files()
 	if err != nil {
 		return secret.Text{}, err
 	}
-	script, err := fill("setup.sh", setup, struct{ Config, Passwd string }{config, passwd})
+	script, err := fill("setup.sh", setup, struct {
+		Config, Passwd string
+		GuestAgent     bool
+	}{config, passwd, p.GuestAgent})
 	return secret.New(script), err
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -29,15 +30,18 @@ import (
 )
 
 // machine runs the script that it reads, in file systems of its own, as cloud-init does on a machine whose image has squid
-// already. There is no systemd, so the stub of systemctl says what it was asked for, and squid then runs in the foreground.
+// already. There is no systemd, so the stub of systemctl says what it was asked for, and squid then runs in the foreground
+// with the limit of files that systemd would set.
 const machine = `set -eu
-for dir in /etc/squid /usr/local/sbin /run /var/log/squid; do mount -t tmpfs tmpfs "$dir"; done
+for dir in /etc/squid /etc/systemd/system /usr/local/sbin /run /var/log/squid; do mount -t tmpfs tmpfs "$dir"; done
 chown proxy:proxy /var/log/squid
 printf '#!/bin/sh\necho "systemctl $*"\n' >/usr/local/sbin/systemctl
+ln -s /bin/true /usr/local/sbin/sync
 chmod 755 /usr/local/sbin/systemctl
 sh -s
 printf '%s' "$MORE_CONFIG" >>/etc/squid/squid.conf
 stat -c '%A %U:%G %n' /etc/squid/*
+ulimit -S -n 1024
 exec squid -N -d 1
 `
 
@@ -181,6 +185,45 @@ func TestSquidAsksForThePassword(t *testing.T) {
 			t.Errorf("headers that the target got (-want +got):\n%s", diff)
 		}
 	})
+}
+
+func TestSquidHoldsManyTunnels(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(headers))
+	t.Cleanup(target.Close)
+	p := sample()
+	p.AllowedDestinations = prefixes("127.0.0.1/32")
+	proxy, _ := setUp(t, p)
+	holdTunnels(t, proxy, target.URL, 1000)
+}
+
+// holdTunnels opens n tunnels as the owner and keeps them, and then gets a page through each.
+func holdTunnels(t *testing.T, proxy, target string, n int) {
+	t.Helper()
+	host := strings.TrimPrefix(target, "http://")
+	password, _ := owner.Password()
+	login := base64.StdEncoding.EncodeToString([]byte(owner.Username() + ":" + password))
+	tunnels := make([]net.Conn, n)
+	ask := func(i int, method, request string) {
+		_ = tunnels[i].SetDeadline(time.Now().Add(poll.Patience))
+		_, _ = io.WriteString(tunnels[i], method+" "+request+"\r\nHost: "+host+"\r\n\r\n") // the read fails too
+		resp, err := http.ReadResponse(bufio.NewReader(tunnels[i]), &http.Request{Method: http.MethodHead})
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s in tunnel %d: %v, %v", method, i+1, resp, err)
+		}
+		_ = resp.Body.Close()
+	}
+	for i := range tunnels {
+		conn, err := net.DialTimeout("tcp", proxy, poll.Patience)
+		if err != nil {
+			t.Fatalf("tunnel %d: %v", i+1, err)
+		}
+		defer conn.Close()
+		tunnels[i] = conn
+		ask(i, http.MethodConnect, host+" HTTP/1.1\r\nProxy-Authorization: Basic "+login)
+	}
+	for i := range tunnels {
+		ask(i, http.MethodHead, "/ HTTP/1.1")
+	}
 }
 
 // confined returns lines of configuration with which Squid hands every request that it allows to a server of the test, and contacts

@@ -214,12 +214,10 @@ func secretName(r provider.Request) string {
 	return fmt.Sprintf("%s-%x", r.Name, sum[:5])
 }
 
-// inContainer is appended to Squid's configuration. The file system is read-only and the log goes to standard error. Squid allocates
-// memory per possible file descriptor, and some runtimes allow a billion.
+// inContainer is appended to Squid's configuration. The file system is read-only and the log goes to standard error.
 const inContainer = `
 pid_filename none
 cache_log /dev/null
-max_filedescriptors 16384
 `
 
 // secret returns the Secret for pod, which owns it.

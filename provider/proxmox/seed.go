@@ -14,20 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/nocloud"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/backend"
-	"github.com/proxyfleet/fleet/secret"
 )
-
-// agentSetup follows the set-up of the proxy. Cloud images lack the agent, which is the only source of a machine's address.
-const agentSetup = `#!/bin/sh
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive
-for _ in $(seq 30); do
-	command -v qemu-ga >/dev/null && break
-	apt-get -o DPkg::Lock::Timeout=300 --quiet --yes --no-install-recommends install qemu-guest-agent && break
-	sleep 10
-	apt-get --quiet update
-done
-systemctl start qemu-guest-agent
-`
 
 // seedFile returns the name of a seed. Each incarnation has its own, because an upload overwrites.
 func seedFile(m marks) string {
@@ -45,13 +32,13 @@ func (p *machines) parseSeed(volume string) (marks, bool) {
 }
 
 func (s settings) seed(p plan) ([]byte, error) {
-	setup, err := nocloud.VendorData(s.access.Proxy(p.Request))
+	squid := s.access.Proxy(p.Request)
+	squid.GuestAgent = true // cloud images lack the agent, which is the only source of a machine's address
+	setup, err := nocloud.VendorData(squid)
 	if err != nil {
 		return nil, err
 	}
-	return nocloud.Seed{
-		InstanceID: p.marks.incarnation, Hostname: p.Name, UserData: p.CloudInit, VendorData: nocloud.Combine(setup, secret.New(agentSetup)),
-	}.ISO()
+	return nocloud.Seed{InstanceID: p.marks.incarnation, Hostname: p.Name, UserData: p.CloudInit, VendorData: setup}.ISO()
 }
 
 func (p *machines) uploadSeed(ctx context.Context, c *client, planned plan) error {
