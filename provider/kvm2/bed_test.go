@@ -32,3 +32,5 @@ func TestDeleteUnseen(t *testing.T) { bed.DeleteUnseen(t) }
 func TestUnknownStatus(t *testing.T) { bed.UnknownStatus(t) }
 
 func TestCallLog(t *testing.T) { bed.CallLog(t) }
+
+func TestUpgradeReplacesNothing(t *testing.T) { bed.Upgrade(t) }

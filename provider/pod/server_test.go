@@ -28,6 +28,7 @@ func TestAPIServer(t *testing.T) {
 	s := startServer(t, cluster.Config{})
 	t.Run("conformance", func(t *testing.T) { testConformance(t, s) })
 	t.Run("pod", func(t *testing.T) { testPod(t, s) })
+	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, s) })
 	t.Run("deaths", func(t *testing.T) { testDeaths(t, s) })
 	t.Run("taken back", func(t *testing.T) { testTakenBack(t, s) })
 	t.Run("denials", func(t *testing.T) { testDenials(t, s) })

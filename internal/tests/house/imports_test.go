@@ -152,6 +152,8 @@ var house = rules{
 			"three providers share it, so it knows no SDK; what otelhttp would take from global state it is given"},
 		{"./provider/internal/backend/backendtest", "./secret ./provider ./provider/providertest ./provider/internal/backend ./internal/testbed/poll sigs.k8s.io/yaml",
 			"it drives any provider by its contract"},
+		{"./provider/internal/upgradetest", "./secret ./proxy ./provider ./reconcile ./internal/testbed/poll",
+			"it runs the reconciler over any provider"},
 		{"./internal/testbed/cloudapi ./internal/testbed/pvetest ./internal/testbed/ec2test", "./internal/testbed/cloudapi",
 			"a backend to test against shares no code with its provider or an SDK"},
 		{"./provider/gcp/gcptest", "cloud.google.com/go/compute/apiv1/computepb google.golang.org/protobuf/...",
@@ -162,7 +164,7 @@ var house = rules{
 			"a provider knows its contract and its backend; what both libvirt providers need alike is shared, neither knows the other"},
 		{"./provider/internal/libvirt", "./secret ./internal/pause ./provider ./nocloud golang.org/x/crypto/ssh/... github.com/digitalocean/go-libvirt/... libvirt.org/go/libvirtxml",
 			"a provider knows its contract and its backend; libvirt's own types of its XML spare us ours"},
-		{"./provider/internal/libvirt/libvirttest", "./internal/testbed/poll ./internal/testbed/testenv ./secret ./provider ./provider/providertest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
+		{"./provider/internal/libvirt/libvirttest", "./internal/testbed/poll ./internal/testbed/testenv ./secret ./provider ./provider/providertest ./provider/internal/upgradetest ./provider/internal/libvirt ./internal/testbed/hypervisor libvirt.org/go/libvirtxml",
 			"both libvirt providers pass the same tests, over the same hypervisor; it knows neither"},
 
 		{"./api/v1alpha1", "./listsource ./secret ./proxy ./pool ./provider/monitor k8s.io/apimachinery/...",

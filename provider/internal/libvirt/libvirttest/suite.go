@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/internal/upgradetest"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -63,6 +64,13 @@ func (b *Bed) ConformanceOverQEMU(t *testing.T, few ...string) {
 			},
 		}
 	})
+}
+
+// Upgrade checks that a machine of a release stays.
+func (b *Bed) Upgrade(t *testing.T) {
+	p := b.TestDriver(t).Open(t, upgradetest.Fleet)
+	Run(t, p)
+	upgradetest.Keeps(t, p, provider.Placement{}, upgradetest.Unplaced)
 }
 
 // cloudInit has the tiny guest run tinyproxy.
