@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/backend"
 )
 
-// Delete stops the machine and starts its removal. The API addresses a machine by its VMID alone, which the successor shares, so
+// Delete stops the machine and removes it. The API addresses a machine by its VMID alone, which the successor shares, so
 // each step directly follows a comparison of the incarnation.
 func (p *machines) Delete(ctx context.Context, ref provider.Ref) error {
 	id, err := p.parseID(ctx, ref.ID)
@@ -46,13 +46,20 @@ func (c *client) stop(ctx context.Context, g guest) error {
 	return c.await(ctx, task)
 }
 
-// destroy starts the removal of a stopped machine and its seed, unless a task may still start it. It reports whether the removal has begun.
+// destroy removes a stopped machine and its seed, unless a task may still start it. It reports whether the removal has at least begun.
+//
+// It waits for the task, which alone shows a failure. It does not ask for destroy-unreferenced-disks: that search fails if any storage
+// of the node is offline.
 func (p *machines) destroy(ctx context.Context, c *client, g guest) (bool, error) {
 	in, err := p.observeHalted(ctx, c, g)
 	if err != nil || in.State != provider.Stopped {
 		return in.State == provider.Terminating, err
 	}
-	if err := c.call(ctx, http.MethodDelete, g.route(), url.Values{"purge": {"1"}, "destroy-unreferenced-disks": {"1"}}, new(upid)); err != nil {
+	var task upid
+	if err := c.call(ctx, http.MethodDelete, g.route(), url.Values{"purge": {"1"}}, &task); err != nil {
+		return false, err
+	}
+	if err := c.await(ctx, task); err != nil {
 		return false, err
 	}
 	_ = p.deleteSeed(ctx, c, g.Node, g.marks()) // Run tries again, and reports a failure

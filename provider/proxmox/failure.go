@@ -20,6 +20,7 @@ const (
 	unexpectedResponse   = "UnexpectedResponse"
 	noQuorum             = "NoQuorum"
 	nodeDown             = "NodeDown"
+	nodeRestarting       = "NodeRestarting"
 	unknownNode          = "UnknownNode"
 	storageUnavailable   = "StorageUnavailable"
 	storageFull          = "StorageFull"

@@ -63,7 +63,7 @@ func (p *machines) observe(ctx context.Context, c *client, g guest, planned mark
 	case !p.owns(g.marks(), uid):
 		return provider.Instance{}, &provider.Error{Class: provider.ErrNotFound}
 	case g.halted() && !g.held():
-		return p.observeHalted(ctx, c, g)
+		return p.observeAfterNode(ctx, c, g)
 	}
 	host, err := c.address(ctx, g)
 	if err != nil {
@@ -76,6 +76,21 @@ func (p *machines) observe(ctx context.Context, c *client, g guest, planned mark
 		}
 	})
 	return p.instance(g, host), nil
+}
+
+// observeAfterNode is observeHalted, but does not call a machine Stopped that its node is about to start. It asks the node first, because
+// the start may end in between.
+func (p *machines) observeAfterNode(ctx context.Context, c *client, g guest) (provider.Instance, error) {
+	restarting, err := c.restarting(ctx, g.Node)
+	if err != nil {
+		return provider.Instance{}, err
+	}
+	in, err := p.observeHalted(ctx, c, g)
+	if restarting && in.State == provider.Stopped {
+		in.State, in.Reason = provider.Provisioning, nodeRestarting
+		in.Message = cmp.Or(in.Message, "the node "+g.Node+" shuts down or has just started")
+	}
+	return in, err
 }
 
 // observeHalted tells a machine that has stopped from one that is about to start or to be removed. It reads the machine again after

@@ -14,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/pvetest"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
+	"github.com/proxyfleet/fleet/provider/internal/upgradetest"
 	"github.com/proxyfleet/fleet/provider/proxmox"
 )
 
@@ -180,7 +181,8 @@ func TestNewMachineIsNeverStopped(t *testing.T) {
 func TestDestroyedLockIsNeitherGoneNorTaken(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bed) {
 		in := b.Boot(b.request)
-		b.WantError(b.Delete(t.Context(), backendtest.Ref(in)), "")
+		b.Inject(cloudapi.Fault{Call: "destroy", Lose: true})
+		b.WantError(b.Delete(t.Context(), backendtest.Ref(in)), "transient/Unreachable")
 		b.Want(in, "Terminating")
 		time.Sleep(step)
 		b.Want(in, "transient/Locked")
@@ -188,9 +190,62 @@ func TestDestroyedLockIsNeitherGoneNorTaken(t *testing.T) {
 		b.WantError(err, "transient/Locked")
 		time.Sleep(step)
 		b.Want(in, "not_found")
+	})
+}
+
+func TestDeleteLeavesNothingBesideOfflineStorage(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		b.With(func(s *pvetest.State) { s.OfflineStorage = "backups" })
+		b.Remove(b.Boot(b.request))
 		if left := b.Leftovers(); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}
+	})
+}
+
+func TestFailedRemovalIsAnError(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		const cause = "can't lock file '/var/lock/qemu-server/lock.conf' - got timeout"
+		in := b.Boot(b.request)
+		b.With(func(s *pvetest.State) { s.DestroyFails = cause })
+		for range 2 {
+			err := b.Delete(t.Context(), backendtest.Ref(in))
+			if b.WantError(err, "transient/TaskFailed"); !strings.Contains(err.Error(), cause) {
+				t.Errorf("Delete returned %v, want the cause", err)
+			}
+		}
+		b.With(func(s *pvetest.State) { s.DestroyFails = "" })
+		b.Remove(in)
+		b.audit(1, 0)
+	})
+}
+
+// The fleet would replace a machine that is Stopped.
+func TestRebootOfNodeStopsNoMachine(t *testing.T) {
+	for _, stage := range []time.Duration{step, 5 * time.Minute, 9 * time.Minute} {
+		bubble(t, func(t *testing.T, b *bed) {
+			b.config["endpoints"] = []string{"https://pve1"}
+			b.restart()
+			in := b.Boot(b.request)
+			b.Reboot(placement.Zone, int(stage/step))
+			for began := time.Now(); time.Since(began) < 5*stage; time.Sleep(stage / 5) {
+				b.restart() // a new process knows nothing of the past
+				if got := b.State(in); got != "Provisioning" && got != "transient/NodeDown" {
+					t.Fatalf("%v into a reboot of %v, the machine is %s", time.Since(began), 5*stage, got)
+				}
+			}
+			b.Await(in, "Running")
+			b.Interrupt(in.Incarnation)
+			b.Await(in, "Stopped")
+		})
+	}
+}
+
+func TestDeleteDoesNotWaitForRestartedNode(t *testing.T) {
+	bubble(t, func(_ *testing.T, b *bed) {
+		in := b.Boot(b.request)
+		b.Reboot(placement.Zone, 100)
+		b.Remove(in)
 	})
 }
 
@@ -311,4 +366,10 @@ func TestRequestsPerHour(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUpgradeReplacesNothing(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		upgradetest.Keeps(t, b.Provider, placement, "v1-000bbf342e2c9da4602eb4fcb379f5b0")
+	})
 }

@@ -1,6 +1,7 @@
 package pvetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -47,6 +48,7 @@ func (c *Cluster) Handler() http.Handler {
 		{"nextid", "GET /cluster/nextid", "", "", c.nextID},
 		{"permissions", "GET /access/permissions", "", "", c.permissions},
 		{"certificates", "GET /nodes/{node}/certificates/info", "", "", c.certificates},
+		{"node", "GET /nodes/{node}/status", "/", "Sys.Audit", c.nodeStatus},
 		{"storages", "GET /nodes/{node}/storage", "", "", storages},
 		{"tasks", "GET /nodes/{node}/tasks", "", "", c.listTasks},
 		{"task", "GET /nodes/{node}/tasks/{upid}/status", "", "", c.taskStatus},
@@ -176,9 +178,9 @@ func (c *Cluster) listTasks(r request) any {
 	all := []object{}
 	for _, t := range slices.Backward(c.tasks) {
 		switch {
-		case t.node != r.node || t.vmid != r.FormValue("vmid"):
+		case t.node != r.node, r.Form.Has("vmid") && t.vmid != r.FormValue("vmid"), r.Form.Has("typefilter") && t.kind != r.FormValue("typefilter"):
 		case t.exit != "":
-			all = append(all, object{"upid": t.id, "type": t.kind, "status": t.exit, "endtime": time.Now().Unix()})
+			all = append(all, object{"upid": t.id, "type": t.kind, "status": t.exit, "endtime": cmp.Or(t.ended, time.Now()).Unix()})
 		case r.FormValue("source") == "all":
 			all = append(all, object{"upid": t.id, "type": t.kind, "status": "RUNNING"})
 		}

@@ -1,7 +1,7 @@
 // Package pvetest imitates the API of a Proxmox VE cluster with the nodes pve1, pve2 and pve3.
 //
 // It has the traits that endanger a fleet: tasks that fail after a 200, machines without tags while they are created and destroyed,
-// lists that lag or silently omit guests, nodes that go down, and ISO images that outlive their machines.
+// lists that lag or silently omit guests, nodes that go down or answer while they reboot, and ISO images that outlive their machines.
 package pvetest
 
 import (
@@ -42,8 +42,10 @@ type State struct {
 	Privileges map[string][]string
 	// Down and NoQuorum are sets of nodes. A node without quorum knows no guests.
 	Down, NoQuorum map[string]bool
-	// CreateFails and StartFails are the exit status of such tasks.
-	CreateFails, StartFails string
+	// CreateFails, StartFails and DestroyFails are the exit status of such tasks.
+	CreateFails, StartFails, DestroyFails string
+	// OfflineStorage names a storage that no machine uses, and that cannot be listed.
+	OfflineStorage string
 	// Running is the status of machines that run.
 	Running string
 	// NoAgent silences the guest agents.
@@ -58,6 +60,7 @@ type VM struct {
 	Node, Tags, Lock string
 	cloudapi.Machine
 	name, mac, seed string
+	onBoot          bool
 }
 
 // Cluster is the imitation.
@@ -67,7 +70,8 @@ type Cluster struct {
 	state   State
 	history []*VM
 	tasks   []*task
-	events  []event // by time
+	events  []event              // by time
+	booted  map[string]time.Time // by node
 }
 
 type event struct {
@@ -75,11 +79,14 @@ type event struct {
 	do func()
 }
 
-type task struct{ id, node, kind, vmid, exit string }
+type task struct {
+	id, node, kind, vmid, exit string
+	ended                      time.Time // only of tasks about a whole node
+}
 
 // New returns an empty cluster. Its token has the privileges that the manual lists.
 func New() *Cluster {
-	return &Cluster{state: State{
+	return &Cluster{booted: map[string]time.Time{}, state: State{
 		Address: func(string) string { return "192.0.2.1" }, Authority: rand.Text(), Running: "running",
 		Down: map[string]bool{}, NoQuorum: map[string]bool{}, VMs: map[string]*VM{}, ISOs: map[string][]byte{},
 		Privileges: map[string][]string{

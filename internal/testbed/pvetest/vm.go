@@ -35,7 +35,7 @@ func (c *Cluster) create(r request) any {
 		return failed("unable to create VM %s - VM %[1]s already exists on node '%s'", id, c.state.VMs[id].Node)
 	}
 	vm := &VM{
-		Node: r.node, Lock: "create", name: r.FormValue("name"),
+		Node: r.node, Lock: "create", name: r.FormValue("name"), onBoot: r.FormValue("onboot") == "1",
 		mac: between(r.FormValue("net0"), "virtio=", ","), seed: r.node + "/" + between(r.FormValue("scsi1"), "", ","),
 	}
 	vm.Machine = cloudapi.Machine{
@@ -106,11 +106,16 @@ func (c *Cluster) destroy(r request) any {
 	}
 	t := c.begin(r.node, "qmdestroy", r.vmid)
 	c.after(1, func() {
-		if r.vm.Running || r.vm.Lock != "" {
+		switch {
+		case r.vm.Running || r.vm.Lock != "":
 			t.exit = "VM is running or locked"
-			return
+		case c.state.DestroyFails != "":
+			t.exit = c.state.DestroyFails
+		case c.state.OfflineStorage != "" && r.FormValue("destroy-unreferenced-disks") == "1": // the search lists every storage
+			t.exit = "storage '" + c.state.OfflineStorage + "' is not online"
+		default:
+			r.vm.Tags, r.vm.Lock = "", "destroyed"
 		}
-		r.vm.Tags, r.vm.Lock = "", "destroyed"
 	})
 	c.after(2, func() {
 		if t.exit == "" {
