@@ -79,7 +79,7 @@ func (c *client) describe(ctx context.Context, filters ...types.Filter) ([]machi
 			}
 		}
 		if request.NextToken = page.NextToken; aws.ToString(page.NextToken) == "" {
-			return all, nil
+			return withoutCopies(all), nil
 		}
 	}
 	return nil, unexpected()

@@ -19,6 +19,7 @@ const (
 	rateLimited        = "RateLimited"
 	imageNotFound      = "ImageNotFound"
 	accountBlocked     = "AccountBlocked"
+	unverified         = "PendingVerification"
 	unexpectedResponse = "UnexpectedResponse"
 	noAddress          = "NoAddress"
 )
@@ -70,7 +71,9 @@ func classify(code string) (provider.Class, string) {
 		return provider.ErrTransient, backend.CredentialsRejected
 	case "UnauthorizedOperation", "AccessDenied", "AuthFailure.ServiceLinkedRoleCreationNotPermitted":
 		return provider.ErrPermanent, backend.PermissionDenied
-	case "Blocked", "OptInRequired", "PendingVerification":
+	case unverified: // AWS checks the first use of a region, usually within minutes
+		return provider.ErrTransient, unverified
+	case "Blocked", "OptInRequired":
 		return provider.ErrPermanent, accountBlocked
 	}
 	switch {

@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,13 +28,17 @@ func (p place) id() string { return "zones/" + p.zone + "/instances/" + p.name }
 // token returns the client token of a launch.
 func (p place) token(turn int) string { return p.name + "." + strconv.Itoa(turn) }
 
+const noTurn = -1
+
 // machine is what the provider uses of an EC2 instance.
 type machine struct {
 	id string
-	// place and turn come from the client token. An instance without one of ours has no place: the console copies tags.
+	// place and marks come from the tags, which prove nothing alone: see withoutCopies.
 	place           place
-	turn            int
 	marks           provider.Marks
+	token           string
+	turn            int // of the token, or noTurn if that is not one of ours
+	spot            bool
 	state           types.InstanceStateName
 	cause, message  string // of the last change of state
 	public, private string
@@ -48,6 +53,8 @@ func machineOf(in types.Instance) machine {
 	m := machine{
 		id: aws.ToString(in.InstanceId), launched: aws.ToTime(in.LaunchTime),
 		public: aws.ToString(in.PublicIpAddress), private: aws.ToString(in.PrivateIpAddress),
+		place: place{name: tags[nameTag]}, marks: provider.Marks{Fleet: tags[fleetTag], UID: tags[uidTag], Hash: tags[hashTag]},
+		token: aws.ToString(in.ClientToken), turn: noTurn, spot: in.InstanceLifecycle == types.InstanceLifecycleTypeSpot,
 	}
 	if in.State != nil {
 		m.state = in.State.Name
@@ -55,12 +62,27 @@ func machineOf(in types.Instance) machine {
 	if in.StateReason != nil {
 		m.cause, m.message = aws.ToString(in.StateReason.Code), aws.ToString(in.StateReason.Message)
 	}
-	name, number, _ := strings.Cut(aws.ToString(in.ClientToken), ".")
-	if turn, err := strconv.Atoi(number); err == nil && name == tags[nameTag] && in.Placement != nil {
-		m.place, m.turn = place{aws.ToString(in.Placement.AvailabilityZone), name}, turn
-		m.marks = provider.Marks{Fleet: tags[fleetTag], UID: tags[uidTag], Hash: tags[hashTag]}
+	if in.Placement != nil {
+		m.place.zone = aws.ToString(in.Placement.AvailabilityZone)
+	}
+	name, number, _ := strings.Cut(m.token, ".")
+	if turn, err := strconv.Atoi(number); err == nil && name == m.place.name {
+		m.turn = turn
 	}
 	return m
+}
+
+// withoutCopies removes the place and the marks of instances that only have our tags, which the console copies. A client token of
+// ours proves that an instance is no copy. But AWS does not promise that spot instances show it, so their tags suffice, unless they
+// have another token while a second spot instance shows ours.
+func withoutCopies(all []machine) []machine {
+	shown := slices.ContainsFunc(all, func(m machine) bool { return m.spot && m.turn != noTurn })
+	for i, m := range all {
+		if m.turn == noTurn && (!m.spot || shown && m.token != "") || m.place.name == "" || m.place.zone == "" {
+			all[i].place, all[i].marks = place{}, provider.Marks{}
+		}
+	}
+	return all
 }
 
 // gone reports whether the instance is terminated. It is listed for about another hour.

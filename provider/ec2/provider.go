@@ -111,9 +111,14 @@ func (p *machines) deletable(ctx context.Context, c *client, at place, ref provi
 		if err == nil && len(all) == 0 || backend.Reason(err) == backend.PermissionDenied {
 			return []string{ref.Incarnation}, nil
 		}
+		if len(all) == 1 && all[0].turn == noTurn { // its namesakes may show that it is a copy
+			all, err = c.at(ctx, at)
+		}
 	}
 	for _, m := range p.live(all, at, ref.UID) {
-		ids = append(ids, m.id)
+		if ref.Incarnation == "" || m.id == ref.Incarnation {
+			ids = append(ids, m.id)
+		}
 	}
 	return ids, err
 }

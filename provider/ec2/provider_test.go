@@ -15,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/ec2"
 	"github.com/proxyfleet/fleet/provider/internal/backend/backendtest"
+	"github.com/proxyfleet/fleet/provider/internal/upgradetest"
 )
 
 // lag is the longest that AWS documents.
@@ -300,6 +301,55 @@ func TestCopyIsIgnoredAndDuplicateIsCollectable(t *testing.T) {
 	})
 }
 
+func TestSpotInstancesAreFoundByTheirTags(t *testing.T) {
+	for _, token := range []string{"", "0b8f4a52-of-the-spot-service"} {
+		bubble(t, func(t *testing.T, b *bed) {
+			b.With(func(s *ec2test.State) { s.SpotToken, s.Lag = &token, lag })
+			for made := 1; made <= 3; made++ {
+				for range 4 { // as the fleet repeats a Create, here with edits and restarts
+					_, err := b.Create(t.Context(), b.edited())
+					b.WantError(err, "")
+					if len(b.History()) == made {
+						b.restart()
+					}
+					time.Sleep(3 * time.Minute)
+				}
+				time.Sleep(lag)
+				b.audit(made, 1)
+				in := b.Listed(1)[0]
+				b.Want(in, "Running")
+				b.WantError(b.Delete(t.Context(), backendtest.Ref(in)), "") // as garbage collection does
+				time.Sleep(2 * lag)
+				b.audit(made, 0)
+			}
+		})
+	}
+}
+
+func TestCopyOnDemandIsNeverOurs(t *testing.T) {
+	for _, token := range []string{"", "from-the-console"} {
+		bubble(t, func(t *testing.T, b *bed) {
+			in := b.Boot(b.request)
+			b.With(func(s *ec2test.State) { s.Instances[0].Token, s.Instances[0].Spot = token, false })
+			b.Listed(0)
+			b.WantError(b.Delete(t.Context(), backendtest.Ref(in)), "")
+			time.Sleep(time.Minute)
+			b.audit(1, 1)
+		})
+	}
+}
+
+func TestPendingVerificationIsRetried(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		b.With(func(s *ec2test.State) { s.Unverified = true })
+		_, err := b.Create(t.Context(), b.request)
+		b.WantError(err, "transient/PendingVerification")
+		b.With(func(s *ec2test.State) { s.Unverified = false })
+		b.Boot(b.request)
+		b.audit(1, 1)
+	})
+}
+
 func TestErrorsGoByCode(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bed) {
 		for code, want := range map[string]string{
@@ -360,4 +410,10 @@ func TestRequestsPerHour(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUpgradeReplacesNothing(t *testing.T) {
+	bubble(t, func(t *testing.T, b *bed) {
+		upgradetest.Keeps(t, b.Provider, placement, "v1-49ec901bd6a005399ac53b672053a3ea")
+	})
 }

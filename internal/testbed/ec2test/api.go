@@ -84,17 +84,27 @@ func (g *Region) run(account string, q url.Values) (int, string) {
 	}
 	in := &Instance{
 		Account: account, Zone: q.Get("Placement.AvailabilityZone"), Token: q.Get("ClientToken"), Launched: time.Now(),
-		Tags: instanceTags(q), Parameters: q, userData: userData,
+		Tags: instanceTags(q), Parameters: q, userData: userData, Spot: q.Get("InstanceMarketOptions.MarketType") == "spot",
 	}
 	key := [3]string{account, in.Zone, in.Token}
 	if first := g.tokens[key]; first != nil && (first.Ended.IsZero() || time.Since(first.Ended) < 24*time.Hour) {
 		return g.replay(first, q)
 	}
-	if q.Get("InstanceType") == g.state.SoldOut {
+	return g.launch(key, in)
+}
+
+func (g *Region) launch(key [3]string, in *Instance) (int, string) {
+	if g.state.Unverified {
+		return http.StatusBadRequest, Refusal("PendingVerification", "Your request for accessing resources in this region is being validated")
+	}
+	if in.Parameters.Get("InstanceType") == g.state.SoldOut {
 		if in.end(""); !g.state.KeepTokens {
 			g.tokens[key] = in
 		}
 		return http.StatusInternalServerError, Refusal("InsufficientInstanceCapacity", "no capacity in this zone")
+	}
+	if in.Spot && g.state.SpotToken != nil {
+		in.Token = *g.state.SpotToken
 	}
 	in.ID = fmt.Sprintf("i-%017x", len(g.state.Instances)+1)
 	g.tokens[key], g.state.Instances = in, append(g.state.Instances, in)
@@ -131,6 +141,9 @@ func (g *Region) render(in *Instance, state string) string {
 		more = element("stateReason", text("code", in.Cause), text("message", in.Cause))
 	case state == g.state.Running && in.Parameters.Get("NetworkInterface.1.AssociatePublicIpAddress") == "true":
 		more = text("ipAddress", g.state.Address(in.Tags["Name"]))
+	}
+	if in.Spot {
+		more += text("instanceLifecycle", "spot")
 	}
 	return element("instancesSet", element("item", text("instanceId", in.ID), text("clientToken", in.Token), text("privateIpAddress", "192.0.2.200"),
 		text("launchTime", in.Launched.UTC().Format("2006-01-02T15:04:05.000Z")), element("instanceState", text("name", state)),

@@ -37,6 +37,10 @@ type State struct {
 	// SoldOut is an instance type without capacity. Its failed launches spend their tokens, unless KeepTokens is set.
 	SoldOut    string
 	KeepTokens bool
+	// Unverified makes launches fail as in a region that the account has just begun to use.
+	Unverified bool
+	// SpotToken, if set, is the client token that spot instances show in place of their own. AWS does not document that they keep it.
+	SpotToken *string
 	// Running is the state of instances that run.
 	Running   string
 	Instances []*Instance
@@ -46,6 +50,7 @@ type State struct {
 type Instance struct {
 	ID, Account, Zone, Token string
 	Tags                     map[string]string
+	Spot                     bool
 	// Ended is when it began to shut down, and Cause is the code of its state's reason.
 	Launched, Ended time.Time
 	Cause           string
