@@ -52,6 +52,7 @@ type listeners struct {
 	started   bool
 	running   bool
 	instances map[string]*instance // by name
+	released  released
 
 	closing sync.WaitGroup // of listeners that Delete has closed
 }
@@ -158,7 +159,7 @@ func (p *listeners) start() error {
 	if err := p.load(); err != nil { // again: another process may have had the directory since New
 		return errors.Join(err, unlock(held))
 	}
-	p.held = held
+	p.held, p.released = held, readReleased(held)
 	p.running = true
 	for _, in := range p.instances {
 		p.serve(in)
@@ -332,7 +333,7 @@ func (p *listeners) existingLocked(r provider.Request) (provider.Instance, bool,
 	return p.view(in), true, nil
 }
 
-// place gives a new instance the first free address where it can listen. The caller holds the mutex.
+// place gives a new instance the least recently used free address where it can listen. The caller holds the mutex.
 func (p *listeners) place(in *instance) error {
 	taken := map[netip.Addr]bool{}
 	for _, other := range p.instances {
@@ -342,7 +343,7 @@ func (p *listeners) place(in *instance) error {
 	}
 	failed := &provider.Error{Op: "create", Class: provider.ErrQuotaExceeded, Reason: noFreeAddress,
 		Err: fmt.Errorf("all %d addresses are taken", len(p.settings.pool.listen))}
-	for _, address := range p.settings.pool.listen {
+	for _, address := range p.released.order(p.settings.pool.listen) {
 		if taken[address] {
 			continue
 		}
@@ -388,6 +389,8 @@ func (p *listeners) Delete(ctx context.Context, ref provider.Ref) error {
 	}
 	delete(p.instances, in.Name)
 	p.close(in)
+	p.released = p.released.add(in.Address)
+	p.released.write(p.held)
 	return nil
 }
 

@@ -95,6 +95,27 @@ func TestRestart(t *testing.T) {
 	}
 }
 
+func TestLeastRecentlyUsedAddressComesFirst(t *testing.T) {
+	dir, port := t.TempDir(), testenv.ReservePort(t)
+	c := local.Config{Addresses: []string{"127.0.78.1-127.0.78.3"}}
+	p, stop := run(t, dir, c)
+	var got []string
+	for i := range 5 {
+		if i%2 == 0 {
+			stop()
+			p, stop = run(t, dir, c)
+		}
+		in := create(t, p, request("one", port, provider.Credentials{}))
+		if err := p.Delete(t.Context(), refOf(in)); err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, strings.TrimPrefix(in.Host, "127.0.78"))
+	}
+	if diff := cmp.Diff([]string{".1", ".2", ".3", ".1", ".2"}, got); diff != "" {
+		t.Errorf("addresses of successive instances (-want +got):\n%s", diff)
+	}
+}
+
 // noSecret looks for credentials in all files of a directory.
 func noSecret(t *testing.T, dir string, c provider.Credentials) {
 	t.Helper()
