@@ -19,8 +19,9 @@ import (
 // a [Runner]. Meanwhile Create creates nothing and returns an instance in state Provisioning without an incarnation, and the fleet
 // repeats the call. Create may answer the same way while it cannot know whether an earlier create took effect.
 //
-// Errors are of type [Error]; others count as transient. A canceled call is [ErrCanceled], and one past its deadline is
-// [ErrTransient]: see [Interrupted]. Secrets of a request must not reach errors, logs or spans.
+// An error is an [*Error], or a [Class] such as [ErrNotFound], alone or wrapped; others count as transient. A canceled call is
+// [ErrCanceled], and one past its deadline is [ErrTransient]: see [Interrupted]. Where this contract names a reason, the error must
+// be an [*Error]. Secrets of a request must not reach errors, logs or spans.
 type Provider interface {
 	// Plan returns the ID that Create would use for r. It is pure: it uses neither network nor clock. A missing or unsupported field is an
 	// [ErrPermanent] that names it, with reason MissingField or UnsupportedField. The fleet then creates nothing and keeps the current

@@ -215,8 +215,12 @@ func (b *bench) checkError(op string, err error) {
 	b.noSecret("an error of "+op, err)
 	e, ok := errors.AsType[*provider.Error](err)
 	if !ok {
-		b.Errorf("%s returned an error of type %T, want a *provider.Error: %v", op, err, err)
-		return
+		class, ok := errors.AsType[provider.Class](err)
+		if !ok {
+			b.Errorf("%s returned an error of type %T, want a *provider.Error or a provider.Class: %v", op, err, err)
+			return
+		}
+		e = &provider.Error{Op: op, Class: class}
 	}
 	if e.Op != op {
 		b.Errorf("an error of %s has the operation %q: %v", op, e.Op, err)

@@ -470,13 +470,9 @@ var brokenProviders = []struct {
 			return in, err
 		}
 	}},
-	{"an error of another type", "get-never-made", func(p *broken) {
-		p.get = func(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
-			in, err := p.Provider.Get(ctx, ref)
-			if err != nil {
-				err = provider.ClassOf(err)
-			}
-			return in, err
+	{"an error without a class", "get-never-made", func(p *broken) {
+		p.get = func(context.Context, provider.Ref) (provider.Instance, error) {
+			return provider.Instance{}, errors.New("not found")
 		}
 	}},
 	{"the operation of another method", "get-never-made", func(p *broken) {
