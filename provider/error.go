@@ -48,6 +48,9 @@ type Error struct {
 	RetryAfter time.Duration
 	// CreateFailed reports whether the backend accepted a create that later failed. From Get only.
 	CreateFailed bool
+	// NotCreated reports whether the backend has refused the request itself, so that this call has created nothing and never will. From
+	// Create only. False is always correct; true lets the fleet give up an ID about which Get cannot ask either.
+	NotCreated bool
 	// Err is the cause. It holds no secret.
 	Err error
 }

@@ -36,7 +36,7 @@ func (r *Reconciler) act(ctx context.Context, f *facts, st step) (newFacts bool,
 
 // create writes the intent and then calls Create. The deadline counts from the intent, so a paused leader sends nothing late.
 func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bool, err error) {
-	intent := st.status.Instance
+	intent, first := st.status.Instance, f.record.Status.Instance.ID == ""
 	permit, refusal := r.limiter.permitCreate(ctx, r.Store, f.record, r.MaxInstances[intent.Provider])
 	if refusal != nil {
 		f.permitErr = refusal
@@ -57,7 +57,7 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 	call, cancel := context.WithDeadline(ctx, intent.Planned.Std().Add(f.delays.Call))
 	defer cancel()
 	f.instance, f.instanceErr = r.Providers[intent.Provider].Create(call, request)
-	f.createCalled = true
+	f.createCalled, f.unusedID = true, first && r.unusedID(ctx, f)
 	r.observeHealth(f)
 	r.logCreated(ctx, f)
 	return true, nil

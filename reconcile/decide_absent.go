@@ -24,8 +24,11 @@ func decideAbsent(f *facts, s *status) step {
 	if f.ended {
 		return forgetIncarnation(f, s)
 	}
-	if provisioned(s.Status).Reason == ReasonReplacing {
+	switch c := provisioned(s.Status); {
+	case c.Reason == ReasonReplacing:
 		s.setNotProvisioned(ReasonReplacing, settleMessage(f))
+	case c.Status == proxy.True: // until the answer counts, the probes decide
+		s.applyHealth(f.health)
 	}
 	return wait(f.intervals.ProvisioningPoll)
 }

@@ -35,7 +35,7 @@ func handleUnknownProvider(f *facts, s *status) step {
 	return wait(f.intervals.DriftPoll)
 }
 
-// handleCreateError delays the next attempt according to the class of the error. The ID stays: the instance may exist.
+// handleCreateError delays the next attempt according to the class of the error. The ID stays, unless it cannot have an instance.
 func handleCreateError(f *facts, s *status) step {
 	err := f.instanceErr
 	if f.interrupted(err) {
@@ -43,6 +43,9 @@ func handleCreateError(f *facts, s *status) step {
 	}
 	s.setError(provider.ClassOf(err), err, f.health)
 	s.Instance.Retry = nextAttempt(f, s.Instance, err)
+	if f.unusedID {
+		return forget(f, s)
+	}
 	return waitForAttempt(f, s)
 }
 

@@ -52,6 +52,13 @@ func TestDelete(t *testing.T) {
 			after:  time.Second,
 		},
 		{
+			name:   "gone, as the class alone says",
+			record: ready(5*time.Minute, deleting),
+			given:  getFails(provider.ErrNotFound),
+			calls:  []string{"get cloud/a", "finalizer false"},
+			after:  time.Second,
+		},
+		{
 			name:   "gone, unsettled: a create may be under way, and the status says for how long",
 			record: planned(5*time.Minute-time.Second, deleting),
 			calls:  []string{"get cloud/a", "status Deleting Deleting"},

@@ -36,6 +36,7 @@ type facts struct {
 	// act adds these.
 	permitErr    error // why the limiter gave no permit
 	createCalled bool  // instance and instanceErr are the answer to Create
+	unusedID     bool  // see Reconciler.unusedID
 	deleteErr    error // why Delete failed
 }
 
@@ -52,7 +53,7 @@ func (f *facts) skipsCleanup() bool {
 
 // absent reports whether the provider answered that the instance does not exist. That is proof only if settled is true.
 func (f *facts) absent() bool {
-	return errors.Is(f.instanceErr, provider.ErrNotFound) || createFailed(f.instanceErr)
+	return provider.ClassOf(f.instanceErr) == provider.ErrNotFound || createFailed(f.instanceErr)
 }
 
 // settled reports whether every Create for the ID in the status had taken effect or failed when the pass began.

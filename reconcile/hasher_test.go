@@ -53,6 +53,7 @@ var shaping = map[string]bool{
 	"Endpoint":              false, // External ones have no instance
 	"Rotating":              false, // External only
 	"Attributes":            false,
+	"Fallback":              false,
 	"MaxLeases":             false,
 	"HealthCheck":           false,
 }

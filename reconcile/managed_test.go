@@ -276,6 +276,46 @@ func TestCreate(t *testing.T) {
 	})
 }
 
+// An ID is given up without proof of absence only if no Create for it can have taken effect, and that proof cannot be had.
+func TestRefusedCreate(t *testing.T) {
+	refused := &provider.Error{Op: "create", Class: provider.ErrPermanent, NotCreated: true}
+	unknown, denied := failure("create", provider.ErrPermanent), failure("get", provider.ErrPermanent)
+	for _, c := range []struct {
+		name    string
+		creates []error
+		get     error
+		stays   bool
+	}{
+		{"refused, and Get too", []error{refused}, denied, false},
+		{"twice", []error{refused, refused}, denied, false},
+		{"an error that proves nothing", []error{unknown}, denied, true},
+		{"after an attempt that may have worked", []error{failure("create", provider.ErrTransient), refused}, denied, true},
+		{"Get may work later", []error{refused}, failure("get", provider.ErrTransient), true},
+		{"Get works", []error{refused}, provider.ErrNotFound, true},
+		{"an instance is older than the record", []error{refused}, nil, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, declared())
+				for i, err := range c.creates {
+					w.cloud.get = nil // until the Create
+					w.cloud.create = func(context.Context, provider.Request) (provider.Instance, error) {
+						w.cloud.get = func(context.Context) (provider.Instance, error) { return there(provider.Running, "i-1"), c.get }
+						return provider.Instance{}, err
+					}
+					w.edit(t, one, func(s *proxy.Spec) { s.Port = int32(4000 + i) }) // ends the backoff
+					if _, err := w.reconcile(); err != nil || len(w.cloud.requests) != i+1 {
+						t.Fatalf("%d creates, and %v", len(w.cloud.requests), err)
+					}
+				}
+				if s := w.record(t).Status; s.Phase != proxy.Failed || (s.Instance.ID != "") != c.stays || s.Instance.Retry.Std().Before(t0.Add(50*time.Minute)) {
+					t.Errorf("the status is %+v; want Failed, a late retry, and that the ID stays: %v", s, c.stays)
+				}
+			})
+		})
+	}
+}
+
 // TestIntent checks the stored status and the request at the moment of the create.
 func TestIntent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -673,6 +713,25 @@ func TestAbsent(t *testing.T) {
 			record: ready(time.Minute),
 			calls:  []string{"get cloud/a"},
 			after:  5 * time.Second,
+		},
+		{
+			name:   "unsettled, seen, and its probes fail: it is not Ready",
+			record: ready(time.Minute),
+			given:  judged(health.Snapshot{Verdict: health.Unhealthy, Reported: health.Result{Party: health.PartyDial, Message: "refused"}}),
+			calls:  []string{"get cloud/a", "status Unhealthy Created"},
+			change: func(s *proxy.Status) {
+				is(s, t0, proxy.Healthy, proxy.False, ReasonProbeFailed, "dial: refused")
+				s.Phase = proxy.Unhealthy
+			},
+			after: 5 * time.Second,
+		},
+		{
+			name:   "another class with NotFound as its cause proves nothing",
+			record: ready(time.Hour),
+			given:  getFails(&provider.Error{Op: "get", Class: provider.ErrTransient, RetryAfter: time.Minute, Err: provider.ErrNotFound}),
+			calls:  []string{"get cloud/a", "status Ready Created"},
+			change: func(s *proxy.Status) { becomes(s, proxy.Ready, proxy.True, ReasonCreated, "get: not_found") },
+			after:  time.Minute,
 		},
 		{
 			name:   "unsettled, seen, other inputs",

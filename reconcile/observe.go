@@ -65,6 +65,19 @@ func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provide
 	}
 }
 
+// unusedID reports whether the first Create for an ID has certainly created nothing, and Get cannot ask about that ID either, as in a
+// zone or account that does not exist. The proof of its absence would never come. An ID that Get can ask about stays, because it may
+// have an instance from before the record.
+func (r *Reconciler) unusedID(ctx context.Context, f *facts) bool {
+	if e, ok := errors.AsType[*provider.Error](f.instanceErr); !ok || !e.NotCreated {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Intervals.Call)
+	defer cancel()
+	_, err := r.Providers[providerName(f.record)].Get(ctx, InstanceRef(f.record))
+	return provider.ClassOf(err) == provider.ErrPermanent && !createFailed(err)
+}
+
 // observeRollout checks whether an outdated Ready proxy has to wait for its replacement. Thousands may, so that is decided without
 // the provider. A failure to count is ignored here: retire reports it.
 func (r *Reconciler) observeRollout(ctx context.Context, f *facts) {

@@ -76,7 +76,7 @@ func (r *Reconciler) reportCondition(ctx context.Context, before proxy.Condition
 	case st.err != nil: // the caller logs it
 	case f.createCalled && f.instanceErr != nil:
 		last := p.Status.Instance
-		r.Logger.WarnContext(ctx, "create failed", "proxy", p.Key, "provider", last.Provider,
+		r.Logger.WarnContext(ctx, "create failed", "proxy", p.Key, "provider", providerName(p),
 			"class", string(provider.ClassOf(f.instanceErr)), "attempt", last.Attempt, "next", last.Retry, "err", f.instanceErr)
 	case st.status.cause != "" || needsOperator(provisioned(p.Status).Reason):
 		r.logConditionChange(ctx, p.Key, before, provisioned(p.Status))

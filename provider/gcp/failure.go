@@ -171,6 +171,18 @@ func missing(err error, zone, kind, name string) bool {
 	return ok && answer.Code == http.StatusNotFound && strings.Contains(answer.Message, "/zones/"+zone+"/"+kind+"/"+name+"'")
 }
 
+// unknownZone reports whether err says that a zone does not exist.
+func unknownZone(err error, zone string) bool {
+	answer, ok := errors.AsType[*googleapi.Error](err)
+	return ok && answer.Code == http.StatusBadRequest && strings.Contains(answer.Message, "'"+zone+"'. Unknown zone")
+}
+
+// refused reports whether err is a response that rejects a request before it becomes an operation.
+func refused(err error) bool {
+	answer, ok := errors.AsType[*googleapi.Error](err)
+	return ok && answer.Code >= http.StatusBadRequest && answer.Code <= http.StatusNotFound
+}
+
 // gone reports whether err proves that the machine with that name or numeric ID does not exist. If its project is only assumed and
 // another is configured, a 404 is no proof: the machine may be in either.
 func (p *machines) gone(err error, at place, name string) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/gcp"
 	"github.com/proxyfleet/fleet/provider/gcp/gcptest"
+	"github.com/proxyfleet/fleet/provider/internal/upgradetest"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )
@@ -155,6 +156,55 @@ func TestFleetAfterAnEditOfTheProject(t *testing.T) {
 	}
 }
 
+// A proxy in a place that does not exist can be deleted, although the API will never say that its machine is missing.
+func TestProxyThatNeverHadAMachineGoes(t *testing.T) {
+	always := func(status int, reason, message string) gcptest.Fault {
+		return gcptest.Fault{Status: status, Times: 1000, Body: body(status, reason, message, "")}
+	}
+	for name, faults := range map[string][]gcptest.Fault{
+		"an unknown zone":                      nil,
+		"an unknown zone, after a lost answer": {{Method: "instances.insert", Status: 503}},
+		"a hidden zone":                        {always(403, "forbidden", "Permission denied on 'locations/nowhere1-a' (or it may not exist).")},
+		"an unknown project":                   {always(404, "notFound", "The resource 'projects/"+project+"' was not found")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cloud := gcptest.New(gcptest.Config{})
+				for _, f := range faults {
+					cloud.Inject(f)
+				}
+				p := open(t, "f", "http://127.0.0.1", map[string]any{"allowedClients": []string{"192.0.2.0/24"}})
+				gcp.Over(p, inMemory{cloud})
+				store, key := proxy.NewMemory(proxy.MemoryConfig{Fleet: "f"}), proxy.Key{Namespace: "default", Name: "p"}
+				spec := proxy.Spec{Provider: "gcp", Placement: proxy.Placement(request("nowhere1-a").Placement)}
+				if _, err := store.Put(t.Context(), key, proxy.Declaration{Spec: spec}, ""); err != nil {
+					t.Fatal(err)
+				}
+				r := &reconcile.Reconciler{Fleet: "f", Store: store, Providers: map[string]provider.Provider{"gcp": p}}
+				for pass := range 6 {
+					if pass == 3 {
+						_ = store.Delete(t.Context(), key)
+					}
+					_, _ = r.Reconcile(t.Context(), key) // the record shows the result
+					time.Sleep(10 * time.Second)
+				}
+				if left, err := store.Get(t.Context(), key); err == nil {
+					t.Errorf("the proxy stays: %+v", left.Status)
+				}
+			})
+		})
+	}
+}
+
+func TestUnknownZoneProvesNothingOfAKnownMachine(t *testing.T) {
+	_, url := start(t, gcptestConfig())
+	seen := ref(named("nowhere1-a", "u"))
+	seen.Incarnation = "1"
+	if _, err := open(t, "f", url, nil).Get(t.Context(), seen); provider.ClassOf(err) != provider.ErrPermanent {
+		t.Errorf("Get returned %v, want a permanent error", err)
+	}
+}
+
 // IDs without a project stay valid. Get answers with the project, so that the fleet can note it.
 func TestAnIDWithoutItsProject(t *testing.T) {
 	cloud, url := start(t, gcptestConfig())
@@ -205,4 +255,9 @@ func TestTheStateDirectoryHasTheProjectOfOldIDs(t *testing.T) {
 	if _, err := gcp.New(env, []byte(`{"project": "my-project", "provisioning": "spot", "address": "ipv4"}`)); err == nil || !strings.Contains(err.Error(), file) {
 		t.Errorf("the error for a file without a project is %v, want one that names the file", err)
 	}
+}
+
+func TestUpgradeReplacesNothing(t *testing.T) {
+	_, url := start(t, gcptestConfig())
+	upgradetest.Keeps(t, open(t, upgradetest.Fleet, url, nil), request("us-central1-a").Placement, "v1-b9bdb06f7d9ce447dbb2055c8d8e72e9")
 }

@@ -111,6 +111,7 @@ func (p *machines) insert(ctx context.Context, op string, r provider.Request, vm
 		if e.Class == provider.ErrTransient || e.Class == provider.ErrCanceled {
 			p.inserts.drop(id) // the last insert may be this one, which has no name yet
 		}
+		e.NotCreated = e.Class == provider.ErrPermanent && refused(err)
 		return provider.Instance{}, e
 	}
 	i := insert{uid: r.Marks.UID}.update(started)
@@ -171,9 +172,12 @@ func (p *machines) Get(ctx context.Context, ref provider.Ref) (provider.Instance
 
 // unread returns Get's error for a machine whose read failed with err. Where reads are refused, a finished delete proves its absence.
 func (p *machines) unread(ctx context.Context, op string, at place, ref provider.Ref, err error) error {
-	if p.gone(err, at, at.name) {
+	switch {
+	case ref.Incarnation == "" && !at.assumed && unknownZone(err, at.zone): // a zone that has had the machine cannot be unknown
+		return &provider.Error{Op: op, Class: provider.ErrNotFound}
+	case p.gone(err, at, at.name):
 		err = p.absent(ctx, op, at, ref.UID)
-	} else {
+	default:
 		err = p.failure(ctx, op, at, err)
 	}
 	if provider.ClassOf(err) == provider.ErrPermanent && p.deleted(ctx, at, ref.Incarnation) {
