@@ -19,7 +19,7 @@ import (
 // eventMessage is how many bytes the message of an Event may have.
 const eventMessage = 1000
 
-// events writes Events about proxies. Those that come too fast are dropped: the status is authoritative.
+// events writes Events about objects. Those that come too fast are dropped: the status is authoritative.
 type events struct {
 	mu       sync.Mutex
 	recorder record.EventRecorder // nil unless run is active
@@ -48,14 +48,17 @@ func (e *events) setRecorder(r record.EventRecorder) {
 
 // emit queues Events about a proxy. It does not block.
 func (e *events) emit(p *proxy.Proxy, list ...event) {
+	e.emitAbout(&corev1.ObjectReference{APIVersion: v1alpha1.GroupVersion().String(), Kind: proxyKind().Kind,
+		Namespace: p.Namespace, Name: p.Name, UID: types.UID(p.UID), ResourceVersion: p.Version}, list)
+}
+
+func (e *events) emitAbout(about *corev1.ObjectReference, list []event) {
 	e.mu.Lock()
 	recorder := e.recorder
 	e.mu.Unlock()
 	if recorder == nil {
 		return
 	}
-	about := &corev1.ObjectReference{APIVersion: v1alpha1.GroupVersion().String(), Kind: proxyKind().Kind,
-		Namespace: p.Namespace, Name: p.Name, UID: types.UID(p.UID), ResourceVersion: p.Version}
 	for _, ev := range list {
 		recorder.Event(about, ev.kind, ev.reason, clipped(ev.message))
 	}

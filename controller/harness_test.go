@@ -35,7 +35,8 @@ func startCluster(ctx context.Context) (*cluster.Cluster, error) {
 		return nil, err
 	}
 	_, err = c.Kubectl(ctx, "apply", "--filename=../api/v1alpha1/crds/crawl.example.com_proxies.yaml",
-		"--filename=../api/v1alpha1/crds/crawl.example.com_providerhealths.yaml", "--filename=../api/v1alpha1/crds/crawl.example.com_proxypools.yaml")
+		"--filename=../api/v1alpha1/crds/crawl.example.com_providerhealths.yaml", "--filename=../api/v1alpha1/crds/crawl.example.com_proxypools.yaml",
+		"--filename=../api/v1alpha1/crds/crawl.example.com_proxysources.yaml")
 	for _, namespace := range []string{"crawl", "other"} {
 		if err == nil {
 			_, err = c.Kubectl(ctx, "create", "namespace", namespace)

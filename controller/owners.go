@@ -23,6 +23,7 @@ type owners struct {
 	cfg            Config
 	client         rest.Interface
 	source         *source
+	events         *events
 	wanted         chan struct{}
 	want           func() // closes wanted
 

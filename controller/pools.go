@@ -33,7 +33,11 @@ func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodePool(w)
+	p, err := decodePool(w)
+	if err == nil {
+		p.Unclaimed = p.Status.ObservedGeneration > 0 && !p.Deleting && len(ps.missingClaim(w)) > 0
+	}
+	return p, err
 }
 
 // List omits the objects that cannot be decoded, which the schema refuses.

@@ -32,6 +32,7 @@ func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 	if w, err = ps.patch(ctx, w, patch{}, patch{"status": changed}, "status"); err != nil {
 		return err
 	}
+	ps.emit(w, poolEvents(old, p.Status))
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if last := ps.written[p.Key]; last == nil || !reached(last.ResourceVersion, w.ResourceVersion) {
@@ -42,6 +43,14 @@ func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 
 // claim gives a pool the finalizer and the name of the fleet, unless it has them.
 func (ps *pools) claim(ctx context.Context, w *wire) (*wire, error) {
+	if meta := ps.missingClaim(w); len(meta) > 0 {
+		return ps.patch(ctx, w, meta, patch{})
+	}
+	return w, nil
+}
+
+// missingClaim returns the metadata that a pool lacks because it is new, or because kubectl replace has dropped it.
+func (ps *pools) missingClaim(w *wire) patch {
 	meta := patch{}
 	if !slices.Contains(w.Finalizers, poolFinalizer) {
 		meta["finalizers"] = append(slices.Clone(w.Finalizers), poolFinalizer)
@@ -49,10 +58,7 @@ func (ps *pools) claim(ctx context.Context, w *wire) (*wire, error) {
 	if ps.cfg.Fleet != "" && w.Annotations[FleetAnnotation] == "" {
 		meta["annotations"] = patch{FleetAnnotation: ps.cfg.Fleet}
 	}
-	if len(meta) == 0 {
-		return w, nil
-	}
-	return ps.patch(ctx, w, meta, patch{})
+	return meta
 }
 
 func (ps *pools) Remove(ctx context.Context, p *pool.Pool) error {

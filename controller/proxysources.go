@@ -86,6 +86,9 @@ func (ps proxySources) writeStatus(ctx context.Context, w *wire, s listsource.St
 		changed["entries"], changed["ready"], changed["leaving"] = s.Entries, s.Ready, s.Leaving // a new object lacks the zeros
 		_, err = ps.patch(ctx, w, patch{}, patch{"status": changed}, "status")
 	}
+	if err == nil {
+		ps.emit(w, sourceEvents(old, s))
+	}
 	return err
 }
 

@@ -61,6 +61,7 @@ func New(cfg Config) (*Store, error) {
 		return nil, fmt.Errorf("controller: REST: %w", err)
 	}
 	s.events, s.derived = newEvents(), newFailureLog(s.cfg.Logger, "labels and conditions of Proxies")
+	s.pools.events, s.lists.events = s.events, s.events
 	if err := s.follow(); err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
 	}

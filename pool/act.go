@@ -18,7 +18,7 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 	switch {
 	case d.remove:
 		return c.cfg.Pools.Remove(ctx, f.pool)
-	case !d.acts() && reflect.DeepEqual(d.status, f.pool.Status):
+	case !d.acts() && !f.pool.Unclaimed && reflect.DeepEqual(d.status, f.pool.Status):
 		return nil
 	}
 	if err := c.writeStatus(ctx, f.pool, d.status); err != nil {

@@ -27,9 +27,12 @@ type Pool struct {
 	// Version is opaque, and changes with every change of the record.
 	Version string `json:"version"`
 	// Deleting reports whether the pool is removed once its members are gone.
-	Deleting bool   `json:"deleting,omitempty"`
-	Spec     Spec   `json:"spec"`
-	Status   Status `json:"status,omitzero"`
+	Deleting bool `json:"deleting,omitempty"`
+	// Unclaimed reports whether the store has lost what the first [Store.UpdateStatus] set up, such as a finalizer. The controller
+	// then writes even an unchanged status.
+	Unclaimed bool   `json:"-"`
+	Spec      Spec   `json:"spec"`
+	Status    Status `json:"status,omitzero"`
 }
 
 // MemberSource returns the source to which the members belong; see [proxy.Declarer].
