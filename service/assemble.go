@@ -89,7 +89,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 			limits[p.Name] = p.MaxInstances
 		}
 	}
-	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic}, m
+	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic, map[string]bool{}}, m
 	c.Health.Prober = s.limits.Prober(c.Health.Prober)
 	var writers int
 	if c.StateFile != "" {

@@ -15,13 +15,31 @@ func (l readyLeases) AddTraffic(ctx context.Context, b traffic.Batch) error {
 	return l.service.Traffic().AddTraffic(ctx, b)
 }
 
-// probeRecorder also gives the bytes of probes to a ledger.
+// maxEnded bounds probeRecorder.ended, because most names never return.
+const maxEnded = 1 << 14
+
+// probeRecorder also gives the bytes of probes to a ledger, and keeps an instance from inheriting the traffic of an earlier one
+// with its name. The health engine calls it with a lock held.
 type probeRecorder struct {
 	health.Recorder
 	ledger *traffic.Ledger
+	ended  map[string]bool // the proxies whose instance has ended, until the next one is probed
 }
 
 func (p probeRecorder) Probed(key string, r health.Result) {
+	if p.ended[key] { // the last requests were counted after the end
+		delete(p.ended, key)
+		p.ledger.ForgetProxy(key)
+	}
 	p.ledger.AddProbe(r.Bytes)
 	p.Recorder.Probed(key, r)
+}
+
+func (p probeRecorder) Forgotten(key string) {
+	if len(p.ended) >= maxEnded {
+		clear(p.ended)
+	}
+	p.ended[key] = true
+	p.ledger.ForgetProxy(key)
+	p.Recorder.Forgotten(key)
 }

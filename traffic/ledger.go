@@ -119,6 +119,13 @@ func (l *Ledger) Proxy(name string) Counts {
 	return Counts{}
 }
 
+// ForgetProxy drops the row of the proxy namespace/name. The other sums keep its counts.
+func (l *Ledger) ForgetProxy(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.proxies.rows, name)
+}
+
 // Worst returns up to n proxies with recent failures or bans, those with the highest share first.
 func (l *Ledger) Worst(n int) (worst []Row) {
 	l.mu.Lock()
