@@ -1,0 +1,47 @@
+package nocloud_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// stubbed runs the script that it reads in file systems of its own. Squid fails to start $FAILURES times.
+const stubbed = `set -eu
+for dir in /etc/squid /etc/systemd/system /usr/local/sbin /run; do mount -t tmpfs tmpfs "$dir"; done
+cd /usr/local/sbin
+for stub in squid sleep sync dpkg; do ln -s /bin/true $stub; done
+cat >systemctl <<'END'
+#!/bin/sh
+echo "systemctl $*" | tee -a /run/calls
+[ "$1" != restart ] || [ "$(grep -c restart /run/calls)" -gt "$FAILURES" ]
+END
+chmod 755 systemctl
+exec sh -s
+`
+
+// Until the set-up has succeeded, its service stays enabled for the next boot. TestDebianFinishesInterruptedSetUp has a real systemd.
+func TestSetUpIsRepeated(t *testing.T) {
+	if os.Geteuid() != 0 {
+		testenv.Unavailable(t, errors.New("to mount file systems takes root"))
+	}
+	testenv.Installed(t, "/usr/sbin/squid", "squid")
+	const (
+		begins = "systemctl --no-reload enable proxyfleet-setup\n"
+		done   = "systemctl restart squid\nsystemctl --no-reload disable proxyfleet-setup\nnext\n"
+	)
+	for failures, ends := range map[int]string{0: done, 29: done, 30: "systemctl --no-block start proxyfleet-setup\n"} {
+		cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation", "private", "sh", "-c", stubbed)
+		cmd.Env = append(os.Environ(), "FAILURES="+strconv.Itoa(failures))
+		cmd.Stdin = strings.NewReader(vendorData(t, sample()).Reveal() + "echo next\n") // the provider gcp appends a command
+		output, err := cmd.Output()
+		if said := string(output); !strings.HasPrefix(said, begins) || !strings.HasSuffix(said, ends) || (err == nil) != (ends == done) {
+			t.Errorf("with %d failures the set-up ends with %v, and has said:\n%s", failures, err, said)
+		}
+	}
+}
