@@ -63,7 +63,8 @@ func openEnvelope(root value) (_ []group, p Paging, err error) {
 	switch {
 	case e.fields > maxEnvelope:
 		err = fmt.Errorf("is JSON with more than %d fields beside the proxies: put the proxies into an array", maxEnvelope)
-	case slices.ContainsFunc(groups, func(g group) bool { return g.path != groups[0].path }):
+	case slices.ContainsFunc(groups, func(g group) bool { return g.path != groups[0].path }) &&
+		slices.ContainsFunc(groups, func(g group) bool { return !isScheme(g.key) }):
 		err = errSeveral
 	}
 	return groups, p, err
@@ -120,7 +121,7 @@ func (e *envelope) searchField(v value, path string, depth int) (p Paging) {
 	case v.text[0] != '{':
 		p.read(v.key, v.cell())
 	case depth < maxDepth:
-		p = e.search(v, below(path, v.key), depth+1)
+		p = e.search(v, below(path, v.key), depth+1).under(normalize(v.key))
 		if len(e.groups) == before && accountKey.MatchString(normalize(v.key)) {
 			return Paging{}
 		}
@@ -141,6 +142,9 @@ func (e *envelope) addArray(array value, path string, depth int) {
 func (e *envelope) searchOthers() (p Paging) {
 	for i := 0; i < len(e.others); i++ { // the search appends to it
 		for v := range e.others[i].members() {
+			if v.isEntry() { // an array of entries, whose first ones are unreadable
+				break
+			}
 			before := len(e.groups)
 			if e.fields++; e.fields > maxEnvelope {
 				return p

@@ -159,6 +159,9 @@ func TestPaging(t *testing.T) {
 		`"pagination":{"page":1,"pages":2}`:                               " true",
 		`"pagination":{"page":1,"pages":1}`:                               " false",
 		`"result_info":{"total_count":2.0}`:                               " true",
+		`"pages":{"current":1,"total":2}`:                                 " true",
+		`"last_page":2`:                                                   " true",
+		`"filters":{"after":"x"},"max_pages":9`:                           " false",
 		`"list_count":2`:                                                  " true",
 		`"list_count":1,"total":1`:                                        " false",
 		`"cursor":"x"`:                                                    " true",
@@ -205,6 +208,7 @@ func TestPagingInTheHeader(t *testing.T) {
 		`Content-Range: bytes 0-9/11`:                              " true",
 		`Content-Range: bytes 0-9/10`:                              " false",
 		`X-Ratelimit-Remaining: 99`:                                " false",
+		`X-Pagination: {"page":{"total":2},"last":2}`:              " false",
 		`Retry-After: 5`:                                           " false",
 	} {
 		var p Paging
@@ -233,6 +237,7 @@ func TestEntriesUnderKeys(t *testing.T) {
 		{`{"a.b:1":{},"192.0.2.1":{"port":2}}`, "http a.b 1 /; http 192.0.2.1 2 /"},
 		{`{"socks5":{"11":A},"http":{"14":B}}`, "socks5h h 1 /; http h 2 /"},
 		{"{\"11\":A,\n\"12\":{\"host\":\"sesame\"},\n\"14\":B}", "http h 1 /; !2; http h 2 /"},
+		{`{"a":{"http":[A]},"b":{"http":[B]}}`, both},
 		{`{"active":{"11":A},"expired":{"14":B}}`, ""},
 		{`{"error":"a.b:5432 is down","backend":"a.b:1"}`, "!1"},
 	} {
@@ -243,6 +248,15 @@ func TestEntriesUnderKeys(t *testing.T) {
 		scanner := Scanner{Known: func(Line) bool { return true }}
 		if s, _ := scanner.Scan([]byte(text)); s.Paging.Partial(s.Items, 1) {
 			t.Errorf("%s counts as a part of a list", c[0])
+		}
+	}
+}
+
+func TestTotalOfPagesIsNoTotalOfEntries(t *testing.T) {
+	for fields, want := range map[string]bool{`"page":{"total":2}`: true, `"pages":{"total":3}`: true, `"page":{"total":3}`: false, `"first":1,"last":3`: false} {
+		scanner := Scanner{Known: func(Line) bool { return true }}
+		if s, _ := scanner.Scan([]byte(`{"data":["h:1","h:2","h:3"],` + fields + "}")); s.Paging.Partial(s.Items, 1) != want {
+			t.Errorf("%s: Partial is not %v", fields, want)
 		}
 	}
 }

@@ -25,6 +25,7 @@ type Paging struct {
 	noNext   bool // a field for the next page is empty
 	// total and pages are those of the whole list; count may be that of the page.
 	total, count, pages int
+	either              int // the number of pages or of items
 }
 
 const nouns = `(items?|records?|results?|entry|entries|elements?|prox(y|ies)|rows?|hits|list|ips?|data|objects?)`
@@ -44,8 +45,9 @@ var signs = [...]struct {
 		func(p *Paging, cell string) { p.more, p.last = p.more || isSet(cell), p.last || cell == "false" }},
 	{wholly(`(is)?(truncated|partial|incomplete)(results)?|remaining(pages|` + nouns + `)(count)?|(pages|` + nouns + `)remaining`),
 		func(p *Paging, cell string) { p.more = p.more || isSet(cell) }},
-	{wholly(`(is)?last(page)?(url|link)?`), (*Paging).readLast},
-	{wholly(`(total|num|nb|numberof|max)?pages|pages?(count|total)|(total|max)page(s?count)?`),
+	{wholly(`(is)?last(url|link)?`), (*Paging).readLast},
+	{wholly(`(is)?lastpage(url|link|number)?`), func(p *Paging, cell string) { p.readLast(cell); p.pages = max(p.pages, wholeNumber(cell)) }},
+	{wholly(`(total|num|nb|numberof)?pages|pages?(count|total)|totalpage(s?count)?|maxpage`),
 		func(p *Paging, cell string) { p.pages = max(p.pages, wholeNumber(cell)) }},
 	{wholly(`total` + nouns + `?(count|size|num|number)?|(count|` + nouns + `)total`),
 		func(p *Paging, cell string) { p.total = max(p.total, wholeNumber(cell)) }},
@@ -56,7 +58,7 @@ var signs = [...]struct {
 var (
 	// accountKey matches the keys of objects whose totals and dates are not about the list.
 	accountKey = regexp.MustCompile(`traffic|bandwidth|balance|account|quota|usage|plan|subscription|billing|payment|price|credit|user|` +
-		`ratelimit|^limits|rotation|refresh|replacement|renewal|threads|countries|timing`)
+		`ratelimit|^limits|rotation|refresh|replacement|renewal|threads|countries|timing|filter|param`)
 	pageParameter = regexp.MustCompile(`(?i)[?&]page(?:\[number\]|%5Bnumber%5D)?=(\d+)`)
 	headerPrefix  = regexp.MustCompile(`^(x-)?(wp-|api-|pagination-|paging-|page-meta-)?`)
 	linkValue     = regexp.MustCompile(`(?i)<([^>]*)>[^<]*?;\s*rel\s*=\s*("[^"]*"|'[^']*'|[^\s;,]*)`)
@@ -104,11 +106,22 @@ func (p *Paging) readNext(cell string) {
 func (p *Paging) readLast(cell string) {
 	p.more, p.last = p.more || cell == "false", p.last || cell == "true"
 	if m := pageParameter.FindStringSubmatch(cell); m != nil {
-		cell = m[1]
+		p.pages = max(p.pages, wholeNumber(m[1]))
 	}
 	if n := wholeNumber(cell); n < 1e6 { // a greater one is a time or an ID
-		p.pages = max(p.pages, n)
+		p.either = max(p.either, n)
 	}
+}
+
+// under returns the signs of an object with that key. The total of "pages" counts pages, and that of "page" may.
+func (p Paging) under(key string) Paging {
+	switch key {
+	case "pages":
+		p.pages, p.total, p.count = max(p.pages, p.total, p.count), 0, 0
+	case "page":
+		p.either = max(p.either, p.total)
+	}
+	return p
 }
 
 // readLink reads an object that names the next or the last page, by its key or by its field rel.
@@ -185,6 +198,7 @@ func (p *Paging) add(q Paging) {
 	p.more, p.position, p.cursor = p.more || q.more, p.position || q.position, p.cursor || q.cursor
 	p.last, p.noNext = p.last || q.last, p.noNext || q.noNext
 	p.total, p.count, p.pages = max(p.total, q.total), max(p.count, q.count), max(p.pages, q.pages)
+	p.either = max(p.either, q.either)
 }
 
 // After returns p with the totals of the page before it, where p has none. Some APIs give them only on the first page.
@@ -198,9 +212,12 @@ func (p Paging) Ends() bool { return !p.more && (p.last || p.noNext) }
 
 // Partial reports whether the list has more than the items and pages that were read up to this page.
 func (p Paging) Partial(items, pages int) bool {
-	if p.more || max(p.total, p.count) > items || p.pages > pages {
+	if p.more || max(p.total, p.count) > items || p.pages > pages || p.either > pages && p.either != items {
 		return true
 	}
-	complete := p.last || p.total == items || p.pages == pages
-	return !complete && (p.position || p.cursor && !p.noNext)
+	return (p.position || p.cursor && !p.noNext) && !p.complete(items, pages)
+}
+
+func (p Paging) complete(items, pages int) bool {
+	return p.last || p.total == items || p.pages == pages
 }
