@@ -44,6 +44,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 		begun := time.Now()
 		a = m.await(ctx, w)
 		m.config.Recorder.LeaseWaited(time.Since(begun))
+		m.config.Observer.WaitEnded(r.Target)
 	}
 	if a.err != nil {
 		return Grant{}, a.err
@@ -67,6 +68,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target), now)
 		m.watchSession(w.queue)
 		m.watchOutage(refusal, now)
+		m.observeWait(r, *refusal)
 		return answer{}, w
 	}
 	return m.refuse(r, refusal), nil
@@ -143,6 +145,7 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	leases := m.scratch[:0]
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
+		m.config.Observer.Granted(r.Target, p.candidate)
 	}
 	m.scratch = leases
 	var previous *session

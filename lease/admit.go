@@ -35,6 +35,7 @@ func (m *Memory) Admit(ctx context.Context, id, target string, wait time.Duratio
 	if w == nil {
 		return false, err
 	}
+	defer m.config.Observer.WaitEnded(w.request.Target)
 	return true, m.await(ctx, w).err
 }
 
@@ -61,6 +62,7 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 		w.since = m.waiting.arrival(now)
 	}
 	m.waiting.addTurn(w, h.proxy)
+	m.config.Observer.WaitBegan(target, *pair{h.proxy, target}.refusal(&m.rates, now))
 	return w, nil
 }
 

@@ -33,6 +33,8 @@ type Config struct {
 	Probe func(key string)
 	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder
+	// Observer receives grants, reports, refusals and waits with their targets. Defaults to none.
+	Observer Observer
 	// Log stores leases, sessions and cooldowns across restarts. The caller closes it after the last use of the store. It does not
 	// store proxies: set them all before the first request, because the store treats an unknown proxy as gone. Defaults to none.
 	Log Log
@@ -52,6 +54,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Recorder == nil {
 		c.Recorder = nopRecorder{}
+	}
+	if c.Observer == nil {
+		c.Observer = nopObserver{}
 	}
 	return c
 }

@@ -83,6 +83,7 @@ func (m *Memory) refuse(r *Request, e *NoMatch) answer {
 	if k := m.notePaced(r, e, m.now); k != nil {
 		k.refused++
 	}
+	m.config.Observer.Refused(*r, *e)
 	return answer{err: e}
 }
 

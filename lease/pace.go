@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/pace"
-	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // restMemory is how long a series of rests lasts at least without a request.
@@ -51,13 +50,8 @@ func (t *slot) at(p *member, target string) pace.Pair {
 // visit describes the request that a report is about. p is nil if the proxy is gone.
 func (m *Memory) visit(p *member, by *slot, r Report, now time.Time) pace.Visit {
 	v := pace.Visit{Pair: by.at(p, r.Target), Now: now, Configured: m.rules.of(r.Target).Interval, Proxies: max(1, m.index.Healthy())}
-	switch h := by.open; {
-	case h == nil:
-		v.Sent = by.forget.Add(-m.config.CooldownWindow) // when the lease has ended
-	case h.answered: // a further request, which has not needed a turn
-		v.Sent = now.Add(-max(r.Took, 0))
-	default:
-		v.Sent, h.answered = timeline.Later(h.since, h.admitted), true
+	if v.Sent = m.sent(by, r, now); by.open != nil {
+		by.open.answered = true
 	}
 	return v
 }

@@ -65,6 +65,9 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if r.Outcome == Unreachable && m.learnsFrom(p, t, r, nil) {
 		r.Outcome = RateLimited
 	}
+	if p != nil {
+		m.config.Observer.Reported(p.candidate, r, m.sent(t, r, now))
+	}
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
 		m.learnFromPage(p, t, r, now)

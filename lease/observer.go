@@ -1,0 +1,50 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+// Observer is told what happens to the requests for each target, which is what a diagnosis needs. Its methods may be called
+// concurrently, and with the store locked: they must return at once, must not call the store, and must not change their arguments.
+type Observer interface {
+	// Granted is called for each new lease.
+	Granted(target string, proxy *Candidate)
+	// Reported is called for each report on a proxy that exists. The report names its target. Sent is when its request was allowed.
+	Reported(proxy *Candidate, r Report, sent time.Time)
+	// Refused is called for each request that ends without a proxy.
+	Refused(r Request, why NoMatch)
+	// WaitBegan is called when a request, or a turn within a lease, begins to wait. WaitEnded follows, whatever the result.
+	WaitBegan(target string, why NoMatch)
+	WaitEnded(target string)
+}
+
+type nopObserver struct{}
+
+func (nopObserver) Granted(string, *Candidate)             {}
+func (nopObserver) Reported(*Candidate, Report, time.Time) {}
+func (nopObserver) Refused(Request, NoMatch)               {}
+func (nopObserver) WaitBegan(string, NoMatch)              {}
+func (nopObserver) WaitEnded(string)                       {}
+
+func (m *Memory) observeWait(r *Request, why NoMatch) {
+	why.Starting = why.Unhealthy == why.Considered && selectsAny(r.Selector, m.demand.starting)
+	if why.Closed > 0 {
+		why.ClosedReason = m.closedReason(r.Selector)
+	}
+	m.addCause(r, &why, m.now)
+	m.config.Observer.WaitBegan(r.Target, why)
+}
+
+// sent returns when the request that a report is about was allowed.
+func (m *Memory) sent(by *slot, r Report, now time.Time) time.Time {
+	switch h := by.open; {
+	case h == nil:
+		return by.forget.Add(-m.config.CooldownWindow) // when the lease has ended
+	case h.answered: // a further request, which has not needed a turn
+		return now.Add(-max(r.Took, 0))
+	default:
+		return timeline.Later(h.since, h.admitted)
+	}
+}
