@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/startup"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
@@ -191,9 +193,10 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 
 func (c *commandRun) printSummary() {
 	leases := c.service.Fleet().Leases()
-	switch targets := c.service.Traffic().Summary().Targets; {
-	case len(targets) > 0:
-		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules()}.Print(c.stderr)
+	targets, diagnoses := c.service.Traffic().Summary().Targets, c.service.Diagnoses()
+	switch {
+	case len(targets) > 0, slices.ContainsFunc(diagnoses, func(d traffic.Diagnosis) bool { return d.Requests > 0 }):
+		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses}.Print(c.stderr)
 	case c.used.Load():
 		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
 	default:

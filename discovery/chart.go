@@ -32,7 +32,7 @@ func chartOf(minutes []traffic.Counts) chart {
 		c.Columns = append(c.Columns, column{
 			Pages: height(m.Successes, top), Refused: height(m.Attempts(), top), Unserved: height(m.Attempts()+m.Unserved, top),
 			Wait: height(meanWait(m), topWait),
-			Text: fmt.Sprintf("%d min ago: %s pages, %s refused or failed, %s without a proxy, %s ms of mean wait", len(minutes)-1-i,
+			Text: fmt.Sprintf("%d min ago: %s answered, %s refused or failed, %s without a proxy, %s ms of mean wait", len(minutes)-1-i,
 				grouped(m.Successes), grouped(m.Attempts()-m.Successes), grouped(m.Unserved), grouped(meanWait(m))),
 		})
 	}

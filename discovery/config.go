@@ -73,6 +73,8 @@ type Config struct {
 	Cooldowns func() int
 	// Targets returns the statistics of the rules for targets, for the status page. Defaults to none.
 	Targets func() []lease.TargetStats
+	// Diagnoses returns the diagnosis of each recent target, the worst first, for the status page and /v1/targets. Defaults to none.
+	Diagnoses func() []traffic.Diagnosis
 	// Traffic takes the counts that clients send, for the lists and the status page. Defaults to none: /v1/traffic then answers 501.
 	Traffic *traffic.Ledger
 	// Held returns, by provider, how many instances the deletion limit held in the last sweep, for the status page. Defaults to

@@ -12,6 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -27,7 +28,8 @@ type crawling struct {
 }
 
 func newCrawling(t *testing.T, proxies int) *crawling {
-	store, err := lease.NewMemory(lease.Config{})
+	journal := new(diagnosis.Journal)
+	store, err := lease.NewMemory(lease.Config{Observer: journal})
 	testenv.Check(t, err)
 	c := &crawling{t: t, store: store}
 	var all []*proxy.Proxy
@@ -40,7 +42,9 @@ func newCrawling(t *testing.T, proxies int) *crawling {
 	}
 	c.Config = discovery.Config{
 		Name: "crawl-eu", Proxies: records{all: all}, Leases: store, ActiveLeases: store.Counts, Cooldowns: store.Cooldowns, Traffic: traffic.NewLedger(),
+		Diagnoses: func() []traffic.Diagnosis { return diagnosis.All(journal, store) },
 	}
+	c.Traffic.Watch(journal.Add)
 	return c
 }
 
@@ -69,35 +73,45 @@ func (c *crawling) says(path string, texts ...string) {
 	}
 }
 
-func TestPageJudgesTheCrawl(t *testing.T) {
+func TestPageShowsTheDiagnosis(t *testing.T) {
 	for want, counts := range map[string]traffic.Counts{
-		"All 2 proxies are ready": {},
-		"is working 95%":          {Requests: 100, Successes: 95},
-		"--gateway-inspect":       {Requests: 100, Successes: 100, Tunneled: 90},
-		"but waits":               {Requests: 100, Successes: 100, WaitMillis: 300_000},
-		"no free proxy":           {Requests: 100, Successes: 50, Unserved: 40},
-		"limit their rate":        {Requests: 100, Successes: 50, RateLimits: 40},
-		"fail at the proxy":       {Requests: 100, Successes: 50},
+		"All 2 proxies are ready":                           {},
+		"The crawl is working The last minute had 90 pages": {Requests: 100, Successes: 95, Pageless: 5},
+		"--gateway-inspect '*.shop.test'":                   {Requests: 100, Successes: 100, Tunneled: 90},
+		"Requests for shop.test fail 50 of 100":             {Requests: 100, Successes: 50},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCrawling(t, 2)
 			c.count(0, "shop.test", counts)
 			c.says("/", want)
+			time.Sleep(61 * time.Second)
+			c.says("/", "All 2 proxies are ready")
 		})
 	}
 }
 
-func TestPageNamesTheTargetThatLosesPages(t *testing.T) {
+func TestFewFindingsLeaveTheHeadlineToABroadCrawl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrawling(t, 1)
 		for i := range 6 {
 			c.count(0, fmt.Sprint("busy", i, ".test"), traffic.Counts{Requests: 100, Successes: 100})
 		}
-		c.count(0, "shop.test", traffic.Counts{Requests: 90})
-		c.says("/", "is losing pages", "those of shop.test.", "Traffic shop.test 0%")
+		c.count(0, "shop.test", traffic.Counts{Requests: 10})
+		c.says("/", "Most of the crawl is working", "Requests for shop.test fail.", "Traffic shop.test failing")
 		c.count(0, "news.test", traffic.Counts{Requests: 90})
-		c.says("/", "has the result of each. Proxies")
+		c.says("/", "Requests for news.test fail 90 of 90", "Requests for shop.test fail.")
 	})
+}
+
+func TestTargetsOfProgramsThatLeaseByThemselves(t *testing.T) {
+	c := newCrawling(t, 1)
+	g, err := c.store.Acquire(t.Context(), lease.Request{Target: "shop.test"})
+	testenv.Check(t, err)
+	testenv.Check(t, c.store.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned}))
+	got := decoded[client.TargetList](t, serve(t, handler(t, c.Config), request(t, "GET /v1/targets", ""))).Targets
+	if len(got) != 1 || *got[0].UsableProxies != 0 || got[0].Diagnosis.Findings[0].Cause != "shop.test has no proxy left" {
+		t.Errorf("%+v", got)
+	}
 }
 
 func TestPageNamesCooldowns(t *testing.T) {
@@ -131,6 +145,7 @@ func TestTrafficOfOtherProcesses(t *testing.T) {
 		`{"id":"1","entries":[{"target":"shop.test","requests":2}]}`: 204,
 		`{"entries":[{"target":"shop.test","requests":2}],"id":"1"}`: 204,
 		`{"entries":[{"requests":1},{"sentBytes":-1}]}`:              400,
+		`{"observations":[{"count":0}]}`:                             400,
 		`{"entries":[{"successes":1}]}`:                              400,
 	} {
 		if got := serve(t, h, as("lease", request(t, "POST /v1/traffic", body))); got.Code != want {

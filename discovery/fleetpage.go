@@ -25,6 +25,7 @@ type fleetPage struct {
 	Headline string
 	// Lede explains the headline, or why the page is incomplete.
 	Lede      string
+	Findings  findings
 	Warnings  []string
 	Tallies   []tally
 	Figures   []figure
@@ -72,7 +73,8 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 	available, _ := a.availability()
 	counts, active := summarize(all, available.Held), a.active()
 	ready := counts.phases[proxy.Ready] + counts.phases[inCooldown]
-	crawl := a.crawl(available, ready)
+	diagnoses := a.diagnoses()
+	crawl := a.crawl(available, diagnoses)
 	view := &fleetPage{
 		frame:     frame{Root: rootPath(r), Refresh: 5},
 		Warnings:  a.warnings(),
@@ -84,16 +86,17 @@ func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
 		Targets:   a.targetTable(),
 		List:      a.proxyTable(q, all, active, available.Held),
 	}
-	view.Headline, view.Lede = cmp.Or(crawl.Verdict, headline(ready, all.Len())), crawl.Cause
+	view.Findings = findingsOf(diagnoses)
+	view.Headline, view.Lede = cmp.Or(view.Findings.Headline, headline(ready, all.Len())), view.Findings.Lede
 	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(all.Len()))
-	if view.Pools = a.poolTable(r.Context()); view.Pools.sleeping && all.Len() == 0 {
+	if view.Pools = a.poolTable(r.Context()); view.Pools.sleeping && all.Len() == 0 && view.Findings.First == nil {
 		view.Headline, view.Lede = "Sleeping", "A pool starts proxies when a request needs one."
 	}
 	if a.Leader != nil {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}
 	if err := a.Ready(r.Context()); err != nil {
-		view.Headline, view.Title, view.Lede = "Not ready", "Not ready", clip(err.Error(), 300)
+		view.Headline, view.Title, view.Lede, view.Findings = "Not ready", "Not ready", clip(err.Error(), 300), findings{}
 	}
 	return a.pages.render("fleet.html", view)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
-	"github.com/proxyfleet/fleet/internal/shortage"
 )
 
 // A request for a lease takes this way through the package:
@@ -26,7 +25,6 @@ type api struct {
 	byPattern    map[string]route
 	pages        *pages
 	admission    *admission
-	shortage     shortage.Warner
 	lists, plans semaphore
 }
 

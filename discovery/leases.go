@@ -37,11 +37,6 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		grant, err = a.Leases.Acquire(ctx, request)
 		return err
 	})
-	probes := body.Spread && body.WaitSeconds == 0 // a gateway asks once before it waits
-	// A session that waits for its own proxy shows no shortage.
-	if none, ok := errors.AsType[*lease.NoMatch](err); ok && (!probes || body.StaySeconds == 0) {
-		a.shortage.Warn(a.Logger, body.Target, none, probes)
-	}
 	if errors.Is(err, lease.ErrNotSupported) {
 		return notSupported(body, err)
 	}

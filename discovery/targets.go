@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -10,6 +11,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
+
+// noTarget names the row of the leases without a target.
+const noTarget = "(none)"
 
 // targetStore is a lease store that shows its limits, as [lease.Memory] does.
 type targetStore interface {
@@ -55,6 +59,10 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 		if row(t.Name).Traffic = t.Total; known && t.Name != traffic.Other {
 			row(t.Name).UsableProxies = new(available.Usable(t.Name))
 		}
+	}
+	for _, d := range a.diagnoses() {
+		t := row(cmp.Or(d.Target, noTarget))
+		t.Diagnosis, t.UsableProxies = &d, &d.UsableProxies
 	}
 	names := slices.Sorted(maps.Keys(byName))
 	return wire.TargetList{At: instant(time.Now()), Targets: showEach(names, func(name string) wire.TargetInfo { return *byName[name] })}

@@ -51,11 +51,14 @@ func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	for i, e := range b.Entries {
-		numbers := []int64{e.Requests, e.Successes, e.Tunneled, e.Unserved, e.Retries, e.Bans, e.RateLimits, e.Sent, e.Received, e.WaitMillis}
-		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests {
+		numbers := []int64{e.Requests, e.Successes, e.Tunneled, e.Unserved, e.Retries, e.Bans, e.RateLimits, e.Sent, e.Received, e.WaitMillis, e.Pageless}
+		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests || e.Pageless > e.Successes {
 			return invalid("entries[%d] must have numbers from 0 to %d, and its requests must include successes and unserved", i, int64(maxCount))
 		}
 		b.Entries[i].Key = traffic.Key{Proxy: clip(e.Proxy, maxKey), Client: clip(cmp.Or(e.Client, clientOf(r).Name), maxKey), Target: clip(e.Target, maxKey)}
+	}
+	if err := checkObservations(b.Observations); err != nil {
+		return err
 	}
 	b.ID = clientOf(r).Scope(b.ID)
 	if err := a.Traffic.AddTraffic(r.Context(), b); err != nil {
@@ -78,6 +81,20 @@ func (a *api) charge(w http.ResponseWriter, b traffic.Batch) (err error) {
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return err
+}
+
+// checkObservations checks the numbers of observations, and shortens their texts.
+func checkObservations(all []traffic.Observation) error {
+	for i := range all {
+		o := &all[i]
+		if o.Count < 1 || o.Count > maxCount {
+			return invalid("observations[%d].count must be 1 to %d", i, int64(maxCount))
+		}
+		for _, text := range []*string{&o.Target, &o.Proxy, &o.Suspect.Title, &o.Suspect.Text, &o.Suspect.Redirect} {
+			*text = clip(*text, maxKey)
+		}
+	}
+	return nil
 }
 
 // withTraffic adds the counts of a proxy, if this replica has any.

@@ -176,24 +176,6 @@ func TestTornLineOfTheAccessLogIsNotJoinedToTheNext(t *testing.T) {
 	}, o.observe, func(c *gateway.Config) { c.AccessLog = &disk })
 }
 
-func TestShortagesAreLoggedAtABoundedRate(t *testing.T) {
-	var o observer
-	virtual(t, func(f *fixture) {
-		f.proxy("a", f.relayTo(status(200)), oneLease)
-		f.fetch("session=s", get)
-		f.ask("session=s", report+"banned")
-		for range 9 { // a minute and a half
-			f.fetch("wait=10s", get)
-		}
-		f.equal("warnings of the ban", strings.Count(o.log.String(), "target=shop.test reason=in_cooldown"), 2)
-		f.ask("target=other", connect)
-		for i := range 50 {
-			f.fetch(fmt.Sprint("wait=0s,target=", i), get)
-		}
-		f.equal("warnings of a full fleet", strings.Count(o.log.String(), "reason=at_capacity"), 3)
-	}, o.observe)
-}
-
 func TestSpans(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	eachKind(t, func(f *fixture, request string) {

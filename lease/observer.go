@@ -28,12 +28,14 @@ func (nopObserver) Refused(Request, NoMatch)               {}
 func (nopObserver) WaitBegan(string, NoMatch)              {}
 func (nopObserver) WaitEnded(string)                       {}
 
+// observeWait looks up the cause of a wait only if no proxy is in service, because other waits are frequent.
 func (m *Memory) observeWait(r *Request, why NoMatch) {
-	why.Starting = why.Unhealthy == why.Considered && selectsAny(r.Selector, m.demand.starting)
-	if why.Closed > 0 {
-		why.ClosedReason = m.closedReason(r.Selector)
+	if why.Unhealthy == why.Considered {
+		why.Starting = selectsAny(r.Selector, m.demand.starting)
+		if m.addCause(r, &why, m.now); why.Closed > 0 {
+			why.ClosedReason = m.closedReason(r.Selector)
+		}
 	}
-	m.addCause(r, &why, m.now)
 	m.config.Observer.WaitBegan(r.Target, why)
 }
 

@@ -91,6 +91,8 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 	}
 	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic, map[string]bool{}}, m
 	c.Health.Prober = s.limits.Prober(c.Health.Prober)
+	c.Lease.Observer = &s.journal
+	c.API.Traffic.Watch(s.journal.Add)
 	var writers int
 	if c.StateFile != "" {
 		writers = stateFileWriters
@@ -128,7 +130,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Name, api.Proxies, api.Ready = s.cfg.Fleet, s.cfg.Store, s.Ready
 	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
 	api.OpenLeases = leases.OpenLeases
-	api.Targets = leases.Targets
+	api.Targets, api.Diagnoses = leases.Targets, s.Diagnoses
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider

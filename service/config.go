@@ -66,7 +66,7 @@ type Config struct {
 	ExitURL string
 	// Health configures the probes, with the defaults of [fleet.Config]. The service sets its Recorder.
 	Health health.Config
-	// Lease configures the lease store. Each field has a default. The service sets its Recorder.
+	// Lease configures the lease store. Each field has a default. The service sets its Recorder and its Observer.
 	//
 	// The caller closes its Log. The service is not ready during an outage of a [lease.RemoteLog], and stops when a log fails that
 	// has the methods Failed and Err, as boltlog and valkeylog do.

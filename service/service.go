@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
@@ -39,6 +40,7 @@ type Service struct {
 	sourceStore listsource.Store
 	limits      byteLimits
 	collector   collector
+	journal     diagnosis.Journal
 	handler     http.Handler
 	started     time.Time
 	ending      chan struct{} // closed when Run begins to stop, or by Close
@@ -113,6 +115,7 @@ func (s *Service) Run(ctx context.Context) error {
 	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
 	parts.Go(func() { s.collector.run(ctx) })
 	parts.Go(func() { s.runPools(ctx) })
+	parts.Go(func() { s.logFindings(ctx) })
 	if !s.cfg.Checks.Off {
 		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
 	}

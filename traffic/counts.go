@@ -1,7 +1,8 @@
 // Package traffic counts requests and bytes by proxy, client and target.
 //
 // Packages gateway and leasehttp count what they send. If their lease store is a [Sink], as those of packages service and
-// discovery/client are, they pass the counts on each second. A [Ledger] sums them up in bounded memory.
+// discovery/client are, they pass the counts on each second. A [Ledger] sums them up in bounded memory. A [Diagnosis] says
+// what they mean for one target.
 package traffic
 
 import "context"
@@ -29,6 +30,8 @@ type Counts struct {
 	Received int64 `json:"receivedBytes"`
 	// WaitMillis is the time that requests have waited for a proxy, or for the pace of their target.
 	WaitMillis int64 `json:"waitMillis"`
+	// Pageless are the successes whose status is that of a redirect or of a client error, such as 301, 401 or 404.
+	Pageless int64 `json:"pageless,omitempty"`
 }
 
 // Plus returns the sum of two counts.
@@ -36,11 +39,15 @@ func (c Counts) Plus(d Counts) Counts {
 	return Counts{
 		c.Requests + d.Requests, c.Successes + d.Successes, c.Tunneled + d.Tunneled, c.Unserved + d.Unserved, c.Retries + d.Retries,
 		c.Bans + d.Bans, c.RateLimits + d.RateLimits, c.Sent + d.Sent, c.Received + d.Received, c.WaitMillis + d.WaitMillis,
+		c.Pageless + d.Pageless,
 	}
 }
 
 // Attempts returns how often a proxy was tried.
 func (c Counts) Attempts() int64 { return c.Requests - c.Unserved + c.Retries }
+
+// Pages returns how many requests are known to have got a page: the successes outside of tunnels with status 2xx or 304.
+func (c Counts) Pages() int64 { return c.Successes - c.Tunneled - c.Pageless }
 
 // Key says what was counted.
 type Key struct {
@@ -62,6 +69,8 @@ type Batch struct {
 	// ID is unique, so that a repeated batch counts once. A batch without one always counts.
 	ID      string  `json:"id,omitempty"`
 	Entries []Entry `json:"entries"`
+	// Observations say more about the attempts that Entries count.
+	Observations []Observation `json:"observations,omitempty"`
 }
 
 // Sink receives counts.

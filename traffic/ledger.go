@@ -32,6 +32,7 @@ type Ledger struct {
 	minutes                   [60]Counts
 	minute                    int64 // of the last element, from since
 	seen, seenBefore          map[string]bool
+	watcher                   func(Batch)
 }
 
 // NewLedger returns an empty ledger.
@@ -58,7 +59,18 @@ func (l *Ledger) AddTraffic(_ context.Context, b Batch) error {
 			l.proxies.add(e.Proxy, e.Counts, now)
 		}
 	}
+	if l.watcher != nil {
+		l.watcher(b)
+	}
 	return nil
+}
+
+// Watch makes the ledger pass each new batch to a function, in place of the previous one. The function must return at once, and must
+// not call the ledger. A service watches its ledger for the diagnosis.
+func (l *Ledger) Watch(f func(Batch)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.watcher = f
 }
 
 // AddProbe adds the bytes of a probe. It does not block.

@@ -16,6 +16,7 @@ const recheckFields = time.Minute
 type dialect struct {
 	exclude                    field // and spread
 	stay                       field
+	observations               field // and pageless
 	took, detected, retryAfter field
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/traffic"
@@ -25,7 +26,8 @@ func (c *Client) GetTraffic(ctx context.Context) (Traffic, error) {
 	return t, err
 }
 
-// AddTraffic implements [traffic.Sink]. It discards the batch if the server counts no traffic, like those up to 0.2.0.
+// AddTraffic implements [traffic.Sink]. It discards the batch if the server counts no traffic, like those up to 0.2.0. A server of
+// 0.3.0 gets only the counts that it knows.
 func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
 	_, err := c.DeliverTraffic(ctx, b)
 	return err
@@ -33,6 +35,23 @@ func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
 
 // DeliverTraffic implements [traffic.ReceiptSink].
 func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
+	if c.dialect.observations.known() {
+		receipt, err := c.postTraffic(ctx, b)
+		if !refusesField(err) {
+			return receipt, err
+		}
+		c.dialect.observations.refuse()
+	}
+	if b.Entries, b.Observations = slices.Clone(b.Entries), nil; len(b.Entries) == 0 {
+		return traffic.Receipt{}, nil
+	}
+	for i := range b.Entries {
+		b.Entries[i].Pageless = 0
+	}
+	return c.postTraffic(ctx, b)
+}
+
+func (c *Client) postTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
 	var receipt traffic.Receipt
 	err := c.do(ctx, call{method: http.MethodPost, path: "/v1/traffic", body: b, once: true, into: &receipt, mayBeEmpty: true})
 	if answered, ok := errors.AsType[*APIError](err); ok && (answered.Code == wire.NotFound || answered.Code == wire.NotSupported) {

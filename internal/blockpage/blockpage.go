@@ -1,4 +1,4 @@
-// Package blockpage recognises the pages that sites send in place of the one that was asked for. Its functions are pure.
+// Package blockpage recognises the pages that sites send in place of the one that was asked for.
 package blockpage
 
 import (

@@ -22,7 +22,9 @@ const (
 
 // Decode removes the content encodings from the beginning of a body. It skips an encoding that is unknown or does not match
 // the data.
-func Decode(h http.Header, body []byte) []byte {
+func Decode(h http.Header, body []byte) []byte { return decode(h, body, maxDecoded) }
+
+func decode(h http.Header, body []byte, limit int64) []byte {
 	encodings := strings.Split(strings.Join(h.Values("Content-Encoding"), ","), ",")
 	for _, encoding := range slices.Backward(encodings[max(0, len(encodings)-maxEncodings):]) {
 		r := newDecoder(strings.ToLower(strings.TrimSpace(encoding)), body)
@@ -30,7 +32,7 @@ func Decode(h http.Header, body []byte) []byte {
 			continue
 		}
 		// The body may be truncated, so the data before an error counts.
-		if decoded, _ := io.ReadAll(io.LimitReader(r, maxDecoded)); len(decoded) > 0 {
+		if decoded, _ := io.ReadAll(io.LimitReader(r, limit)); len(decoded) > 0 {
 			body = decoded
 		}
 		_ = r.Close()

@@ -173,7 +173,7 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 	s.outlastStart(none)
 	r, waits := s.route, s.left() > 0 && s.worthWaiting(none)
 	r.starved = true
-	if r.rt.shortage.Warn(r.rt.cfg.Logger, s.request.Target, none, waits); !waits {
+	if !waits {
 		return 0, false
 	}
 	s.seekRoom(none)

@@ -62,6 +62,8 @@ func (r *Route) count(result traffic.Result) {
 	switch {
 	case result == traffic.OK && r.status == 0:
 		c.Successes, c.Tunneled = 1, 1
+	case result == traffic.OK && r.status >= http.StatusMultipleChoices && r.status != http.StatusNotModified:
+		c.Successes, c.Pageless = 1, 1
 	case result == traffic.OK:
 		c.Successes = 1
 	case result == traffic.NoProxy:

@@ -42,7 +42,8 @@ type exchange struct {
 
 	resp    *http.Response // without a Body if head is all of it
 	head    []byte
-	failure *Error // instead of resp
+	sample  *sample // or nil
+	failure *Error  // instead of resp
 	verdict Verdict
 	mark    string // of a block page
 	last    bool   // of its route
@@ -145,6 +146,7 @@ func (x *exchange) classify() {
 		return
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
+	x.takeSample()
 	a.unclear, a.Took = x.resp.StatusCode/100 != 4, x.arrival.took
 	a.Shed = x.route.rt.cfg.Classify == nil && x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Refused && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
@@ -267,6 +269,7 @@ func (x *exchange) end(how ending) {
 		a := x.attempt
 		x.clock.Stop()
 		x.cancel(net.ErrClosed)
+		x.observe(how)
 		x.route.rt.meter.close(&a.flow) // before another exchange can have the link
 		if x.last {
 			x.route.count(x.resultAfter(how))

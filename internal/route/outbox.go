@@ -13,7 +13,7 @@ const (
 	// maxBatch keeps a batch within the API's limit on bodies. As JSON, an entry has at most entrySize bytes, and escapeSize for
 	// each byte of its key.
 	maxBatch   = 60 << 10
-	entrySize  = 360
+	entrySize  = 390
 	escapeSize = 6
 	// maxTarget is the longest target that the API takes. A crawled link may have a longer one.
 	maxTarget = 256
@@ -23,9 +23,10 @@ const (
 
 // outbox delivers counts to a sink.
 type outbox struct {
-	sink   traffic.Sink
-	closed func(map[string]traffic.Closure) // gets the proxies that a receipt names
-	log    *slog.Logger
+	sink     traffic.Sink
+	closed   func(map[string]traffic.Closure) // gets the proxies that a receipt names
+	log      *slog.Logger
+	observer observer
 
 	turn   chan struct{} // full during a delivery; guards the rest
 	unsent []traffic.Batch
@@ -47,7 +48,7 @@ func (o *outbox) deliver(ctx context.Context, take func() map[traffic.Key]traffi
 		}
 		o.log.Warn("some counts of traffic have not reached the server, and are dropped", "err", err)
 	}
-	o.unsent, o.made = batches(take()), time.Now()
+	o.unsent, o.made = append(batches(take()), o.observer.batches()...), time.Now()
 	return o.send(ctx)
 }
 
@@ -79,12 +80,18 @@ func batches(counts map[traffic.Key]traffic.Counts) (all []traffic.Batch) {
 		if len(key.Target) > maxTarget {
 			key.Target = traffic.Other
 		}
-		size := entrySize + escapeSize*(len(key.Proxy)+len(key.Client)+len(key.Target))
-		if size > room {
-			all, room = append(all, traffic.Batch{ID: rand.Text()}), maxBatch
-		}
-		last := &all[len(all)-1]
-		last.Entries, room = append(last.Entries, traffic.Entry{Key: key, Counts: c}), room-size
+		last := withRoom(&all, &room, len(key.Proxy)+len(key.Client)+len(key.Target))
+		last.Entries = append(last.Entries, traffic.Entry{Key: key, Counts: c})
 	}
 	return all
+}
+
+// withRoom returns the last batch, or a new one, and takes the room for an element with so many bytes of text.
+func withRoom(all *[]traffic.Batch, room *int, text int) *traffic.Batch {
+	size := entrySize + escapeSize*text
+	if size > *room {
+		*all, *room = append(*all, traffic.Batch{ID: rand.Text()}), maxBatch
+	}
+	*room -= size
+	return &(*all)[len(*all)-1]
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/internal/recent"
-	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -64,7 +63,7 @@ type Router struct {
 	idle     *idleWatch
 	meter    *meter
 	limits   limitingStore // or nil
-	shortage shortage.Warner
+	observer *observer     // or nil
 	tunnels  forward.Tunnels
 	workers  *workers.Pool // nil without Gateway
 	known    signCache
@@ -89,7 +88,9 @@ func New(c Config) *Router {
 		c.Export = func(e *Error) error { return e }
 	}
 	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c)}
-	rt.meter = newMeter(c, rt.leaveClosed)
+	if rt.meter = newMeter(c, rt.leaveClosed); rt.meter.outbox != nil {
+		rt.observer = &rt.meter.outbox.observer
+	}
 	rt.limits, _ = c.Store.(limitingStore)
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	if c.Gateway {

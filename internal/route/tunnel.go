@@ -45,9 +45,11 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
 		a.flow.usage, a.flow.tunnel = &t.usage, t
 		t.usage.Limit(r.rt.allowance(a.Proxy))
+		began := time.Now()
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			r.weighSign(a, failure)
 			a.Evidence = failure.evidence
+			r.observeFailure(a, failure, time.Since(began))
 			r.rt.meter.close(&a.flow)
 		}
 		return a.Evidence != blame.None
@@ -109,6 +111,7 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	t.notePause()
 	switch sent, received := t.relay.Bytes(); {
 	case t.unanswered(time.Since(began)):
+		r.observeUnanswered(r.last(), traffic.Failed)
 		r.count(traffic.Broken)
 		t.conclude(blame.Refused)
 	case sent+received == 0:

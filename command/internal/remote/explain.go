@@ -21,18 +21,25 @@ func newExplain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "explain NAME",
 		SuggestFor: []string{"describe", "inspect", "why"},
-		Short:      "Say why a proxy is in its phase, and what happens next",
+		Short:      "Say why a proxy, a pool or the crawl of a target is in its state",
 		Long: `explain prints on one page why a proxy is in its phase and what happens next: its conditions, its instance as it is
 recorded and as its provider sees it now, its last probes, its leases and cooldowns, and the last pass that the
-fleet made over it. For pool/NAME it says what the pool does next, and why it waits.`,
+fleet made over it. For pool/NAME it says what the pool does next, and why it waits.
+
+For target/NAME it says how the crawl of that site goes, with the cause, the evidence and the remedy of each
+finding. If a proxy in the namespace "target" has that name, the proxy is meant, unless -n names another namespace.`,
 		Example: `  proxyfleet explain one
   proxyfleet explain crawl/one
   proxyfleet explain pool/eu
+  proxyfleet explain target/example.com
   proxyfleet explain one -o json | jq .lastPass`,
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isPool, err := explainPool(cmd, &c, &namespace, args[0], &output); isPool {
+				return err
+			}
+			if isTarget, err := explainTarget(cmd, &c, &namespace, args[0], &output); isTarget {
 				return err
 			}
 			in, name, err := namespace.of(args[0])

@@ -19,12 +19,14 @@ func newGetTargets(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "targets",
 		Aliases: []string{"target"},
-		Short:   "List the busiest targets with their traffic, rules and learned paces",
+		Short:   "List the busiest targets with their traffic, rules, learned paces and findings",
 		Long: `targets lists the limits of each rule, and each target that has limited the rate within the last hour. LEARNED is
 the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.
 
 The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
-is the number of healthy proxies that are not in cooldown for the target. SIGNS are the marks of block pages in the rule.`,
+is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it. SIGNS are the
+marks of block pages in the rule. STATE and FINDING sum up the last minute; "explain target/NAME" has the evidence and
+the remedy.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,15 +41,13 @@ is the number of healthy proxies that are not in cooldown for the target. SIGNS 
 }
 
 func targetListing(list client.TargetList) listing {
-	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(), []string{"SIGNS"})
+	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(), []string{"SIGNS", "STATE", "FINDING"})
 	l := listing{document: list, header: header, empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
 	for _, t := range list.Targets {
 		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
-		usable := "-"
-		if t.UsableProxies != nil {
-			usable = fmt.Sprint(*t.UsableProxies)
-		}
+		usable := usableProxies(t)
 		last := append(trafficCells(t.Traffic, t.Traffic.Requests), formatSigns(t.Rule))
+		last = append(last, diagnosisCells(t)...)
 		cells := func(learned string) []string {
 			return append([]string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}, last...)
 		}
@@ -56,6 +56,25 @@ func targetListing(list client.TargetList) listing {
 			rows: [][]string{cells(learned)}, gone: cells("ended")})
 	}
 	return l
+}
+
+func usableProxies(t client.TargetInfo) string {
+	if t.UsableProxies == nil {
+		return "-"
+	}
+	return fmt.Sprint(*t.UsableProxies)
+}
+
+// diagnosisCells returns the state of a target, and the kind of its first finding.
+func diagnosisCells(t client.TargetInfo) []string {
+	switch d := t.Diagnosis; {
+	case d == nil:
+		return []string{"-", "-"}
+	case len(d.Findings) == 0:
+		return []string{string(d.State), "-"}
+	default:
+		return []string{string(d.State), d.Findings[0].Kind}
+	}
 }
 
 // formatRule returns the limits of a rule, which may be nil, as --rule takes them.

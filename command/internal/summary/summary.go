@@ -16,36 +16,56 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// maxSites is the number of sites that have a row of their own.
-const maxSites = 10
+// maxSites is the number of sites that have a row of their own, and maxFindings that of the findings below the table.
+const maxSites, maxFindings = 10, 4
 
 // Crawl is what a fleet knows of its targets.
 type Crawl struct {
-	Targets []traffic.Row
-	Paces   []lease.LearnedPace
-	Rules   []lease.Rule
+	Targets   []traffic.Row
+	Paces     []lease.LearnedPace
+	Rules     []lease.Rule
+	Diagnoses []traffic.Diagnosis
 }
 
-// Print prints a table of the busiest sites, and the sum of the others. It has a column for tunnels if there were some, because
-// the pages in them are unknown.
+// Print prints a table of the busiest sites and the sum of the others, and then the most important findings. Answers that are no
+// pages and tunnels, whose pages are unknown, have columns if there were some.
 func (c Crawl) Print(w io.Writer) {
 	rows := busiest(c.Targets)
-	tunnels := slices.ContainsFunc(rows, func(r traffic.Row) bool { return r.Total.Tunneled > 0 })
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	line := func(cells ...any) {
-		if tunnels {
-			fmt.Fprintf(table, "%v\t%v\t%v\t%v\t%v\t%v\t%v\n", cells...)
-		} else {
-			fmt.Fprintf(table, "%v\t%v\t%v\t%v\t%v\t%v\n", cells[:6]...)
-		}
+	var total traffic.Counts
+	for _, r := range rows {
+		total = total.Plus(r.Total)
 	}
-	line("SITE", "PAGES", "REFUSALS", "FAILED", "PACE", "BYTES", "TUNNELS")
+	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	line := func(tunnels, pageless any, cells ...any) {
+		if total.Tunneled > 0 {
+			cells = append(cells, tunnels)
+		}
+		if total.Pageless > 0 {
+			cells = append(cells, pageless)
+		}
+		fmt.Fprintf(table, strings.Repeat("%v\t", len(cells)-1)+"%v\n", cells...)
+	}
+	line("TUNNELS", "3XX/4XX", "SITE", "PAGES", "REFUSALS", "FAILED", "PACE", "BYTES")
 	for _, r := range rows {
 		n := r.Total
-		line(cli.Printable(r.Name), n.Successes-n.Tunneled, n.Bans+n.RateLimits, n.Requests-n.Successes, c.pace(r.Name),
-			amount.Bytes(n.Sent+n.Received), n.Tunneled)
+		line(n.Tunneled, n.Pageless, cli.Printable(r.Name), n.Pages(), n.Bans+n.RateLimits, n.Requests-n.Successes, c.pace(r.Name),
+			amount.Bytes(n.Sent+n.Received))
 	}
 	_ = table.Flush() // there is no other place to report it
+	c.printFindings(w)
+}
+
+func (c Crawl) printFindings(w io.Writer) {
+	var all []traffic.Finding
+	for _, d := range c.Diagnoses {
+		all = append(all, d.Findings...)
+	}
+	for _, f := range all[:min(len(all), maxFindings)] {
+		cli.PrintFinding(w, f)
+	}
+	if more := len(all) - maxFindings; more > 0 {
+		fmt.Fprintf(w, "\nFindings that are left out: %d\n", more)
+	}
 }
 
 func busiest(targets []traffic.Row) (rows []traffic.Row) {

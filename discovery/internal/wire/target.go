@@ -32,8 +32,11 @@ type TargetInfo struct {
 	Learned *Pace       `json:"learned,omitempty"`
 	// Traffic is left out if there was none under this name.
 	Traffic traffic.Counts `json:"traffic,omitzero"`
-	// UsableProxies is the number of healthy proxies that are not in cooldown for a target with traffic.
+	// UsableProxies is the number of healthy proxies that are not in cooldown for a target with traffic, and do not fail to
+	// reach it.
 	UsableProxies *int `json:"usableProxies,omitempty"`
+	// Diagnosis is set for a target with recent requests or with cooldowns. Servers up to 0.3.0 have none.
+	Diagnosis *traffic.Diagnosis `json:"diagnosis,omitempty"`
 }
 
 // TargetRule has the limits and signs of a rule. Zero is none.

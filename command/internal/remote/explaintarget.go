@@ -1,0 +1,78 @@
+package remote
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/discovery/client"
+)
+
+// explainTarget explains the target that an argument target/NAME names. It reports false for other arguments, and for one that names
+// a proxy in the namespace "target".
+func explainTarget(cmd *cobra.Command, c *connection, in *namespace, called string, output *format) (isTarget bool, err error) {
+	name, isTarget := strings.CutPrefix(called, "target/")
+	if !isTarget {
+		return false, nil
+	}
+	err = c.call(func(fleet *client.Client) error {
+		if _, err := fleet.GetProxy(cmd.Context(), "target", name); err == nil && (!in.flag.Changed || in.name == "target") {
+			isTarget = false
+			return nil
+		}
+		list, err := fleet.ListTargets(cmd.Context())
+		switch t, found := findTarget(list.Targets, name); {
+		case err != nil:
+			return err
+		case !found:
+			return fmt.Errorf(`there is no target %q, and no such proxy in namespace target; "get targets" lists the recent targets`, name)
+		case output.isDocument():
+			return output.print(cmd.OutOrStdout(), t)
+		default:
+			return printTarget(cmd.OutOrStdout(), t)
+		}
+	})
+	return isTarget, err
+}
+
+// findTarget returns the target with a name, or else the one that a host of that name belongs to.
+func findTarget(all []client.TargetInfo, name string) (client.TargetInfo, bool) {
+	names := []string{name}
+	for host := strings.ToLower(name); strings.Contains(host, "."); _, host, _ = strings.Cut(host, ".") {
+		names = append(names, host)
+	}
+	for _, name := range names {
+		if i := slices.IndexFunc(all, func(t client.TargetInfo) bool { return t.Name == name }); i >= 0 {
+			return all[i], true
+		}
+	}
+	return client.TargetInfo{}, false
+}
+
+func printTarget(w io.Writer, t client.TargetInfo) error {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintln(&b, cli.Printable(fmt.Sprintf(format, args...))) }
+	if d := t.Diagnosis; d == nil {
+		line("Target %s has no diagnosis: it had no recent request, or the server is older than this command.", t.Name)
+	} else {
+		line("Target %s is %s. %s", t.Name, d.State, d.Summary)
+		for _, f := range d.Findings {
+			cli.PrintFinding(&b, f)
+		}
+	}
+	line("")
+	line("Usable proxies   %s", usableProxies(t))
+	if t.Learned != nil {
+		line("Learned pace     %s for each proxy", formatInterval(t.Learned.IntervalSeconds))
+	}
+	if t.Rule != nil {
+		line("Rule             %s", formatRule(t.Rule))
+		line("Signs            %s", formatSigns(t.Rule))
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}

@@ -1,0 +1,176 @@
+package blockpage
+
+import (
+	"math"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// The bounds of a watch: its targets, and for each of them the latest answers.
+	maxTargets, maxAnswers = 512, 256
+	// memory is how long an answer counts.
+	memory = 5 * time.Minute
+	// manyURLs is how many different URLs must get the same answer.
+	manyURLs = 8
+	// byChance is the probability below which a series is not taken for chance.
+	byChance = 1e-6
+	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic.
+	looksPerSecond = 100
+)
+
+// Watch notices when many different URLs of a target get the same small page, or a redirect to one place.
+//
+// Healthy sites do that too: for missing pages, for a login, or with the shell of an application. There the URL decides. A block
+// belongs to an address and lasts, so an address that has had pages gets nothing else for a while. Hence an answer is suspected
+//
+//   - if its words are those of a block page,
+//   - if addresses get it in series, or
+//   - where its words are innocent, if one address gets a long series while others get pages.
+//
+// The zero value is ready, and safe for concurrent use.
+type Watch struct {
+	mu      sync.Mutex
+	targets map[string]*target
+	second  time.Time // of looks
+	looks   int
+}
+
+type target struct {
+	answers []answer // oldest first
+}
+
+type answer struct {
+	print, title, url, proxy uint64
+	at                       time.Time
+}
+
+// MayLook reports whether there is time to look at one more page.
+func (w *Watch) MayLook() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.second) >= time.Second {
+		w.second, w.looks = time.Now(), 0
+	}
+	w.looks++
+	return w.looks <= looksPerSecond
+}
+
+// Add takes the answer to a request, and describes it if it is suspected.
+func (w *Watch) Add(name, proxy string, u *url.URL, l Look) traffic.Suspect {
+	a := answer{l.print, digest(l.suspect.Title), digest(u.String()), digest(proxy), time.Now()}
+	followed := LookAtRedirect(0, u).print
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.target(name)
+	if len(t.like(followed)) > 1 { // the client follows a redirect that is counted already
+		return traffic.Suspect{}
+	}
+	t.answers = slices.DeleteFunc(t.answers, func(old answer) bool { return a.at.Sub(old.at) > memory })
+	t.answers = append(slices.Delete(t.answers, 0, max(0, len(t.answers)+1-maxAnswers)), a)
+	if len(t.like(a.print)) < manyURLs || !t.suspects(l) {
+		return traffic.Suspect{}
+	}
+	if l.suspect.Text == l.suspect.Title && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.print != a.print }) {
+		l.suspect.Text = "" // it would mark good pages too
+	}
+	return l.suspect
+}
+
+func (w *Watch) target(name string) *target {
+	if w.targets[name] == nil {
+		if w.targets == nil {
+			w.targets = map[string]*target{}
+		}
+		w.makeRoom()
+		w.targets[name] = &target{}
+	}
+	return w.targets[name]
+}
+
+// makeRoom forgets the least recent of a few random targets, if there are too many.
+func (w *Watch) makeRoom() {
+	if len(w.targets) < maxTargets {
+		return
+	}
+	victim, oldest, tried := "", time.Now(), 0
+	for name, t := range w.targets {
+		if at := t.answers[len(t.answers)-1].at; !at.After(oldest) {
+			victim, oldest = name, at
+		}
+		if tried++; tried == 8 {
+			break
+		}
+	}
+	delete(w.targets, victim)
+}
+
+// like returns different URLs that have got an answer, manyURLs at most.
+func (t *target) like(print uint64) (urls []uint64) {
+	for _, a := range t.answers {
+		if print != 0 && a.print == print && len(urls) < manyURLs && !slices.Contains(urls, a.url) {
+			urls = append(urls, a.url)
+		}
+	}
+	return urls
+}
+
+func (t *target) suspects(l Look) bool {
+	switch l.repute {
+	case alarming:
+		return true
+	case innocent:
+		return t.singlesOut(l.print)
+	case neutral:
+	}
+	return t.comesInSeries(l.print) || t.singlesOut(l.print)
+}
+
+// comesInSeries reports whether the next answer to an address is mostly the same again after this answer, and rarely this one
+// after another. If the URL decides, both are equally likely.
+func (t *target) comesInSeries(print uint64) bool {
+	var begun, continued, ended, spared int
+	last := map[uint64]bool{} // by proxy
+	for _, a := range t.answers {
+		was, known := last[a.proxy]
+		is := a.print == print
+		switch last[a.proxy] = is; {
+		case !known:
+		case was && is:
+			continued++
+		case was:
+			ended++
+		case is:
+			begun++
+		default:
+			spared++
+		}
+	}
+	return begun > 0 && continued >= 2*manyURLs && continued >= 3*ended && spared >= max(manyURLs, 2*begun)
+}
+
+// singlesOut reports whether an address has got only this answer for some time, in which the others have mostly got other ones.
+func (t *target) singlesOut(print uint64) bool {
+	proxy := t.answers[len(t.answers)-1].proxy
+	var series, same, other int
+	for _, a := range slices.Backward(t.answers) {
+		switch {
+		case a.proxy == proxy && a.print != print:
+			return false
+		case a.proxy == proxy:
+			series++
+		case a.print == print:
+			same++
+		default:
+			other++
+		}
+		if series >= manyURLs && other >= manyURLs && math.Pow(float64(same+2)/float64(same+other+4), float64(series)) < byChance {
+			return true
+		}
+	}
+	return false
+}

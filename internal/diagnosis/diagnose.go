@@ -1,0 +1,97 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// finding is a finding with the state that it implies. The zero value is none.
+type finding struct {
+	traffic.Finding
+	state traffic.State
+}
+
+func found(state traffic.State, kind, cause, evidence, remedy string) finding {
+	return finding{traffic.Finding{Kind: kind, Cause: cause, Evidence: evidence, Remedy: remedy}, state}
+}
+
+// Diagnose returns the findings about a target. It is pure.
+func Diagnose(f Facts) traffic.Diagnosis {
+	d := traffic.Diagnosis{
+		Target: f.Target, State: f.stateWithoutFindings(), Summary: f.summary(), Requests: f.Minute.requests() + int64(f.Waiting),
+		UsableProxies: f.usable(),
+	}
+	for i, one := range f.findings() {
+		if i == 0 || one.state == traffic.Failing {
+			d.State = one.state
+		}
+		one.Cause, one.Evidence, one.Remedy, one.Flag = printable(one.Cause), printable(one.Evidence), printable(one.Remedy), printable(one.Flag)
+		d.Findings = append(d.Findings, one.Finding)
+	}
+	return d
+}
+
+// findings puts causes before their effects, and leaves out what an earlier finding explains or contradicts.
+func (f *Facts) findings() []finding {
+	var all []finding
+	add := func(candidates ...finding) bool {
+		candidates = slices.DeleteFunc(candidates, func(one finding) bool { return one.Kind == "" })
+		all = append(all, candidates...)
+		return len(candidates) > 0
+	}
+	add(f.blockPage())
+	if add(f.boundLogin(), f.refusedEverywhere()) || f.cutOff() && add(f.unreached()) {
+		add(f.tunnels())
+		return all // advice on paces and on more proxies would be wrong
+	}
+	limited := add(f.limit())
+	banned := add(f.banned())
+	add(f.waits(limited, banned), f.delays(limited))
+	if f.fewUnreached() {
+		add(f.tunnels(), f.unreached())
+	} else {
+		add(f.unreached(), f.tunnels())
+	}
+	if lost := f.lostPages(); lost.Kind != "" && !limited && !banned && len(f.Unreached) == 0 {
+		return append([]finding{lost}, all...)
+	}
+	return all
+}
+
+func (f *Facts) stateWithoutFindings() traffic.State {
+	switch m := f.Minute; {
+	case m.answered() > m.lost():
+		return traffic.Working
+	case m.requests() > 0, f.Waiting > 0:
+		return traffic.Unknown
+	}
+	return traffic.Idle
+}
+
+func (f *Facts) summary() string {
+	m := f.Minute
+	var parts []string
+	for _, part := range []struct {
+		n         int64
+		one, many string
+	}{
+		{m.pages(), "page", "pages"}, {m.Pageless, "redirect or client error", "redirects or client errors"},
+		{m.Tunneled, "request in a tunnel", "requests in tunnels"}, {m.refusals(), "refusal", "refusals"},
+		{m.lost(), "failed request", "failed requests"}, {m.unserved(), "request without a proxy", "requests without a proxy"},
+	} {
+		if part.n > 0 {
+			parts = append(parts, count(part.n, part.one, part.many))
+		}
+	}
+	switch {
+	case len(parts) > 0:
+		return "The last minute had " + enumerate(parts) + "."
+	case m.Grants > 0:
+		return fmt.Sprintf("The last minute had %s, but no result.", count(m.Grants, "lease", "leases"))
+	case f.Waiting > 0:
+		return "The last minute had only requests that wait."
+	}
+	return "The last minute had no request."
+}

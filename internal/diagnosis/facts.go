@@ -1,0 +1,123 @@
+// Package diagnosis says why a crawl goes wrong, and what to do.
+//
+// A [Journal] follows the lease store and the counts of the request path, and [Gather] adds the state of the store. [Diagnose], a pure
+// function, turns the resulting [Facts] about one target into findings. Pages, logs and commands only show its result.
+//
+// A wrong finding does more harm than none. Each one therefore says only what its evidence shows, and names what is still unknown.
+package diagnosis
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Facts is all that a diagnosis knows about one target.
+type Facts struct {
+	Target string
+	Now    time.Time
+	// Minute has the sums of the last minute.
+	Minute Tally
+	// LastAnswer is when the site has last answered through any proxy, with whatever status.
+	LastAnswer time.Time
+
+	// Healthy counts the proxies that can be leased, and Cooling those of them in cooldown for the target.
+	Healthy, Cooling int
+	// Used counts the proxies that had a request in the last minute, and Tunneling those of them that carry tunnels.
+	Used, Tunneling int
+	// Banned are the proxies in the long cooldown of a ban. Unreached are the healthy ones that do not get through.
+	Banned, Unreached []Proxy
+
+	// Interval is the learned pace, or 0.
+	Interval time.Duration
+	// HasRule reports whether a rule applies to the target, so that a new one would collide with it or hide it.
+	HasRule bool
+	Scope   Scope
+	Series  Series
+	Moves   Moves
+	// Suspect is the latest answer that may be a block page, and Status that of the latest answer that was no success.
+	Suspect traffic.Suspect
+	Status  int
+
+	// Waiting counts the requests that wait now. Obstacles are the latest reasons for which requests have waited or were refused.
+	Waiting   int
+	Obstacles []lease.NoMatch
+}
+
+// Tally has the sums of some time. The request path and the lease store both see the requests of a gateway; only the store sees
+// those of programs that lease by themselves.
+type Tally struct {
+	traffic.Counts
+	// The attempts that the request path has seen: refusals, errors of the site, answers that may be block pages, and
+	// late ones.
+	Denied, Errors, Suspected, Late int64
+	// What the lease store has seen: leases, reports of success and of refusals, and requests that it has finally refused.
+	Grants, Served, Refusals, Refused int64
+	// Limits are the reports of rate limits among the refusals.
+	Limits int64
+	Waited time.Duration
+}
+
+func (t Tally) plus(u Tally) Tally {
+	return Tally{
+		t.Plus(u.Counts), t.Denied + u.Denied, t.Errors + u.Errors, t.Suspected + u.Suspected, t.Late + u.Late,
+		t.Grants + u.Grants, t.Served + u.Served, t.Refusals + u.Refusals, t.Refused + u.Refused, t.Limits + u.Limits, t.Waited + u.Waited,
+	}
+}
+
+// requests counts each request once. Retries have leases of their own.
+func (t Tally) requests() int64 { return max(t.Requests, t.Grants-t.Retries+t.Refused) }
+
+// answered counts the requests that the site is known to have accepted.
+func (t Tally) answered() int64 { return max(t.Successes-t.Tunneled, t.Served) }
+
+// pages is answered without the answers that are known to be no page.
+func (t Tally) pages() int64 { return max(t.answered()-t.Pageless, 0) }
+
+func (t Tally) refusals() int64 { return max(t.Denied, t.Refusals) }
+func (t Tally) unserved() int64 { return max(t.Unserved, t.Refused) }
+
+// lost counts the requests that had a proxy, and have ended without a success.
+func (t Tally) lost() int64 { return t.Requests - t.Successes - t.Unserved }
+
+// Proxy is a proxy that has trouble with the target.
+type Proxy struct {
+	Name  string
+	Since time.Time
+	// Until is the end of its cooldown, or zero.
+	Until time.Time
+	// Served reports whether the site has answered through it before.
+	Served bool
+}
+
+// Series is the refusals since the site has last accepted a request.
+type Series struct {
+	Since    time.Time
+	Refusals int64
+	// Addresses counts the proxies that were refused, and Fresh those of them that the site has never served.
+	Addresses, Fresh int
+	// Served reports whether the site has accepted a request before.
+	Served bool
+	// These describe the latest refusal. Status is 0 if a client has only reported it.
+	Status                          int
+	Limited, Inspected, Credentials bool
+}
+
+// Moves counts the requests whose cookie or key the site had last seen at another address.
+type Moves struct {
+	Accepted, Denied int64
+	// Session reports whether the latest denied one had a session.
+	Session bool
+}
+
+// usable returns the number of proxies that can serve the target now.
+func (f *Facts) usable() int {
+	usable := f.Healthy - f.Cooling
+	for _, p := range f.Unreached {
+		if p.Until.IsZero() {
+			usable--
+		}
+	}
+	return max(usable, 0)
+}

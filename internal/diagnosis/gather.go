@@ -1,0 +1,72 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// longCooldown separates the cooldown of a ban from the rests by which a pace is learned.
+const longCooldown = 2 * time.Minute
+
+// All diagnoses each target that the journal knows or that has cooldowns. The worst state comes first, and in each the
+// busiest target.
+func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
+	var all []traffic.Diagnosis
+	for _, f := range Gather(j, store) {
+		all = append(all, Diagnose(*f))
+	}
+	states := []traffic.State{traffic.Failing, traffic.Slowed, traffic.Unknown, traffic.Working, traffic.Idle}
+	slices.SortFunc(all, func(a, b traffic.Diagnosis) int {
+		return cmp.Or(cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)), cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Target, b.Target))
+	})
+	return all
+}
+
+// Gather returns the facts by target.
+func Gather(j *Journal, store *lease.Memory) map[string]*Facts {
+	now := time.Now()
+	all, available := j.facts(now), store.Availability()
+	for target := range available.Cooling {
+		if all[target] == nil && target != "" && len(all) < 2*maxTargets {
+			all[target] = &Facts{Target: target, Now: now}
+		}
+	}
+	for _, p := range store.Paces() {
+		if f := all[p.Target]; f != nil {
+			f.Interval = p.Interval
+		}
+	}
+	for _, c := range store.ListCooldowns(lease.CooldownFilter{}) {
+		if f := all[c.Target]; f != nil && !c.HalfOpen {
+			f.addCooldown(c, j)
+		}
+	}
+	rules := lease.SignTable{} // which knows how names match
+	for _, r := range store.Rules() {
+		rules[r.Name] = lease.Signs{Text: r.Name}
+	}
+	gone := func(p Proxy) bool { return !store.Offered(p.Name) }
+	for target, f := range all {
+		f.Healthy, f.Cooling, f.HasRule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target) != lease.Signs{}
+		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
+		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
+	}
+	return all
+}
+
+func (f *Facts) addCooldown(c lease.CooldownInfo, j *Journal) {
+	p := Proxy{Name: c.Key, Since: c.Since, Until: c.Until, Served: j.served(c.Target, c.Key)}
+	switch i := slices.IndexFunc(f.Unreached, func(p Proxy) bool { return p.Name == c.Key }); {
+	case i >= 0:
+		f.Unreached[i].Until = c.Until
+	case c.Outcome == lease.Unreachable:
+		f.Unreached = append(f.Unreached, p)
+	case c.Outcome != lease.RateLimited && (c.Until.Sub(c.Since) >= longCooldown || f.Interval == 0 && f.Minute.Limits == 0):
+		f.Banned = append(f.Banned, p)
+	}
+}

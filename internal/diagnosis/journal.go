@@ -1,0 +1,174 @@
+package diagnosis
+
+import (
+	"container/list"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// Beyond these numbers of targets, and of pairs of target and proxy, the target that was used least recently is forgotten.
+	maxTargets, maxPairs = 1024, 1 << 16
+	// forgetAfter is how long a target is remembered without a request, as its pace is.
+	forgetAfter = time.Hour
+)
+
+// Journal collects the recent past of the targets, in bounded memory. It is a [lease.Observer], and watches a [traffic.Ledger]. The
+// zero value is ready, and safe for concurrent use.
+type Journal struct {
+	mu      sync.Mutex
+	targets map[string]*list.Element
+	order   list.List // of *record, least recently used first
+	pairs   int
+}
+
+var _ lease.Observer = (*Journal)(nil)
+
+// update passes the record of a target to a function, with the lock held.
+func (j *Journal) update(target string, change func(r *record, now time.Time)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	now, e := time.Now(), j.targets[target]
+	if e == nil {
+		if j.targets == nil {
+			j.targets = map[string]*list.Element{}
+		}
+		target = strings.Clone(target) // it may be part of a long URL
+		e = j.order.PushBack(&record{target: target, proxies: map[string]*pair{}})
+		j.targets[target] = e
+	}
+	j.order.MoveToBack(e)
+	r := e.Value.(*record)
+	before := len(r.proxies)
+	r.advance(now)
+	change(r, now)
+	r.used, j.pairs = now, j.pairs+len(r.proxies)-before
+	j.trim(now)
+}
+
+func (j *Journal) trim(now time.Time) {
+	for j.order.Len() > 0 {
+		r := j.order.Front().Value.(*record)
+		if j.order.Len() <= maxTargets && j.pairs <= maxPairs && now.Sub(r.used) < forgetAfter {
+			return
+		}
+		j.order.Remove(j.order.Front())
+		j.pairs -= len(r.proxies)
+		delete(j.targets, r.target)
+	}
+}
+
+// Granted implements [lease.Observer].
+func (j *Journal) Granted(target string, proxy *lease.Candidate) {
+	j.update(target, func(r *record, now time.Time) {
+		r.current().Grants++
+		r.pair(proxy.Key, now)
+	})
+}
+
+// Reported implements [lease.Observer].
+func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent time.Time) {
+	if report.Outcome == lease.Unreachable {
+		return // the cooldown shows it
+	}
+	j.update(report.Target, func(r *record, now time.Time) {
+		p, t, ok := r.pair(proxy.Key, now), r.current(), report.Outcome == lease.OK
+		if !proxy.Endpoint.Rotating {
+			r.scope.add(proxy.Key, sent, ok, now)
+		}
+		if ok {
+			t.Served++
+			r.answered(p, now)
+			r.accept(reported, p)
+			return
+		}
+		limited := report.Outcome == lease.RateLimited
+		if t.Refusals++; limited {
+			t.Limits++
+		}
+		r.refuse(reported, p, 1, now).Limited = limited
+	})
+}
+
+// Refused implements [lease.Observer]. A retry that finds no other proxy shows no shortage, and neither does the question of a gateway
+// or of the Scrapy middleware before it waits. A gateway that gives up counts that itself.
+func (j *Journal) Refused(request lease.Request, why lease.NoMatch) {
+	if why.Excluded > 0 {
+		return
+	}
+	j.update(request.Target, func(r *record, now time.Time) {
+		if r.hinder(why, now); !request.Spread {
+			r.current().Refused++
+		}
+	})
+}
+
+// WaitBegan implements [lease.Observer].
+func (j *Journal) WaitBegan(target string, why lease.NoMatch) {
+	j.update(target, func(r *record, now time.Time) {
+		r.waiting++
+		r.hinder(why, now)
+	})
+}
+
+// WaitEnded implements [lease.Observer].
+func (j *Journal) WaitEnded(target string) {
+	j.update(target, func(r *record, now time.Time) { r.waiting, r.hindered = max(r.waiting-1, 0), now })
+}
+
+// Add takes a batch of the request path. Its elements have no order, so successes come last: one of them ends a series of failures.
+func (j *Journal) Add(b traffic.Batch) {
+	for _, successes := range []bool{false, true} {
+		for _, o := range b.Observations {
+			if accepted(o) == successes {
+				j.update(o.Target, func(r *record, now time.Time) { r.observe(o, now) })
+			}
+		}
+	}
+	for _, e := range b.Entries {
+		if e.Target != traffic.Other {
+			j.update(e.Target, func(r *record, now time.Time) { r.count(e, now) })
+		}
+	}
+}
+
+// accepted reports whether the site has taken the request for one of a welcome client.
+func accepted(o traffic.Observation) bool {
+	return o.Result == traffic.OK && o.Status != http.StatusUnauthorized
+}
+
+// Active reports whether any target had a request in the last minute.
+func (j *Journal) Active() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	last := j.order.Back()
+	return last != nil && time.Since(last.Value.(*record).used) <= time.Minute
+}
+
+// facts returns what the journal knows about each target.
+func (j *Journal) facts(now time.Time) map[string]*Facts {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.trim(now)
+	all := make(map[string]*Facts, len(j.targets))
+	for target, e := range j.targets {
+		all[target] = e.Value.(*record).facts(now)
+	}
+	return all
+}
+
+// served reports whether a target has answered through a proxy.
+func (j *Journal) served(target, proxy string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if e := j.targets[target]; e != nil {
+		p := e.Value.(*record).proxies[proxy]
+		return p != nil && p.served != [witnesses]bool{}
+	}
+	return false
+}

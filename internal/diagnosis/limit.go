@@ -1,0 +1,131 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// lateShare is the part of the requests, one in so many, from which late answers are a finding.
+const lateShare = 50
+
+// stalledAfter is the time without a page after which the learned pace says nothing about the pages to come.
+const stalledAfter = 15 * time.Second
+
+// limit finds a site whose limit holds the crawl back now.
+func (f *Facts) limit() finding {
+	m, resting := f.Minute, f.Cooling > len(f.Banned)+len(f.Unreached)
+	if !(f.Interval > 0 && (f.waitsLong() || m.Refusals >= several) || m.Limits >= several || m.Limits > 0 && resting && f.usable() == 0) {
+		return finding{}
+	}
+	one, evidence := f.scopeOfLimit(), f.paceEvidence()
+	if one.Kind == "limit_per_address" {
+		evidence += f.yield()
+	}
+	if one.Evidence = evidence + " " + one.Evidence; f.stalled() || lossShare*(m.lost()+m.unserved()) > m.requests() {
+		one.state = traffic.Failing
+	}
+	return one
+}
+
+func (f *Facts) stalled() bool {
+	return f.Series.Refusals > 0 && f.Now.Sub(f.Series.Since) >= stalledAfter
+}
+
+func (f *Facts) paceEvidence() string {
+	m := f.Minute
+	text := fmt.Sprintf("The last minute had %s and %s.", count(m.pages(), "page", "pages"), count(m.refusals(), "refusal", "refusals"))
+	switch {
+	case f.stalled():
+		return text + " The site has refused every attempt for " + span(f.Now.Sub(f.Series.Since)) + "."
+	case f.Interval > 0:
+		return text + " The learned pace is one request in " + span(f.Interval) + " for each address."
+	}
+	return text
+}
+
+// yield says what the fleet can get at the learned pace.
+func (f *Facts) yield() string {
+	proxies := f.Healthy - len(f.Banned) - len(f.Unreached)
+	if f.Interval == 0 || f.stalled() || proxies <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" At that pace, %s can get about %.0f pages a minute.", count(proxies, "proxy", "proxies"), float64(proxies)/f.Interval.Minutes())
+}
+
+func (f *Facts) scopeOfLimit() finding {
+	s := f.Scope
+	switch {
+	case s.isShared() && s.uneven:
+		return found(traffic.Slowed, "limit_per_network", f.site()+" limits some addresses together",
+			"Some addresses are refused after far fewer pages than others get, as if the site counted by network.",
+			"More addresses would help only if they are in other networks than the present ones.")
+	case s.isShared():
+		return found(traffic.Slowed, "limit_in_total", f.site()+" limits all addresses together",
+			"It refuses addresses that have had fewer pages than others that it serves.",
+			"More addresses would not help, unless all are in one network. The site may count by login, key or client: "+
+				"crawl at this rate, or ask it for a higher limit.")
+	case s.isOwn():
+		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address",
+			"It refuses the addresses that have had the most pages, and goes on serving the others.", f.moreAddresses())
+	case s.seemsShared():
+		return found(traffic.Slowed, "limit", f.site()+" seems to limit all addresses together",
+			"It has refused all addresses at the same time, although some had had fewer pages than others.",
+			"More addresses would probably not help: add only a few, and see whether the pages a minute rise.")
+	case s.seemsOwn():
+		return found(traffic.Slowed, "limit", f.site()+" seems to limit each address",
+			"It has refused the addresses after about the same number of pages, but a common limit is not ruled out yet.",
+			"More addresses would probably help: add a few, and see whether the pages a minute rise.")
+	}
+	return found(traffic.Slowed, "limit", f.site()+" limits the rate",
+		"It is not yet known whether the site counts each address or all together.",
+		"More addresses help only if it counts each one: add a few, and see whether the pages a minute rise.")
+}
+
+func (f *Facts) moreAddresses() string {
+	if idle := f.usable() - f.Used; 4*idle >= f.Healthy && idle > 0 {
+		return fmt.Sprintf("More addresses would help, but the crawl uses only %d of %d proxies: give it more sessions or connections first.", f.Used, f.Healthy)
+	}
+	return "More addresses would help: add proxies, or enlarge the pool. The fleet keeps the pace by itself."
+}
+
+// delays finds late answers that the fleet does not take for a limit, or not yet.
+func (f *Facts) delays(limited bool) finding {
+	m := f.Minute
+	if limited || m.Late < 2*several || lateShare*m.Late < m.Requests {
+		return finding{}
+	}
+	return found(traffic.Slowed, "late_answers", "Some answers of "+f.site()+" come late",
+		fmt.Sprintf("In the last minute, %d attempts took many times the usual time, and were given up for another proxy.", m.Late),
+		"The site may slow down addresses that ask too often: crawl more slowly, or add proxies. If it is always the same proxies, replace them.")
+}
+
+// banned finds the proxies that are out of use for a long time.
+func (f *Facts) banned() finding {
+	n := len(f.Banned)
+	if n == 0 || f.Minute.requests() == 0 && f.usable() > 0 {
+		return finding{}
+	}
+	served, next := 0, f.Banned[0].Until
+	for _, p := range f.Banned {
+		if p.Served {
+			served++
+		}
+		if p.Until.Before(next) {
+			next = p.Until
+		}
+	}
+	one := found(traffic.Slowed, "banned", fmt.Sprintf("%s has banned %d of %s", f.site(), n, count(max(n, f.Healthy), "proxy", "proxies")),
+		fmt.Sprintf("In cooldown: %s. The next one is tried again in %s.", names(f.Banned), span(next.Sub(f.Now))),
+		`Replace the proxies that stay banned, if the others are too few. "proxyfleet get cooldowns" lists them.`)
+	if f.usable() == 0 {
+		one.state, one.Cause = traffic.Failing, f.site()+" has no proxy left"
+	}
+	if 2*served > n {
+		one.Evidence += " The site had served " + choose(n == 1, "it", "them") + " before."
+		one.Remedy = "Crawl more slowly, with an interval in the rule of the target: at this pace, new proxies may be banned too. " +
+			`"proxyfleet cooldown clear" ends the cooldowns.`
+	}
+	return one
+}

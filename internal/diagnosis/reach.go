@@ -1,0 +1,62 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const kindTunnels = "tunnels"
+
+// cutOff reports whether no proxy gets through: several have failed, and none has had an answer since the last of them began to.
+func (f *Facts) cutOff() bool {
+	return len(f.Unreached) >= max(min(several, f.Healthy), 1) && !f.LastAnswer.After(f.Unreached[len(f.Unreached)-1].Since) &&
+		len(f.Unreached) >= min(f.Used, f.Healthy)
+}
+
+func (f *Facts) fewUnreached() bool { return 3*len(f.Unreached) < f.Healthy }
+
+// unreached finds the proxies that pass their probes, but do not get through to the site.
+func (f *Facts) unreached() finding {
+	n := len(f.Unreached)
+	if n == 0 || f.Minute.requests() == 0 && f.usable() > 0 {
+		return finding{}
+	}
+	since := f.Unreached[0].Since
+	one := found(traffic.Slowed, "unreachable",
+		fmt.Sprintf("%d of %s %s not reach %s", n, count(max(n, f.Healthy), "proxy", "proxies"), choose(n == 1, "does", "do"), f.site()),
+		fmt.Sprintf("Connections through %s fail or time out, %ssince %s (%s ago).",
+			names(f.Unreached), choose(n == 1, "", "the first "), since.UTC().Format("15:04:05 UTC"), span(f.Now.Sub(since))),
+		"Replace these proxies if it lasts: the site or their vendor may block the connection.")
+	served := slices.ContainsFunc(f.Unreached, func(p Proxy) bool { return p.Served })
+	if served && !f.fewUnreached() {
+		one.Evidence += " They have reached it before."
+		one.Remedy = "A firewall may drop addresses that ask too often. Wait for the block to end, and crawl more slowly: " +
+			choose(f.Tunneling > 0 || f.Interval == 0, "with --gateway-inspect the fleet learns the pace, or give", "give") + " the rule of the target an interval."
+	}
+	if f.cutOff() {
+		one.state = traffic.Failing
+		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy, "If it is, it blocks these proxies, or their vendor blocks the site.")
+	}
+	return one
+}
+
+// tunnels finds a crawl whose results the gateway cannot see.
+func (f *Facts) tunnels() finding {
+	m := f.Minute
+	if f.Tunneling == 0 || m.Tunneled < m.Successes-m.Tunneled {
+		return finding{}
+	}
+	one := found(traffic.Unknown, kindTunnels, "The results for "+f.site()+" are unknown",
+		fmt.Sprintf("The traffic is in tunnels, where a refusal looks like a page. %d of %s %s it.",
+			f.Tunneling, count(max(f.Tunneling, f.Healthy), "proxy", "proxies"), choose(f.Tunneling == 1, "carries", "carry")),
+		"Inspect the site, so that the fleet sees refusals and chooses a proxy for each request. Clients must trust the certificate of \"proxyfleet ca\".")
+	if f.Tunneling < f.usable() {
+		one.Remedy += " Or close connections more often: each one stays with its proxy."
+	}
+	if hosts := hostsOf(f.Target); hosts != "" {
+		one.Flag = "--gateway-inspect " + shellWord(hosts)
+	}
+	return one
+}

@@ -1,0 +1,234 @@
+package diagnosis
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// The last minute is the current slot and those before it.
+	slots, slotLength = 12, 5 * time.Second
+	// maxProxies bounds the pairs of one target.
+	maxProxies = maxPairs / 4
+	// maxObstacles are kept, until no request has waited for obstacleMemory.
+	maxObstacles, obstacleMemory = 9, 10 * time.Second
+	// A proxy does not reach a site if several attempts in a row have failed, or one that took until nothing had answered for silence.
+	silence = 10 * time.Second
+	// troubleMemory is how long a failure counts that is not repeated, and not refuted.
+	troubleMemory = 10 * time.Minute
+)
+
+// The witnesses of answers. The request path knows more, but only the lease store hears of every client.
+const (
+	observed = iota
+	reported
+	witnesses
+)
+
+// record is the recent past of one target.
+type record struct {
+	target string
+	used   time.Time
+
+	minute   [slots]Tally
+	advanced time.Time // selects the current slot
+
+	proxies    map[string]*pair
+	lastAnswer time.Time
+	series     [witnesses]Series
+	number     [witnesses]int // of the series, to count each proxy once
+	scope      scope
+	moves      Moves
+	movedAt    time.Time
+	suspect    traffic.Suspect
+	status     int
+
+	waiting   int
+	obstacles []lease.NoMatch
+	hindered  time.Time
+}
+
+// pair is the recent past of a proxy at the target.
+type pair struct {
+	used, tunneled time.Time
+	inTunnel       bool // its latest success was
+	reached        bool
+	served         [witnesses]bool
+	refusedIn      [witnesses]int // the number of the last series with it, plus one
+
+	failures     int64 // attempts in a row that have not got through
+	since, until time.Time
+}
+
+func slotOf(t time.Time) int64 { return t.UnixNano() / int64(slotLength) }
+
+func (r *record) current() *Tally { return &r.minute[slotOf(r.advanced)%slots] }
+
+// advance moves on to the slot of a time, and adds the time that requests have waited until then.
+func (r *record) advance(now time.Time) {
+	if d := now.Sub(r.advanced); d > time.Minute || slotOf(now) < slotOf(r.advanced) {
+		r.minute, r.advanced = [slots]Tally{}, now.Add(-min(max(d, 0), time.Minute))
+	}
+	for {
+		end := now
+		if slotOf(r.advanced) < slotOf(now) {
+			end = time.Unix(0, (slotOf(r.advanced)+1)*int64(slotLength))
+		}
+		r.current().Waited += time.Duration(r.waiting) * max(end.Sub(r.advanced), 0)
+		next := slotOf(end) != slotOf(r.advanced)
+		if r.advanced = end; !next {
+			return
+		}
+		*r.current() = Tally{}
+	}
+}
+
+// pair returns the pair of a proxy that is in use now. Beyond the bound, it is not kept.
+func (r *record) pair(proxy string, now time.Time) *pair {
+	p := r.proxies[proxy]
+	if p == nil {
+		if p = new(pair); len(r.proxies) < maxProxies {
+			r.proxies[proxy] = p
+		}
+	}
+	p.used = now
+	return p
+}
+
+// answered notes that the site has answered through a proxy, with whatever status.
+func (r *record) answered(p *pair, now time.Time) {
+	r.lastAnswer, p.reached, p.failures = now, true, 0
+}
+
+func (r *record) accept(witness int, p *pair) {
+	p.served[witness], r.series[witness] = true, Series{Served: true}
+	r.number[witness]++
+}
+
+func (r *record) refuse(witness int, p *pair, n int64, now time.Time) *Series {
+	s := &r.series[witness]
+	if s.Refusals == 0 {
+		s.Since = now
+	}
+	if s.Refusals += n; p.refusedIn[witness] <= r.number[witness] {
+		if p.refusedIn[witness], s.Addresses = r.number[witness]+1, s.Addresses+1; !p.served[witness] && len(r.proxies) < maxProxies {
+			s.Fresh++
+		}
+	}
+	return s
+}
+
+func (r *record) hinder(why lease.NoMatch, now time.Time) {
+	if r.waiting <= 1 && now.Sub(r.hindered) > obstacleMemory {
+		r.obstacles = r.obstacles[:0]
+	}
+	r.obstacles, r.hindered = append(slices.Delete(r.obstacles, 0, max(0, len(r.obstacles)+1-maxObstacles)), why), now
+}
+
+func (r *record) count(e traffic.Entry, now time.Time) {
+	t := r.current()
+	if t.Counts = t.Plus(e.Counts); e.Proxy == "" {
+		return
+	}
+	p := r.pair(e.Proxy, now)
+	if e.Successes > 0 {
+		p.inTunnel = e.Tunneled > 0
+	}
+	if e.Tunneled > 0 {
+		r.answered(p, now)
+	}
+	if p.inTunnel && e.Received > 0 || e.Tunneled > 0 { // a tunnel of HTTP/2 is one request, however long it lasts
+		p.tunneled = now
+	}
+}
+
+func (r *record) observe(o traffic.Observation, now time.Time) {
+	p, t := r.pair(o.Proxy, now), r.current()
+	if o.Result == traffic.Canceled {
+		t.Late += o.Count
+		return
+	}
+	if o.Result == traffic.Failed && o.Status == 0 {
+		p.fail(o.Count, now)
+		return
+	}
+	r.answered(p, now)
+	r.observeMove(o, now)
+	switch {
+	case accepted(o):
+		if r.accept(observed, p); o.Suspect != (traffic.Suspect{}) {
+			t.Suspected, r.suspect = t.Suspected+o.Count, o.Suspect
+		}
+	case o.Result == traffic.SiteError, o.Result == traffic.Failed:
+		t.Errors, r.status = t.Errors+o.Count, o.Status
+	default:
+		if o.Result != traffic.OK {
+			t.Denied, r.status = t.Denied+o.Count, o.Status
+		}
+		s := r.refuse(observed, p, o.Count, now)
+		s.Status, s.Limited, s.Inspected, s.Credentials = o.Status, o.Result == traffic.RateLimited, o.Inspected, o.Credentials
+	}
+}
+
+func (p *pair) fail(n int64, now time.Time) {
+	if p.failures == 0 || now.Sub(p.until) > troubleMemory {
+		p.failures, p.since = 0, now
+	}
+	p.failures, p.until = p.failures+n, now
+}
+
+func (r *record) observeMove(o traffic.Observation, now time.Time) {
+	if !o.Moved {
+		return
+	}
+	if now.Sub(r.movedAt) > troubleMemory {
+		r.moves = Moves{}
+	}
+	if r.movedAt = now; o.Status == http.StatusUnauthorized || o.Status == http.StatusForbidden {
+		r.moves.Denied, r.moves.Session = r.moves.Denied+o.Count, o.Session
+	} else {
+		r.moves.Accepted += o.Count
+	}
+}
+
+// facts returns all facts that do not come from the state of the lease store.
+func (r *record) facts(now time.Time) *Facts {
+	r.advance(now)
+	f := &Facts{
+		Target: r.target, Now: now, LastAnswer: r.lastAnswer, Series: r.series[observed], Scope: r.scope.evidence(now),
+		Suspect: r.suspect, Status: r.status, Waiting: r.waiting,
+	}
+	for _, t := range r.minute {
+		f.Minute = f.Minute.plus(t)
+	}
+	if f.Series == (Series{}) || f.Minute.Requests == 0 && f.Minute.Served+f.Minute.Refusals > 0 {
+		f.Series = r.series[reported]
+	}
+	if recent := now.Sub(r.movedAt); recent <= time.Minute || recent <= troubleMemory && f.Series.Refusals > 0 {
+		f.Moves = r.moves
+	}
+	if r.waiting > 0 || now.Sub(r.hindered) <= obstacleMemory || f.Minute.unserved() > 0 {
+		f.Obstacles = slices.Clone(r.obstacles)
+	}
+	r.addProxies(f)
+	return f
+}
+
+func (r *record) addProxies(f *Facts) {
+	for name, p := range r.proxies {
+		if f.Now.Sub(p.used) <= time.Minute {
+			f.Used++
+		}
+		if f.Now.Sub(p.tunneled) <= time.Minute {
+			f.Tunneling++
+		}
+		lasting := p.failures >= several && p.until.After(p.since) || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
+		if lasting && f.Now.Sub(p.until) <= troubleMemory {
+			f.Unreached = append(f.Unreached, Proxy{Name: name, Since: p.since, Served: p.reached})
+		}
+	}
+}

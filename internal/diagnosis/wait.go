@@ -1,0 +1,88 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/shortage"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Waits count from a sum of minWaited in a minute, and a mean of longWait.
+const minWaited, longWait = 3 * time.Second, 200 * time.Millisecond
+
+// starting is the reason of a request that waits for a pool, beside those of package shortage.
+const starting = "starting"
+
+func (f *Facts) meanWait() time.Duration {
+	return f.Minute.Waited / time.Duration(max(f.Minute.requests()+int64(f.Waiting), 1))
+}
+
+// waitsLong reports whether clients still wait for long, or have got no proxy.
+func (f *Facts) waitsLong() bool {
+	return len(f.Obstacles) > 0 && (f.Minute.unserved() > 0 || f.Minute.Waited >= minWaited && f.meanWait() >= longWait)
+}
+
+func reasonOf(n *lease.NoMatch) string {
+	if n.Starting {
+		return starting
+	}
+	return shortage.Reason(n)
+}
+
+// obstacle returns the most frequent reason, and its latest case.
+func (f *Facts) obstacle() (reason string, latest lease.NoMatch) {
+	counts := map[string]int{}
+	for _, n := range f.Obstacles {
+		r := reasonOf(&n)
+		if counts[r]++; counts[r] >= counts[reason] {
+			reason, latest = r, n
+		}
+	}
+	return reason, latest
+}
+
+// waits finds what clients wait for, unless the finding of a limit or of bans has said it.
+func (f *Facts) waits(limited, banned bool) finding {
+	if !f.waitsLong() {
+		return finding{}
+	}
+	reason, n := f.obstacle()
+	if limited && reason == shortage.Paced || (limited || banned || len(f.Unreached) > 0) && reason == shortage.InCooldown {
+		return finding{}
+	}
+	what, remedy := waitFor(reason, &n)
+	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Clients of %s wait for %s", f.site(), what), "", remedy)
+	if f.Minute.Waited >= minWaited {
+		one.Evidence = fmt.Sprintf("Requests have waited %s on average in the last minute. ", span(f.meanWait()))
+	}
+	if lost := f.Minute.unserved(); lost > 0 && reason != starting {
+		one.state, one.Evidence = traffic.Failing, one.Evidence+count(lost, "request", "requests")+" got no proxy. "
+	}
+	one.Evidence += "The latest reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
+	return one
+}
+
+func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
+	switch reason {
+	case starting:
+		return "a pool that starts", `Let them wait until its first proxy is ready, or keep some running with replicas. "proxyfleet get pools" shows the progress.`
+	case shortage.Paced:
+		return "its pace", choose(n.OverRate, "The rate holds for all proxies together, so more would not help.", "The limit holds for each proxy, so more would help.") +
+			` Relax the rule if the site allows it, or let clients wait longer. "proxyfleet get targets" shows the rule.`
+	case shortage.AtCapacity:
+		return "capacity", "Add proxies, raise maxLeases (--proxies-max-leases), or lower the concurrency of the crawlers."
+	case shortage.InCooldown:
+		return "the end of a cooldown", `Crawl the site more slowly. "proxyfleet get cooldowns" shows the cause and the end of each.`
+	case shortage.ByteLimit:
+		return "the end of a limit of bytes", "Raise the limit, add proxies without one, or wait for its next period."
+	case shortage.Unhealthy:
+		return "a healthy proxy", `Repair or replace the proxies. "proxyfleet get proxies" shows why they are not ready.`
+	}
+	if n.Stalled != "" {
+		return "a pool that cannot start a proxy", `"proxyfleet explain pool/NAME" shows what holds the pool back, and for how long.`
+	}
+	return "a proxy that matches", `Compare the attributes that they ask for with "proxyfleet get proxies -o wide".`
+}

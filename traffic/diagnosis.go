@@ -1,0 +1,44 @@
+package traffic
+
+// Diagnosis says how the crawl of one target has gone in the last minute, and what to do about it.
+type Diagnosis struct {
+	Target string `json:"target"`
+	State  State  `json:"state"`
+	// Summary is a sentence on the requests of the last minute.
+	Summary string `json:"summary"`
+	// Requests is the number of requests in the last minute, including those that still wait.
+	Requests int64 `json:"requests"`
+	// UsableProxies is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it.
+	UsableProxies int `json:"usableProxies"`
+	// Findings has the most important one first.
+	Findings []Finding `json:"findings,omitempty"`
+}
+
+// State sums up a diagnosis.
+type State string
+
+const (
+	// Failing means that pages are lost, or may be block pages.
+	Failing State = "failing"
+	// Slowed means that pages arrive, but more slowly than the clients ask for them, or through fewer proxies.
+	Slowed State = "slowed"
+	// Unknown means that there are requests, but their results cannot be seen.
+	Unknown State = "unknown"
+	// Working means that the site has answered within the last minute, and that there is no finding.
+	Working State = "working"
+	// Idle means that there was no request within the last minute, and that there is no finding.
+	Idle State = "idle"
+)
+
+// Finding is one result of a diagnosis. Its texts are for people, and may change. They may quote a site, but have only printable
+// characters.
+type Finding struct {
+	// Kind names the finding for programs, such as "limit_per_address". docs/diagnosis.md lists the kinds; more may be added.
+	Kind string `json:"kind"`
+	// Cause is a headline. Evidence and Remedy are sentences.
+	Cause    string `json:"cause"`
+	Evidence string `json:"evidence"`
+	Remedy   string `json:"remedy"`
+	// Flag is a flag of "proxyfleet run" that applies the remedy, quoted for a POSIX shell. It may be empty.
+	Flag string `json:"flag,omitempty"`
+}

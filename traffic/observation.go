@@ -1,0 +1,35 @@
+package traffic
+
+// Observation says how some attempts through one proxy have ended. It holds nothing of a request or a page but Title and Redirect.
+type Observation struct {
+	Target string `json:"target"`
+	Proxy  string `json:"proxy"`
+	// Result is [OK], [Forbidden], [RateLimited], [SiteError] or [Failed]. It is [Canceled] if the answer was so late that another
+	// attempt has taken its place.
+	Result Result `json:"result"`
+	// Status is that of the response. It is 0 without one, and in a tunnel.
+	Status int `json:"status,omitempty"`
+	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's.
+	Inspected bool `json:"inspected,omitempty"`
+	// Credentials reports whether the request had a cookie or a key, and Session whether it had a session.
+	Credentials bool `json:"credentials,omitempty"`
+	Session     bool `json:"session,omitempty"`
+	// Moved reports whether the site has last seen a cookie or the Authorization of the request at another address.
+	Moved bool `json:"moved,omitempty"`
+	// Suspect is set if the answer may be a block page that no sign marks.
+	Suspect Suspect `json:"suspect,omitzero"`
+	// Count is the number of attempts.
+	Count int64 `json:"count"`
+}
+
+// Suspect describes an answer that many different URLs have got.
+type Suspect struct {
+	// Status is that of the answer.
+	Status int `json:"status"`
+	// Title is that of the page, if it has one.
+	Title string `json:"title,omitempty"`
+	// Text is what would mark the page as a refusal: its title, or a phrase that block pages commonly have. It may be empty.
+	Text string `json:"text,omitempty"`
+	// Redirect is the path to which the answer redirects, if it does.
+	Redirect string `json:"redirect,omitempty"`
+}
