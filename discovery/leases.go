@@ -29,6 +29,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Count:    body.Count,
 		Exclude:  body.Exclude,
 		Spread:   body.Spread,
+		Fallback: body.Fallback,
 		Stay:     wire.Duration(body.StaySeconds),
 	}
 	var grant lease.Grant
@@ -239,5 +240,7 @@ func showLease(l lease.Lease) wire.Lease {
 		Exit:        l.Exit,
 		Paced:       l.Paced,
 		Draining:    l.Draining,
+		Fallback:    l.Fallback,
+		HasFallback: l.HasFallback,
 	}
 }

@@ -65,7 +65,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
-		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target), now)
+		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target) || m.index.Fallbacks() > 0, now)
 		m.watchSession(w.queue)
 		m.watchOutage(refusal, now)
 		m.observeWait(r, *refusal)
@@ -98,7 +98,7 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 		if h.restored && m.members.ofLease(h.slot) == nil {
 			return answer{err: ErrNotReady} // the proxy has not been set since the start
 		}
-		h.paced = m.isPaced(h.proxy, h.target)
+		h.paced, h.hasFallback = m.isPaced(h.proxy, h.target), m.index.Fallbacks() > 0
 	}
 	first.receivers++
 	return answer{grant: first.grant(), previous: first.previous}
@@ -107,25 +107,57 @@ func (m *Memory) repeat(first *answered, r *Request) answer {
 // choose returns the proxies for a request, that of its session first. The slice is valid until the next call.
 func (m *Memory) choose(r *Request, now time.Time) ([]*member, *NoMatch) {
 	if delay := m.rates.delay(r.Target, now); delay > 0 {
-		refusal := noMatch(m.index.Census(r.Selector, r.Exclude, now), now)
+		refusal := noMatch(m.censusOfBoth(r, now), now)
 		refusal.OverRate, refusal.RetryAfter = true, delay
 		return nil, refusal
 	}
-	var preferred *index.Node[*member]
-	if p := m.members.ofSession(m.sessions.byName[r.Session]); p != nil && p.node.Matches(r.Selector) && !r.excludes(p) {
-		switch granted, refusal := m.offerToSession(p, r, now); {
-		case granted:
-			preferred = &p.node
-		case refusal != nil && r.count() == 1:
+	if m.index.Fallbacks() > 0 || r.Fallback {
+		return m.chooseWithFallback(r, now)
+	}
+	return m.chooseAtLevel(r, false, now)
+}
+
+// chooseAtLevel is choose for either the ordinary or the fallback proxies.
+func (m *Memory) chooseAtLevel(r *Request, fallback bool, now time.Time) ([]*member, *NoMatch) {
+	preferred, refusal := m.preferred(r, fallback, now)
+	if refusal != nil && r.count() == 1 {
+		return nil, refusal
+	}
+	q := m.query(r, fallback)
+	proxies, census := m.index.Choose(&q, preferred, now)
+	switch {
+	case proxies != nil:
+		return proxies, nil
+	case fallback && !r.Fallback:
+		q.Fallback = false
+		census = census.Plus(m.index.CensusFor(&q, now))
+	}
+	return nil, noMatch(census, now)
+}
+
+// preferred returns the proxy that the session of a request gets at a level, or a refusal that makes it wait for its proxy, or neither.
+func (m *Memory) preferred(r *Request, fallback bool, now time.Time) (*index.Node[*member], *NoMatch) {
+	s := m.sessions.byName[r.Session]
+	if s == nil {
+		return nil, nil
+	}
+	if p := m.members.ofSession(s); p != nil && p.candidate.Fallback == fallback {
+		if !p.node.Matches(r.Selector) || r.excludes(p) {
+			return nil, nil
+		}
+		if granted, refusal := m.offerToSession(p, r, now); !granted {
 			return nil, refusal
 		}
+		return &p.node, nil
 	}
-	q := index.Query[*member]{Selector: r.Selector, Target: r.Target, Exclude: r.Exclude, Count: r.count(), Order: m.orderFor(r)}
-	proxies, census := m.index.Choose(&q, preferred, now)
-	if proxies == nil {
-		return nil, noMatch(census, now)
+	if p := m.members[s.left]; s.left != "" && p.isAt(fallback) && p.suits(r, now) {
+		return &p.node, nil
 	}
-	return proxies, nil
+	return nil, nil
+}
+
+func (m *Memory) query(r *Request, fallback bool) index.Query[*member] {
+	return index.Query[*member]{Selector: r.Selector, Target: r.Target, Exclude: r.Exclude, Count: r.count(), Order: m.orderFor(r), Fallback: fallback}
 }
 
 // orderFor returns the order in which a request is offered proxies, or nil for the store's policy.
@@ -142,12 +174,15 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	s := m.sessions.byName[r.Session]
 	detour := r.detours(m.members.ofSession(s), now)
 	moved := s != nil && !detour && m.members.ofSession(s) != proxies[0]
+	gated := m.beginLevel(proxies[0], r, s, now)
 	leases := m.scratch[:0]
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
 		m.config.Observer.Granted(r.Target, p.candidate)
 	}
-	m.scratch = leases
+	if m.scratch = leases; gated {
+		m.gates.pass(leases[0], now)
+	}
 	var previous *session
 	if detour {
 		leases[0].detour = true
@@ -198,6 +233,7 @@ func (m *Memory) revoke(a answer) {
 			m.sessions.undoJoin(a.previous, l.ID)
 		}
 		m.cooldowns.endTrial(h, now, false)
+		m.gates.undo(h)
 		m.end(h, now, "released")
 	}
 }

@@ -18,7 +18,7 @@ type Candidate struct {
 	// Attributes are what selectors match.
 	Attributes map[string]string
 	// Fallback marks a proxy that is leased only while the ordinary proxies that match a request are refused by its target or
-	// unhealthy. Defaults to false.
+	// unhealthy; see [Store]. Defaults to false.
 	Fallback bool
 	// MaxLeases is how many leases may be open at once. Below 1 there are none.
 	MaxLeases int
@@ -28,6 +28,8 @@ type Candidate struct {
 	// Failure says why the proxy is not healthy, as "cause: details". Refusals show it to clients, so it must hold no secret.
 	// Defaults to unknown.
 	Failure string
+	// Starting marks a proxy that is not Healthy only because it is new. No fallback proxy takes its place. Defaults to false.
+	Starting bool
 	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
 	Draining bool
 	// DrainEnd is the time from which renewals return [ErrProxyGone]. Defaults to never.

@@ -41,6 +41,7 @@ type cooldown struct {
 	detected   bool          // not logged
 	retryAfter time.Duration // length of the window, if the report has set it
 	rest       bool          // the learned pace has set the length
+	silent     bool          // the rate limit was reported as Unreachable; not logged
 
 	change time.Time // when the window ends or, after that, when the cooldown is deleted
 	timeline.Position
@@ -86,7 +87,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 		}
 	}
 	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
-	c.rest = w.rest
+	c.rest, c.silent = w.rest, w.silent
 	return true
 }
 
@@ -133,9 +134,9 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 
 // cool starts a cooldown for the report of a lease. On a rotating proxy it concerns the vendor session instead. p is nil if the proxy
 // is gone.
-func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
+func (m *Memory) cool(p *member, by *slot, report Report, silent bool, now time.Time) {
 	r, last := m.rules.of(report.Target), m.cooldowns.latest(p, by, report.Target)
-	w := window{Report: report, by: by, rule: r, rest: m.learnsFrom(p, by, report, last)}
+	w := window{Report: report, by: by, rule: r, silent: silent, rest: m.learnsFrom(p, by, report, last)}
 	if !w.rest {
 		w.RetryAfter = r.retryAfter(report.RetryAfter)
 	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, last, now); w.RetryAfter == 0 {
@@ -156,7 +157,8 @@ func (m *Memory) cool(p *member, by *slot, report Report, now time.Time) {
 // window is a report that asks for a window. Its RetryAfter is the length, or 0 for that of the rule.
 type window struct {
 	Report
-	by   *slot
-	rule *rule
-	rest bool // the learned pace has set the length
+	by     *slot
+	rule   *rule
+	rest   bool // the learned pace has set the length
+	silent bool // as in cooldown
 }

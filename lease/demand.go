@@ -74,6 +74,9 @@ func selectsAny(selector map[string]string, all []map[string]string) bool {
 
 // refuse records a refusal that goes to the caller, and returns it as the answer.
 func (m *Memory) refuse(r *Request, e *NoMatch) answer {
+	if r.Fallback { // the caller has an answer of the target, and lacks no proxy
+		return answer{err: e}
+	}
 	if e.Closed > 0 {
 		e.ClosedReason = m.closedReason(r.Selector)
 	}

@@ -17,7 +17,7 @@ func (m *Memory) Remembered() int {
 	n := len(m.members) + size.Entries + size.Other + len(m.expiry.lists) + m.leases.kept() + len(m.requests) + len(m.sessions.byName) +
 		m.cooldowns.order.Len() + m.failures.order.Len() + m.usage.order.Len() + m.lags.order.Len() + len(m.rates.byTarget) +
 		m.waiting.count + len(m.waiting.byTarget) + len(m.waiting.byLane) + len(m.waiting.byID) +
-		len(m.waiting.bySession) + len(m.waiting.byAwaited)
+		len(m.waiting.bySession) + len(m.waiting.byAwaited) + len(m.gates.byTarget) + m.gates.order.Len()
 	for _, p := range m.members {
 		n += p.open.Len()
 	}

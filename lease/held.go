@@ -24,6 +24,9 @@ type held struct {
 	detour  bool        // the session has another proxy until this lease reports OK
 	idle    bool        // see Idler
 
+	fallback    *fallbackUse // nil on an ordinary proxy
+	hasFallback bool         // see Lease.HasFallback
+
 	paced    bool        // see Lease.Paced
 	admitted time.Time   // of its last turn, if any
 	answered bool        // the request of its grant or its last turn has been reported
@@ -43,7 +46,8 @@ func (h *held) lease() Lease {
 		session = h.vendor.name
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target, Expires: h.expires, TTL: h.ttl,
-		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining}
+		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining || h.fallback.isOver(),
+		Fallback: h.granted.Fallback, HasFallback: h.hasFallback}
 }
 
 // leastRequest returns the parts of its request that outlast the grant.
@@ -63,6 +67,9 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h := m.leases.open(p)
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
 	h.transient, h.country = r.Transient, r.countryOn(p.candidate)
+	if h.hasFallback = m.index.Fallbacks() > 0; p.candidate.Fallback {
+		h.fallback = newFallbackUse(r)
+	}
 	m.expiry.add(h)
 	m.cooldowns.beginTrial(h)
 	p.open.Put(h)
@@ -130,7 +137,8 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 		return Lease{}, ErrProxyGone
 	}
 	p := h.proxy
-	h.paced = m.isPaced(p, h.target)
+	m.reviewFallback(h, now)
+	h.paced, h.hasFallback = m.isPaced(p, h.target), m.index.Fallbacks() > 0
 	m.expiry.drop(h)
 	h.ttl = cmp.Or(ttl, h.ttl)
 	h.expires = now.Add(h.ttl)
@@ -164,6 +172,7 @@ func (m *Memory) release(id string, now time.Time) {
 		m.uses++
 		m.failures.countRelease(h)
 		m.presumePage(h, now)
+		m.presumeFallbackPage(h, now)
 		m.end(h, now, "released")
 	}
 }
@@ -179,6 +188,7 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 		p.worked = at
 	}
 	m.cooldowns.endTrial(h, at, true)
+	m.gates.end(h, at)
 	m.requests.remove(h, &m.log)
 	m.log.end(h, at)
 	m.leases.end(h, at.Add(m.config.CooldownWindow))

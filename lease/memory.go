@@ -46,6 +46,7 @@ type Memory struct {
 	rates     rateLimiter
 	paces     pace.Table
 	lags      lagTable
+	gates     gateTable
 	demand    demandTable
 	closures  closureList
 	note      string // see AmendNote
@@ -96,6 +97,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
+	m.gates = gateTable{byTarget: map[string]*gate{}, touched: &m.touched}
 	m.paces.Save = m.log.pace
 	m.usage = usageTable{index: m.index, touched: &m.touched}
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
@@ -133,6 +135,7 @@ func (m *Memory) Set(c Candidate) {
 	m.failures.update(p, &c, now)
 	p.candidate, p.known, p.closure = &c, true, m.closures.of(&c)
 	m.cooldowns.setExits(p)
+	m.gates.noteProxy(c.Fallback, now)
 	m.touched.proxy(p)
 }
 
@@ -179,6 +182,7 @@ func (m *Memory) advance() time.Time {
 	m.usage.expire(now)
 	m.sessions.expire(now)
 	m.lags.expire(now)
+	m.gates.expire(now)
 	m.paces.Trim(now)
 	m.settle(now)
 	return now
@@ -188,7 +192,7 @@ func (m *Memory) advance() time.Time {
 func (m *Memory) nextChange() (next time.Time) {
 	for _, t := range [...]time.Time{
 		m.expiry.order.Next(), m.cooldowns.order.Next(), m.failures.order.Next(), m.usage.order.Next(), m.rates.order.Next(),
-		m.sessions.expiry.Next(), m.sessions.rests.Next(),
+		m.sessions.expiry.Next(), m.sessions.rests.Next(), m.gates.order.Next(), m.gates.graceEnd,
 	} {
 		next = timeline.Earlier(next, t)
 	}

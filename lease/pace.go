@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/pace"
@@ -19,10 +20,13 @@ type limits struct {
 
 // limitsFor combines a rule with the learned pace.
 func (m *Memory) limitsFor(p *member, target string, r *rule) limits {
-	if !m.paces.Refuses(target) || p.candidate.Endpoint.Rotating {
+	if !m.paces.Refuses(p.candidate.paceTarget(target)) || p.candidate.Endpoint.Rotating {
 		return limits{r.Interval, r.Rate}
 	}
 	learned := m.paces.Limits(p.candidate.at(target), max(1, m.index.Healthy()))
+	if p.candidate.Fallback || m.gates.isOpen(target) { // a target has one rate, and neither level may slow the other
+		learned.Spacing = 0
+	}
 	return limits{max(r.Interval, learned.Interval), r.rateWith(learned)}
 }
 
@@ -36,7 +40,18 @@ func (r *rule) rateWith(learned pace.Limits) float64 {
 
 // at names the proxy for package pace.
 func (c *Candidate) at(target string) pace.Pair {
-	return pace.Pair{Target: target, Proxy: c.Key, Exit: cmp.Or(c.exitName(), c.Incarnation)}
+	return pace.Pair{Target: c.paceTarget(target), Proxy: c.Key, Exit: cmp.Or(c.exitName(), c.Incarnation)}
+}
+
+// fallbackPace follows the name of a target in package pace for the fallback proxies, which must not learn from the refusals of
+// ordinary ones.
+const fallbackPace = " (fallback)"
+
+func (c *Candidate) paceTarget(target string) string {
+	if c.Fallback {
+		return target + fallbackPace
+	}
+	return target
 }
 
 // at names the proxy of a lease as limitsFor does, even if its exit has changed since the grant. p is nil if the proxy is gone.
@@ -64,7 +79,7 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	v := m.visit(p, by, r, now)
 	v.Presumed = !by.reported
 	page := m.paces.Served(v, r.Took)
-	if page.Reopened {
+	if page.Reopened && !p.candidate.Fallback {
 		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, m.rules.of(r.Target)).rate, now)
 	}
 	if r.Took > 0 {
@@ -75,7 +90,7 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 // presumePage takes a lease without a report for a success, while no client of its target has reported one. A client that reports only
 // rate limits would otherwise seem to be refused without end.
 func (m *Memory) presumePage(h *held, now time.Time) {
-	if !h.reported && m.paces.LacksPages(h.target) && m.rules.of(h.target).Pace == PaceAuto {
+	if !h.reported && m.paces.LacksPages(h.granted.paceTarget(h.target)) && m.rules.of(h.target).Pace == PaceAuto {
 		m.learnFromPage(m.members.ofLease(h.slot), h.slot, Report{Target: h.target}, now)
 	}
 }
@@ -119,9 +134,9 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 
 // forgetPaces forgets the paces of some targets, and reports whether there were any.
 func (m *Memory) forgetPaces(selected func(target string) bool) (found bool) {
-	targets := m.paces.Forget(selected)
+	targets := m.paces.Forget(func(name string) bool { return selected(strings.TrimSuffix(name, fallbackPace)) })
 	for _, target := range targets {
-		m.touched.target(target)
+		m.touched.target(strings.TrimSuffix(target, fallbackPace))
 	}
 	return len(targets) > 0
 }
@@ -137,12 +152,15 @@ type LearnedPace struct {
 	Slowed time.Time
 }
 
-// Paces returns the learned paces, sorted by target. There are at most 4,096.
+// Paces returns the learned paces of the ordinary proxies, sorted by target. There are at most 4,096.
 func (m *Memory) Paces() []LearnedPace {
 	var all []LearnedPace
 	m.mu.Lock()
 	m.advance()
 	for _, s := range m.paces.Summaries() {
+		if strings.HasSuffix(s.Target, fallbackPace) {
+			continue
+		}
 		all = append(all, LearnedPace{s.Target, max(m.rules.of(s.Target).Interval, s.Interval), s.RefusedAt, s.Slowed})
 	}
 	m.unlock()

@@ -62,8 +62,9 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
 		m.failures.worked(p)
 	}
+	silent := false
 	if r.Outcome == Unreachable && m.learnsFrom(p, t, r, nil) {
-		r.Outcome = RateLimited
+		r.Outcome, silent = RateLimited, true
 	}
 	if p != nil {
 		m.config.Observer.Reported(p.candidate, r, m.sent(t, r, now))
@@ -71,6 +72,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
 		m.learnFromPage(p, t, r, now)
+		m.notePage(t, r.Target, now)
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
 			m.sessions.follow(t.open, now)
@@ -83,5 +85,5 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		stats.Bans++
 	case Failed, Unreachable:
 	}
-	m.cool(p, t, r, now)
+	m.cool(p, t, r, silent, now)
 }

@@ -11,6 +11,7 @@ import (
 type session struct {
 	name             string
 	key, incarnation string // of its proxy
+	left             string // key of the last proxy that it has left for one of the other level; not logged
 	last             string // ID of its latest lease
 	forget           time.Time
 	logged           time.Time // when to forget it according to the log; not before forget

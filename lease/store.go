@@ -35,6 +35,10 @@ import (
 // A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
 // If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving. Request.Stay adds other obstacles.
 //
+// A fallback proxy is granted only while all ordinary proxies that match a request are unhealthy or refused by its target, or for
+// Request.Fallback. A cooldown after a rate limit is no refusal. Unless all are unhealthy, a target gets one such grant a minute until
+// that has a page: it reports [OK] or, without Request.Spread and Request.Fallback, is renewed or released without a report.
+//
 // All methods are safe for concurrent use, and each takes effect at one instant between its call and its return. Any of them may
 // return [ErrNotReady] or the error of its context; the call may then have taken effect or not. Renew, Release and Report are
 // safe to repeat, and so is Acquire with the same Request.ID.
@@ -107,6 +111,9 @@ type Request struct {
 	// during a cooldown for a Detected [RateLimited] that ends within this time. Another lease's trial after such a cooldown is no
 	// obstacle. Stay may exceed Wait, if the caller will ask again. A store may ignore it. Defaults to moving.
 	Stay time.Duration
+	// Fallback asks for a fallback proxy, because the ordinary ones that the caller has tried were refused. Set it only after a lease
+	// with HasFallback. Defaults to false.
+	Fallback bool
 }
 
 // Grant is the result of a successful request.
@@ -135,9 +142,11 @@ type Lease struct {
 	Exit string
 	// Paced reports whether each request after the first needs [Pacer.Admit], as of the grant or the last renewal.
 	Paced bool
-	// Draining reports whether the proxy is being taken out of service. The holder takes another lease for new requests, and
-	// renews this one until its open requests have ended.
+	// Draining reports whether the proxy is being taken out of service, or is a fallback proxy that is no longer needed. The holder
+	// takes another lease for new requests, and renews this one until its open requests have ended.
 	Draining bool
+	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the store has any.
+	Fallback, HasFallback bool
 }
 
 // Outcome is how the use of a lease went.

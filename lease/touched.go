@@ -24,6 +24,7 @@ type touched struct {
 	exits    []*exit
 	pairs    []pair
 	sessions []string
+	levels   bool // a request for any target may now get a fallback proxy
 }
 
 // pair is a proxy and a target.
@@ -68,7 +69,7 @@ func (t *touched) exit(e *exit) {
 func (t *touched) session(name string) { t.sessions = append(t.sessions, name) }
 
 func (t *touched) isEmpty() bool {
-	return len(t.proxies)+len(t.exits)+len(t.pairs)+len(t.sessions) == 0
+	return len(t.proxies)+len(t.exits)+len(t.pairs)+len(t.sessions) == 0 && !t.levels
 }
 
 func (t *touched) mark(p *member, m mark) {
@@ -120,11 +121,16 @@ func (m *Memory) refresh(now time.Time) {
 	for _, p := range t.proxies {
 		if freed := m.reindex(p, now); p.mark == allTouched {
 			m.waiting.wakeProxy(p)
+			t.levels = true
 		} else if m.waiting.count > 0 {
 			m.waiting.wakeLoad(p, freed)
 		}
 		p.mark = untouched
 	}
+	if t.levels && m.index.Fallbacks() > 0 {
+		m.waiting.wakeRequests()
+	}
+	t.levels = false
 	for _, p := range t.pairs {
 		m.waiting.wakePair(p)
 	}
@@ -146,7 +152,7 @@ func (m *Memory) reindex(p *member, now time.Time) (freed bool) {
 	if p.indexed == p.candidate {
 		return m.index.Update(&p.node, now)
 	}
-	p.indexed = p.candidate
+	p.indexed, p.node.Fallback = p.candidate, p.candidate.Fallback
 	m.index.Set(&p.node, p.candidate.Endpoint.FullName(), p.candidate.Attributes, now)
 	return false
 }

@@ -17,10 +17,11 @@ import (
 // TestNoChangeIsOverlooked changes a store at random while requests and turns wait. After each change the index is current, and no
 // waiter is left that could have its answer.
 func TestNoChangeIsOverlooked(t *testing.T) {
-	for seed := range uint64(times(t, "WALK", 8)) {
+	for seed := range uint64(times(t, "WALK", 12)) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			c := &changer{Rand: rand.New(rand.NewPCG(5, seed)), m: newMemory(t, lease.Config{}), ids: []string{"never granted"}}
+			c.fallback = seed%3 == 2
 			for step := range 1000 {
 				c.change(ctx)
 				synctest.Wait()
@@ -48,6 +49,8 @@ type changer struct {
 	calls sync.WaitGroup
 	mu    sync.Mutex
 	ids   []string
+
+	fallback bool // some proxies are fallback proxies
 }
 
 func oneOf[T any](c *changer, of ...T) T { return of[c.IntN(len(of))] }
@@ -61,7 +64,7 @@ func (c *changer) change(ctx context.Context) {
 	case 0, 1, 2, 3:
 		c.acquire(ctx, lease.Request{Target: target, Wait: wait, TTL: time.Minute, Count: oneOf(c, 1, 1, 2), ID: oneOf(c, "", "", "again"),
 			Selector: oneOf(c, nil, map[string]string{"tier": "0"}), Exclude: oneOf(c, nil, nil, []string{"default/" + name}),
-			Session: oneOf(c, "", "", "s", "t"), Stay: oneOf(c, 0, time.Hour, time.Hour), Spread: c.IntN(2) == 0})
+			Session: oneOf(c, "", "", "s", "t"), Stay: oneOf(c, 0, time.Hour, time.Hour), Spread: c.IntN(2) == 0, Fallback: c.fallback && c.IntN(5) == 0})
 	case 4, 5, 6:
 		c.calls.Go(func() { _, _ = c.m.Admit(ctx, id, target, wait) })
 	case 7:
@@ -74,6 +77,9 @@ func (c *changer) change(ctx context.Context) {
 	case 11, 12:
 		p := proxy(name, 1+c.IntN(4))
 		p.Healthy, p.Exit, p.Attributes = c.IntN(6) > 0, oneOf(c, "", "x", "y"), map[string]string{"tier": fmt.Sprint(c.IntN(2))}
+		if c.fallback {
+			p.Fallback, p.Starting = c.IntN(2) == 0, c.IntN(3) == 0
+		}
 		c.m.Set(p)
 	case 13:
 		c.operate(ctx, "default/"+name)

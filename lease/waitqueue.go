@@ -32,7 +32,7 @@ type queue struct {
 
 	pinned *member // the proxy of its turns; the other fields are for requests
 
-	key          string // encodes selector, count, exclusions and session
+	key          string // encodes selector, count, exclusions, session and level
 	selector     map[string]string
 	lane         *lane // has the proxies of the selector
 	lanePosition timeline.Position
@@ -99,7 +99,7 @@ func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *wait
 	if bySession {
 		session = r.Session
 	}
-	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session}, r.Exclude...)...)
+	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session, strconv.FormatBool(r.Fallback)}, r.Exclude...)...)
 	q := t.requests[key]
 	if q == nil {
 		q = &queue{target: t, key: key, selector: maps.Clone(r.Selector), lane: wq.index.Pin(r.Selector, now)}

@@ -42,6 +42,13 @@ func (wq *waitQueue) offer(p *member) {
 	}
 }
 
+// wakeRequests wakes the requests for all targets.
+func (wq *waitQueue) wakeRequests() {
+	for target := range wq.byTarget {
+		wq.wakePair(pair{target: target})
+	}
+}
+
 // wakePair wakes the requests for a target, and its turns on a proxy.
 func (wq *waitQueue) wakePair(p pair) {
 	t := wq.byTarget[p.target]

@@ -78,7 +78,7 @@ func (m *model) detours(r lease.Request, now time.Time) bool {
 	}
 	own := m.sessions[r.Session].key
 	r.Exclude, r.Count = slices.DeleteFunc(slices.Collect(maps.Keys(m.proxies)), func(key string) bool { return key == own }), 1
-	best, refusal := m.choose(r, now)
+	best, refusal, _ := m.chooseAt(r, m.proxies[own].Fallback, now)
 	return (best != nil || refusal.AtCapacity > 0) && !m.moved(r, m.proxies[own])
 }
 

@@ -48,7 +48,7 @@ func (m *model) paced(key, target string) time.Duration {
 
 func (m *model) shown(l lease.Lease) lease.Lease {
 	rule := m.rule(l.Target)
-	l.Paced = rule.Interval > 0 || rule.Rate > 0
+	l.Paced, l.HasFallback = rule.Interval > 0 || rule.Rate > 0, m.hasFallback(nil)
 	return l
 }
 

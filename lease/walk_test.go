@@ -28,6 +28,7 @@ type model struct {
 	rules        []lease.Rule
 	intervals    map[pair]time.Time   // when each ends
 	rates        map[string]time.Time // when each target may have its next grant
+	gates        map[string]*modelGate
 }
 
 type modelProxy struct {
@@ -40,6 +41,7 @@ type modelProxy struct {
 type modelSession struct {
 	key, incarnation string
 	last             time.Time // grant or renewal
+	left             string    // its proxy at the other level
 }
 
 type modelLease struct {
@@ -51,6 +53,7 @@ type modelLease struct {
 	session          *modelSession // of the first lease of a grant
 	ended            time.Time
 	failed, detour   bool
+	reported, page   bool
 	exit             string // that its bans belong to
 	bare             bool   // granted by an earlier process, and not asked for since: the store knows no endpoint
 }
@@ -71,7 +74,7 @@ type modelCooldown struct {
 
 func newModel(p lease.Policy) *model {
 	return &model{p, map[string]*modelProxy{}, map[string]*modelLease{}, map[pair]*modelCooldown{}, map[string]*modelSession{},
-		0, 0, nil, map[pair]time.Time{}, map[string]time.Time{}}
+		0, 0, nil, map[pair]time.Time{}, map[string]time.Time{}, map[string]*modelGate{}}
 }
 
 // tick brings the model to the present moment.
@@ -101,6 +104,7 @@ func (m *model) tick() time.Time {
 
 func (m *model) end(l *modelLease, at time.Time) {
 	l.ended, m.proxies[l.key].used = at, m.uses
+	m.miss(l, at)
 	for _, c := range m.cooldowns {
 		if c.trial == l.ID {
 			c.trial, c.opened, c.quiet = "", true, at
@@ -156,15 +160,13 @@ func (m *model) blocked(key, target string, now time.Time) (wait time.Duration) 
 	return wait
 }
 
-// choose returns the proxies that must be granted, or the counts of the refusal.
-func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refusal lease.NoMatch) {
-	if next, ok := m.rates[r.Target]; ok {
-		_, refusal = m.choose(lease.Request{Selector: r.Selector, Exclude: r.Exclude, Count: math.MaxInt}, now)
-		refusal.OverRate, refusal.RetryAfter = true, next.Sub(now)
-		return nil, refusal
-	}
+// chooseAt is choose for one level. It reports whether the request waits for the proxy of its session.
+func (m *model) chooseAt(r lease.Request, fallback bool, now time.Time) (best []*modelProxy, refusal lease.NoMatch, stays bool) {
 	var waits []time.Duration
 	for _, p := range m.matching(r.Selector, r.Target) {
+		if p.Fallback != fallback {
+			continue
+		}
 		if slices.Contains(r.Exclude, p.Key) {
 			refusal.Excluded++
 			continue
@@ -188,14 +190,14 @@ func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refu
 			refusal.InCooldown++
 			waits = append(waits, max(blocked, paced))
 		case paced > 0 && own && r.Count <= 1:
-			return nil, lease.NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: paced}
+			return nil, lease.NoMatch{Considered: 1, AtCapacity: 1, Paced: 1, RetryAfter: paced}, true
 		case paced > 0:
 			refusal.AtCapacity++
 			refusal.Paced++
 			waits = append(waits, paced)
 		default:
 			refusal.Eligible++
-			if own {
+			if m.prefers(r, p) {
 				best = slices.Insert(best, 0, p)
 			} else {
 				best = append(best, p)
@@ -204,12 +206,12 @@ func (m *model) choose(r lease.Request, now time.Time) (best []*modelProxy, refu
 	}
 	best = m.oneTrialEach(best, r.Target)
 	if n := max(1, r.Count); len(best) >= n {
-		return best[:n], lease.NoMatch{}
+		return best[:n], lease.NoMatch{}, false
 	}
 	if len(waits) > 0 {
 		refusal.RetryAfter = slices.Min(waits)
 	}
-	return nil, refusal
+	return nil, refusal, false
 }
 
 // moved reports whether a session has another proxy than it is about to get.
@@ -221,6 +223,7 @@ func (m *model) moved(r lease.Request, p *modelProxy) bool {
 // granted writes down what the store has granted.
 func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, now time.Time) {
 	detour := m.detours(r, now)
+	m.changeLevel(g.Leases[0].ID, proxies[0], r, now)
 	var siblings []string
 	for _, l := range g.Leases {
 		siblings = append(siblings, l.ID)
@@ -296,6 +299,7 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 		r.Outcome = lease.Failed
 	}
 	exit, private := l.exit, ""
+	l.reported = true
 	if live {
 		exit = cmp.Or(exit, p.exit())
 		if !p.Endpoint.Rotating {
@@ -309,11 +313,12 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 	}
 	switch r.Outcome {
 	case lease.OK:
+		m.page(l, target, now)
 		maps.DeleteFunc(m.cooldowns, func(of pair, c *modelCooldown) bool {
 			return cmp.Or(of.target, target) == target && (c.trial == l.ID || c.opened && (of.key == exit || of.key == private))
 		})
 		if live && l.detour && l.ended.IsZero() {
-			*l.session, l.detour = modelSession{l.key, l.incarnation, now}, false
+			*l.session, l.detour = modelSession{l.key, l.incarnation, now, l.session.left}, false
 		}
 	case lease.Banned, lease.RateLimited:
 		if live && p.FormerExit != p.Exit && p.FormerExit != p.PresumedExit {
@@ -363,6 +368,7 @@ type world struct {
 	names, targets, sessions []string
 	attributes               []choice // of proxies
 	recent                   int      // of so many leases one is taken up again
+	fallback                 bool     // some proxies are fallback proxies
 }
 
 // choice is the values that an attribute may have. No proxy has the last one.
@@ -492,6 +498,7 @@ func (w *walker) request() lease.Request {
 	if w.IntN(5) == 0 {
 		r.Count = w.IntN(4)
 	}
+	r.Fallback = w.fallback && w.IntN(4) == 0
 	for w.IntN(5) == 0 {
 		r.Exclude = append(r.Exclude, "default/"+w.name())
 	}
@@ -523,7 +530,10 @@ func (w *walker) acquire() {
 	want := lease.Grant{Moved: w.model.moved(r, best[0]) && !w.model.detours(r, now)}
 	for i, p := range best {
 		l := w.model.shown(lease.Lease{Proxy: p.Endpoint, Target: r.Target, Expires: now.Add(r.TTL), TTL: r.TTL, Incarnation: p.Incarnation, Exit: p.Exit})
-		l.Proxy.Attributes = p.Attributes
+		l.Proxy.Attributes, l.Fallback = p.Attributes, p.Fallback
+		if l.Fallback {
+			w.seen["fallback granted"]++
+		}
 		if i < len(g.Leases) {
 			l.ID = g.Leases[i].ID
 		}
@@ -608,6 +618,10 @@ func (w *walker) renew() {
 		w.model.knows(l)
 		l.TTL = cmp.Or(d, l.TTL)
 		l.Expires = now.Add(l.TTL)
+		w.model.presumePage(l, now)
+		if l.Draining = w.model.unneeded(l, now); l.Draining {
+			w.seen["fallback drained"]++
+		}
 		if s := l.session; s != nil && w.model.sessions[l.request.Session] == s {
 			s.last = now
 		}
@@ -625,6 +639,7 @@ func (w *walker) release() {
 	now := w.model.tick()
 	if l := w.model.leases[id]; l != nil && l.ended.IsZero() {
 		w.model.proxies[l.key].failures.release(l)
+		w.model.presumePage(l, now)
 		w.model.uses++
 		w.model.end(l, now)
 	}
@@ -678,6 +693,9 @@ func (w *walker) set() {
 	c.Exit, c.PresumedExit = pick(w, "", "", "exit-"+w.name()), pick(w, "", "", "exit-"+w.name())
 	c.FormerExit = pick(w, "", "", "", "exit-"+w.name())
 	c.Endpoint.Rotating = w.IntN(10) == 0
+	if w.fallback {
+		c.Fallback, c.Starting = w.IntN(2) == 0, w.IntN(3) == 0
+	}
 	c.Probed = time.Now().Add(-pick(w, 0, time.Second, time.Hour))
 	w.store.Set(c)
 	w.model.tick()

@@ -168,6 +168,7 @@ func Validate(s Spec) error {
 	p.refuse(s.DrainTimeout < 0, "drainTimeout", negative)
 	if d := s.Demand; d != nil {
 		p.within("demand.free", *d.Free, 0, 90)
+		p.refuse(s.Template.Fallback, "demand", "must be left out with template.fallback: a pool of fallback proxies has a fixed size")
 		p.refuse(d.Settle < 0, "demand.settle", negative)
 	}
 	if b := s.ReplaceOnBan; b != nil {

@@ -91,6 +91,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			WaitSeconds: wire.Seconds(wait),
 			Exclude:     r.Exclude,
 			Spread:      r.Spread,
+			Fallback:    r.Fallback,
 			StaySeconds: wire.Seconds(r.Stay),
 		},
 		into:     &granted,
@@ -184,6 +185,8 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Exit:        w.Exit,
 		Paced:       w.Paced,
 		Draining:    w.Draining,
+		Fallback:    w.Fallback,
+		HasFallback: w.HasFallback,
 	}
 	if u.User != nil {
 		password, _ := u.User.Password()

@@ -73,6 +73,13 @@ func (l *Lease) Share() bool {
 	return true
 }
 
+// IsDraining reports whether the last renewal has asked for another lease.
+func (l *Lease) IsDraining() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.draining
+}
+
 // Release removes a user. After the last one it releases the lease, and no renewal is under way.
 func (l *Lease) Release() {
 	l.mu.Lock()

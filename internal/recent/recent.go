@@ -41,6 +41,18 @@ func (m *Map[K, V]) Set(key K, value V, life time.Duration, replaces func(V) boo
 	if !replaces(m.get(key)) {
 		return false
 	}
+	m.put(key, value, life)
+	return true
+}
+
+// Update changes the value of a key, which may be zero, and keeps it for some time.
+func (m *Map[K, V]) Update(key K, life time.Duration, change func(V) V) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.put(key, change(m.get(key)), life)
+}
+
+func (m *Map[K, V]) put(key K, value V, life time.Duration) {
 	if m.entries == nil {
 		m.entries = map[K]entry[V]{}
 	}
@@ -52,5 +64,4 @@ func (m *Map[K, V]) Set(key K, value V, life time.Duration, replaces func(V) boo
 		delete(m.entries, other)
 	}
 	m.entries[key] = entry[V]{value, time.Now().Add(life)}
-	return true
 }

@@ -47,6 +47,8 @@ func (r *Route) avoided() []string {
 	switch first, sticky := len(r.attempts) == 0, r.request.Session != ""; {
 	case sticky && len(r.excluded) == 0: // a suspicion moves no session
 		return nil
+	case first && r.resort.drops.count > 0:
+		return r.resort.drops.proxies
 	case first:
 		return r.advice.AvoidFirst
 	case sticky && (r.last().fault == lease.RateLimited || r.last().exitSuspect): // nor does a rate limit, or a dead exit
@@ -61,14 +63,15 @@ func (r *Route) avoided() []string {
 
 // search is the series of calls by which a route gets one lease.
 type search struct {
-	route   *Route
-	request lease.Request
-	avoid   []string
-	end     time.Time
-	moveAt  time.Time // when the session stops waiting for room on its proxy; zero until it has found none
-	probing bool      // the next call does not wait: its answer shows whether waiting can help
-	paused  bool      // it has waited for the rate of the target outside of the store
-	waiter  *waiter   // or nil
+	route     *Route
+	request   lease.Request
+	avoid     []string
+	end       time.Time
+	moveAt    time.Time // when the session stops waiting for room on its proxy; zero until it has found none
+	resortEnd time.Time // when it stops waiting for a fallback proxy
+	probing   bool      // the next call does not wait: its answer shows whether waiting can help
+	paused    bool      // it has waited for the rate of the target outside of the store
+	waiter    *waiter   // or nil
 }
 
 // acquire leases a proxy that is not excluded, within the remaining wait. stay is as in [lease.Request].
@@ -81,6 +84,7 @@ func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay
 	if cfg.Gateway {
 		s.request.TTL, s.request.Transient = gatewayTTL, true
 	}
+	s.beginResort()
 	defer func() {
 		r.request.Wait = s.left()
 		r.rt.room.leave(s.waiter)
@@ -149,6 +153,10 @@ func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool) {
 	none, refused := errors.AsType[*lease.NoMatch](err)
 	switch {
+	case refused && s.request.Fallback:
+		return s.adaptResort(none)
+	case refused && s.resortsAfter(none):
+		return 0, true
 	case refused:
 		return s.adaptToRefusal(none, waited)
 	case errors.Is(err, lease.ErrStopped):

@@ -9,6 +9,8 @@
 // its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request. closure.go ends
 // the use of proxies at a byte limit.
 //
+// resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
+//
 // # Sessions
 //
 // Each decision about a session has one owner:

@@ -17,7 +17,7 @@ const maxWarned = 1024
 func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, error) {
 	target := r.request.Target
 	for moves := 0; ; moves++ {
-		l, granted, err := s.leaseFor(ctx, r)
+		l, granted, err := s.usableLease(ctx, r)
 		if err != nil || granted && l.Target == target {
 			return l, err
 		}
@@ -46,6 +46,9 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 	l, target := r.last().lease, r.request.Target
 	if !t.requests.Another(message, answered) {
 		return nil
+	}
+	if t.overdue.Load() {
+		return errReturning
 	}
 	if !t.requests.Multiplexed() {
 		r.presumeServed(l)

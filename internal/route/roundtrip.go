@@ -14,6 +14,7 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, visit := req.Context(), r.visitOf(req)
 	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
 	r.excludeDoubted(req.URL.Host)
+	r.recallDrops(req.URL.Host)
 	x, err := r.exchanges(ctx, req)
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))

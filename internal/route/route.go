@@ -40,6 +40,7 @@ type Route struct {
 	visit    *blame.Visit // of which page is a part; nil for a tunnel
 	signs    lease.Signs
 	late     stragglers
+	resort   resort
 	advice   blame.Advice
 	attempts []*attempt
 	excluded []string      // proxies that further attempts do not use, and leases whose exits they do not
@@ -54,6 +55,7 @@ type attempt struct {
 	lease    *keeper.Lease
 	unclear  bool           // the request has left, and neither site nor proxy has turned it down
 	weighed  blame.Evidence // that the history knows
+	noted    blame.Evidence // that noteResort has seen
 	fault    lease.Outcome  // that was reported, if any
 	released atomic.Bool
 	flow     flow
@@ -122,7 +124,7 @@ func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (re
 
 // goesOn reports whether another attempt follows a failed one, and prepares it.
 func (r *Route) goesOn(ctx context.Context, a *attempt) bool {
-	if ctx.Err() != nil || !r.planRetry(a) {
+	if ctx.Err() != nil || !r.planRetry(a) && !r.turnToFallback(a) {
 		return false
 	}
 	if !r.late.has(a) {
@@ -144,6 +146,7 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 		l, err = r.nextLease(leasing)
 	}
 	end(err != nil)
+	r.resort.ask = notAsking
 	r.waited += time.Since(began)
 	switch first := len(r.attempts) == 0; {
 	case err != nil && first:
@@ -182,6 +185,7 @@ func (r *Route) judge() {
 			r.report(a, fault)
 		}
 	}
+	r.noteResort(r.last())
 }
 
 // weigh looks up the past of the last attempt, once for each evidence.

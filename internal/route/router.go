@@ -78,6 +78,8 @@ type Router struct {
 	doubted       recent.Map[sessionHost, string]           // the ID of a lease; see doubtExit
 	dialTimes     recent.Map[string, time.Duration]         // the usual one, by rotating proxy
 	accountErrors recent.Map[proxyTarget, bool]             // see weighSign
+	resorting     recent.Map[string, bool]                  // targets whose last page came through a fallback proxy
+	drops         recent.Map[string, drops]                 // by host
 
 	http1Only recent.Map[string, bool] // by the host of a URL
 }

@@ -122,6 +122,9 @@ func (s *Session) leaseFor(ctx context.Context, r *Route) (_ *keeper.Lease, gran
 	}
 	s.mu.Lock()
 	target, avoid, stay := cmp.Or(s.target, r.request.Target), r.avoided(), r.stay
+	if r.resort.ownTarget || s.current != nil && s.current.Fallback {
+		target = r.request.Target
+	}
 	if s.leaving {
 		avoid, stay = append(slices.Clip(avoid), s.proxy), 0
 	}
@@ -145,8 +148,12 @@ func (s *Session) share(r *Route) (l *keeper.Lease) {
 	s.update(func() {
 		switch {
 		case s.current == nil:
+		case !r.serves(s.current):
+			if s.current.IsDraining() {
+				s.current = nil
+			}
 		case r.excludes(s.current.Lease):
-			if s.detour != nil && !r.excludes(s.detour.Lease) && s.detour.Share() {
+			if s.detour != nil && !r.excludes(s.detour.Lease) && r.serves(s.detour) && s.detour.Share() {
 				l = s.detour
 			}
 		case s.current.Share():

@@ -84,6 +84,12 @@ func (r *Route) follow(host string) {
 		return
 	}
 	r.rt.unanswered.Set(sessionProxy{r.request.Session, a.Proxy}, streak{}, 0, func(s streak) bool { return s.length > 0 })
+	if a.lease.Fallback && !a.Evidence.Succeeded() { // it is worth its price only with a page, so the store decides anew
+		if r.session != nil {
+			r.session.giveUp(a.lease)
+		}
+		return
+	}
 	if r.session != nil {
 		r.session.adopt(r)
 		detour = r.session.confirm(a.lease)

@@ -26,6 +26,7 @@ type Tunnel struct {
 	relay   *forward.Tunnel
 	usage   dial.Usage
 	stopped atomic.Bool
+	overdue atomic.Bool  // see watchReturn
 	silent  atomic.Int64 // the last result of notePause
 
 	requests forward.Requests
@@ -42,6 +43,7 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	var failure *Error
 	r.page = r.rt.history.Page(r.request.Target, hostPort)
 	r.advice = r.page.Advise()
+	r.recallDrops(hostPort)
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
 		a.flow.usage, a.flow.tunnel = &t.usage, t
 		t.usage.Limit(r.rt.allowance(a.Proxy))
@@ -98,6 +100,7 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	t.relay.Deserted = unhold
 	t.unhold, t.relay.Sending = unhold, func(message []byte, answered bool) error { return t.hold(holding, message, answered) }
 	defer context.AfterFunc(ctx, t.stop)()
+	defer t.watchReturn()()
 	if r.session != nil {
 		r.session.addTunnel(t)
 		defer r.session.removeTunnel(t)

@@ -12,6 +12,9 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
+// bootTime is how long a new Managed proxy counts as starting.
+const bootTime = 5 * time.Minute
+
 // feed keeps the targets of the health engine and the candidates of the lease store in step with the records. It is not safe for
 // concurrent use.
 type feed struct {
@@ -70,6 +73,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	if known, _ := f.engine.Snapshot(c.Key, c.Incarnation); known.Last.OK {
 		c.Probed = known.Last.At.Add(-known.Last.Latency)
 	}
+	c.Starting = !c.Healthy && f.starting(p, source)
 	f.identify(&c, p, in, source)
 	c.Exit = f.exit(p)
 	f.recallExit(&c, p)
@@ -116,6 +120,18 @@ func (f *feed) leasable(p *proxy.Proxy, source loginSource) bool {
 		return s.Verdict != health.Unhealthy
 	}
 	return s.Verdict == health.Healthy
+}
+
+// starting reports whether a proxy is new, and nothing is known against it.
+func (f *feed) starting(p *proxy.Proxy, source loginSource) bool {
+	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
+	switch {
+	case source == noLogin, p.Draining(), s.Verdict == health.Unhealthy, p.Status.Phase == proxy.Failed:
+		return false
+	case p.Spec.Mode == proxy.External:
+		return s.Last.OK || s.Last.At.IsZero()
+	}
+	return p.Status.FirstReadyTime.Std().IsZero() && time.Since(p.Created.Std()) < bootTime
 }
 
 // endpointEdited reports whether spec and status of an External proxy name different endpoints. Until the next pass, the new

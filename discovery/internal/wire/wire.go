@@ -90,6 +90,8 @@ type LeaseRequest struct {
 	Spread  bool     `json:"spread,omitempty"`
 	// StaySeconds is unknown to servers up to 0.3.0.
 	StaySeconds int64 `json:"staySeconds,omitempty"`
+	// Fallback is known to the servers whose leases have HasFallback.
+	Fallback bool `json:"fallback,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)
@@ -134,6 +136,9 @@ type Lease struct {
 	Paced bool `json:"paced,omitempty"`
 	// Draining asks the holder to take another lease for new requests.
 	Draining bool `json:"draining,omitempty"`
+	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the fleet has any.
+	Fallback    bool `json:"fallback,omitempty"`
+	HasFallback bool `json:"hasFallback,omitempty"`
 }
 
 // Endpoint is the proxy of a lease.

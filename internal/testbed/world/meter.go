@@ -34,7 +34,7 @@ func (m *meter) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	m.connections.Add(1)
-	return &meteredConn{c, m, context.AfterFunc(m.open, func() { _ = c.Close() })}, nil
+	return &meteredConn{Conn: c, meter: m, forget: context.AfterFunc(m.open, func() { _ = c.Close() })}, nil
 }
 
 func (m *meter) Close() error {
@@ -46,11 +46,13 @@ type meteredConn struct {
 	net.Conn
 	meter  *meter
 	forget func() bool
+	bytes  atomic.Int64
 }
 
 func (c *meteredConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.meter.up.Add(int64(n))
+	c.bytes.Add(int64(n))
 	return n, err
 }
 
@@ -58,6 +60,7 @@ func (c *meteredConn) Write(b []byte) (int, error) {
 	c.meter.down.Add(int64(len(b))) // first, so that the count includes all that a client has read
 	n, err := c.Conn.Write(b)
 	c.meter.down.Add(int64(n - len(b)))
+	c.bytes.Add(int64(n))
 	return n, err
 }
 

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -34,6 +36,7 @@ type Proxy struct {
 	sites    *Sites
 	delay    time.Duration
 	listener *meter
+	tunnels  sync.Map // the host for each *meteredConn
 }
 
 // StartProxy starts a proxy.
@@ -63,7 +66,20 @@ func (p *Proxy) Kill() { _ = p.listener.Close() }
 // Usage returns what the proxy's clients have used so far, probes included.
 func (p *Proxy) Usage() Usage { return p.listener.usage() }
 
+// Tunneled returns the part of the bytes that was on the connections of an http proxy with a tunnel to a host.
+func (p *Proxy) Tunneled(host string) (bytes int64) {
+	for conn, to := range p.tunnels.Range {
+		if to == host {
+			bytes += conn.(*meteredConn).bytes.Load()
+		}
+	}
+	return bytes
+}
+
 func (p *Proxy) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(address); p.sites.mannerFor(host, p.Exit) == Bar {
+		return nil, syscall.ECONNREFUSED
+	}
 	address, err := p.sites.resolve(address)
 	if err != nil {
 		return nil, err
@@ -100,6 +116,9 @@ func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer client.Close()
+	if conn, ok := client.(*meteredConn); ok {
+		p.tunnels.Store(conn, r.URL.Hostname())
+	}
 	_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
 	relay(client, buffered, site)
 }

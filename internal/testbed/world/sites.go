@@ -1,6 +1,7 @@
 package world
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
@@ -51,7 +52,19 @@ type standing struct {
 	full     time.Time // when its bucket is full again
 	refusals int
 	banned   bool
+	manner   Manner
 }
+
+// Manner is how a site turns a banned address away.
+type Manner int
+
+// The manners.
+const (
+	Forbid    Manner = iota // with 403
+	Challenge               // with 403 and the header of a challenge
+	Drop                    // by closing the connection during the TLS handshake
+	Bar                     // by refusing the connection
+)
 
 func (w *World) startSites() *Sites {
 	plain, secure := w.listen("127.0.0.1:0"), w.listen("127.0.0.1:0")
@@ -62,6 +75,7 @@ func (w *World) startSites() *Sites {
 	server := newServer(s.serve)
 	server.TLSConfig = w.tls.Clone()
 	server.TLSConfig.NextProtos = []string{"h2", "http/1.1"}
+	server.TLSConfig.GetConfigForClient = s.greet
 	go func() { _ = server.Serve(plain) }()
 	go func() { _ = server.ServeTLS(secure, "", "") }()
 	w.t.Cleanup(func() { _ = server.Close() })
@@ -92,10 +106,27 @@ func (s *Sites) Limit(host string, l Limit) {
 }
 
 // Ban makes a site answer 403 to an address.
-func (s *Sites) Ban(host, exit string) {
+func (s *Sites) Ban(host, exit string) { s.BanBy(host, exit, Forbid) }
+
+// BanBy makes a site turn an address away.
+func (s *Sites) BanBy(host, exit string, m Manner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.visitors[visitor{host, exit}] = standing{banned: true}
+	s.visitors[visitor{host, exit}] = standing{banned: true, manner: m}
+}
+
+func (s *Sites) mannerFor(host, exit string) Manner {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.visitors[visitor{host, exit}].manner
+}
+
+// greet drops the connections of banned addresses.
+func (s *Sites) greet(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if exit, _, _ := net.SplitHostPort(hello.Conn.RemoteAddr().String()); s.mannerFor(hello.ServerName, exit) == Drop {
+		_ = hello.Conn.Close()
+	}
+	return nil, nil
 }
 
 // Hits returns all requests so far, in order.
@@ -115,6 +146,9 @@ func (s *Sites) serve(w http.ResponseWriter, r *http.Request) {
 	status, limit := s.visit(visitor{host, exit}, r.URL.Path)
 	if status == http.StatusTooManyRequests && limit.RetryAfter != "" {
 		w.Header().Set("Retry-After", limit.RetryAfter)
+	}
+	if s.mannerFor(host, exit) == Challenge {
+		w.Header().Set("Cf-Mitigated", "challenge")
 	}
 	w.WriteHeader(status)
 	fmt.Fprint(w, exit)

@@ -48,10 +48,10 @@ func (x *Index[P]) Audit(proxies []*Node[P], now time.Time) error {
 }
 
 func (l *Lane[P]) audit(proxies []*Node[P], now time.Time) error {
-	var counts [Obstacles]int
+	want := Lane[P]{scope: l.scope}
 	members := 0
 	for _, p := range proxies {
-		if !p.Matches(l.selector) {
+		if !l.has(p) {
 			continue
 		}
 		e := &p.own
@@ -65,10 +65,10 @@ func (l *Lane[P]) audit(proxies []*Node[P], now time.Time) error {
 			return fmt.Errorf("lane %q has a false entry of %s: %+v", l.key, p.Key, e)
 		}
 		members++
-		counts[e.obstacle]++
+		want.count(e, 1)
 	}
-	if members != len(l.entries) || counts != l.counts || counts[None] != len(l.ready) {
-		return fmt.Errorf("lane %q has %d proxies, %d ready, and counts %v; want %d and %v", l.key, len(l.entries), len(l.ready), l.counts, members, counts)
+	if members != len(l.entries) || want.counts != l.counts || want.counts[None] != len(l.ready) || want.standings != l.standings || want.withheld != l.withheld {
+		return fmt.Errorf("lane %q has %d proxies, %d ready, and counts %v; want %d and %v", l.key, len(l.entries), len(l.ready), l.counts, members, want.counts)
 	}
 	return nil
 }
@@ -76,7 +76,10 @@ func (l *Lane[P]) audit(proxies []*Node[P], now time.Time) error {
 func (l *Lane[P]) isCurrent(e *entry[P], now time.Time) bool {
 	o, free := e.node.Proxy.Obstacle(l.target, now)
 	ready, blocked := l.at[e.index] > 0, e.Position != timeline.Position{}
-	return o == e.obstacle && ready == (o == None) && blocked != free.IsZero() && (!blocked || e.free.Equal(free))
+	if l.withholds(e) {
+		return o == e.obstacle && !ready && !blocked
+	}
+	return o == e.obstacle && e.standing == e.node.Proxy.Standing(l.target) && ready == (o == None) && blocked != free.IsZero() && (!blocked || e.free.Equal(free))
 }
 
 func (l *Lane[P]) isInOrder(e *entry[P]) bool {

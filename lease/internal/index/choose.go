@@ -3,6 +3,8 @@ package index
 import (
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // Query describes the proxies that a request needs.
@@ -15,6 +17,8 @@ type Query[P Proxy[P]] struct {
 	Count int
 	// Order defaults to that of Node.Rank.
 	Order *Order[P]
+	// Fallback asks for fallback proxies instead of ordinary ones.
+	Fallback bool
 }
 
 // Census counts the proxies that match the selector of a query.
@@ -24,6 +28,23 @@ type Census struct {
 	Excluded int
 	// Next is when the first of the counted ones comes free, or the zero time if that is unknown.
 	Next time.Time
+	// Standings has the number of those with each standing, including the Excluded ones.
+	Standings [Standings]int
+	// Withheld is the number of fallback proxies that match a query for ordinary ones. No other field counts them.
+	Withheld int
+}
+
+// Plus returns the counts of two censuses together.
+func (c Census) Plus(other Census) Census {
+	for o, n := range other.Counts {
+		c.Counts[o] += n
+	}
+	c.Excluded, c.Next = c.Excluded+other.Excluded, timeline.Earlier(c.Next, other.Next)
+	return c
+}
+
+func (x *Index[P]) scopeOf(q *Query[P]) scope[P] {
+	return scope[P]{q.Selector, x.laneTarget(q.Target), q.Order, q.Fallback}
 }
 
 // Choose returns the proxies for a query: the preferred one, unless that is nil, and then the first free ones in order. The slice is
@@ -33,7 +54,7 @@ func (x *Index[P]) Choose(q *Query[P], preferred *Node[P], now time.Time) ([]P, 
 	if preferred != nil {
 		x.chosen = append(x.chosen, preferred.Proxy)
 	}
-	s := scope[P]{q.Selector, x.laneTarget(q.Target), q.Order}
+	s := x.scopeOf(q)
 	l, exact := x.find(s, now)
 	if !exact {
 		cost := x.having(x.narrowest(q.Selector)) // of building a lane for the query
@@ -83,16 +104,22 @@ func (x *Index[P]) mayJoin(p P, target string) bool {
 	return len(x.chosen) == 0 || !slices.Contains(x.chosen, p) && !p.Conflicts(x.chosen, target)
 }
 
-// Census counts the proxies of a selector by their obstacles for the empty target.
+// Census counts the ordinary proxies of a selector by their obstacles for the empty target.
 func (x *Index[P]) Census(selector map[string]string, exclude []string, now time.Time) Census {
 	return x.census(x.laneFor(scope[P]{selector: selector}, now), exclude, now)
 }
 
+// CensusFor counts the proxies of a query.
+func (x *Index[P]) CensusFor(q *Query[P], now time.Time) Census {
+	return x.census(x.laneFor(x.scopeOf(q), now), q.Exclude, now)
+}
+
 func (x *Index[P]) census(l *Lane[P], exclude []string, now time.Time) Census {
 	c := Census{Counts: l.counts, Next: l.blocked.NextExcept(func(e *entry[P]) bool { return e.node.Among(exclude) })}
+	c.Standings, c.Withheld = l.standings, l.withheld
 	for _, name := range exclude {
 		for p := x.names[name]; p != nil; p = p.namesake.next {
-			if p.Matches(l.selector) {
+			if p.fallback == l.fallback && p.Matches(l.selector) {
 				o, _ := p.Proxy.Obstacle(l.target, now)
 				c.Counts[o]--
 				c.Excluded++

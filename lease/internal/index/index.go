@@ -5,6 +5,8 @@
 // skips the proxies that do not suit. Once such requests have skipped, on average, as many proxies as a lane of their own costs to
 // build, the index builds one. It drops a lane whose updates since its last use have cost more than building it.
 //
+// Proxies have two levels, ordinary and fallback, and a query is for one of them. A query for fallback proxies always builds its lane.
+//
 // The total number of entries is bounded. Beyond the bound the index drops lanes that were not used recently.
 package index
 
@@ -46,6 +48,9 @@ const emptyLane = 8
 // attribute is one attribute of a proxy. Every proxy has the zero attribute.
 type attribute struct{ key, value string }
 
+// fallbacks returns the attribute that stands for the second level.
+func fallbacks() attribute { return attribute{value: "fallback"} }
+
 // group holds the proxies with an attribute, and lanes whose selectors ask for it. Each lane is in exactly one group.
 type group[P Proxy[P]] struct {
 	members  map[*Node[P]]struct{}
@@ -69,6 +74,9 @@ func New[P Proxy[P]]() *Index[P] {
 func (x *Index[P]) find(s scope[P], now time.Time) (l *Lane[P], exact bool) {
 	if l := x.lane(s); l != nil {
 		return l, true
+	}
+	if s.fallback {
+		return x.build(s, now), true
 	}
 	if s.target != "" {
 		if l := x.lane(scope[P]{selector: s.selector, order: s.order}); l != nil {
@@ -104,7 +112,7 @@ func (x *Index[P]) laneTarget(target string) string {
 
 // lane returns the lane of a scope and marks it as used, or returns nil.
 func (x *Index[P]) lane(s scope[P]) *Lane[P] {
-	if len(s.selector) == 0 && s.target == "" && s.order == nil {
+	if len(s.selector) == 0 && s.target == "" && s.order == nil && !s.fallback {
 		return x.all
 	}
 	x.scratch = s.appendKey(x.scratch[:0])
@@ -161,15 +169,18 @@ func worthBuilding(skipped, cost int) bool { return skipped > 0 && rand.IntN(cos
 func (x *Index[P]) build(s scope[P], now time.Time) *Lane[P] {
 	s.selector = maps.Clone(s.selector)
 	l := &Lane[P]{scope: s, key: string(s.appendKey(nil)), shared: x.narrowest(s.selector)}
+	if s.fallback && x.Fallbacks() < x.having(l.shared) {
+		l.shared = fallbacks()
+	}
 	g := x.group(l.shared)
 	own, further := x.members(l.shared)
 	for p := range own {
-		if p.Matches(s.selector) {
+		if s.has(p) {
 			l.addProxy(p, now)
 		}
 	}
 	for p := range further {
-		if _, added := own[p]; !added && p.Matches(s.selector) {
+		if _, added := own[p]; !added && s.has(p) {
 			l.addProxy(p, now)
 		}
 	}
@@ -233,8 +244,13 @@ func (x *Index[P]) Unpin(l *Lane[P]) (last bool) {
 	return l.pins == 0
 }
 
-// Healthy returns the number of proxies that are not [Unhealthy].
-func (x *Index[P]) Healthy() int { return len(x.all.entries) - x.all.counts[Unhealthy] }
+// Healthy returns the number of ordinary proxies that are not [Unhealthy].
+func (x *Index[P]) Healthy() int {
+	return len(x.all.entries) - x.Fallbacks() - x.all.counts[Unhealthy]
+}
+
+// Fallbacks returns the number of fallback proxies.
+func (x *Index[P]) Fallbacks() int { return x.all.withheld }
 
 func (x *Index[P]) group(a attribute) *group[P] {
 	s := x.groups[a]
@@ -253,7 +269,7 @@ func (x *Index[P]) dropIfEmpty(a attribute, s *group[P]) {
 
 // Set adds a proxy or updates it, with a name that need not be unique, and attributes that must not be modified afterwards.
 func (x *Index[P]) Set(p *Node[P], name string, attributes map[string]string, now time.Time) {
-	if p.own.lane != nil && maps.Equal(p.attributes, attributes) {
+	if p.own.lane != nil && p.fallback == p.Fallback && maps.Equal(p.attributes, attributes) {
 		x.Update(p, now)
 	} else {
 		x.Remove(p)
@@ -264,7 +280,7 @@ func (x *Index[P]) Set(p *Node[P], name string, attributes map[string]string, no
 
 // add puts a proxy into the lanes that it matches.
 func (x *Index[P]) add(p *Node[P], attributes map[string]string, now time.Time) {
-	p.own, p.attributes = entry[P]{lane: x.all, node: p}, attributes
+	p.own, p.attributes, p.fallback = entry[P]{lane: x.all, node: p}, attributes, p.Fallback
 	x.all.add(&p.own, now)
 	for a := range p.groups {
 		s := x.group(a)
@@ -283,7 +299,7 @@ func (x *Index[P]) add(p *Node[P], attributes map[string]string, now time.Time) 
 }
 
 func (x *Index[P]) addIfMatches(l *Lane[P], p *Node[P], now time.Time) {
-	if p.Matches(l.selector) {
+	if l.has(p) {
 		l.addProxy(p, now)
 		x.entries++
 	}

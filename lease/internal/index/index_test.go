@@ -31,6 +31,13 @@ func (p *proxy) Obstacle(target string, _ time.Time) (index.Obstacle, time.Time)
 	return p.obstacle, p.until
 }
 
+func (p *proxy) Standing(target string) index.Standing {
+	if p.obstacle == index.InCooldown && (!p.shopOnly || target == "shop") {
+		return index.Refused
+	}
+	return index.Able
+}
+
 func (*proxy) Demoted() bool                   { return false }
 func (*proxy) Conflicts([]*proxy, string) bool { return false }
 
@@ -71,8 +78,15 @@ func (f *fleet) audit() error {
 // scan answers a query by visiting every proxy.
 func (f *fleet) scan(q query) (free []*proxy, c index.Census) {
 	for _, p := range f.proxies {
+		if !index.Matches(q.Selector, p.attributes) || q.Fallback && !p.Fallback {
+			continue
+		}
+		if p.Fallback != q.Fallback {
+			c.Withheld++
+			continue
+		}
+		c.Standings[p.Standing(q.Target)]++
 		switch o, until := p.Obstacle(q.Target, f.now); {
-		case !index.Matches(q.Selector, p.attributes):
 		case slices.Contains(q.Exclude, p.name):
 			c.Excluded++
 		default:
@@ -105,6 +119,7 @@ func TestAgreesWithScan(t *testing.T) {
 		for step := range 2000 {
 			p := f.set(random.IntN(30), func(p *proxy) {
 				p.name, p.attributes = some(20), map[string]string{"country": country(3), "countryName": country(4), "tier": some(2)}
+				p.Fallback = random.IntN(4) == 0
 			})
 			p.Rank.A, p.obstacle, p.shopOnly = random.Uint64N(5), index.Obstacle(max(0, random.IntN(8)-3)), random.IntN(2) == 0
 			p.until = f.now.Add(time.Duration(random.IntN(100)))
@@ -113,7 +128,7 @@ func TestAgreesWithScan(t *testing.T) {
 				delete(f.proxies, p.Key)
 			}
 			q := query{Selector: map[string]string{"country": country(5), "tier": some(2)}, Target: []string{"", "shop", "news"}[random.IntN(3)],
-				Exclude: []string{some(20)}, Count: 1 + random.IntN(4), Order: []*index.Order[*proxy]{nil, reversed}[random.IntN(2)]}
+				Exclude: []string{some(20)}, Count: 1 + random.IntN(4), Order: []*index.Order[*proxy]{nil, reversed}[random.IntN(2)], Fallback: random.IntN(4) == 0}
 			maps.DeleteFunc(q.Selector, func(string, string) bool { return random.IntN(2) == 0 })
 			want, wantCensus := f.scan(q)
 			if got, census := f.Choose(&q, nil, f.now); !slices.Equal(got, want) || census != wantCensus {

@@ -8,16 +8,19 @@ import (
 )
 
 // Lane holds the proxies that match a selector, with their state for one target: ready ones by rank, and blocked ones by the
-// time at which they come free.
+// time at which they come free. A lane of ordinary proxies also has the matching fallback proxies, so that waiters hear of them, but
+// it neither offers nor counts them.
 type Lane[P Proxy[P]] struct {
 	scope[P]
-	key     string
-	front   Rank // of the proxy chosen last
-	entries []*entry[P]
-	ready   []place                      // a 4-ary heap
-	at      []int32                      // position of each entry in ready, from 1; 0 if it is not there
-	blocked timeline.Timeline[*entry[P]] // entries that come free at a known time
-	counts  [Obstacles]int               // entries per obstacle
+	key       string
+	front     Rank // of the proxy chosen last
+	entries   []*entry[P]
+	ready     []place                      // a 4-ary heap
+	at        []int32                      // position of each entry in ready, from 1; 0 if it is not there
+	blocked   timeline.Timeline[*entry[P]] // entries that come free at a known time
+	counts    [Obstacles]int               // entries per obstacle
+	standings [Standings]int               // entries per standing
+	withheld  int                          // entries that are neither offered nor counted
 
 	shared  attribute     // names its group
 	element *list.Element // in Index.order
@@ -38,6 +41,7 @@ type entry[P Proxy[P]] struct {
 	lane              *Lane[P]
 	node              *Node[P]
 	obstacle          Obstacle
+	standing          Standing
 	index             int       // in lane.entries
 	nodeIndex         int       // in node.entries
 	free              time.Time // when it comes free, if that is known
@@ -63,12 +67,12 @@ func (l *Lane[P]) add(e *entry[P], now time.Time) {
 	e.index, e.obstacle = len(l.entries), Unhealthy
 	l.entries = append(l.entries, e)
 	l.at = append(l.at, 0)
-	l.counts[Unhealthy]++
+	l.count(e, 1)
 	l.update(e, now)
 }
 
 func (l *Lane[P]) remove(e *entry[P]) {
-	l.counts[e.obstacle]--
+	l.count(e, -1)
 	l.clearReady(e)
 	l.blocked.Drop(e)
 	end := len(l.entries) - 1
@@ -82,12 +86,28 @@ func (l *Lane[P]) remove(e *entry[P]) {
 	l.entries, l.at = l.entries[:end], l.at[:end]
 }
 
+func (l *Lane[P]) withholds(e *entry[P]) bool { return e.node.fallback != l.fallback }
+
+// count adds n to the counts of an entry.
+func (l *Lane[P]) count(e *entry[P], n int) {
+	if l.withholds(e) {
+		l.withheld += n
+		return
+	}
+	l.counts[e.obstacle] += n
+	l.standings[e.standing] += n
+}
+
 // update moves an entry to where the state of its proxy puts it.
 func (l *Lane[P]) update(e *entry[P], now time.Time) {
 	o, free := e.node.Proxy.Obstacle(l.target, now)
-	l.counts[e.obstacle]--
-	l.counts[o]++
-	e.obstacle = o
+	if l.withholds(e) {
+		e.obstacle = o
+		return
+	}
+	l.count(e, -1)
+	e.obstacle, e.standing = o, e.node.Proxy.Standing(l.target)
+	l.count(e, 1)
 	if o == None {
 		l.blocked.Drop(e)
 		l.setReady(e)

@@ -10,6 +10,8 @@ type Proxy[P any] interface {
 	comparable
 	// Obstacle returns what keeps the proxy from a lease for a target, and when that ends, or the zero time if that is unknown.
 	Obstacle(target string, now time.Time) (Obstacle, time.Time)
+	// Standing returns what can be expected of the proxy for a target.
+	Standing(target string) Standing
 	// Demoted reports whether its rank is a penalty, and so says nothing about the front of an order.
 	Demoted() bool
 	// Conflicts reports whether a free proxy must not be granted for a target together with others.
@@ -28,6 +30,18 @@ const (
 	Paced
 	Closed
 	Obstacles
+)
+
+// Standing is what can be expected of a proxy, whatever its load and its pace.
+type Standing uint8
+
+// The standings, and their number.
+const (
+	Able Standing = iota
+	Starting
+	Down
+	Refused
+	Standings
 )
 
 // Rank is a place in an order: by A, then by B, then by Node.Key.
@@ -58,7 +72,10 @@ type Node[P Proxy[P]] struct {
 	Key   string
 	// Rank is its place in the default order, from the next Set or Update on.
 	Rank Rank
+	// Fallback puts it into the second level, from the next Set on.
+	Fallback bool
 
+	fallback   bool        // as of the last Set
 	own        entry[P]    // in the lane of all proxies
 	entries    []*entry[P] // in the other lanes
 	attributes map[string]string
@@ -99,11 +116,14 @@ func (p *Node[P]) Lanes(yield func(*Lane[P]) bool) {
 // groups yields the attributes whose groups have the proxy.
 func (p *Node[P]) groups(yield func(attribute) bool) {
 	for k, v := range p.attributes {
-		if a := (attribute{k, v}); a != (attribute{}) && !yield(a) {
+		if a := (attribute{k, v}); a != (attribute{}) && a != fallbacks() && !yield(a) {
 			return
 		}
 	}
 	if name, ok := p.attributes[countryName]; ok && !p.anywhere() && !has(p.attributes, Country, name) && !yield(attribute{Country, name}) {
+		return
+	}
+	if p.fallback && !yield(fallbacks()) {
 		return
 	}
 	yield(attribute{})

@@ -11,10 +11,17 @@ type scope[P Proxy[P]] struct {
 	selector map[string]string
 	target   string
 	order    *Order[P] // nil for that of Node.Rank
+	fallback bool      // only fallback proxies
 }
+
+// has reports whether the lane of the scope has a proxy.
+func (s scope[P]) has(p *Node[P]) bool { return (p.fallback || !s.fallback) && p.Matches(s.selector) }
 
 // appendKey appends a unique encoding of the scope.
 func (s scope[P]) appendKey(b []byte) []byte {
+	if s.fallback {
+		b = append(b, 'f')
+	}
 	if s.order != nil {
 		b = append(strconv.AppendInt(b, int64(s.order.ID), 10), '/')
 	}

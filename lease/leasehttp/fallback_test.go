@@ -1,0 +1,139 @@
+package leasehttp_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// twoLevels is a crawl through twelve ordinary proxies and a fallback proxy, in virtual time. A page takes half a second.
+type twoLevels struct {
+	t       *testing.T
+	rt      http.RoundTripper
+	workers int
+	status  atomic.Pointer[func(proxy, path string) int]
+	urls    atomic.Int64
+	asked   atomic.Int64 // requests through the fallback proxy
+}
+
+// eachCrawl runs a test with a static and a rotating fallback proxy, with one worker, eight workers and a session.
+func eachCrawl(t *testing.T, test func(*testing.T, *twoLevels)) {
+	t.Helper()
+	for i := range 6 {
+		rotating, workers, session := i >= 3, []int{1, 8, 1}[i%3], []string{"", "", "me"}[i%3]
+		t.Run(fmt.Sprintf("rotating=%v,workers=%d,session=%s", rotating, workers, session), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store, err := lease.NewMemory(lease.Config{})
+				testenv.Check(t, err)
+				for _, name := range strings.Fields("a b c d e f g h i j k l dear") {
+					e := lease.Endpoint{Name: name, Scheme: "http", Host: "proxy.test", Port: 3128, User: secret.New(name), Rotating: rotating && name == "dear"}
+					store.Set(lease.Candidate{Key: name, Endpoint: e, MaxLeases: 100, Healthy: true, Fallback: name == "dear"})
+				}
+				c := &twoLevels{t: t, workers: workers}
+				c.rt = newTransport(t, leasehttp.Config{Store: store, Session: func(*http.Request) string { return session }, Wait: 30 * time.Second, Base: newPipes(t, c.serve)})
+				test(t, c)
+			})
+		})
+	}
+}
+
+func (c *twoLevels) serve(w http.ResponseWriter, r *http.Request) {
+	login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
+	proxy := strings.TrimSuffix(string(login), ":")
+	if proxy == "dear" {
+		c.asked.Add(1)
+	}
+	time.Sleep(500 * time.Millisecond)
+	w.WriteHeader((*c.status.Load())(proxy, r.URL.Path))
+}
+
+// crawl returns the pages, the failures, and the requests through the fallback proxy.
+func (c *twoLevels) crawl(d time.Duration, status func(proxy, path string) int) (pages, lost, asked int64) {
+	c.status.Store(&status)
+	var served, failed atomic.Int64
+	var workers sync.WaitGroup
+	end := time.Now().Add(d)
+	for range c.workers {
+		workers.Go(func() {
+			for time.Now().Before(end) {
+				if resp, _, err := get(c.t, c.rt, fmt.Sprint("http://shop.test/", c.urls.Add(1))); err == nil && resp.StatusCode == http.StatusOK {
+					served.Add(1)
+				} else {
+					failed.Add(1)
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	c.t.Logf("in %v: %d pages, %d lost, %d requests through the fallback proxy", d, served.Load(), failed.Load(), c.asked.Load())
+	return served.Load(), failed.Load(), c.asked.Swap(0)
+}
+
+func refusing(status int, refuses func(proxy, path string) bool) func(proxy, path string) int {
+	return func(proxy, path string) int {
+		if refuses(proxy, path) {
+			return status
+		}
+		return http.StatusOK
+	}
+}
+
+func noAddress(string, string) bool       { return false }
+func cheapAddresses(proxy, _ string) bool { return proxy != "dear" }
+
+func TestCrawlMovesToFallbackAndBack(t *testing.T) {
+	for name, before := range map[string]time.Duration{"banned from the start": 0, "banned later": 20 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			eachCrawl(t, func(t *testing.T, c *twoLevels) {
+				if _, _, asked := c.crawl(before, refusing(0, noAddress)); asked > 0 {
+					t.Error("the fallback proxy serves a site that refuses no address")
+				}
+				// A session takes five refusals before it moves.
+				if pages, lost, _ := c.crawl(2*time.Minute, refusing(http.StatusForbidden, cheapAddresses)); lost > 5 || pages < int64(c.workers)*100 {
+					t.Error("the crawl does not go on through the fallback proxy")
+				}
+				time.Sleep(9 * time.Minute)
+				if _, lost, _ := c.crawl(90*time.Second, refusing(0, noAddress)); lost > 0 {
+					t.Error("the return loses pages")
+				}
+				if _, _, asked := c.crawl(10*time.Second, refusing(0, noAddress)); asked > 0 {
+					t.Error("the crawl does not return to the ordinary proxies")
+				}
+			})
+		})
+	}
+}
+
+func TestFallbackIsSpared(t *testing.T) {
+	everyAddress := func(string, string) bool { return true }
+	for name, site := range map[string]struct {
+		status func(proxy, path string) int
+		most   int64
+	}{
+		"private pages":             {refusing(http.StatusForbidden, func(_, path string) bool { return strings.HasSuffix(path, "7") }), 3},
+		"client refused everywhere": {refusing(http.StatusForbidden, everyAddress), 3},
+		"rate limit":                {refusing(http.StatusTooManyRequests, cheapAddresses), 0},
+		"failing site":              {refusing(http.StatusInternalServerError, everyAddress), 0},
+		"three addresses banned":    {refusing(http.StatusForbidden, func(proxy, _ string) bool { return proxy <= "c" }), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachCrawl(t, func(t *testing.T, c *twoLevels) {
+				if _, _, asked := c.crawl(150*time.Second, site.status); asked > site.most {
+					t.Errorf("%d requests through the fallback proxy, want at most %d", asked, site.most)
+				}
+			})
+		})
+	}
+}
