@@ -515,3 +515,10 @@ func (forbiddenHandover) Put(context.Context, []byte) error    { return errors.N
 func (forbiddenHandover) AmendNote(context.Context, func(string) (string, error)) error {
 	return errors.New("forbidden")
 }
+
+// The leases of a term are in memory, so its byte limits must depend on the Secret.
+func TestByteLimitsOfATermNeedTheSecret(t *testing.T) {
+	r := newReplica(t, &manifest.Configuration{ByteLimits: []manifest.ByteLimit{{Bytes: 1e9, Per: "day"}}}, nil)
+	defer inBackground(t.Context(), func(ctx context.Context) { _ = r.lead(ctx) })()
+	poll.Until(t, "the limit is closed", func() bool { return r.logs("the counts of byte limits cannot be stored") })
+}
