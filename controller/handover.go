@@ -27,6 +27,10 @@ type Handover struct {
 
 // NewHandover returns a handover through the Secret namespace/name. It sends no request.
 func NewHandover(cfg *rest.Config, namespace, name string) (*Handover, error) {
+	if cfg.QPS == 0 { // transfers may wait for the note, and the default allows under three edits a second
+		cfg = rest.CopyConfig(cfg)
+		cfg.QPS, cfg.Burst = 50, 50
+	}
 	httpClient, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("handover: %w", err)

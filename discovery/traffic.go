@@ -67,7 +67,7 @@ func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
 	return a.charge(w, b)
 }
 
-// charge counts a batch against the byte limits. The answer has a body only if they have closed some of its proxies.
+// charge counts a batch against the byte limits. The answer has a body only if they apply to some of its proxies.
 func (a *api) charge(w http.ResponseWriter, b traffic.Batch) (err error) {
 	var receipt traffic.Receipt
 	if a.ChargeBytes != nil {
@@ -75,7 +75,7 @@ func (a *api) charge(w http.ResponseWriter, b traffic.Batch) (err error) {
 	}
 	switch {
 	case err != nil:
-	case len(receipt.Closed) > 0:
+	case len(receipt.Limited)+len(receipt.Closed) > 0:
 		writeJSON(w, http.StatusOK, receipt)
 	default:
 		w.WriteHeader(http.StatusNoContent)

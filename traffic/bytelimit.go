@@ -24,7 +24,11 @@ type ByteLimit struct {
 
 // Receipt is the answer to a [Batch].
 type Receipt struct {
-	// Closed has the proxies of the batch that a byte limit has closed, by namespace/name. The sender ends their transfers.
+	// Limited has the proxies of the batch with a byte limit, as namespace/name. The sender then delivers more often.
+	Limited []string `json:"limited,omitempty"`
+	// GraceBytes is how much such proxies may carry while the sender cannot deliver. Beyond that it ends their transfers.
+	GraceBytes int64 `json:"graceBytes,omitempty"`
+	// Closed has those of them that are closed. The sender ends their transfers.
 	Closed map[string]Closure `json:"closed,omitempty"`
 }
 

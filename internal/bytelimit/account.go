@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// maxAhead bounds what a process reserves beyond what it has spent, which is what a crash loses.
-	maxAhead = 64e6
+	maxStep = 64e6
 	// warningPercent is the share of a limit from which there is a warning.
 	warningPercent = 80
 )
@@ -26,6 +25,10 @@ type Limit struct {
 }
 
 func (l Limit) id() string { return l.Name + "/" + l.Per }
+
+// step bounds what a process reserves beyond what it has spent, and what a client carries while it cannot deliver its counts. It is
+// thus what a crash can lose.
+func (l Limit) step() int64 { return min(l.Bytes/100, maxStep) }
 
 // Covers reports whether the limit applies to a proxy with these attributes.
 func (l Limit) Covers(attributes map[string]string) bool {
@@ -69,7 +72,7 @@ func (a account) used() int64   { return a.others + a.spent }
 func (a account) reached() bool { return a.used() >= a.Bytes }
 
 // ahead returns how much to reserve beyond what is spent. It grows with that, so that a series of crashes loses little.
-func (a account) ahead() int64 { return min(a.spent, a.Bytes/100, maxAhead) }
+func (a account) ahead() int64 { return min(a.spent, a.step()) }
 
 // wanted returns the reservation for what is spent and some more, as far as the limit has room for more.
 func (a account) wanted(more int64) int64 { return a.spent + max(0, min(more, a.Bytes-a.used())) }

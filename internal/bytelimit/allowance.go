@@ -148,11 +148,17 @@ func (l *Limiter) Charge(b traffic.Batch) (r traffic.Receipt, err error) {
 	return receipt(limited), nil
 }
 
-// receipt waits for the reservations of some proxies, and names those that are closed. The caller holds the lock.
+// receipt waits for the reservations of some proxies, and describes their limits. The caller holds the lock.
 func receipt(limited map[string]allowance) traffic.Receipt {
 	r := traffic.Receipt{Closed: map[string]traffic.Closure{}}
 	for proxy, a := range limited {
 		a.await()
+		r.Limited = append(r.Limited, proxy)
+		for _, w := range a.accounts {
+			if w.Covers(a.attributes) && (r.GraceBytes == 0 || w.step() < r.GraceBytes) {
+				r.GraceBytes = w.step()
+			}
+		}
 		if c, closed := a.closure(); closed {
 			r.Closed[proxy] = traffic.Closure{Reason: c.Reason, Until: c.Until}
 		}

@@ -250,7 +250,8 @@ func TestBatchCountsOnceAndDurably(t *testing.T) {
 			r, err := p.Charge(traffic.Batch{ID: id, Entries: []traffic.Entry{
 				{Key: traffic.Key{Proxy: paid}, Counts: counts}, {Key: traffic.Key{Proxy: free}, Counts: counts},
 			}})
-			if err != nil || len(r.Closed) != len(closed) || slices.ContainsFunc(closed, func(k string) bool { return r.Closed[k].Until.IsZero() }) {
+			if err != nil || !slices.Equal(r.Limited, []string{paid}) || r.GraceBytes != size/100 ||
+				len(r.Closed) != len(closed) || slices.ContainsFunc(closed, func(k string) bool { return r.Closed[k].Until.IsZero() }) {
 				t.Fatalf("batch %s: %+v, %v; want %v closed", id, r, err, closed)
 			}
 		}

@@ -41,7 +41,7 @@ func (r *Route) closed(u *dial.Usage) *Error {
 	return r.failed(Error{By: Fleet, Doing: "using the proxy", evidence: blame.Unusable}, refusal)
 }
 
-// leaveClosed ends all use of the proxies that a receipt names as closed.
+// leaveClosed ends all use of the proxies that are closed by a receipt, or for lack of one.
 func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 	rt.sessions.mu.Lock()
 	sessions := slices.Collect(maps.Values(rt.sessions.byKey))

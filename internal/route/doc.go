@@ -7,7 +7,7 @@
 // room.go. tunnel.go and exchange.go are the two kinds of attempts; late.go lets a slow exchange go on beside the next one. classify.go
 // turns an answer into evidence, and caller.go holds back a client that is refused everywhere. count.go counts each request, meter.go
 // its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request. closure.go ends
-// the use of proxies at a byte limit.
+// the use of proxies at a byte limit, and receipts.go has what a remote store says about those.
 //
 // resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
 //

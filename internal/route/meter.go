@@ -8,7 +8,6 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/dial"
 	"github.com/proxyfleet/fleet/internal/forward"
-	"github.com/proxyfleet/fleet/internal/keeper"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -62,6 +61,7 @@ func (f *flow) end() {
 type meter struct {
 	recorder Recorder // or nil
 	outbox   *outbox  // nil unless the store is a sink
+	receipts receipts
 
 	mu      sync.Mutex
 	flows   map[*flow]struct{}
@@ -71,8 +71,9 @@ type meter struct {
 
 func newMeter(c Config, closed func(map[string]traffic.Closure)) *meter {
 	m := &meter{recorder: c.Recorder, flows: map[*flow]struct{}{}, pending: map[traffic.Key]traffic.Counts{}}
+	m.receipts.closed = closed
 	if sink, ok := c.Store.(traffic.Sink); ok {
-		m.outbox = &outbox{sink: sink, closed: closed, log: c.Logger, turn: make(chan struct{}, 1)}
+		m.outbox = &outbox{sink: sink, receipts: &m.receipts, log: c.Logger, turn: make(chan struct{}, 1)}
 	}
 	return m
 }
@@ -127,19 +128,39 @@ func (m *meter) add(key traffic.Key, c traffic.Counts) {
 func (m *meter) wake() {
 	if !m.running {
 		m.running = true
-		time.AfterFunc(meterInterval, m.tick)
+		interval, _ := m.receipts.timing()
+		time.AfterFunc(interval, m.tick)
 	}
 }
 
 func (m *meter) tick() {
-	ctx, cancel := context.WithTimeout(context.Background(), keeper.CallTimeout)
+	_, timeout := m.receipts.timing()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	err := m.flush(ctx)
+	if g := m.receipts.current(); g != nil && err != nil {
+		m.receipts.checkBacklog(g, m.backlog())
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.running = false; err != nil || len(m.flows)+len(m.pending) > 0 {
 		m.wake()
 	}
+}
+
+// backlog returns the bytes that are not delivered, by proxy.
+func (m *meter) backlog() map[string]int64 {
+	bytes := map[string]int64{}
+	m.outbox.addUnsent(bytes)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for f := range m.flows {
+		m.collect(f)
+	}
+	for key, c := range m.pending {
+		bytes[key.Proxy] += c.Sent + c.Received
+	}
+	return bytes
 }
 
 // endFlows interrupts the open flows that meet a condition.

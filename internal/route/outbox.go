@@ -24,7 +24,7 @@ const (
 // outbox delivers counts to a sink.
 type outbox struct {
 	sink     traffic.Sink
-	closed   func(map[string]traffic.Closure) // gets the proxies that a receipt names
+	receipts *receipts
 	log      *slog.Logger
 	observer observer
 
@@ -68,10 +68,25 @@ func (o *outbox) sendBatch(ctx context.Context, b traffic.Batch) error {
 		return o.sink.AddTraffic(ctx, b)
 	}
 	receipt, err := sink.DeliverTraffic(ctx, b)
-	if len(receipt.Closed) > 0 {
-		o.closed(receipt.Closed)
+	if err == nil {
+		o.receipts.note(b, receipt)
 	}
 	return err
+}
+
+// addUnsent adds the bytes of the batches that have failed, by proxy. It adds none during another delivery.
+func (o *outbox) addUnsent(bytes map[string]int64) {
+	select {
+	case o.turn <- struct{}{}:
+		defer func() { <-o.turn }()
+	default:
+		return
+	}
+	for _, b := range o.unsent {
+		for _, e := range b.Entries {
+			bytes[e.Proxy] += e.Sent + e.Received
+		}
+	}
 }
 
 func batches(counts map[traffic.Key]traffic.Counts) (all []traffic.Batch) {

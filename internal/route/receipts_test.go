@@ -1,0 +1,72 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// receiptSink counts deliveries, and answers each with a receipt unless it is away.
+type receiptSink struct {
+	lease.Store
+	traffic.Sink
+	receipt    traffic.Receipt
+	deliveries atomic.Int32
+	away       atomic.Bool
+}
+
+func (s *receiptSink) DeliverTraffic(context.Context, traffic.Batch) (traffic.Receipt, error) {
+	if s.deliveries.Add(1); s.away.Load() {
+		return traffic.Receipt{}, errors.New("away")
+	}
+	return s.receipt, nil
+}
+
+// carry counts a byte through two proxies in each millisecond.
+func carry(m *meter, milliseconds int) {
+	for range milliseconds {
+		for _, proxy := range []string{"paid", "free"} {
+			m.count(traffic.Key{Proxy: proxy}, traffic.Counts{Received: 1})
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestByteLimitMakesDeliveriesMoreFrequent(t *testing.T) {
+	for want, limited := range map[int32][]string{3: nil, 21: {"paid"}} {
+		synctest.Test(t, func(t *testing.T) {
+			sink := &receiptSink{receipt: traffic.Receipt{Limited: limited}}
+			carry(newMeter(Config{Store: sink}, nil), 2950)
+			time.Sleep(time.Minute)
+			if got := sink.deliveries.Load(); got != want {
+				t.Errorf("with limits on %q: %d deliveries, want %d", limited, got, want)
+			}
+		})
+	}
+}
+
+func TestLimitedProxiesOutlastTheServerOnlyByTheGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var closed atomic.Pointer[[]string]
+		sink := &receiptSink{receipt: traffic.Receipt{Limited: []string{"paid"}, GraceBytes: 5000}}
+		m := newMeter(Config{Store: sink}, func(c map[string]traffic.Closure) { closed.Store(new(slices.Collect(maps.Keys(c)))) })
+		carry(m, 2050)
+		sink.away.Store(true)
+		if carry(m, 4800); closed.Load() != nil {
+			t.Errorf("%q closed within the grace", *closed.Load())
+		}
+		if carry(m, 400); closed.Load() == nil || !slices.Equal(*closed.Load(), []string{"paid"}) {
+			t.Errorf("closed beyond the grace: %v", closed.Load())
+		}
+		sink.away.Store(false)
+		time.Sleep(time.Minute)
+	})
+}
