@@ -55,7 +55,7 @@ func (r request) run(h *History) (Advice, string) {
 	var attempts []Attempt
 	for text := range strings.SplitSeq(r.Attempts, ", ") {
 		proxy, evidence, _ := strings.Cut(text, " ")
-		sent, _ := page.Begin(proxy)
+		sent, _ := page.Begin(proxy, false)
 		attempts = append(attempts, Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Sent: sent})
 		attempts[len(attempts)-1].Past = page.Weigh(attempts)
 	}

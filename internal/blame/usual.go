@@ -12,6 +12,8 @@ const (
 	// longPatience leaves time for other attempts before a client gives up. It applies to a proxy whose speed is unknown, and
 	// bounds the effect of a few slow pages.
 	longPatience = 10 * time.Second
+	// exitPatience takes its place on a rotating proxy, where silence is more often a dead exit than a slow page.
+	exitPatience = 3 * time.Second
 	// The usual time is known after minSamples answers, and follows the last maxSamples.
 	minSamples, maxSamples = 8, 128
 	// A target that has given only late answers for so long has become slower.
@@ -50,12 +52,16 @@ func (u *usual) addLate(took time.Duration, onPurpose bool, now time.Time) {
 }
 
 // patience returns after what time an answer is late, or 0 if that is unknown. own is the usual time of the proxy, or 0.
-func (u *usual) patience(own time.Duration) time.Duration {
+func (u *usual) patience(own time.Duration, rotating bool) time.Duration {
+	long := longPatience
+	if rotating {
+		long = exitPatience
+	}
 	switch {
 	case u.median == 0:
 		return 0
 	case own == 0:
-		return max(slowFactor*u.median, longPatience)
+		return max(slowFactor*u.median, long)
 	}
-	return max(slowFactor*max(u.median, own), min(slowFactor*u.tail, longPatience), minPatience)
+	return max(slowFactor*max(u.median, own), min(slowFactor*u.tail, long), minPatience)
 }

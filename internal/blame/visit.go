@@ -76,12 +76,12 @@ func (v Visit) Hold() (wait, demanded time.Duration) {
 }
 
 // Begin returns Attempt.Sent for an attempt that begins, and the time after which it is late, or 0 if that is unknown.
-func (v Visit) Begin(proxy string) (sent uint64, patience time.Duration) {
+func (v Visit) Begin(proxy string, rotating bool) (sent uint64, patience time.Duration) {
 	h, now := v.h, time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if site := h.sites.get(v.target, now); site != nil {
-		patience = site.usual.patience(h.addresses.get(through{proxy, v.target}, now).usual)
+		patience = site.usual.patience(h.addresses.get(through{proxy, v.target}, now).usual, rotating)
 	}
 	return h.tick(), patience
 }

@@ -211,6 +211,9 @@ func (s *search) outlastStart(none *lease.NoMatch) {
 func (s *search) seekRoom(none *lease.NoMatch) {
 	r := s.route
 	crowded := none.Considered == 1 && none.AtCapacity > none.Paced && !none.OverRate
+	if crowded {
+		r.vacateExits()
+	}
 	if crowded && s.request.Stay > 0 && s.moveAt.IsZero() {
 		s.moveAt = time.Now().Add(min(s.left()/2, maxCrowdedStay))
 		r.rt.room.leave(s.waiter) // it has entered for another obstacle

@@ -10,6 +10,8 @@
 // the use of proxies at a byte limit, and receipts.go has what a remote store says about those.
 //
 // resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
+// For bought proxies, exit.go deals with the dead exits of a rotating proxy, vendor.go with a vendor's own errors, and quote.go keeps
+// the login out of answers.
 //
 // # Sessions
 //
@@ -22,7 +24,8 @@
 //	when the lease that the connections of a gateway share is given up      session.go
 //
 // A route never chooses a proxy. It can only exclude one, and report. If it excludes the proxy of the session while that is
-// usable, the store grants a detour, and moves the session only when that lease reports a success.
+// usable, the store grants a detour, and moves the session only when that lease reports a success. The exit of a rotating
+// proxy is excluded in the same way, by the ID of its lease.
 //
 // In leasehttp each request has its own lease. In a gateway a [Session] shares one, and has these states:
 //

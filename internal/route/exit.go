@@ -58,8 +58,20 @@ func (r *Route) leaveExit(a *attempt) {
 	r.excluded = append(r.excluded, a.lease.ID)
 }
 
-// doubtExit makes the next request of the session to a host begin with another exit, because this one could not be repeated.
+// vacateExits takes the session off the exits that the route has left. On a full proxy there is no room to try another beside them.
+func (r *Route) vacateExits() {
+	for _, a := range r.attempts {
+		if r.session != nil && a.exitSuspect {
+			r.session.giveUp(a.lease)
+		}
+	}
+}
+
+// doubtExit makes the next request of the session to a host begin with another exit, if this unanswered one could not be repeated.
 func (r *Route) doubtExit(a *attempt, host string) {
+	if last := r.last(); r.session != nil && len(r.excluded) > 0 && !r.tiedTo(last) {
+		r.session.giveUp(last.lease) // after vacateExits, the session may hold an exit that was only on trial
+	}
 	if len(r.attempts) == 1 && !r.tiedTo(a) {
 		r.rt.doubted.Set(sessionHost{sessionKey(r.request), host}, a.lease.ID, settleMemory, always)
 	}

@@ -31,7 +31,7 @@ type vendor struct {
 	last  string                             // the exit that has last reached a site
 }
 
-func (f *rig) vendor(site http.HandlerFunc) *vendor {
+func (f *rig) vendor(site http.HandlerFunc, options ...func(*lease.Candidate)) *vendor {
 	v, working := &vendor{fault: func(string) http.HandlerFunc { return nil }}, f.relay("a", site)
 	f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
 		v.mu.Lock()
@@ -43,7 +43,7 @@ func (f *rig) vendor(site http.HandlerFunc) *vendor {
 		}
 		v.mu.Unlock()
 		h(w, r)
-	}, rotating)
+	}, append(options, rotating)...)
 	return v
 }
 
@@ -139,6 +139,19 @@ func TestDeadSiteMovesNoSessionToAnotherExit(t *testing.T) {
 		}
 		f.equal("answer", fetch(shop("s")), "200 a")
 		f.equal("exit", v.lastExit(), "s")
+	})
+}
+
+func TestSessionTriesAnotherExitOfFullProxy(t *testing.T) {
+	eachKind(t, func(f *rig, fetch func(route.Request) string) {
+		v, began := f.vendor(status(200), oneLease), time.Now()
+		fetch(shop("s"))
+		fetch(to("dead.test", "s"))
+		fetch(shop("s"))
+		f.equal("exit after a dead site", v.lastExit(), "s")
+		v.kill("s", status(502))
+		f.equal("answer", fetch(shop("s")), "200 a")
+		f.equal("time", time.Since(began).Round(time.Second), "0s")
 	})
 }
 

@@ -55,7 +55,7 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 // exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
 func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
 	var usual time.Duration
-	x.attempt.Sent, usual = r.visit.Begin(x.attempt.Proxy)
+	x.attempt.Sent, usual = r.visit.Begin(x.attempt.Proxy, x.attempt.Rotating)
 	patience := r.patienceWith(x, usual)
 	r.leaveBehind(x.attempt)
 	x.start(body, patience > 0 || len(r.late.all) > 0)

@@ -44,6 +44,9 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	r.page = r.rt.history.Page(r.request.Target, hostPort)
 	r.advice = r.page.Advise()
 	r.recallDrops(hostPort)
+	if time.Since(r.rt.reached.Get(hostPort)) < time.Minute {
+		r.advice.Once = false // the last tunnel has met only dead exits
+	}
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
 		a.flow.usage, a.flow.tunnel = &t.usage, t
 		t.usage.Limit(r.rt.allowance(a.Proxy))

@@ -119,8 +119,13 @@ func TestRefusedAccountIsShownAndComesBack(t *testing.T) {
 			f.vendor.Refuse(answer)
 			_, first := f.get("any", "http://"+world.Host(0)+"/")
 			poll.Until(t, "get proxies shows the cause", func() bool { return strings.Contains(f.Ask("get", "proxies"), cause) })
+			var refusal error
+			poll.Until(t, "the refusal names the cause", func() bool {
+				_, refusal = f.get("wait=0s", "http://"+world.Host(0)+"/")
+				return strings.Contains(fmt.Sprint(refusal), "503") && strings.Contains(fmt.Sprint(refusal), cause)
+			})
 			name, _, _ := strings.Cut(strings.Split(f.Ask("get", "proxies"), "\n")[1], " ")
-			shown := map[string]string{"the first error": fmt.Sprint(first), "explain": f.Ask("explain", name)}
+			shown := map[string]string{"the first error": fmt.Sprint(first), "the refusal": fmt.Sprint(refusal), "explain": f.Ask("explain", name)}
 			f.vendor.Refuse(nil)
 			f.exit("any", page)
 			f.Kill()
