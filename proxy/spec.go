@@ -57,8 +57,8 @@ type Spec struct {
 	Port int32 `json:"port,omitempty"`
 	// Endpoint is where an External proxy listens; required there and forbidden elsewhere.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
-	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and "{session}" in
-	// its user name is replaced by the session or the ID of each lease. External only. Defaults to false.
+	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
+	// as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
 	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. Defaults to false.
 	Fallback bool `json:"fallback,omitempty"`

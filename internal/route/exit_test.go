@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/route"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -108,6 +109,25 @@ func TestDeadExitsCostFewPages(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDeadExitsSendNoRequestToFallback(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		attempts := 0
+		slow := func(_ http.ResponseWriter, r *http.Request) { pause.For(r.Context(), time.Second) }
+		f.vendor(slow).set(func(string) http.HandlerFunc {
+			if attempts++; attempts <= 3 {
+				return marked(502, "X-Brd-Error", "No peer")
+			}
+			return nil
+		})
+		f.site("b", status(200), func(c *lease.Candidate) { c.Fallback = true })
+		var first sync.WaitGroup
+		first.Go(func() { f.equal("first answer", f.get(shop("")), "200 a") })
+		advance(time.Second / 2)
+		f.equal("second answer", f.get(shop("")), "200 a")
+		first.Wait()
+	})
 }
 
 func TestSessionLeavesExitThatDies(t *testing.T) {
