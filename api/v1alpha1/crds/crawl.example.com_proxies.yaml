@@ -413,8 +413,8 @@ spec:
                 type: string
               rotating:
                 description: |-
-                  Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and "{session}" in
-                  its user name is replaced by the session or the ID of each lease. External only. Defaults to false.
+                  Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
+                  as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
                 type: boolean
             type: object
             x-kubernetes-validations:
