@@ -65,8 +65,15 @@ func (f *Fleet) hurry(also func(string)) func(string) {
 // Leases returns the lease store. It may be called before Run, which fills the store.
 func (f *Fleet) Leases() *lease.Memory { return f.leases }
 
-// Warnings returns one sentence for each probe URL that is suspect; see [health.Engine.Warnings].
-func (f *Fleet) Warnings() []string { return f.engine.Warnings() }
+// Warnings returns one sentence for each probe URL that is suspect, as [health.Engine.Warnings] does, and one if a proxy serves on
+// without an edit of its spec or Secrets.
+func (f *Fleet) Warnings() []string {
+	warnings := f.engine.Warnings()
+	if f.scheduler.Unapplied() {
+		warnings = append(warnings, "The latest edit of a proxy or of its Secret is not applied; the log of the server has the reason.")
+	}
+	return warnings
+}
 
 // Ready returns nil once the health engine and the lease store know every record that existed at the start, and from then on.
 // Providers never affect it. It is cheap enough to call for each request.

@@ -18,7 +18,7 @@ func decideReplace(f *facts, s *status) step {
 	case f.external(): // no successor follows
 	case f.desired.err != nil: // even a stopped instance stays
 		n := errorNote(f.desired.err, CauseEditNotApplied)
-		n.text = message.Join("the edit is not applied", n.text)
+		n.text = message.Join(message.EditNotApplied, n.text)
 		return keep(f, s, n)
 	case c.Status == proxy.True && f.instance.State == provider.Running:
 		return decideRetire(f, s)

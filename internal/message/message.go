@@ -37,3 +37,6 @@ func withoutDigits(text string) string {
 		return r
 	}, text)
 }
+
+// EditNotApplied is in the message of a proxy that serves on although its edited spec cannot be fulfilled.
+const EditNotApplied = "the edit is not applied"

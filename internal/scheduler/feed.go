@@ -29,9 +29,10 @@ type feed struct {
 	// until it is replaced.
 	logins map[proxy.Key]login
 
-	watched  watched
-	reported reportedExits
-	mistakes mistakes
+	watched   watched
+	unapplied unapplied
+	reported  reportedExits
+	mistakes  mistakes
 }
 
 type login struct {
@@ -55,6 +56,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	case errors.Is(s.Err, proxy.ErrNotFound), s.Err == nil && p.Deleting:
 		delete(f.logins, s.Key)
 		f.watched.remove(s.Key)
+		f.unapplied.remove(s.Key)
 		f.engine.Remove(s.Key.String())
 		f.leases.Remove(s.Key.String())
 		return
@@ -63,6 +65,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 		return
 	}
 	f.watched.track(p)
+	f.unapplied.track(p)
 	in, source := f.login(s)
 	f.mistakes.warn(ctx, f.log, p, in)
 	probed := source != noLogin && p.Status.Instance.Host != "" && !f.endpointEdited(p, in) && f.probe(ctx, p, in, source)

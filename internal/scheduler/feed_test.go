@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/message"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -467,4 +468,35 @@ func TestExitOfACandidate(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFeedNotesEditsThatAreNotAppliedAndFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTestFeed(t)
+		for _, step := range []struct {
+			phase     proxy.Phase
+			condition proxy.Condition
+			unapplied bool
+			failure   string
+		}{
+			{proxy.Ready, proxy.Condition{Type: proxy.Resolved, Status: proxy.False}, true, ""},
+			{proxy.Ready, proxy.Condition{Type: proxy.Resolved, Status: proxy.True}, false, ""},
+			{proxy.Ready, proxy.Condition{Type: proxy.Provisioned, Status: proxy.True, Message: message.EditNotApplied + ": no such zone"}, true, ""},
+			{proxy.Pending, proxy.Condition{Type: proxy.Resolved, Status: proxy.False, Reason: "CredentialsError", Message: "no Secret"}, false, "CredentialsError: no Secret"},
+			{proxy.Unhealthy, proxy.Condition{Type: proxy.Healthy, Status: proxy.False, Message: "status: 200"}, false, "status: 200"},
+			{proxy.Failed, proxy.Condition{Type: proxy.Provisioned, Status: proxy.False, Reason: "Denied", Message: "account 42"}, false, "Denied: the instance has failed"},
+		} {
+			f.put(proxy.Spec{Mode: proxy.Managed, Provider: "cloud"}, func(p *proxy.Proxy) {
+				p.Status = readyStatus()
+				p.Status.Phase = step.phase
+				p.Status.SetCondition(step.condition)
+			})
+			if f.read(); f.feed.unapplied.exists() != step.unapplied {
+				t.Errorf("%+v: unapplied is %t", step, !step.unapplied)
+			}
+			if _, none := f.acquire(); step.failure != "" && (none == nil || none.Failure != step.failure) {
+				t.Errorf("%+v: the refusal is %v", step, none)
+			}
+		}
+	})
 }
