@@ -44,7 +44,7 @@ func (s ownSecret) edit(ctx context.Context, change func(data map[string][]byte)
 		retries++
 	}
 	if err != nil {
-		return fmt.Errorf("Secret %s/%s: %w", s.namespace, s.name, err)
+		return fmt.Errorf("the Secret %s/%s: %w", s.namespace, s.name, err)
 	}
 	return nil
 }

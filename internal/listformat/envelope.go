@@ -140,8 +140,10 @@ func (e *envelope) addArray(array value, path string, depth int) {
 
 // searchOthers looks for groups within the elements of arrays, such as orders that each have proxies.
 func (e *envelope) searchOthers() (p Paging) {
-	for i := 0; i < len(e.others); i++ { // the search appends to it
-		for v := range e.others[i].members() {
+	for len(e.others) > 0 { // the search appends to it
+		array := e.others[0]
+		e.others = e.others[1:]
+		for v := range array.members() {
 			if v.isEntry() { // an array of entries, whose first ones are unreadable
 				break
 			}
@@ -149,7 +151,7 @@ func (e *envelope) searchOthers() (p Paging) {
 			if e.fields++; e.fields > maxEnvelope {
 				return p
 			}
-			if inner := e.searchField(v, e.others[i].path, e.others[i].depth); len(e.groups) > before {
+			if inner := e.searchField(v, array.path, array.depth); len(e.groups) > before {
 				p.add(inner)
 			}
 		}
@@ -189,12 +191,11 @@ func (v value) isEntry() bool {
 // keyedEntry returns the entry that a field of an object is, if it is one. Under an ID, so is an object with a host that cannot
 // be read, which then gets its warning.
 func (v value) keyedEntry() (_ value, ok bool) {
-	if len(v.key)+len(v.text) > maxObject || !strings.Contains(`{"`, v.text[:1]) || pagingKey.MatchString(normalize(v.key)) {
+	if len(v.key)+len(v.text) > maxObject || pagingKey.MatchString(normalize(v.key)) {
 		return v, false
 	}
-	if v.text[0] == '"' {
-		f, err := parseAddress(v.cell())
-		return v, err == nil && hostRank(f.host) >= domainName || groupKey.MatchString(v.key) && hasDigit(v.key) && isProxy(v.cell())
+	if v.text[0] != '{' {
+		return v, v.text[0] == '"' && v.isKeyedLine()
 	}
 	switch _, err := parseObject(v.text); {
 	case errors.Is(err, errNoHost):
@@ -204,6 +205,12 @@ func (v value) keyedEntry() (_ value, ok bool) {
 	default:
 		return v, err == nil && !v.wrapsEntries()
 	}
+}
+
+// isKeyedLine reports whether a string is a proxy. Only under an ID may it have a remark, or a host without a dot.
+func (v value) isKeyedLine() bool {
+	f, err := parseAddress(v.cell())
+	return err == nil && hostRank(f.host) >= domainName || groupKey.MatchString(v.key) && hasDigit(v.key) && isProxy(v.cell())
 }
 
 // isProxy reports whether a line has a valid host and port, as a time of day has not.
