@@ -125,6 +125,15 @@ func (m *Memory) PaceDemand() []PaceDemand {
 	return m.demand.paced.collect(now)
 }
 
+// Hasten shortens the learned intervals of a target, so that each proxy sends a request in each gap. The owner calls it after it has
+// removed proxies that seem to share one limit with the others, so that these take over their pages. Rules hold as before.
+func (m *Memory) Hasten(target string, gap time.Duration) {
+	m.mu.Lock()
+	defer m.unlock()
+	m.advance()
+	m.paces.Hasten(target, gap)
+}
+
 func (m *Memory) notePacedRequests(now time.Time) {
 	for q := range m.waiting.requests {
 		r := &q.head().request

@@ -135,6 +135,9 @@ func (c *Controller) pass(ctx context.Context, p *Pool, s *state, r requests) er
 	if err != nil {
 		return err
 	}
+	for target, gap := range f.need.pace.gaps {
+		c.cfg.Leases.Hasten(target, gap)
+	}
 	d := decide(f)
 	if d.acts() {
 		if err := c.confirm(ctx, f, s); err != nil {

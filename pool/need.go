@@ -28,6 +28,7 @@ type paceNeed struct {
 	target  string // for which most of them wait
 	trying  bool   // members is a step up
 	resume  time.Time
+	gaps    map[string]time.Duration // see pacer.takeOver
 }
 
 // measureNeed takes the sample of one pass.
@@ -47,7 +48,10 @@ func (s *state) measureNeed(f *facts, r requests) need {
 		s.needs.lower(p.size)
 	}
 	n.members = max(p.size, s.needs.add(max(n.work, p.settled()), f.now, time.Duration(f.spec.Demand.Settle)))
-	n.pace = paceNeed{members: p.size, waiting: sum(sample.waiting), limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume}
+	n.pace = paceNeed{
+		members: p.size, waiting: sum(sample.waiting), limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume,
+		gaps: p.takeOver(sample),
+	}
 	return n
 }
 
@@ -99,9 +103,9 @@ func samplePace(f *facts, demand []lease.PaceDemand) paceSample {
 // paceBounds keeps a step within the places and the budget. A pool that still has members to give back takes none up.
 func paceBounds(f *facts, work int) bounds {
 	status, ready := &f.pool.Status, count(f.members, func(m member) bool { return m.ready() })
-	b := bounds{least: max(1, work, int(*f.spec.Replicas)), most: status.Desired}
+	b := bounds{least: max(1, work, int(*f.spec.Replicas)), most: status.Desired, creates: max(0, status.createsLeft(&f.spec, f.now))}
 	if status.Replicas-status.Due <= status.Desired {
-		b.most = min(int(f.spec.MaxInstances), ready+max(0, status.createsLeft(&f.spec, f.now)))
+		b.most = min(int(f.spec.MaxInstances), ready+b.creates)
 	}
 	return b
 }

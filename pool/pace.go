@@ -33,17 +33,22 @@ type pacer struct {
 	meter paceMeter
 	size  int      // the members that the pace calls for
 	from  *reading // before the step that is under way, or nil
+	best  reading  // since the last step
 	cut   bool     // the last call of observe has given members back
+	owed  *reading // the pages that the others should get once these have left, or nil
 
 	perAddress float64 // the pages per second of one address, while clients wait
-	useful     int     // a size at which each member has brought pages
+	proven     bool    // a large step up has paid
 	needed     int     // a size below which pages have fallen
 	pause      time.Duration
 	resume     time.Time // of the steps up
 }
 
-// bounds are the sizes that a step may choose. most is below the present size while members are surplus.
-type bounds struct{ least, most int }
+// bounds limit a step.
+type bounds struct {
+	least, most int // members; most is below the present size while members are surplus
+	creates     int // that are left: a step down removes no more members than may return
+}
 
 // observe takes the sample of one pass.
 func (p *pacer) observe(s paceSample, b bounds) {
@@ -61,12 +66,12 @@ func (p *pacer) observe(s paceSample, b bounds) {
 }
 
 func (p *pacer) judge(r reading, b bounds) {
-	switch {
+	switch p.owed = nil; {
 	case !r.starved:
 		p.relax(r)
 	case p.from == nil:
 		p.plan(r, b)
-	case p.size > p.from.members:
+	case p.trying():
 		p.judgeGrowth(r, b)
 	default:
 		p.judgeCut(r, b)
@@ -85,16 +90,19 @@ func (p *pacer) relax(r reading) {
 	p.size = min(p.size, max(0, needed))
 }
 
-// plan begins a step if one is due.
+// plan begins a step if one is due. A learned pace swings, so a step up has to beat the best reading of the pause.
 func (p *pacer) plan(r reading, b bounds) {
 	if r.total() == 0 || b.most < r.members {
 		return
 	}
+	if r.addresses() != p.best.addresses() || r.total() > p.best.total() || r.at.Sub(p.best.at) > firstPause {
+		p.best = r
+	}
 	p.size, p.perAddress = r.members, cmp.Or(p.perAddress, r.perAddress())
 	switch {
 	case r.perAddress() < p.perAddress/2 && p.stepDown(r, r.members, b): // the target has changed its limit
-	case r.at.Before(p.resume), p.stepUp(r, b, 2):
-	case r.members > p.useful:
+	case r.at.Before(p.resume), p.stepUp(p.best, b, 2):
+	case !p.proven && p.size != p.needed: // there is no room to find out by growing
 		p.stepDown(r, r.members, b)
 	}
 }
@@ -108,43 +116,58 @@ func (p *pacer) stepUp(r reading, b bounds, factor int) bool {
 	if size <= r.members {
 		return false
 	}
-	p.from, p.size, p.perAddress = &r, size, r.perAddress()
+	p.from, p.size, p.perAddress, p.best = &r, size, r.perAddress(), reading{}
 	return true
 }
 
 // stepDown halves a number of members, and reports whether it may. The result is compared with r.
 func (p *pacer) stepDown(r reading, members int, b bounds) bool {
-	size := max(members/2, b.least)
+	size := max(members/2, b.least, r.members-b.creates)
 	if size >= members {
 		return false
 	}
-	p.from, p.size, p.cut = &r, size, true
+	p.from, p.size, p.cut, p.owed, p.best = &r, size, true, &r, reading{}
 	return true
 }
 
 func (p *pacer) judgeGrowth(r reading, b bounds) {
 	from := *p.from
+	large := 2*r.addresses() >= 3*from.addresses() // a small step may pay or fail by chance
 	p.from, p.size = nil, usefulMembers(from, r)
 	if p.size > from.members && p.size == r.members {
-		p.useful, p.pause, p.perAddress = r.members, 0, r.perAddress()
-		p.stepUp(r, b, 3)
+		if p.proven, p.perAddress = p.proven || large, r.perAddress(); p.pause == 0 {
+			p.stepUp(r, b, 3)
+		}
+		p.pause = 0
 		return
 	}
 	p.pause = min(max(2*p.pause, firstPause), lastPause)
-	p.resume, p.cut = r.at.Add(p.pause), true
-	if large := 2*r.addresses() >= 3*from.addresses(); large && p.size == from.members && p.size != p.needed {
-		p.stepDown(from, from.members, b) // the earlier members may be no better
+	p.resume, p.cut, p.owed = r.at.Add(p.pause), true, &r
+	if (large || !p.proven) && p.size != p.needed {
+		p.doubt(from, r, b)
+	}
+}
+
+// doubt follows a step up that has brought little with a step down, because the earlier members may be no better.
+func (p *pacer) doubt(from, r reading, b bounds) {
+	switch kept := p.size - from.members; {
+	case kept == 0:
+		p.stepDown(from, from.members, b)
+	case 2*kept <= r.members-from.members:
+		r.members = p.size // they are expected to get these pages
+		p.stepDown(r, from.members, b)
 	}
 }
 
 func (p *pacer) judgeCut(r reading, b bounds) {
 	from := *p.from
 	p.from, p.size, p.perAddress = nil, usefulMembers(r, from), r.perAddress()
-	switch p.useful = p.size; {
+	switch {
 	case r.members >= from.members: // minAge or other work has kept them
+		p.needed = r.members
 	case p.size == r.members:
 		p.stepDown(from, r.members, b)
-	case p.size == from.members:
+	case 2*(from.members-p.size) < p.size-r.members:
 		p.needed = p.size
 	}
 }
@@ -160,6 +183,22 @@ func usefulMembers(small, large reading) int {
 		return small.members
 	}
 	return small.members + int(math.Ceil(float64(added)*min(1, (gain-1)/expected/fullShare)))
+}
+
+// takeOver returns, once the members that were given back have left, the time between requests with which each remaining address
+// makes up for them, by target.
+func (p *pacer) takeOver(s paceSample) map[string]time.Duration {
+	if p.owed == nil || s.members > p.size {
+		return nil
+	}
+	gaps, addresses := map[string]time.Duration{}, max(1, s.members+p.owed.others)
+	for target, rate := range p.owed.rates {
+		if rate > 0 && p.owed.waiting[target] > 0 {
+			gaps[target] = time.Duration(float64(addresses) / rate * float64(time.Second))
+		}
+	}
+	p.owed = nil
+	return gaps
 }
 
 // trying reports whether the size is a step up that has not been judged.

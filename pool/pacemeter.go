@@ -72,6 +72,7 @@ type paceMeter struct {
 	pressure int    // rises in each starved sample, and falls in each other
 	limited  bool   // pressure has reached limitedAfter, and not 0 since
 	target   string // with the most waiting clients, in the last starved sample
+	others   int    // of that sample
 
 	window   window
 	previous window // of the same reading
@@ -111,7 +112,7 @@ func (m *paceMeter) add(s paceSample) (_ reading, done bool) {
 
 func (m *paceMeter) press(s paceSample) {
 	if s.starved() {
-		m.pressure = min(m.pressure+1, 2*limitedAfter)
+		m.pressure, m.others = min(m.pressure+1, 2*limitedAfter), s.others
 		if busiest := slices.MaxFunc(slices.Sorted(maps.Keys(s.waiting)), func(a, b string) int {
 			return cmp.Compare(s.waiting[a], s.waiting[b])
 		}); !m.limited || s.waiting[m.target] == 0 { // each change is a write of the status
@@ -130,7 +131,7 @@ func (m *paceMeter) begin(s paceSample, windows int) {
 
 // end returns the reading of some windows, and begins the next.
 func (m *paceMeter) end(s paceSample, starved bool, windows ...window) reading {
-	r := reading{at: s.at, members: s.members, others: s.others, starved: starved, rates: map[string]float64{}, waiting: map[string]int{}}
+	r := reading{at: s.at, members: s.members, others: m.others, starved: starved, rates: map[string]float64{}, waiting: map[string]int{}}
 	length := s.at.Sub(windows[0].first.at).Seconds()
 	for _, w := range windows {
 		for target, pages := range w.pages {

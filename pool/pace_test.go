@@ -1,0 +1,272 @@
+package pool_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+var sites = flag.Uint64("sites", 3, "number of random sites of each kind")
+
+// shop is a site with a token bucket for each address, and one for all. A rate of 0 is no limit.
+type shop struct {
+	each, all float64 // pages per second
+	burst     float64 // in seconds
+	latency   time.Duration
+
+	mu      sync.Mutex
+	buckets map[string]time.Time // when each is full
+	pages   int
+}
+
+func (s *shop) serves(address string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, next := time.Now(), map[string]time.Time{}
+	for name, rate := range map[string]float64{address: s.each, "": s.all} {
+		if rate == 0 {
+			continue
+		}
+		full := max(0, s.buckets[name].Sub(now).Seconds())
+		if full > s.burst {
+			return false
+		}
+		next[name] = now.Add(time.Duration((full + 1/rate) * float64(time.Second)))
+	}
+	if s.buckets == nil {
+		s.buckets = map[string]time.Time{}
+	}
+	for name, full := range next {
+		s.buckets[name] = full
+	}
+	s.pages++
+	return true
+}
+
+func (s *shop) served() int { s.mu.Lock(); defer s.mu.Unlock(); return s.pages }
+
+// client is a way to use the lease store.
+type client int
+
+const (
+	gateway   client = iota // waits, and reports every answer
+	tunnels                 // waits, and reports nothing
+	impatient               // does not wait, and reports only rate limits
+)
+
+// crawl lets some clients fetch pages until stop is called.
+func (w *world) crawl(s *shop, kind client, clients int) (stop func()) {
+	ctx, cancel := context.WithCancel(w.Context())
+	leases := w.leases
+	var all sync.WaitGroup
+	for range clients {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				kind.fetch(ctx, leases, s)
+			}
+		})
+	}
+	return func() { cancel(); all.Wait() }
+}
+
+func (c client) fetch(ctx context.Context, leases *lease.Memory, s *shop) {
+	r := lease.Request{Target: site, Wait: time.Minute, Spread: true, Transient: true}
+	if c == impatient {
+		r.Wait = 0
+	}
+	g, err := leases.Acquire(ctx, r)
+	if err != nil {
+		if _, refused := errors.AsType[*lease.NoMatch](err); !refused || c == impatient {
+			pause.For(ctx, 100*time.Millisecond+rand.N(400*time.Millisecond))
+		}
+		return
+	}
+	l := g.Leases[0]
+	served := s.serves(l.Incarnation)
+	pause.For(ctx, s.latency/2+rand.N(s.latency))
+	ctx = context.WithoutCancel(ctx)
+	switch { // the store may have stopped
+	case !served && c != tunnels:
+		_ = leases.Report(ctx, l.ID, lease.Report{Outcome: lease.RateLimited, Detected: c == gateway})
+	case served && c == gateway:
+		_ = leases.Report(ctx, l.ID, lease.Report{Outcome: lease.OK})
+	}
+	_ = leases.Release(ctx, l.ID)
+}
+
+// rate returns the pages per second of the time to come.
+func (w *world) rate(s *shop, d time.Duration) float64 {
+	before := s.served()
+	w.wait(d)
+	return float64(s.served()-before) / d.Seconds()
+}
+
+func (w *world) atMost(what string, got, most float64) {
+	w.Helper()
+	if got > most {
+		w.Errorf("%s: got %.3g, want at most %.3g; the pool %s", what, got, most, w.pool().Status.Next)
+	}
+}
+
+func (w *world) size() float64 { return float64(w.pool().Status.Replicas) }
+
+func growsOnPace(maxInstances int32) pool.Spec {
+	s := onDemand(maxInstances)
+	s.Demand.GrowOnPace = true
+	return s
+}
+
+// scene is a random crawl. Its clients could fetch twice the pages that a full pool gets.
+type scene struct {
+	*shop
+	places, clients int
+	boot            time.Duration
+}
+
+func eachScene(t *testing.T, test func(*testing.T, scene, *rand.Rand)) {
+	testenv.Long(t)
+	for seed := range *sites {
+		r := rand.New(rand.NewPCG(seed, 1))
+		s := scene{shop: &shop{each: 0.4 * math.Pow(10, r.Float64()), burst: 1 + 4*r.Float64()}, places: 5 + r.IntN(26), clients: 8 + r.IntN(60)}
+		s.boot = time.Duration(r.IntN(90)) * time.Second
+		s.latency = min(time.Second, time.Duration((0.1+0.4*r.Float64())*float64(s.clients)/s.each/float64(s.places)*float64(time.Second)))
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Logf("%d places, %d clients, boot %v, %.2f pages/s with a burst of %.1f s, latency %v", s.places, s.clients, s.boot, s.each, s.burst, s.latency)
+			test(t, s, r)
+		})
+	}
+}
+
+// run calls test when the crawl has had the time for the boots and the readings of some steps.
+func (s scene) run(t *testing.T, spec pool.Spec, kind client, steps int, test func(w *world, stop func())) {
+	run(t, spec, func(w *world) {
+		rules := map[client]lease.Rule{tunnels: {Interval: time.Duration(float64(time.Second) / max(s.each, 0.1))}, impatient: {Pace: lease.PaceAuto}}
+		rule := rules[kind]
+		rule.Name, s.buckets = site, nil
+		w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{rule}), nil)
+		stop := w.crawl(s.shop, kind, s.clients)
+		defer stop()
+		for range time.Duration(steps) * (s.boot + time.Minute) / (10 * time.Second) {
+			rate := w.rate(s.shop, 10*time.Second)
+			w.Logf("%.1f pages/s from %d of %d members", rate, w.pool().Status.Ready, w.pool().Status.Desired)
+		}
+		test(w, stop)
+	}, func(w *world) { w.boot = s.boot })
+}
+
+func TestPoolGrowsWhileAddressesBringPages(t *testing.T) {
+	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
+		kind, full := client(r.IntN(3)), 0.0
+		t.Log("client", kind)
+		s.run(t, fixed(int32(s.places), int32(s.places)), kind, 5, func(w *world, _ func()) { full = w.rate(s.shop, 2*time.Minute) })
+		s.run(t, growsOnPace(int32(s.places)), kind, 5, func(w *world, stop func()) {
+			w.atMost("share of a full pool's pages that is missing", 1-w.rate(s.shop, 2*time.Minute)/full, 0.15)
+			stop()
+			w.wait(12 * time.Minute)
+			w.atMost("members after the crawl", w.size(), 0)
+		})
+	})
+}
+
+func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
+	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
+		s.each, s.all = 0, s.each*(1+4*r.Float64())
+		s.latency = min(s.latency, time.Duration(4/s.all*float64(time.Second))) // one member has the capacity
+		t.Logf("%.1f pages/s for all", s.all)
+		s.run(t, growsOnPace(int32(s.places)), gateway, 5, func(w *world, _ func()) {
+			var members, rate float64
+			for range 30 {
+				rate, members = rate+w.rate(s.shop, time.Minute)/30, members+w.size()/30
+				w.Logf("%v members", w.size())
+			}
+			w.atMost("mean members", members, 3)
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
+		})
+	})
+}
+
+func TestPoolStopsAtTheCommonLimit(t *testing.T) {
+	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
+		enough := 3 + r.IntN(s.places-2)
+		s.all = s.each * float64(enough)
+		t.Log(enough, "addresses reach the common limit")
+		s.run(t, growsOnPace(60), gateway, 8, func(w *world, _ func()) {
+			var members, rate float64
+			for range 20 {
+				rate, members = rate+w.rate(s.shop, time.Minute)/20, members+w.size()/20
+				w.Logf("%v members", w.size())
+			}
+			w.atMost("mean members", members, 2*float64(enough))
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
+		})
+	})
+}
+
+func TestPoolShrinksWhenTheWaitingEnds(t *testing.T) {
+	testenv.Long(t)
+	s, spec := &shop{each: 1, burst: 2, latency: time.Second}, growsOnPace(16)
+	spec.Demand.Settle = proxy.Duration(time.Minute)
+	run(t, spec, func(w *world) {
+		defer w.crawl(s, gateway, 3)()
+		stop := w.crawl(s, gateway, 30)
+		w.wait(6 * time.Minute)
+		w.equal("members and limit", fmt.Sprint(w.size(), " ", w.limit()), "16 MaxInstances")
+		stop()
+		w.wait(3 * time.Minute)
+		w.atMost("members for 3 pages a second", w.size(), 6)
+		w.atMost("missing pages", 3-w.rate(s, time.Minute), 0.6)
+	})
+}
+
+func TestPaceBuysNothingByDefault(t *testing.T) {
+	for kind, rule := range map[client]lease.Rule{gateway: {}, tunnels: {Interval: time.Second}, impatient: {}} {
+		run(t, onDemand(10), func(w *world) {
+			rule.Name = site
+			w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{rule}), nil)
+			stop := w.crawl(&shop{each: 1, burst: 2, latency: time.Second / 10}, kind, 6)
+			w.wait(3 * time.Minute)
+			w.has(1, 1, 0)
+			limit := w.pool().Status.Condition(pool.Limited)
+			w.equal("reason and remedy", fmt.Sprint(limit.Reason, strings.Contains(limit.Message, "demand.growOnPace")), "Pacetrue")
+			stop()
+			w.wait(time.Minute)
+			w.equal("limit after the crawl", w.limit(), "WithinLimits")
+		})
+	}
+}
+
+func TestRateOfARuleBuysNothing(t *testing.T) {
+	run(t, growsOnPace(10), func(w *world) {
+		w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{{Name: site, Rate: 2}}), nil)
+		defer w.crawl(&shop{latency: time.Second / 10}, gateway, 6)()
+		w.wait(5 * time.Minute)
+		w.has(1, 1, 0)
+		w.equal("limit", w.limit(), "WithinLimits")
+	})
+}
+
+func TestMembersThatMinAgeKeepsAreNoBaseForGrowth(t *testing.T) {
+	testenv.Long(t)
+	spec := growsOnPace(30)
+	spec.MinAge = proxy.Duration(55 * time.Minute)
+	run(t, spec, func(w *world) {
+		defer w.crawl(&shop{all: 1, burst: 3, latency: time.Second / 10}, gateway, 6)()
+		w.wait(5 * time.Minute)
+		w.equal("limit", w.limit(), "PacePersists")
+		w.wait(45 * time.Minute)
+		w.atMost("members", w.size(), 2)
+	})
+}
