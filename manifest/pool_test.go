@@ -60,3 +60,21 @@ func TestEditsOfPool(t *testing.T) {
 		})
 	}
 }
+
+func TestMaxAgeBeyondTheBudgetIsAWarning(t *testing.T) {
+	for fields, warns := range map[string]bool{
+		"replicas: 20, maxInstances: 25, maxAge: 10m":                      true,
+		"replicas: 20, maxInstances: 25, maxAge: 10m, createsPerHour: 140": false,
+		"replicas: 20, maxInstances: 25, maxAge: 1h":                       false,
+		"replicas: 20, maxInstances: 25, maxAge: 1h, createsPerHour: 20":   true,
+		"replicas: 1, maxInstances: 25, maxAge: 10m":                       false,
+		"replicas: 1, maxInstances: 25, maxAge: 10m, demand: {}":           true,
+	} {
+		f := newFixture(t, poolDoc("p", fields))
+		set, err := manifest.Load(manifest.Sources{Files: []string{f.file}})
+		testenv.Check(t, err)
+		if said := fmt.Sprint(set.Warnings); strings.Contains(said, "spec.maxAge") != warns {
+			t.Errorf("%s: got warnings %s", fields, said)
+		}
+	}
+}

@@ -42,8 +42,8 @@ func (p *plan) markBanned() {
 	case banned == 0:
 	case series.Refused+refused >= maxRefusals, series.Trial != "" && refused > 0:
 		p.limit = notef(reasonBansPersist, "new addresses are banned too; bans replace no member until %v", series.Until)
-	case banned-refused > max(1, total/2):
-		p.limit = notef(reasonBansPersist, "%d of %d members are banned, so the site probably rejects the crawler or the network", banned, total)
+	case banned-refused > max(1, total/2), series.Trial != "" && !slices.ContainsFunc(p.kept, series.bannedLater):
+		p.limit = notef(reasonBansPersist, "%d of %d members are banned; bans of most members at once suggest that the site rejects the crawler or the network", banned, total)
 		p.tryOneAddress(banned == total)
 	default:
 		p.replaceBanned(func(*member) bool { return true })
@@ -57,6 +57,11 @@ func (m *member) readBans(rule *ReplaceOnBan, series BanSeries) {
 		return slices.Contains(rule.Targets, b.Target) && (b.InARow >= int(rule.After) || successor && b.Since.Before(m.planned()))
 	})
 	m.refused = m.banned && successor
+}
+
+// bannedLater reports whether a member has a ban from after the beginning of the series, whose time has whole seconds.
+func (s *BanSeries) bannedLater(m *member) bool {
+	return m.banned && slices.ContainsFunc(m.load.Bans, func(b lease.Ban) bool { return b.Since.After(s.Since.Std().Add(time.Second)) })
 }
 
 // tryOneAddress replaces one member in a series, if all are banned. A site that bans each address after some pages bans evenly used

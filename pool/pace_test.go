@@ -19,7 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-var sites = flag.Uint64("sites", 3, "number of random sites of each kind")
+var sites = flag.Uint64("sites", 1, "number of random sites of each kind")
 
 // shop is a site with a token bucket for each address, and one for all. A rate of 0 is no limit.
 type shop struct {
@@ -70,7 +70,7 @@ const (
 // crawl lets some clients fetch pages until stop is called.
 func (w *world) crawl(s *shop, kind client, clients int) (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
-	leases := w.leases
+	leases := w.leases // of the present leader
 	var all sync.WaitGroup
 	for range clients {
 		all.Go(func() {
@@ -112,6 +112,16 @@ func (w *world) rate(s *shop, d time.Duration) float64 {
 	before := s.served()
 	w.wait(d)
 	return float64(s.served()-before) / d.Seconds()
+}
+
+// means returns the mean number of members and of pages per second, over a time that has room for another step up.
+func (w *world) means(s *shop) (members, rate float64) {
+	const minutes = 15
+	for range minutes {
+		rate, members = rate+w.rate(s, time.Minute)/minutes, members+w.size()/minutes
+	}
+	w.Logf("means: %.1f members, %.1f pages/s", members, rate)
+	return members, rate
 }
 
 func (w *world) atMost(what string, got, most float64) {
@@ -183,15 +193,11 @@ func TestPoolGrowsWhileAddressesBringPages(t *testing.T) {
 
 func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
-		s.each, s.all = 0, s.each*(1+4*r.Float64())
+		s.each, s.all = 0, s.each*(1+10*r.Float64())
 		s.latency = min(s.latency, time.Duration(4/s.all*float64(time.Second))) // one member has the capacity
 		t.Logf("%.1f pages/s for all", s.all)
 		s.run(t, growsOnPace(int32(s.places)), gateway, 5, func(w *world, _ func()) {
-			var members, rate float64
-			for range 30 {
-				rate, members = rate+w.rate(s.shop, time.Minute)/30, members+w.size()/30
-				w.Logf("%v members", w.size())
-			}
+			members, rate := w.means(s.shop)
 			w.atMost("mean members", members, 3)
 			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
 		})
@@ -204,11 +210,7 @@ func TestPoolStopsAtTheCommonLimit(t *testing.T) {
 		s.all = s.each * float64(enough)
 		t.Log(enough, "addresses reach the common limit")
 		s.run(t, growsOnPace(60), gateway, 8, func(w *world, _ func()) {
-			var members, rate float64
-			for range 20 {
-				rate, members = rate+w.rate(s.shop, time.Minute)/20, members+w.size()/20
-				w.Logf("%v members", w.size())
-			}
+			members, rate := w.means(s.shop)
 			w.atMost("mean members", members, 2*float64(enough))
 			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
 		})

@@ -3,6 +3,7 @@ package pool_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -499,5 +500,111 @@ func TestPoolWithoutBudgetIsNotStarting(t *testing.T) {
 		w.equal("minutes until a retry", int(none.RetryAfter.Minutes()), 48)
 		w.wait(50 * time.Minute)
 		ask(true)
+	})
+}
+
+func TestIdleLeasesBuyNothing(t *testing.T) {
+	run(t, onDemand(10), func(w *world) {
+		for range 12 { // the last ones are refused
+			w.hold(1, 10*time.Second)
+			w.idle()
+			w.wait(10 * time.Second)
+		}
+		w.has(1, 1, 0)
+		s := w.pool().Status.Sizing
+		w.equal("working and idle leases", [2]int{s.Working, s.Idle}, [2]int{0, 10})
+		w.wait(20 * time.Minute)
+		w.release()
+		w.wait(time.Minute)
+		w.has(0, 1, 1)
+	})
+}
+
+func TestRequestThatGetsNoRoomFromIdleLeasesBuysAMember(t *testing.T) {
+	run(t, onDemand(10), func(w *world) {
+		w.hold(1, time.Minute)
+		w.hold(9, 0)
+		w.idle()
+		w.hold(1, time.Minute)
+		w.has(2, 2, 0)
+	})
+}
+
+func TestDefaultBudgetFillsWakesAndRepairs(t *testing.T) {
+	spec := withLogin(onDemand(20))
+	spec.Demand.Settle = proxy.Duration(time.Minute)
+	run(t, spec, func(w *world) {
+		w.hold(160, 5*time.Minute)
+		w.release()
+		w.wait(3 * time.Minute)
+		w.has(0, 20, 20)
+		w.hold(160, 5*time.Minute)
+		w.scale(20)
+		w.release()
+		w.password("second")
+		w.wait(20 * time.Minute)
+		w.has(20, 60, 40)
+	})
+}
+
+func TestReplacementWaitsForTheBudget(t *testing.T) {
+	spec := withLogin(fixed(5, 5))
+	spec.CreatesPerHour = 8
+	run(t, spec, func(w *world) {
+		w.password("second")
+		for range 20 { // also between a deletion and the create that follows it
+			w.wait(7 * time.Second)
+			w.kill()
+			w.lead()
+		}
+		w.wait(10 * time.Minute)
+		w.has(5, 8, 3)
+		w.equal("limit", w.limit(), "CreatesPerHour")
+		w.wait(time.Hour)
+		w.has(5, 10, 5)
+		w.equal("limit and reservations", fmt.Sprint(w.limit(), len(w.pool().Status.Reserved)), "WithinLimits0")
+	})
+}
+
+func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
+	spec := fixed(2, 2)
+	spec.CreatesPerHour = 3
+	run(t, spec, func(w *world) {
+		w.hold(20, 0)
+		w.image("next")
+		w.wait(time.Minute)
+		w.equal("creates left for a repair", w.pool().CreatesLeft(time.Now()), 0)
+		w.wait(10 * time.Minute)
+		w.has(2, 3, 1)
+	})
+}
+
+func TestMembersThatAreBannedTogetherGetOneNewAddress(t *testing.T) {
+	for _, n := range []int{2, 4} {
+		spec := fixed(int32(n), 10)
+		spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
+		run(t, spec, func(w *world) {
+			for range 20 { // the site bans every address
+				w.hold(n, 0)
+				w.release(lease.Banned)
+				w.wait(5 * time.Second)
+			}
+			w.kill()
+			w.lead()
+			w.wait(5 * time.Minute)
+			w.has(n, n+1, 1)
+			w.equal("limit and banned members", fmt.Sprint(w.limit(), w.pool().Status.Sizing.Banned), fmt.Sprint("BansPersist", n))
+		}, func(w *world) { w.leaseFile = filepath.Join(w.TempDir(), "leases.db") })
+	}
+}
+
+func TestSlowPoolDelaysNoOther(t *testing.T) {
+	run(t, fixed(1, 5), func(w *world) {
+		w.cause(troubles{slowPool: "a"})
+		w.equal("Put", w.pools.Put(w.Context(), key("a"), fixed(1, 1), "test"), nil)
+		w.wait(2 * time.Second)
+		w.scale(5)
+		w.wait(2 * time.Second)
+		w.has(1, 5, 0)
 	})
 }

@@ -16,20 +16,26 @@ import (
 
 var walks = flag.Uint64("walks", 4, "number of random histories")
 
-// Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec.
+// Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec, and neither idle leases nor
+// a pace keep it larger.
 func TestWalk(t *testing.T) {
 	testenv.Long(t)
 	for seed := range *walks {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			spec := fixed(2, 3+r.Int32N(4))
+			spec := withLogin(fixed(2, 3+r.Int32N(4)))
 			spec.Zones, spec.CreatesPerHour, spec.Template.MaxLeases = []string{"a", "b"}, 8+r.Int32N(30), 2
 			spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
 			run(t, spec, func(w *world) {
+				stop := func() {}
 				for range 100 {
-					w.randomStep(r)
+					if w.randomStep(r); r.IntN(8) == 0 {
+						stop()
+						stop = w.crawl(&shop{each: 0.5 * float64(r.IntN(2)), all: 1, burst: 2, latency: time.Second / 5}, gateway, r.IntN(6))
+					}
 					w.wait(time.Second << r.IntN(8))
 				}
+				stop()
 				w.cause(troubles{})
 				w.release()
 				w.edit(func(s *pool.Spec) { s.Demand, s.ReplaceOnBan, s.MaxAge, s.CreatesPerHour = nil, nil, 0, 100 })
@@ -40,20 +46,34 @@ func TestWalk(t *testing.T) {
 				s := w.pool().Status
 				w.equal("offered and due, as the pool "+s.Next, [2]int{w.offered(), s.Due}, [2]int{3, 0})
 				w.locked(func() { w.equal("instances", len(w.instances), 3) })
+				w.idleAndPacedCrawl()
 			}, func(w *world) { w.leaseFile = filepath.Join(w.TempDir(), "leases.db") })
 		})
 	}
 }
 
+// idleAndPacedCrawl checks that idle leases and a client that waits for a pace need one member.
+func (w *world) idleAndPacedCrawl() {
+	w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{{Name: site, Interval: 5 * time.Second}}), nil)
+	w.hold(3, time.Minute)
+	w.idle()
+	w.edit(func(s *pool.Spec) {
+		s.Replicas, s.Demand = new(int32(0)), &pool.Demand{Settle: proxy.Duration(time.Minute)}
+	})
+	defer w.crawl(&shop{latency: time.Second / 5}, gateway, 1)()
+	w.wait(10 * time.Minute)
+	w.equal("members and limit", fmt.Sprint(w.size(), " ", w.limit()), "1 Pace")
+}
+
 func (w *world) randomStep(r *rand.Rand) {
-	switch r.IntN(10) {
+	switch r.IntN(12) {
 	case 0:
 		w.scale(r.Int32N(w.spec.MaxInstances + 1))
 	case 1:
 		w.image([]string{"one", "two", "three", badImage}[r.IntN(4)])
 	case 2:
 		w.edit(func(s *pool.Spec) {
-			s.Demand = []*pool.Demand{nil, {Settle: proxy.Duration(time.Minute)}}[r.IntN(2)]
+			s.Demand = []*pool.Demand{nil, {Settle: proxy.Duration(time.Minute), GrowOnPace: r.IntN(2) == 0}}[r.IntN(2)]
 			s.MaxAge = proxy.Duration(r.IntN(2)) * proxy.Duration(5*time.Minute)
 		})
 	case 3, 4:
@@ -65,6 +85,10 @@ func (w *world) randomStep(r *rand.Rand) {
 		w.lead()
 	case 7:
 		w.check([]string{"", "http://right.test/", badURL}[r.IntN(3)])
+	case 8:
+		w.password(fmt.Sprint(r.IntN(3)))
+	case 9:
+		w.idle()
 	default:
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		w.cause([]troubles{{}, {}, {full: []string{"a"}}, {full: []string{"a", "b"}}, {ignoresDeletes: true}, {diesAtBoot: true},

@@ -20,6 +20,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/proxy/storetest"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 const (
@@ -31,11 +33,12 @@ const (
 
 func key(name string) proxy.Key { return proxy.Key{Namespace: "crawl", Name: name} }
 
-// world is a real fleet with the pool crawl/p, in virtual time. In every test it checks the limits of the pool, and that no leased
-// member is deleted before the end of its drain.
+// world is a real fleet with the pool crawl/p, in virtual time. In every test it checks the limits of the pool, that no leased
+// member is deleted before the end of its drain, and that the budget refuses no successor of a working instance.
 type world struct {
 	*testing.T
 	records     *proxy.Memory
+	secrets     *storetest.Secrets
 	pools       *pool.Memory
 	backend     providertest.Memory
 	leaseFile   string
@@ -50,6 +53,7 @@ type world struct {
 	instances        map[string]provider.Request // by incarnation
 	created, deleted []time.Time
 	puts             int
+	replaced         map[string]bool // the UIDs whose working instance was deleted for a successor
 	held             map[string]lease.Lease
 }
 
@@ -58,6 +62,7 @@ type troubles struct {
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
 	refusesCreates, slowPuts                            bool
 	uncached, dead                                      string      // the name of a record
+	slowPool                                            string      // the name of a pool whose status takes a minute to write
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
 }
 
@@ -68,8 +73,11 @@ func fixed(replicas, maxInstances int32) pool.Spec {
 // run calls test when the pool has had two minutes to start.
 func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test"}), pools: pool.NewMemory(nil), spec: spec, boot: boot,
+		secrets := storetest.NewSecrets()
+		w := &world{T: t, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
+			pools: pool.NewMemory(nil), spec: spec, boot: boot, replaced: map[string]bool{},
 			instances: map[string]provider.Request{}, held: map[string]lease.Lease{}}
+		w.password("first")
 		for _, prepare := range before {
 			prepare(w)
 		}
@@ -94,7 +102,7 @@ func (w *world) lead() {
 	cfg := fleet.Config{
 		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{"lab": cloud{w.backend.Open("test"), w}},
 		Prober:        health.ProberFunc(w.probe),
-		PermitCreate:  func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitCreate(ctx, p) },
+		PermitCreate:  func(ctx context.Context, p *proxy.Proxy) (string, error) { return w.permitCreate(ctx, c, p) },
 		PermitReplace: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitReplace(ctx, p) },
 	}
 	closeLog := func() error { return nil }
@@ -104,7 +112,7 @@ func (w *world) lead() {
 	}
 	f := must(fleet.New(cfg))
 	w.leases = f.Leases()
-	c = must(pool.New(pool.Config{Pools: w.pools, Members: members{w.records, w}, Leases: w.leases, Ready: func(ctx context.Context) error {
+	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Ready: func(ctx context.Context) error {
 		if w.trouble().notRestored {
 			return lease.ErrNotReady
 		}
@@ -115,6 +123,39 @@ func (w *world) lead() {
 	parts.Go(func() { w.equal("Run", f.Run(ctx), nil) })
 	parts.Go(func() { c.Run(ctx) })
 	w.kill = func() { cancel(); parts.Wait(); w.equal("Close", closeLog(), nil) }
+}
+
+func (w *world) permitCreate(ctx context.Context, c *pool.Controller, p *proxy.Proxy) (string, error) {
+	refusal, err := c.PermitCreate(ctx, p)
+	w.locked(func() {
+		if refusal != "" && w.replaced[p.UID] {
+			w.Errorf("the instance of %s is deleted, but its successor is refused: %s", p.Name, refusal)
+		}
+		delete(w.replaced, p.UID)
+	})
+	return refusal, err
+}
+
+// withLogin makes the members depend on [world.password].
+func withLogin(s pool.Spec) pool.Spec {
+	s.Template.Credentials = &proxy.Credentials{SecretRef: proxy.CredentialsRef{Name: "login"}}
+	return s
+}
+
+func (w *world) password(text string) {
+	w.secrets.Set("crawl", "login", proxy.Secret{Labels: map[string]string{proxy.CredentialsLabel: "true"},
+		Data: map[string]secret.Text{"username": secret.New("crawler"), "password": secret.New(text)}})
+}
+
+// idle marks all leases as idle.
+func (w *world) idle() {
+	idle := map[string]bool{}
+	w.locked(func() {
+		for id := range w.held {
+			idle[id] = true
+		}
+	})
+	w.equal("SetIdle", w.leases.SetIdle(w.Context(), idle), nil)
 }
 
 func (w *world) probe(_ context.Context, t health.Target) health.Result {
@@ -266,6 +307,9 @@ func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error)
 
 func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
 	w := c.w
+	retired := slices.ContainsFunc(must(w.records.List(w.Context())), func(p *proxy.Proxy) bool {
+		return p.UID == ref.UID && p.Status.Instance.Retiring == ref.Incarnation
+	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ignoresDeletes {
@@ -274,9 +318,22 @@ func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
 	err := c.Provider.Delete(ctx, ref)
 	if _, known := w.instances[ref.Incarnation]; known && err == nil {
 		delete(w.instances, ref.Incarnation)
-		w.deleted = append(w.deleted, time.Now())
+		w.deleted, w.replaced[ref.UID] = append(w.deleted, time.Now()), retired
 	}
 	return err
+}
+
+// pools is the controller's view of the pools.
+type pools struct {
+	*pool.Memory
+	w *world
+}
+
+func (ps pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
+	if p.Name == ps.w.trouble().slowPool && !pause.For(ctx, time.Minute) {
+		return ctx.Err()
+	}
+	return ps.Memory.UpdateStatus(ctx, p)
 }
 
 // members is the controller's view of the records.

@@ -38,7 +38,7 @@ func spec() pool.Spec {
 	return pool.Spec{
 		Template: proxy.Spec{Provider: "lab", Attributes: map[string]string{"region": "eu"}},
 		Replicas: new(int32(3)), MaxInstances: 5, Zones: []string{"a", "b"}, MaxAge: proxy.Duration(time.Hour), MinAge: proxy.Duration(time.Minute),
-		Demand: &pool.Demand{Free: new(int32(0))}, ReplaceOnBan: &pool.ReplaceOnBan{Targets: []string{"example.com"}}, Paused: true,
+		Demand: &pool.Demand{Free: new(int32(0)), GrowOnPace: true}, ReplaceOnBan: &pool.ReplaceOnBan{Targets: []string{"example.com"}}, Paused: true,
 	}
 }
 
@@ -62,7 +62,8 @@ func (s *subject) writeStatus(p *pool.Pool) *pool.Pool {
 		ObservedGeneration: 1, Desired: 3, Replicas: 2, Ready: 1, Due: 1, Leaving: 1, Next: "waits", Proven: "0f",
 		Conditions: []proxy.Condition{{Type: pool.Ready, Status: proxy.False, LastTransitionTime: at}},
 		Creates:    []pool.Creates{{Count: 2, Until: at}}, Resting: []pool.Rest{{Zone: "a", Since: at, For: proxy.Duration(time.Hour)}},
-		Bans: pool.BanSeries{Since: at, Until: at, Refused: 1}, Usage: pool.Usage{Seconds: 7, Instances: 2, Since: at},
+		Bans: pool.BanSeries{Since: at, Until: at, Refused: 1, Trial: "u"}, Usage: pool.Usage{Seconds: 7, Instances: 2, Since: at},
+		Reserved: []pool.Reservation{{UID: "u", Since: at}}, Sizing: pool.Sizing{Cause: "work", Working: 1, Idle: 2, Waiting: 3, WaitingForPace: 4, Banned: 5, Since: at},
 	}
 	s.returns("UpdateStatus", s.store.UpdateStatus(s.Context(), p), nil)
 	got, err := s.store.Get(s.Context(), s.key)

@@ -37,7 +37,9 @@ stringData: {username: crawler, password: sesame}
 	pooltest.Crawl(t, pooltest.Fleet{Gateway: f.Gateway, Page: site.URL, Provider: "here", API: server,
 		Apply: func(document string) { w.Write("fleet.yaml", base+document) }})
 
-	for command, want := range map[string]string{"get pools": "0/0", "explain pool/crawl": "Sleeping"} {
+	for command, want := range map[string]string{
+		"get pools": "0/0", "explain pool/crawl": "Sleeping", "explain pool/crawl -n default": "of 20 createsPerHour are left",
+	} {
 		out, err := exec.CommandContext(t.Context(), string(program), strings.Fields(command+" --server http://"+f.API)...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v\n%s", command, err, out)
