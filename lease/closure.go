@@ -56,18 +56,23 @@ func (l closureList) of(c *Candidate) *Closure {
 	return nil
 }
 
-// closedReason returns the reason of a closure that covers proxies of a selector. The caller knows that there is one.
+// closedReason returns the reason of a closure that covers proxies of a selector, ordinary ones if possible. The caller knows that
+// there is one.
 func (m *Memory) closedReason(selector map[string]string) string {
-	last := len(m.closures) - 1
-	for _, c := range m.closures[:last] {
-		both := map[string]string{}
-		maps.Copy(both, selector)
-		maps.Copy(both, c.Selector)
-		if index.Matches(selector, both) && m.index.Census(both, nil, m.now).Counts[index.Closed] > 0 {
-			return c.Reason
+	if len(m.closures) == 1 {
+		return m.closures[0].Reason
+	}
+	for _, fallback := range []bool{false, true} {
+		for _, c := range m.closures {
+			q := index.Query[*member]{Selector: map[string]string{}, Fallback: fallback}
+			maps.Copy(q.Selector, selector)
+			maps.Copy(q.Selector, c.Selector)
+			if index.Matches(selector, q.Selector) && m.index.CensusFor(&q, m.now).Counts[index.Closed] > 0 {
+				return c.Reason
+			}
 		}
 	}
-	return m.closures[last].Reason
+	return m.closures[0].Reason
 }
 
 func (a *Availability) close(key string, c *Closure) {

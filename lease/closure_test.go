@@ -40,6 +40,21 @@ func TestClosedProxiesGetNoLeaseAndRefusalsSayWhy(t *testing.T) {
 	})
 }
 
+func TestRefusalNamesTheClosureOfAFallbackProxy(t *testing.T) {
+	dear := ofVendor("y", "b")
+	dear.Fallback = true
+	m := newMemory(t, lease.Config{}, ofVendor("x", "a"), dear)
+	var closures []lease.Closure
+	for _, vendor := range []string{"x", "y", "z"} {
+		closures = append(closures, lease.Closure{Selector: map[string]string{"vendor": vendor}, Reason: vendor})
+	}
+	m.SetClosures(closures)
+	_, err := m.Acquire(t.Context(), lease.Request{Selector: map[string]string{"name": "b"}})
+	if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.ClosedReason != "y" {
+		t.Errorf("refused with %v", err)
+	}
+}
+
 func TestReopenedProxyServesWaitersWithoutPenalty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(t, lease.Config{}, proxy("a", 9))
