@@ -34,7 +34,8 @@ func New(c Config) (*Fleet, error) {
 	}
 	var healthErr, leaseErr error
 	f.engine, healthErr = health.New(c.Health)
-	c.Lease.Failed, c.Lease.Probe = f.hurry(c.Lease.Failed), f.hurry(c.Lease.Probe)
+	c.Lease.Failed, c.Lease.Probe = both(f.engine.Verify, c.Lease.Failed), both(f.engine.Verify, c.Lease.Probe)
+	c.Lease.Active, c.Lease.Served = both(f.engine.Active, c.Lease.Active), both(f.engine.Served, c.Lease.Served)
 	f.leases, leaseErr = lease.NewMemory(c.Lease)
 	if err := errors.Join(problems, healthErr, leaseErr); err != nil {
 		return nil, fmt.Errorf("fleet: configuration: %w", err)
@@ -52,15 +53,19 @@ func New(c Config) (*Fleet, error) {
 	return f, nil
 }
 
-// hurry returns a function that schedules an immediate probe of a proxy, for the lease store.
-func (f *Fleet) hurry(also func(string)) func(string) {
-	return func(key string) {
-		f.engine.Verify(key)
+// both returns a function that calls the fleet's own, and then that of the configuration, if any.
+func both[T any](own, also func(T)) func(T) {
+	return func(v T) {
+		own(v)
 		if also != nil {
-			also(key)
+			also(v)
 		}
 	}
 }
+
+// Served says that a proxy, by namespace/name, has just served a page that no lease reports, as in a tunnel. A listed proxy then
+// needs no probe for one interval.
+func (f *Fleet) Served(key string) { f.engine.Served(key) }
 
 // Leases returns the lease store. It may be called before Run, which fills the store.
 func (f *Fleet) Leases() *lease.Memory { return f.leases }

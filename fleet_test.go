@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -92,9 +93,10 @@ type site struct {
 	stop    context.CancelFunc
 	done    chan error
 
-	mu     sync.Mutex
-	sick   map[string]bool // by host and port
-	probes int
+	mu      sync.Mutex
+	sick    map[string]bool // by host and port
+	probes  int
+	sickFor time.Duration // how long a failing probe takes
 }
 
 func newSite(t *testing.T, change func(*Config)) *site {
@@ -124,11 +126,15 @@ func (s *site) run() *site {
 	return s
 }
 
-func (s *site) probe(_ context.Context, t health.Target) health.Result {
+func (s *site) probe(ctx context.Context, t health.Target) health.Result {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.probes++
-	if s.sick[fmt.Sprintf("%s:%d", t.Host, t.Port)] {
+	sick := s.sick[fmt.Sprintf("%s:%d", t.Host, t.Port)]
+	s.mu.Unlock()
+	if sick {
+		if s.sickFor > 0 {
+			pause.For(ctx, s.sickFor)
+		}
 		return health.Result{Party: health.PartyDial, Message: "refused"}
 	}
 	return health.Result{OK: true, Latency: 30 * time.Millisecond}

@@ -44,7 +44,7 @@ func (d *documents) addFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` or URL with a proxy on each line, such as host:port:user:pass, or CSV or JSON; may be repeated")
 	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
-	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s)")
+	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s, and fewer while idle or serving)")
 	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", positive(&d.maxLeases))
 	flags.Func("proxies-max-entries", "`N` entries may be listed, counting each port of a range (default: 150000)", positive(&d.maxEntries))
 	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")

@@ -29,6 +29,8 @@ type Engine struct {
 	schedule schedule
 	urls     urlTable
 	packer   packer
+
+	demand, fallbackDemand demand
 }
 
 // New returns an engine without targets. It probes while Run runs. The error lists all problems of cfg.
@@ -45,11 +47,14 @@ func New(cfg Config) (*Engine, error) {
 		urls:     urlTable{},
 		schedule: schedule{failingSlots: (cfg.Workers + 1) / 2},
 		entries:  map[string]*entry{},
+
+		demand:         demand{latest: time.Now()},
+		fallbackDemand: demand{latest: time.Now()},
 	}, nil
 }
 
-// Events delivers the key of a target when its verdict, exit or [Snapshot.Suspect] changes. At most once per MinReportInterval it also
-// does so when the latency of a healthy proxy changes by more than 20 ms and more than half, or the party of an unhealthy one.
+// Events delivers the key of a target when its verdict, exit, [Snapshot.Suspect] or [Snapshot.Stale] changes. At most once per
+// MinReportInterval it also does so when the latency of a healthy proxy changes by more than 20 ms and more than half, or the party of an unhealthy one.
 //
 // Events are delivered while Run runs. None is lost, and a slow receiver delays no probe, but events that wait for the same key
 // may be merged. The target may have been removed meanwhile. There is one channel, and it is never closed.

@@ -21,6 +21,7 @@ type entry struct {
 	priority priority  // of that queue
 	confirm  uint8     // successful probes that send an event even if nothing has changed
 	hurried  bool      // Hurry was called since the last probe started
+	stale    bool      // see Snapshot.Stale
 	removed  bool      // Remove was called during the running probe
 }
 

@@ -37,7 +37,7 @@ func (k *packer) pack(t Target) packedTarget {
 		k.last = &Target{
 			ProxyTLS: t.ProxyTLS, TLS: t.TLS, URL: t.URL, URLs: slices.Clone(t.URLs), ExpectedStatus: slices.Clone(t.ExpectedStatus),
 			Interval: t.Interval, Timeout: t.Timeout, SuccessThreshold: t.SuccessThreshold, FailureThreshold: t.FailureThreshold,
-			ExitURL: t.ExitURL, Rotating: t.Rotating,
+			ExitURL: t.ExitURL, Rotating: t.Rotating, Sparing: t.Sparing, Fallback: t.Fallback,
 		}
 	}
 	return packedTarget{t.Key, t.Incarnation, t.Scheme, t.Host, t.Port, t.User, t.Password, t.Seed, t.SeedLatency, t.SeedExit, k.last}
@@ -47,5 +47,5 @@ func sameCheck(a, b *Target) bool {
 	return a.ProxyTLS == b.ProxyTLS && a.TLS == b.TLS && a.URL == b.URL && slices.Equal(a.URLs, b.URLs) &&
 		slices.Equal(a.ExpectedStatus, b.ExpectedStatus) && a.Interval == b.Interval && a.Timeout == b.Timeout &&
 		a.SuccessThreshold == b.SuccessThreshold && a.FailureThreshold == b.FailureThreshold && a.ExitURL == b.ExitURL &&
-		a.Rotating == b.Rotating
+		a.Rotating == b.Rotating && a.Sparing == b.Sparing && a.Fallback == b.Fallback
 }

@@ -13,7 +13,8 @@ func TestPackKeepsEachField(t *testing.T) {
 	full := reflect.ValueOf(Target{
 		Key: "a", Incarnation: "b", Scheme: "c", Host: "d", Port: 1, User: secret.New("e"), Password: secret.New("f"),
 		ProxyTLS: &tls.Config{}, URL: "g", URLs: []string{"h"}, TLS: &tls.Config{}, ExpectedStatus: []int{2},
-		Interval: 3, Timeout: 4, SuccessThreshold: 5, FailureThreshold: 6, Seed: Healthy, SeedLatency: 7, Rotating: true, ExitURL: "i", SeedExit: "j",
+		Interval: 3, Timeout: 4, SuccessThreshold: 5, FailureThreshold: 6, Seed: Healthy, SeedLatency: 7, Rotating: true,
+		Sparing: true, Fallback: true, ExitURL: "i", SeedExit: "j",
 	})
 	for field, value := range full.Fields() {
 		var k packer

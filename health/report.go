@@ -24,6 +24,8 @@ type Snapshot struct {
 	Suspect string
 	// Exit is the last address that [Target.ExitURL] saw, or empty. For an IPv6 address of another host it is the /64 prefix.
 	Exit string
+	// Stale reports whether probes have been spared for lack of requests, and none has confirmed the verdict since there are some.
+	Stale bool
 }
 
 // report is the state of a target at its last event.
@@ -35,7 +37,7 @@ type report struct {
 }
 
 func (e *entry) snapshot() Snapshot {
-	s := Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect}
+	s := Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect, Stale: e.stale}
 	if e.exit != nil {
 		s.Exit = e.exit.address
 	}

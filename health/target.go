@@ -52,6 +52,11 @@ type Target struct {
 
 	// Interval is the time from the start of a probe to the start of the next.
 	Interval time.Duration
+	// Sparing spares probes while the target is Healthy and its last probe has passed. [Engine.Served] postpones the next one, up to
+	// an hour after the last. Without [Engine.Active], the time between two probes is half the idle time, up to 30 minutes.
+	Sparing bool
+	// Fallback says which calls of [Engine.Active] concern the target.
+	Fallback bool
 	// Timeout bounds the whole request for one URL. It may exceed Interval: see [Engine.Run].
 	Timeout time.Duration
 	// SuccessThreshold is how many probes in a row must succeed for the verdict Healthy, at least 1.

@@ -59,6 +59,7 @@ func (e *Engine) take(ctx context.Context) (probeCtx context.Context, p *probe, 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
+	e.spareIdle(now)
 	next := e.schedule.take(now)
 	if next == nil {
 		return nil, nil, false
@@ -145,6 +146,7 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 		log = append(log, e.suspicionChanged(g, now)...)
 	}
 	known.count(r)
+	e.reviewStale(known, now)
 	if r.OK && known.confirm > 0 {
 		known.confirm--
 		e.events.push(p.target.Key, false)

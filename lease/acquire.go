@@ -39,6 +39,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
+	m.activity.rouse(ctx)
 	a, w := m.answerOrEnqueue(&r)
 	if w != nil {
 		begun := time.Now()
@@ -49,6 +50,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if a.err != nil {
 		return Grant{}, a.err
 	}
+	m.activity.noteLease(&a.grant.Leases[0])
 	return m.confirm(ctx, a, r.Transient)
 }
 

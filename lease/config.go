@@ -31,6 +31,12 @@ type Config struct {
 	// state or in cooldown. The owner should probe it, and call [Memory.Set] if it works. The store asks at once, and then for up to
 	// 4 proxies a second, each at most every 2 seconds. Probe runs on another goroutine, without any lock. Defaults to none.
 	Probe func(key string)
+	// Active is called at a request or a renewal, at most once per 10 seconds; and likewise with true while fallback proxies are
+	// leased. The owner should then probe the stale proxies. It runs on the calling goroutine, without any lock. Defaults to none.
+	Active func(fallback bool)
+	// Served is called with the key of a proxy whose open lease reports [OK], at most once per 10 seconds and proxy. It runs like
+	// Failed. Defaults to none.
+	Served func(key string)
 	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder
 	// Observer receives grants, reports, refusals and waits with their targets. Defaults to none.

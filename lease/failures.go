@@ -31,9 +31,10 @@ type failures struct {
 
 func (f *failures) Due() time.Time { return f.until }
 
-// Demoted reports whether the proxy has a penalty.
-func (p *member) Demoted() bool   { return p.failures != nil && p.failures.penalty }
-func (p *member) suspended() bool { return p.Demoted() && p.failures.count >= suspendAfter }
+// Demoted reports whether the proxy is offered last.
+func (p *member) Demoted() bool   { return p.penalized() || p.candidate.Stale }
+func (p *member) penalized() bool { return p.failures != nil && p.failures.penalty }
+func (p *member) suspended() bool { return p.penalized() && p.failures.count >= suspendAfter }
 
 // failureTable holds the series of failures, which are in member.failures.
 type failureTable struct {
@@ -100,7 +101,7 @@ func (t *failureTable) update(p *member, next *Candidate, now time.Time) {
 	switch {
 	case p.candidate.Incarnation != next.Incarnation:
 		t.forget(p)
-	case p.Demoted() && next.Healthy && (!p.candidate.Healthy || next.Probed.After(p.failures.last)):
+	case p.penalized() && next.Healthy && (!p.candidate.Healthy || next.Probed.After(p.failures.last)):
 		t.endPenalty(p.failures, now)
 	}
 }

@@ -42,6 +42,7 @@ type member struct {
 	failedExits int               // of a rotating proxy: those that have failed since a success, less the leases that have not
 	notified    time.Time         // when Config.Failed was last called
 	asked       time.Time         // when Config.Probe was last called
+	served      time.Time         // when Config.Served was last called
 }
 
 // The types of the index, for the store's proxies.

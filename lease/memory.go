@@ -30,6 +30,8 @@ type Memory struct {
 	ownWindow bool   // the configuration has set CooldownWindow
 	jitter    func(interval time.Duration) time.Duration
 
+	activity activity
+
 	mu        sync.Mutex
 	now       time.Time // of the operation that holds the lock
 	stopped   error     // set by Stop, or when the log has failed
@@ -98,6 +100,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
 	m.gates = gateTable{byTarget: map[string]*gate{}, touched: &m.touched}
+	m.activity.tell = c.Active
 	m.paces.Save = m.log.pace
 	m.usage = usageTable{index: m.index, touched: &m.touched}
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
@@ -133,6 +136,7 @@ func (m *Memory) Set(c Candidate) {
 		m.lags.forget(p)
 	}
 	m.failures.update(p, &c, now)
+	m.activity.update(p, &c)
 	p.candidate, p.known, p.closure = &c, true, m.closures.of(&c)
 	m.cooldowns.setExits(p)
 	m.gates.noteProxy(c.Fallback, now)
@@ -147,6 +151,7 @@ func (m *Memory) Remove(key string) {
 	m.advance()
 	if p := m.members[key]; p != nil && p.known {
 		m.cooldowns.leaveExits(p)
+		m.activity.update(p, nil)
 		m.failures.forget(p)
 		m.lags.forget(p)
 		p.known, p.drawn = false, false

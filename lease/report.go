@@ -16,9 +16,15 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return err
 	}
-	var failed string
+	var failed, served string
 	var err error
-	transient := m.withLease(id, func(now time.Time) { failed, err = m.report(id, r, now) })
+	transient := m.withLease(id, func(now time.Time) {
+		failed, err = m.report(id, r, now)
+		served = m.served(id, r, now)
+	})
+	if served != "" {
+		m.config.Served(served)
+	}
 	if failed != "" {
 		m.config.Failed(failed)
 	}

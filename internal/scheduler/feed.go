@@ -73,7 +73,8 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 		f.engine.Remove(s.Key.String())
 	}
 	c := candidate(p, in, probed && f.leasable(p, source) && !f.watched.ended(p))
-	if known, _ := f.engine.Snapshot(c.Key, c.Incarnation); known.Last.OK {
+	known, _ := f.engine.Snapshot(c.Key, c.Incarnation)
+	if c.Stale = known.Stale; known.Last.OK {
 		c.Probed = known.Last.At.Add(-known.Last.Latency)
 	}
 	c.Starting = !c.Healthy && f.starting(p, source)
@@ -146,6 +147,7 @@ func (f *feed) endpointEdited(p *proxy.Proxy, in proxy.Inputs) bool {
 // probe registers the instance with the health engine, and reports whether that succeeded.
 func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, source loginSource) bool {
 	t, err := target(p, in, p.Spec.HealthCheck.WithDefaults(f.defaults))
+	t.Sparing, t.Fallback = f.spares(p), p.Spec.Fallback
 	if !p.Spec.Rotating {
 		t.ExitURL, t.SeedExit = f.exitURL, p.Status.ExitAddress()
 	}
@@ -159,6 +161,11 @@ func (f *feed) probe(ctx context.Context, p *proxy.Proxy, in proxy.Inputs, sourc
 		f.log.ErrorContext(ctx, "proxy cannot be probed, and so is not leased", "proxy", p.Key, "err", err)
 	}
 	return err == nil
+}
+
+// spares reports whether probes of a proxy may be left out. Vendors bill those of listed proxies, but an interval that is set holds.
+func (f *feed) spares(p *proxy.Proxy) bool {
+	return p.Spec.Mode == proxy.External && p.Annotations[proxy.ListedAnnotation] != "" && p.Spec.HealthCheck.Interval == 0 && f.defaults.Interval == 0
 }
 
 // endpoint returns the address, scheme and credentials of a proxy.

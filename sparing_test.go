@@ -1,0 +1,147 @@
+package fleet
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// list declares an entry of a list with a port. change may be nil.
+func (s *site) list(port int32, change func(*proxy.Spec)) {
+	s.t.Helper()
+	d := proxy.Declaration{Annotations: map[string]string{proxy.ListedAnnotation: "true"},
+		Spec: proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: port}}}
+	if change != nil {
+		change(&d.Spec)
+	}
+	name := fmt.Sprint("entry-", port)
+	_, err := s.store.Put(s.t.Context(), proxy.Key{Namespace: "default", Name: name}, d, "test")
+	testenv.Check(s.t, err)
+	s.untilReady(name, port)
+}
+
+// probesDuring counts the probes while a request is made every ten seconds. An empty outcome is not reported.
+func (s *site) probesDuring(d time.Duration, outcome lease.Outcome) int {
+	s.t.Helper()
+	before := s.probed()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Second) {
+		l, err := s.acquire()
+		if testenv.Check(s.t, err); outcome != "" {
+			testenv.Check(s.t, s.Leases().Report(s.t.Context(), l.ID, lease.Report{Outcome: outcome}))
+		}
+		testenv.Check(s.t, s.Leases().Release(s.t.Context(), l.ID))
+	}
+	return s.probed() - before
+}
+
+func TestIdleListedProxyCostsUnder50MBAMonth(t *testing.T) {
+	const bytesPerRequest = 8_000 // with a TLS handshake
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, func(c *Config) { c.ExitURL = "https://ip.example/" }).run() // which fails, and so follows each probe
+		s.list(1, nil)
+		time.Sleep(4 * time.Hour)
+		first := s.probed()
+		time.Sleep(12 * time.Hour)
+		month := (first + 60*(s.probed()-first)) * bytesPerRequest
+		if t.Logf("%.1f MB in 30 days", float64(month)/1e6); month >= 50e6 || s.probed() == first {
+			t.Error("want some probes, and under 50 MB")
+		}
+		if n := s.probesDuring(10*time.Minute, ""); n < 20 {
+			t.Errorf("%d probes in the first ten minutes of a crawl, want one in 30s", n)
+		}
+	})
+}
+
+func TestOtherProbesAreNotSpared(t *testing.T) {
+	every30s := proxy.HealthCheck{Interval: proxy.Duration(30 * time.Second)}
+	for name, start := range map[string]func(*testing.T) *site{
+		"interval of the list": func(t *testing.T) *site {
+			s := newSite(t, nil).run()
+			s.list(1, func(spec *proxy.Spec) { spec.HealthCheck = every30s })
+			return s
+		},
+		"interval of the fleet": func(t *testing.T) *site {
+			s := newSite(t, func(c *Config) { c.HealthCheck = every30s }).run()
+			s.list(1, nil)
+			return s
+		},
+		"Managed": func(t *testing.T) *site {
+			s := newSite(t, nil).run()
+			s.declare("one", proxy.Spec{Provider: "memory"})
+			s.untilReady("one", 3128)
+			return s
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := start(t)
+				time.Sleep(10 * time.Minute)
+				if idle, busy := s.probed(), s.probesDuring(10*time.Minute, lease.OK); idle < 20 || busy < 20 {
+					t.Errorf("%d probes in ten idle minutes and %d in ten busy ones, want one in 30s", idle, busy)
+				}
+			})
+		})
+	}
+}
+
+func TestPagesStandInForProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, nil).run()
+		s.list(1, nil)
+		if n := s.probesDuring(90*time.Minute, lease.OK); n != 1 {
+			t.Errorf("%d probes in 90 minutes with pages, want 1", n)
+		}
+		if n := s.probesDuring(time.Second, lease.Failed); n != 1 {
+			t.Errorf("%d probes after a failure, want 1", n)
+		}
+	})
+}
+
+func TestUnusedFallbackIsSparedDuringACrawl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, nil).run()
+		s.list(1, nil)
+		s.list(2, func(spec *proxy.Spec) { spec.Fallback = true })
+		if n := s.probesDuring(time.Hour, lease.OK); n > 12 {
+			t.Errorf("%d probes in an hour, want at most 12", n)
+		}
+		s.setFailing("192.0.2.1:1", true)
+		s.until("entry-1", "Unhealthy", 2*time.Minute, func(p *proxy.Proxy) bool { return p.Status.Phase != proxy.Ready })
+		if n := s.probesDuring(10*time.Minute, ""); n < 40 {
+			t.Errorf("%d probes of both in ten minutes in which the fallback proxy is leased, want at least 40", n)
+		}
+	})
+}
+
+func TestFirstRequestAfterIdleTimeGetsNoDeadProxy(t *testing.T) {
+	for name, c := range map[string]struct{ hangs, waits time.Duration }{"refusing": {0, 0}, "silent": {10 * time.Second, 2 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t, nil).run()
+				s.sickFor = c.hangs
+				for port := range int32(10) {
+					s.list(port+1, nil)
+				}
+				time.Sleep(2 * time.Hour)
+				synctest.Wait()
+				for port := range 9 {
+					s.setFailing(fmt.Sprint("192.0.2.1:", port+1), true)
+				}
+				began := time.Now()
+				for range 5 {
+					if l, err := s.acquire(); err != nil || l.Proxy.Port != 10 {
+						t.Errorf("got port %d and %v, want the only proxy that works", l.Proxy.Port, err)
+					}
+				}
+				if waited := time.Since(began); waited != c.waits {
+					t.Errorf("the requests have waited for %v, want %v", waited, c.waits)
+				}
+			})
+		})
+	}
+}
