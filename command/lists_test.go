@@ -150,6 +150,8 @@ func TestRefusedEditIsVisible(t *testing.T) {
 
 func TestMisusedFileFlags(t *testing.T) {
 	for args, want := range map[string]string{
+		"validate --proxies a.txt --fallback-proxies a.txt":    "name the same list",
+		"validate --proxies a.txt --fallback-proxies-rotating": "needs --fallback-proxies",
 		"run fleet.yaml":                               "run -f fleet.yaml",
 		"validate fleet.yaml":                          "validate -f fleet.yaml",
 		"run -f a.yaml b.yaml":                         "-f b.yaml",

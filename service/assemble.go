@@ -135,7 +135,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Sweeper, api.Held = s.collector, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings
-	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.limits.Charge
+	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.receiveTraffic
 	api.Pools, api.ProxySources = s.listPools, s.ProxySources
 	if api.Ending == nil {
 		api.Ending = s.ending

@@ -12,7 +12,23 @@ func (s *Service) Traffic() *traffic.Ledger { return s.cfg.API.Traffic }
 
 // AddTraffic implements [traffic.Sink].
 func (l readyLeases) AddTraffic(ctx context.Context, b traffic.Batch) error {
+	l.service.noteTunnels(b)
 	return l.service.Traffic().AddTraffic(ctx, b)
+}
+
+// receiveTraffic takes the batch of another process, which the API has added to the ledger.
+func (s *Service) receiveTraffic(b traffic.Batch) (traffic.Receipt, error) {
+	s.noteTunnels(b)
+	return s.limits.Charge(b)
+}
+
+// noteTunnels lets the answers in tunnels stand in for probes. The lease store hears only of other pages.
+func (s *Service) noteTunnels(b traffic.Batch) {
+	for _, e := range b.Entries {
+		if e.Tunneled > 0 {
+			s.fleet.Served(e.Proxy)
+		}
+	}
 }
 
 // maxEnded bounds probeRecorder.ended, because most names never return.

@@ -39,6 +39,7 @@ REDIRECTS = {301, 302, 303, 307, 308}
 
 MAX_WAIT = 30  # seconds for which one call to the API waits for a proxy
 DEFAULT_PAUSE = 1  # seconds between two calls when the API names no time
+RESORT_POLL, RESORT_SOON, RESORT_PATIENCE = 0.25, 2, 10  # seconds of the wait for a fallback proxy
 MAX_PAUSE = 5  # seconds between two attempts to deliver a report or a release
 CLOSE_TIMEOUT = 10  # seconds for which a closing spider waits for these
 MAX_DECODED = 1 << 20  # bytes of a body that are decompressed
@@ -139,6 +140,9 @@ class LeaseMiddleware:
         await self._finish(request)
         if again and request.method in IDEMPOTENT and self._may_retry(request, never_left=False):
             return self._retry(request, response.status, save(response) if evidence in AMBIGUOUS else None)
+        if again and request.method in IDEMPOTENT and self.retries and may_resort(request.meta["proxyfleet_route"]):
+            attempt["resort"] = True
+            return self._retry(request, response.status, save(response))
         await self._conclude(request)
         return response
 
@@ -192,6 +196,7 @@ class LeaseMiddleware:
             raise NoProxy(f"Scrapy cannot use the {kind} proxy {name} for this URL: exclude it with PROXYFLEET_SELECTOR, or use the gateway")
         attempt = {"proxy": name, "rotating": proxy.get("rotating"), "evidence": None, "lease": lease["leaseID"], "page": page, "once": advice.once}
         attempt.update(has_body=bool(request.body), in_session=session is not None)
+        attempt.update(fallback=lease.get("fallback"), has_fallback=lease.get("hasFallback"))
         request.meta["proxyfleet_route"] = [*attempts, attempt]
         request.meta["proxy"] = proxy["url"]  # HttpProxyMiddleware takes the credentials out of it
         request.meta["proxyfleet_proxy"] = name
@@ -204,7 +209,7 @@ class LeaseMiddleware:
 
     def _reports(self, attempts):
         """Returns the calls for the faults that the last attempt has shown, and for its success. A redirect is none yet: it may
-        lead to a block page, and must not end a series of bans."""
+        lead to a block page, and must not end a series of bans. The fleet waits for the first success of a fallback proxy, though."""
         last, calls = attempts[-1], []
         last["past"] = self.history.recall(*last["page"], last["proxy"])
         if last.get("has_body") and last["evidence"] == "forbidden":  # the site may have judged the body
@@ -213,7 +218,8 @@ class LeaseMiddleware:
             if fault and not attempt.get("reported"):
                 attempt["reported"] = True
                 calls.append(report_call(attempt, fault))
-        return [*calls, report_call(last, "ok")] if last["evidence"] == "served" else calls
+        served = last["evidence"] == "served" or last["evidence"] == "redirected" and last.get("fallback")
+        return [*calls, report_call(last, "ok")] if served else calls
 
     async def _conclude(self, request):
         """Records the attempts of a request for later ones, and returns them."""
@@ -291,6 +297,8 @@ class LeaseMiddleware:
         body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1, "spread": True}
         if session is not None:
             body.update(session=str(session), staySeconds=math.ceil(self.wait))
+        if attempts and attempts[-1].get("resort"):
+            return await self._acquire_fallback(body)
         probing = attempts or avoid  # such a call does not wait: its answer shows whether waiting can help
         while True:
             began = monotonic()
@@ -309,6 +317,8 @@ class LeaseMiddleware:
                     avoid = []
                     continue
                 if not worth_waiting(answer, attempts, body["count"], deadline - monotonic()):
+                    if not answer.get("atCapacity") and may_resort(attempts):
+                        return await self._acquire_fallback(body)
                     raise NoProxy(f"there is no other proxy for {target}: {answer.get('message')}")
                 if body["count"] > 1 and answer.get("paced"):  # under a rule proxies come free one at a time, so the next one must do
                     body["count"], tried = 1, []
@@ -317,6 +327,18 @@ class LeaseMiddleware:
             if monotonic() + pause >= deadline:
                 raise NoProxy(f"no proxy for {target}: {answer.get('message')}")
             await maybe_deferred_to_future(task.deferLater(self.reactor, pause))
+
+    async def _acquire_fallback(self, body):
+        """Leases a fallback proxy. It waits only while one is about to come free, as during the trial of another request."""
+        deadline = monotonic() + min(self.wait, RESORT_PATIENCE)
+        while True:
+            status, answer = await self.fleet.acquire({**body, "count": 1, "fallback": True}, [], 0)
+            if status == 201:
+                return await self._choose([answer], [])
+            soon = answer.get("atCapacity") or 0 < answer.get("retryAfterSeconds", 0) <= RESORT_SOON
+            if not soon or monotonic() + RESORT_POLL >= deadline:
+                raise NoProxy(f"there is no fallback proxy for {body['target']}: {answer.get('message')}")
+            await maybe_deferred_to_future(task.deferLater(self.reactor, RESORT_POLL))
 
     async def _choose(self, leases, tried):
         """Returns the first lease of a proxy that was not tried, or None, and releases the others."""
@@ -346,6 +368,15 @@ def may_return(attempt):
     """Reports whether a retry may use the proxy of an attempt: it has another exit then, or has waited as the site asked."""
     waits = attempt.get("retry_after") or attempt.get("in_session") and attempt["evidence"] == "limited"
     return attempt["rotating"] or attempt.get("reported") and waits
+
+
+def may_resort(attempts):
+    """Reports whether to ask for a fallback proxy: ordinary ones have failed all attempts, and not because of a pace. A session
+    must have begun to move."""
+    if not attempts or not attempts[-1].get("has_fallback") or attempts[0].get("in_session") and len(attempts) == 1:
+        return False
+    refused = all(a["evidence"] in ("forbidden", "banned", "refused", "unusable") and not a.get("fallback") for a in attempts)
+    return refused and attempts[-1]["evidence"] in AMBIGUOUS
 
 
 def worth_waiting(refusal, attempts, count, seconds):
