@@ -1,0 +1,129 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+var noon = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
+
+// healthy returns the facts of a crawl that works.
+func healthy() Facts {
+	return Facts{
+		Target: "shop.test", Now: noon, LastAnswer: noon, Healthy: 12, Used: 12,
+		Minute: Tally{Counts: traffic.Counts{Requests: 300, Successes: 300}, Grants: 300, Served: 300},
+	}
+}
+
+func limited(v vote) func(*Facts) {
+	return func(f *Facts) {
+		f.Interval, f.Minute.Refusals, f.Minute.Limits, f.Scope.votes[v] = 2*time.Second, 9, 9, 9
+		waiting(lease.NoMatch{Considered: 12, AtCapacity: 12, Paced: 12})(f)
+	}
+}
+
+func waiting(why lease.NoMatch) func(*Facts) {
+	return func(f *Facts) { f.Minute.Waited, f.Obstacles = 5*time.Minute, []lease.NoMatch{why} }
+}
+
+func refusing(s Series) func(*Facts) {
+	s.Since, s.Refusals, s.Addresses = noon.Add(-40*time.Second), 30, 12
+	return func(f *Facts) { f.Series, f.Minute = s, Tally{Counts: traffic.Counts{Requests: 30}, Denied: 30} }
+}
+
+func proxies(n int, p Proxy) (all []Proxy) {
+	for i := range n {
+		p.Name, p.Since = fmt.Sprint("default/p", i), noon.Add(-time.Minute/2)
+		all = append(all, p)
+	}
+	return all
+}
+
+func both(changes ...func(*Facts)) func(*Facts) {
+	return func(f *Facts) {
+		for _, change := range changes {
+			change(f)
+		}
+	}
+}
+
+func TestDiagnose(t *testing.T) {
+	inTunnels := func(f *Facts) { f.Minute.Served, f.Minute.Tunneled, f.Tunneling = 0, 300, 6 }
+	captcha := func(f *Facts) {
+		f.Minute.Suspected, f.Suspect = 120, traffic.Suspect{Status: 200, Title: "It's busy", Text: "It's busy"}
+	}
+	for name, test := range map[string]struct {
+		change func(*Facts)
+		want   string // the state, and the kinds
+		says   string
+	}{
+		"pages":                          {func(*Facts) {}, "working", "had 300 pages."},
+		"many 404":                       {func(f *Facts) { f.Minute.Pageless = 200 }, "working", "100 pages and 200 redirects or client errors"},
+		"no request":                     {func(f *Facts) { f.Minute = Tally{} }, "idle", "no request"},
+		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
+		"a pace that hinders no request": {func(f *Facts) { f.Interval, f.Scope.votes[own] = time.Second, 9 }, "working", ""},
+
+		"limit for each address":       {limited(own), "slowed limit_per_address", "12 proxies can get about 360 pages a minute"},
+		"limit, and few sessions":      {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
+		"limit for all":                {limited(shared), "slowed limit_in_total", "More addresses would not help"},
+		"limit for a network":          {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "other networks"},
+		"limit of unknown scope":       {limited(level), "slowed limit", "not yet known"},
+		"limit that all reach at once": {limited(together), "slowed limit", "a common limit is not ruled out"},
+		"spent quota": {both(limited(own), refusing(Series{Served: true, Limited: true, Status: 429}), func(f *Facts) { f.Minute.Limits = 9 }),
+			"failing limit_per_address", "refused every attempt for 40 s"},
+
+		"fresh addresses": {refusing(Series{Fresh: 12, Status: 403, Inspected: true}), "failing client_refused", "TLS handshake"},
+		"locked account":  {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
+		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), func(f *Facts) { f.Minute.Refusals = 9 }),
+			"failing limit_per_address", ""},
+		"bound login":   {func(f *Facts) { f.Moves = Moves{Denied: 9} }, "failing login_bound_to_address", "session=NAME"},
+		"private pages": {func(f *Facts) { f.Moves = Moves{Denied: 9, Accepted: 200} }, "working", ""},
+
+		"block page":                   {captcha, "failing block_page", `--rule 'shop.test,blockedText=It'\''s busy'`},
+		"block page, and a rule":       {both(captcha, func(f *Facts) { f.HasRule = true }), "failing block_page", "Add blockedText=It's busy to the rule"},
+		"tunnels":                      {inTunnels, "unknown tunnels", "6 of 12 proxies carry it"},
+		"one is unreached, in tunnels": {both(inTunnels, func(f *Facts) { f.Unreached = proxies(1, Proxy{}) }), "unknown tunnels unreachable", "11 ["},
+		"firewall": {both(inTunnels, func(f *Facts) { f.Unreached, f.LastAnswer = proxies(12, Proxy{Served: true}), noon.Add(-time.Minute) }),
+			"failing unreachable tunnels", "p0, p1, p2, p3 and 8 more fail or time out, the first since 11:59:30 UTC"},
+		"all are banned": {func(f *Facts) {
+			f.Minute, f.Cooling, f.Banned = Tally{}, 12, proxies(12, Proxy{Served: true, Until: noon.Add(time.Hour)})
+		},
+			"failing banned", "has no proxy left"},
+		"tarpit": {func(f *Facts) { f.Minute.Late = 10 }, "slowed late_answers", "10 attempts"},
+
+		"capacity":  {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
+		"rule":      {waiting(lease.NoMatch{Considered: 2, OverRate: true}), "slowed wait_paced", "more would not help"},
+		"cooldown":  {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
+		"pool":      {waiting(lease.NoMatch{Starting: true}), "slowed wait_starting", "a pool that starts"},
+		"bytes":     {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
+		"no health": {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Failure: "wrong login"}), "slowed wait_unhealthy", "wrong login"},
+		"selector":  {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "failing wait_no_match", "1 request got no proxy"},
+	} {
+		f := healthy()
+		test.change(&f)
+		d := Diagnose(f)
+		got := string(d.State)
+		for _, one := range d.Findings {
+			got += " " + one.Kind
+		}
+		if got != test.want || !strings.Contains(fmt.Sprint(d), test.says) {
+			t.Errorf("%s: want %s with %q, got %+v", name, test.want, test.says, d)
+		}
+	}
+}
+
+func TestTextsOfSitesAndClientsStayText(t *testing.T) {
+	f := healthy()
+	f.Target, f.Minute.Suspected = "a\x1b[2J\n"+strings.Repeat("b", 300), 9
+	f.Suspect = traffic.Suspect{Title: "\u202e\r\n\x9b", Text: "\x1b"}
+	one := Diagnose(f).Findings[0]
+	if strings.ContainsFunc(fmt.Sprint(one), func(r rune) bool { return !unicode.IsPrint(r) }) || len(one.Cause) > 120 || one.Flag != "" {
+		t.Errorf("%q", one)
+	}
+}

@@ -1,0 +1,94 @@
+package diagnosis
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// observedStore returns a store with one proxy for one lease.
+func observedStore(t *testing.T) (*Journal, *lease.Memory) {
+	j := new(Journal)
+	store, err := lease.NewMemory(lease.Config{Observer: j})
+	testenv.Check(t, err)
+	store.Set(lease.Candidate{Key: "default/one", Healthy: true, MaxLeases: 1})
+	return j, store
+}
+
+func TestAWaitIsFoundWhileItLasts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, store := observedStore(t)
+		held, err := store.Acquire(t.Context(), lease.Request{Target: "shop.test"})
+		testenv.Check(t, err)
+		go store.Acquire(t.Context(), lease.Request{Target: "shop.test", Wait: time.Hour})
+		time.Sleep(2 * time.Minute)
+		if d := All(j, store)[0]; len(d.Findings) != 1 || d.Findings[0].Kind != "wait_at_capacity" {
+			t.Errorf("while it waits: %+v", d)
+		}
+		testenv.Check(t, store.Release(t.Context(), held.Leases[0].ID))
+		time.Sleep(15 * time.Second)
+		if d := All(j, store)[0]; len(d.Findings) > 0 {
+			t.Errorf("afterwards: %+v", d)
+		}
+	})
+}
+
+func TestWorkingNeedsEvidenceFromTheLastMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, store := observedStore(t)
+		j.Add(traffic.Batch{Entries: []traffic.Entry{{Key: traffic.Key{Target: "shop.test"}, Counts: traffic.Counts{Requests: 1, Successes: 1}}}})
+		for _, want := range []traffic.State{traffic.Working, traffic.Idle} {
+			time.Sleep(31 * time.Second)
+			if d := All(j, store)[0]; d.State != want {
+				t.Errorf("want %s: %+v", want, d)
+			}
+		}
+	})
+}
+
+func TestJournalIsBounded(t *testing.T) {
+	var j Journal
+	for i := range 3 * maxPairs {
+		j.Granted(fmt.Sprint(i/100), &lease.Candidate{Key: fmt.Sprint(i)})
+		j.Granted("busy", &lease.Candidate{Key: fmt.Sprint(i)})
+	}
+	pairs := 0
+	for _, e := range j.targets {
+		pairs += len(e.Value.(*record).proxies)
+	}
+	if len(j.targets) > maxTargets || pairs > maxPairs || j.targets["busy"] == nil {
+		t.Errorf("%d targets with %d pairs", len(j.targets), pairs)
+	}
+}
+
+func TestFindingsAreLoggedOnceAndAtABoundedRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var text strings.Builder
+		j, store := observedStore(t)
+		log := Log{Logger: slog.New(slog.NewTextHandler(&text, nil))}
+		crawl := func(targets int, length time.Duration) {
+			for end := time.Now().Add(length); time.Now().Before(end); time.Sleep(5 * time.Second) {
+				for i := range targets {
+					store.Acquire(t.Context(), lease.Request{Target: fmt.Sprint(i), Selector: map[string]string{"country": "XX"}})
+				}
+				log.Update(All(j, store))
+			}
+		}
+		crawl(1, 5*time.Minute)
+		crawl(0, 5*time.Minute)
+		if got := text.String(); strings.Count(got, "WARN") != 1 || strings.Count(got, "has ended") != 1 || !strings.Contains(got, "remedy=") {
+			t.Errorf("one target: %s", got)
+		}
+		text.Reset()
+		if crawl(50, time.Minute); strings.Count(text.String(), "WARN") != linesPerMinute {
+			t.Errorf("many targets: %s", text.String())
+		}
+	})
+}

@@ -1,0 +1,326 @@
+package leasehttp_test
+
+import (
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/diagnosis"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/secret"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// diagnosed is a crawl of shop.test in virtual time, by default with six workers and twelve proxies.
+type diagnosed struct {
+	site             http.HandlerFunc
+	rules            []lease.Rule
+	sessions, logins bool // each worker has a session; it keeps its cookie, and logs in again after a 401
+	workers, proxies int
+}
+
+type countingStore struct {
+	*lease.Memory
+	*traffic.Ledger
+}
+
+// run returns the diagnosis every five seconds, and the number of pages that were those of their URL.
+func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagnosis, pages int) {
+	journal, ledger := new(diagnosis.Journal), traffic.NewLedger()
+	ledger.Watch(journal.Add)
+	store, err := lease.NewMemory(lease.Config{Observer: journal, Targets: c.rules})
+	testenv.Check(t, err)
+	if c.workers == 0 {
+		c.workers, c.proxies = 6, 12
+	}
+	for i := range c.proxies {
+		e := lease.Endpoint{Namespace: "default", Name: fmt.Sprint("p", i), Scheme: "http", Host: "192.0.2.1", Port: 3128, User: secret.New(fmt.Sprint(i))}
+		store.Set(lease.Candidate{Key: e.FullName(), Endpoint: e, MaxLeases: 10, Healthy: true})
+	}
+	config := leasehttp.Config{Store: countingStore{store, ledger}, Wait: time.Minute, Base: newPipes(t, c.site)}
+	if c.sessions {
+		config.Session = func(r *http.Request) string { return r.Header.Get("Worker") }
+	}
+	rt := newTransport(t, config)
+	ctx, stop := context.WithCancel(t.Context())
+	var paths, good atomic.Int32
+	var workers sync.WaitGroup
+	for i := range c.workers {
+		workers.Go(func() {
+			for cookie := ""; ctx.Err() == nil; time.Sleep(time.Duration(i+1) * time.Millisecond) {
+				path := fmt.Sprint("/", paths.Add(1))
+				if c.logins && cookie == "" {
+					path = "/login"
+				}
+				r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test"+path, nil)
+				if r.Header.Set("Worker", fmt.Sprint(i)); cookie != "" {
+					r.Header.Set("Cookie", cookie)
+				}
+				switch resp, body, err := send(t, rt, r); {
+				case err != nil:
+					time.Sleep(time.Second)
+				case resp.StatusCode == http.StatusUnauthorized, path == "/login":
+					cookie = resp.Header.Get("Set-Cookie")
+				case body == path, strings.Contains(body, "Product "+path+"<"):
+					good.Add(1)
+				}
+			}
+		})
+	}
+	for range length / (5 * time.Second) {
+		time.Sleep(5 * time.Second)
+		all = append(all, diagnosis.All(journal, store)[0])
+	}
+	stop()
+	workers.Wait()
+	time.Sleep(time.Minute) // for the answers under way
+	return all, int(good.Load())
+}
+
+// last returns the last diagnosis of a crawl that is made in a bubble of its own.
+func last(t *testing.T, length time.Duration, crawl func() diagnosed) (d traffic.Diagnosis, pages int) {
+	synctest.Test(t, func(t *testing.T) {
+		var all []traffic.Diagnosis
+		all, pages = crawl().run(t, length)
+		d = all[len(all)-1]
+	})
+	return d, pages
+}
+
+func firstFinding(d traffic.Diagnosis) traffic.Finding {
+	return append(d.Findings, traffic.Finding{})[0]
+}
+
+// siteOf returns a site that takes about half a second. It gets the address of the proxy, and the number of the page.
+func siteOf(answer func(w http.ResponseWriter, r *http.Request, address, page int)) http.HandlerFunc {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(1, 2))
+	return func(w http.ResponseWriter, r *http.Request) {
+		login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
+		address, _ := strconv.Atoi(strings.TrimSuffix(string(login), ":"))
+		page, _ := strconv.Atoi(r.URL.Path[1:])
+		mu.Lock()
+		delay := time.Duration(400+random.IntN(200)) * time.Millisecond
+		mu.Unlock()
+		time.Sleep(delay)
+		mu.Lock()
+		defer mu.Unlock()
+		w.Header().Set("Content-Type", "text/html")
+		answer(w, r, address, page)
+	}
+}
+
+func product(w http.ResponseWriter, page int) {
+	fmt.Fprintf(w, "<html><title>Shop</title><h1>Product /%d</h1></html>", page)
+}
+
+// blocking returns a site that gives each address 10 pages, and then refuses it for 20 seconds.
+func blocking(refuse func(w http.ResponseWriter, r *http.Request)) http.HandlerFunc {
+	g := newGate(limitedSite{Limit: "window", Interval: 2 * time.Second, Burst: 10, Block: 20 * time.Second, Counts: "address", Proxies: 12})
+	return siteOf(func(w http.ResponseWriter, r *http.Request, address, page int) {
+		if served, _ := g.visit(address); served {
+			product(w, page)
+		} else {
+			refuse(w, r)
+		}
+	})
+}
+
+func TestBlockPagesAreFoundAndTheirRulesHelp(t *testing.T) {
+	testenv.Long(t)
+	for flag, refuse := range map[string]func(http.ResponseWriter, *http.Request){
+		`'shop.test,blockedText=you are human'`: func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<title>Shop</title><p>Verify you are human. Request %d</p>", rand.Int())
+		},
+		`'shop.test,blockedText="Einen Moment, bitte=$(1)"'`: func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Encoding", "gzip")
+			z := gzip.NewWriter(w)
+			fmt.Fprintf(z, "<title>Einen Moment, bitte=$(1)</title><p>Zu viele Anfragen. ID %016x1</p>", rand.Int())
+			z.Close()
+		},
+		`shop.test,blockedRedirect=/warten`: func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "/warten?from="+r.URL.Path, http.StatusFound)
+		},
+	} {
+		d, before := last(t, 2*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse)} })
+		if f := firstFinding(d); f.Kind != "block_page" || f.Flag != "--rule "+flag || d.State != traffic.Failing {
+			t.Errorf("want --rule %s: %+v", flag, d)
+			continue
+		}
+		rule, _, err := manifest.ParseRule(strings.Trim(flag, "'"))
+		testenv.Check(t, err)
+		d, after := last(t, 2*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse), rules: []lease.Rule{rule}} })
+		if !strings.HasPrefix(firstFinding(d).Kind, "limit") || after < before/2 {
+			t.Errorf("with --rule %s: %d pages after %d, and %+v", flag, after, before, d)
+		}
+	}
+}
+
+// binding returns a site that revokes a cookie when it comes from another address.
+func binding() http.HandlerFunc {
+	homes, logins := map[string]int{}, 0
+	return siteOf(func(w http.ResponseWriter, r *http.Request, address, page int) {
+		switch home, known := homes[r.Header.Get("Cookie")]; {
+		case r.URL.Path == "/login":
+			logins++
+			homes[fmt.Sprint("id=", logins)] = address
+			w.Header().Set("Set-Cookie", fmt.Sprint("id=", logins))
+		case known && home == address:
+			product(w, page)
+		default:
+			delete(homes, r.Header.Get("Cookie"))
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})
+}
+
+func TestSessionsHelpWhereTheFindingAsksForThem(t *testing.T) {
+	testenv.Long(t)
+	d, before := last(t, time.Minute, func() diagnosed { return diagnosed{site: binding(), logins: true} })
+	if f := firstFinding(d); f.Kind != "login_bound_to_address" || !strings.Contains(f.Remedy, "session=") {
+		t.Errorf("%+v", d)
+	}
+	d, after := last(t, time.Minute, func() diagnosed { return diagnosed{site: binding(), logins: true, sessions: true} })
+	if d.State != traffic.Working || after < 3*before {
+		t.Errorf("with sessions: %d pages after %d, and %+v", after, before, d)
+	}
+}
+
+func TestFirstFinding(t *testing.T) {
+	testenv.Long(t)
+	for name, test := range map[string]struct {
+		kind   string
+		usable int
+		logins bool
+		status func(address, page int) int // 0 ends the connection
+	}{
+		"every address is forbidden": {kind: "client_refused", status: func(int, int) int { return 403 }},
+		"the account is locked": {kind: "all_refused", logins: true, status: func(_, page int) int {
+			return map[bool]int{true: 200, false: 403}[page < 100]
+		}},
+		"two addresses are banned": {kind: "banned", usable: 10, status: func(address, _ int) int {
+			return map[bool]int{true: 200, false: 403}[address >= 2]
+		}},
+		"a firewall drops three addresses": {kind: "unreachable", usable: 9, status: func(address, _ int) int {
+			return map[bool]int{true: 200}[address >= 3]
+		}},
+		"a firewall drops all addresses": {kind: "unreachable", status: func(_, page int) int { return map[bool]int{true: 200}[page < 100] }},
+		"a third of the pages fail": {kind: "site_errors", usable: 12, status: func(_, page int) int {
+			return map[bool]int{true: 200, false: 500}[page%3 > 0]
+		}},
+	} {
+		d, _ := last(t, time.Minute, func() diagnosed {
+			return diagnosed{logins: test.logins, site: siteOf(func(w http.ResponseWriter, _ *http.Request, address, page int) {
+				switch status := test.status(address, page); status {
+				case 0:
+					w.Header().Set("X-Squid-Error", "ERR_CONNECT_FAIL 110")
+					w.WriteHeader(http.StatusServiceUnavailable)
+				case http.StatusOK:
+					w.Header().Set("Set-Cookie", "id=1")
+					product(w, page)
+				default:
+					w.WriteHeader(status)
+				}
+			})}
+		})
+		f := firstFinding(d)
+		if f.Kind != test.kind || strings.Contains(fmt.Sprint(d), "addresses would help") || test.usable > 0 && d.UsableProxies != test.usable {
+			t.Errorf("%s: want %s: %+v", name, test.kind, d)
+		}
+	}
+}
+
+func TestHealthyCrawlsHaveNoFinding(t *testing.T) {
+	testenv.Long(t)
+	type answer = func(http.ResponseWriter, *http.Request)
+	for name, odd := range map[string]answer{
+		"404": http.NotFound,
+		"404 with status 200": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, "<title>Shop</title><h1>Page not found</h1>")
+		},
+		"single-page application": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `<title>Shop</title><noscript>Enable JavaScript</noscript><div id="root"></div><script src="/app.js"></script>`)
+		},
+		"login redirect": func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "/login?next="+r.URL.Path, http.StatusFound)
+		},
+	} {
+		for which, isOdd := range map[string]func(page int) bool{
+			"all pages":      func(int) bool { return true },
+			"4 of 10 pages":  func(page int) bool { return rand.New(rand.NewPCG(uint64(page), 0)).IntN(10) < 4 },
+			"whole sections": func(page int) bool { return page/150%2 == 1 },
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				all, _ := diagnosed{site: siteOf(func(w http.ResponseWriter, r *http.Request, _, page int) {
+					if isOdd(page) {
+						odd(w, r)
+					} else {
+						product(w, page)
+					}
+				})}.run(t, time.Minute)
+				if i := slices.IndexFunc(all, func(d traffic.Diagnosis) bool { return d.State != traffic.Working }); i >= 0 {
+					t.Errorf("%s for %s: %+v", name, which, all[i])
+				}
+			})
+		}
+	}
+}
+
+// limitKind returns the first finding on a site with a limit.
+func limitKind(t *testing.T, s limitedSite, length time.Duration) (kind string, pages int) {
+	d, pages := last(t, length, func() diagnosed {
+		c := diagnosed{site: newGate(s).ServeHTTP, workers: s.Workers, proxies: s.Proxies}
+		if s.Refusal == "text" {
+			c.rules = []lease.Rule{{Name: "shop.test", Blocked: lease.Signs{Text: blockText}}}
+		}
+		return c
+	})
+	return firstFinding(d).Kind, pages
+}
+
+func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
+	testenv.Long(t)
+	for want, s := range map[string]limitedSite{
+		"limit_per_address": {Counts: "address", Interval: 3 * time.Second, Burst: 5},
+		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
+	} {
+		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = "bucket", "429", 6, 12, time.Second/2
+		kind, before := limitKind(t, s, 3*time.Minute)
+		s.Proxies *= 2
+		_, after := limitKind(t, s, 3*time.Minute)
+		if kind != want || (2*after > 3*before) != (want == "limit_per_address") {
+			t.Errorf("%s, want %s; twice the addresses get %d pages after %d", kind, want, after, before)
+		}
+	}
+}
+
+// TestScopeOfLimits crawls random sites. The diagnosis may leave open whose requests they count, but may hardly ever be wrong.
+func TestScopeOfLimits(t *testing.T) {
+	testenv.Long(t)
+	results, sites := map[string]int{}, 3**drawnSites
+	for seed := range sites {
+		s := drawSite(seed)
+		kind, _ := limitKind(t, s, 90*time.Second)
+		results[s.Counts+": "+kind]++
+	}
+	t.Log(results)
+	right := results["address: limit_per_address"] + results["all: limit_in_total"]
+	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["all: limit_per_address"]
+	if right < sites/8 || wrong > 1+sites/20 {
+		t.Errorf("of %d sites, %d are right and %d wrong", sites, right, wrong)
+	}
+}
