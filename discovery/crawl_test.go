@@ -131,7 +131,10 @@ func TestHostileTargetsStayText(t *testing.T) {
 	c := newCrawling(t, 1)
 	c.keys[0] = hostile
 	c.ban(0, "\x1b\u202e"+hostile)
-	c.says("/", "<script>alert(1)</script>")
+	c.Traffic.AddTraffic(t.Context(), traffic.Batch{Observations: []traffic.Observation{{
+		Target: "shop.test", Result: traffic.OK, Count: 9, Suspect: traffic.Suspect{Title: "\x1b\u202e" + hostile, Text: hostile},
+	}}})
+	c.says("/", "<script>alert(1)</script>", "shop.test may be sending a block page")
 	if body := c.page("/").Body.String(); strings.Count(body, "<script") != 1 || strings.Contains(body, "<img") || strings.ContainsAny(body, "\x1b\u202e") {
 		t.Errorf("the text is markup:\n%s", body)
 	}
@@ -167,7 +170,7 @@ func (c *crawling) anHour() {
 		for i, target := range []string{"shop.example", "news.example", "real-estate-listings.example", "jobs.example", "maps.example"} {
 			for p := range 10 {
 				n := (50 + min(minute, 20) + random.Int64N(40)) / int64(i+1)
-				lost, unserved := n*int64(i/4)/4+random.Int64N(2), n*trouble/14
+				lost, unserved := n*int64(i/4)/20+random.Int64N(2)*int64(1-min(i, 1)), n*trouble/14
 				c.count(p, target, traffic.Counts{Requests: n, Successes: n - lost - unserved, Unserved: unserved,
 					Retries: n * (trouble + int64(max(0, 4-p))*2) / 40, Received: n * 84_000, WaitMillis: n * (90 + 600*trouble)})
 			}
@@ -181,13 +184,20 @@ func (c *crawling) anHour() {
 func TestCrawlInABrowser(t *testing.T) {
 	b := startBrowser(t)
 	for _, proxies := range []int{10, 10_000} {
-		var page []byte
+		var page, blocked []byte
 		synctest.Test(t, func(t *testing.T) {
 			c := newCrawling(t, proxies)
 			c.anHour()
 			page = c.page("/").Body.Bytes()
+			c.Traffic.AddTraffic(c.t.Context(), traffic.Batch{Observations: []traffic.Observation{{
+				Target: "shop.example", Proxy: c.keys[5], Result: traffic.OK, Status: 200, Count: 340,
+				Suspect: traffic.Suspect{Status: 200, Title: "Robot Check", Text: "Robot Check"},
+			}}})
+			blocked = c.page("/").Body.Bytes()
 		})
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(page) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Write(map[bool][]byte{false: page, true: blocked}[r.URL.Path == "/blocked"])
+		}))
 		t.Cleanup(server.Close)
 		b.open(server.URL)
 		b.looksWell(fmt.Sprint("crawl-", proxies))
@@ -199,5 +209,21 @@ func TestCrawlInABrowser(t *testing.T) {
 			b.holds(`[document.documentElement, document.querySelector('#list')].every((e) => e.scrollWidth <= e.clientWidth)`)
 		}
 		b.holds(`!document.querySelector('#list thead').textContent.includes('Namespace')`)
+		if proxies == 10 {
+			b.open(server.URL + "/blocked")
+			b.reads(".flag", "--rule 'shop.example,blockedText=Robot Check'")
+			b.looksWell("findings")
+		}
 	}
+}
+
+func TestLongTargetNameShiftsNothing(t *testing.T) {
+	b, c := startBrowser(t), newCrawling(t, 2)
+	c.count(0, strings.Repeat("w", 250), traffic.Counts{Requests: 100, Successes: 50})
+	server := httptest.NewServer(handler(t, c.Config))
+	t.Cleanup(server.Close)
+	b.open(server.URL)
+	b.looksWell("long-target")
+	b.holds(`document.querySelector('#targets').offsetTop === document.querySelector('#worst').offsetTop`)
+	b.holds(`document.querySelector('.target').offsetHeight < 30`)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 func TestPacingReachesTheStore(t *testing.T) {
@@ -36,6 +37,26 @@ func TestPacingReachesTheStore(t *testing.T) {
 	list, err := c.ListTargets(ctx)
 	if got := list.Targets; len(got) != 3 || got[0].Rule.IntervalSeconds != 3600 || got[2].Learned.IntervalSeconds != 1 {
 		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestReleasedServerGetsTheCountsThatItKnows(t *testing.T) {
+	batches := make(chan string, 2)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "pageless") || strings.Contains(string(body), "observations") {
+			http.Error(w, `{"error":"invalid_request","message":"unknown field \"pageless\""}`, http.StatusBadRequest)
+		} else {
+			batches <- string(body)
+			w.WriteHeader(http.StatusNoContent)
+		}
+	}))
+	defer server.Close()
+	c := newClient(t, client.Config{BaseURL: server.URL})
+	counts := traffic.Batch{Entries: []traffic.Entry{{Counts: traffic.Counts{Requests: 7, Successes: 7, Pageless: 2}}}}
+	testenv.Check(t, c.AddTraffic(t.Context(), counts))
+	testenv.Check(t, c.AddTraffic(t.Context(), traffic.Batch{Observations: []traffic.Observation{{Count: 1}}}))
+	if got := <-batches; !strings.Contains(got, `"requests":7`) || len(batches) > 0 || counts.Entries[0].Pageless != 2 {
+		t.Errorf("the server got %s and %d more", got, len(batches))
 	}
 }
 

@@ -30,6 +30,7 @@ type Look struct {
 	// print is equal for answers that are the same but for their IDs. It is 0 if the answer is too large for a block page.
 	print   uint64
 	repute  repute
+	login   bool // it asks for a password
 	suspect traffic.Suspect
 }
 
@@ -42,11 +43,17 @@ const (
 	alarming
 )
 
+// IsLarge reports whether the first [SmallPage] bytes of a body show, without decompression, that it is too large for a block page.
+func IsLarge(h http.Header, body []byte) bool {
+	return len(body) >= SmallPage || h.Get("Content-Encoding") != "" && len(body) >= SmallPage/2
+}
+
 // LookAtPage describes a page by the first [SmallPage] bytes of its body, as the site has sent them.
 func LookAtPage(resp *http.Response, body []byte) Look {
 	decoded := decode(resp.Header, body, SmallPage)
 	p := read(decoded)
 	l := Look{suspect: traffic.Suspect{Status: resp.StatusCode, Title: quote(p.title)}}
+	l.login = p.password
 	if len(body) >= SmallPage || len(decoded) >= SmallPage || len(p.text) > maxText {
 		return l
 	}
@@ -72,7 +79,7 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 func LookAtRedirect(status int, to *url.URL) Look {
 	path, l := cmp.Or(to.EscapedPath(), "/"), Look{}
 	switch {
-	case path == "/", find(path, []string{"login", "logon", "signin", "sign-in", "sign_in", "auth", "sso", "404", "found"}) != "":
+	case path == "/", find(path, []string{"login", "logon", "signin", "sign-in", "sign_in", "auth", "sso", "account", "session", "404", "found"}) != "":
 		l.repute = innocent
 	case find(path, []string{"captcha", "/sorry/", "/blocked", "denied", "ratelimit", "rate-limit"}) != "":
 		l.repute, path = alarming, beforeID(path)
@@ -92,7 +99,7 @@ func alarmingPhrases() []string {
 }
 
 func innocentPhrases() []string {
-	return []string{"not found", "404", "not exist", "no longer", "no results", "log in", "login", "sign in", "loading"}
+	return []string{"not found", "404", "not exist", "no longer", "no results", "expired", "removed", "log in", "login", "sign in", "loading"}
 }
 
 // find returns the first of some phrases in lower case that a text has, as the text spells it, or "".

@@ -19,8 +19,9 @@ const (
 	manyURLs = 8
 	// byChance is the probability below which a series is not taken for chance.
 	byChance = 1e-6
-	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic.
-	looksPerSecond = 100
+	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic. A large one shows only which titles good
+	// pages have, so a few are enough.
+	looksPerSecond, largePerSecond = 100, 2
 )
 
 // Watch notices when many different URLs of a target get the same small page, or a redirect to one place.
@@ -34,14 +35,15 @@ const (
 //
 // The zero value is ready, and safe for concurrent use.
 type Watch struct {
-	mu      sync.Mutex
-	targets map[string]*target
-	second  time.Time // of looks
-	looks   int
+	mu           sync.Mutex
+	targets      map[string]*target
+	second       time.Time // of the counts
+	looks, large int
 }
 
 type target struct {
 	answers []answer // oldest first
+	login   uint64   // the print of a redirect that has led to a form for a password
 }
 
 type answer struct {
@@ -49,30 +51,46 @@ type answer struct {
 	at                       time.Time
 }
 
-// MayLook reports whether there is time to look at one more page.
-func (w *Watch) MayLook() bool {
+// MayLook reports whether there is time to look at one more answer.
+func (w *Watch) MayLook() bool { return w.spend(&w.looks, looksPerSecond) }
+
+// MayReadLarge reports whether there is also time to read a large page.
+func (w *Watch) MayReadLarge() bool { return w.spend(&w.large, largePerSecond) }
+
+func (w *Watch) spend(count *int, limit int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.second) >= time.Second {
-		w.second, w.looks = time.Now(), 0
+		w.second, w.looks, w.large = time.Now(), 0, 0
 	}
-	w.looks++
-	return w.looks <= looksPerSecond
+	*count++
+	return *count <= limit
+}
+
+// Request is the request that an answer belongs to.
+type Request struct {
+	Target, Proxy string
+	URL           *url.URL
+	// Session reports whether it has a session, whose URLs and login then go with one address.
+	Session bool
 }
 
 // Add takes the answer to a request, and describes it if it is suspected.
-func (w *Watch) Add(name, proxy string, u *url.URL, l Look) traffic.Suspect {
-	a := answer{l.print, digest(l.suspect.Title), digest(u.String()), digest(proxy), time.Now()}
-	followed := LookAtRedirect(0, u).print
+func (w *Watch) Add(r Request, l Look) traffic.Suspect {
+	a := answer{l.print, digest(l.suspect.Title), digest(r.URL.String()), digest(r.Proxy), time.Now()}
+	followed := LookAtRedirect(0, r.URL).print
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t := w.target(name)
+	t := w.target(r.Target)
 	if len(t.like(followed)) > 1 { // the client follows a redirect that is counted already
+		if l.login {
+			t.login = followed
+		}
 		return traffic.Suspect{}
 	}
 	t.answers = slices.DeleteFunc(t.answers, func(old answer) bool { return a.at.Sub(old.at) > memory })
 	t.answers = append(slices.Delete(t.answers, 0, max(0, len(t.answers)+1-maxAnswers)), a)
-	if len(t.like(a.print)) < manyURLs || !t.suspects(l) {
+	if len(t.like(a.print)) < manyURLs || !t.suspects(l, r.Session) {
 		return traffic.Suspect{}
 	}
 	if l.suspect.Text == l.suspect.Title && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.print != a.print }) {
@@ -119,13 +137,12 @@ func (t *target) like(print uint64) (urls []uint64) {
 	return urls
 }
 
-func (t *target) suspects(l Look) bool {
-	switch l.repute {
-	case alarming:
+func (t *target) suspects(l Look, session bool) bool {
+	switch {
+	case l.repute == innocent, l.print == t.login:
+		return !session && t.singlesOut(l.print)
+	case l.repute == alarming:
 		return true
-	case innocent:
-		return t.singlesOut(l.print)
-	case neutral:
 	}
 	return t.comesInSeries(l.print) || t.singlesOut(l.print)
 }

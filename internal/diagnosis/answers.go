@@ -35,9 +35,9 @@ func (f *Facts) blockPage() finding {
 		field = "blockedText=" + ruleText(s.Text)
 	}
 	one := found(traffic.Failing, "block_page", f.site()+" may be sending a block page",
-		fmt.Sprintf("Many different URLs get %s (status %d): at least %d of %d answers in the last minute.",
+		fmt.Sprintf("Many different URLs get %s (status %d): at least %d of the last %d answers.",
 			what, s.Status, m.Suspected, max(m.Suspected, m.answered())),
-		"Look at one of these answers. If it is a block page, give it a sign: the fleet then slows down, and retries through another proxy.")
+		"Look at one of them. If it is a block page, give it a sign: the fleet then slows down and tries another proxy.")
 	if field == "" || s.Redirect == "/" {
 		one.Remedy += " The sign is blockedText in the rule of the target, with words that only this page has."
 		return one

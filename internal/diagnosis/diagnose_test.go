@@ -16,7 +16,7 @@ var noon = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 // healthy returns the facts of a crawl that works.
 func healthy() Facts {
 	return Facts{
-		Target: "shop.test", Now: noon, LastAnswer: noon, Healthy: 12, Used: 12,
+		Target: "shop.test", Now: noon, LastAnswer: noon, Healthy: 12, Used: 12, Span: time.Minute,
 		Minute: Tally{Counts: traffic.Counts{Requests: 300, Successes: 300}, Grants: 300, Served: 300},
 	}
 }
@@ -69,7 +69,7 @@ func TestDiagnose(t *testing.T) {
 		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
 		"a pace that hinders no request": {func(f *Facts) { f.Interval, f.Scope.votes[own] = time.Second, 9 }, "working", ""},
 
-		"limit for each address":       {limited(own), "slowed limit_per_address", "12 proxies can get about 360 pages a minute"},
+		"limit for each address":       {limited(own), "slowed limit_per_address", "12 proxies, the fleet can get about 330 pages a minute"},
 		"limit, and few sessions":      {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
 		"limit for all":                {limited(shared), "slowed limit_in_total", "More addresses would not help"},
 		"limit for a network":          {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "other networks"},

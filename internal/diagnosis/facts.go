@@ -1,6 +1,6 @@
 // Package diagnosis says why a crawl goes wrong, and what to do.
 //
-// A [Journal] follows the lease store and the counts of the request path, and [Gather] adds the state of the store. [Diagnose], a pure
+// A [Journal] follows the lease store and the counts of the request path, and [All] adds the state of the store. [Diagnose], a pure
 // function, turns the resulting [Facts] about one target into findings. Pages, logs and commands only show its result.
 //
 // A wrong finding does more harm than none. Each one therefore says only what its evidence shows, and names what is still unknown.
@@ -17,8 +17,9 @@ import (
 type Facts struct {
 	Target string
 	Now    time.Time
-	// Minute has the sums of the last minute.
+	// Minute has the sums of the last minute. Span is the time that they cover, which is shorter for a new target.
 	Minute Tally
+	Span   time.Duration
 	// LastAnswer is when the site has last answered through any proxy, with whatever status.
 	LastAnswer time.Time
 

@@ -17,7 +17,7 @@ const longCooldown = 2 * time.Minute
 // busiest target.
 func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 	var all []traffic.Diagnosis
-	for _, f := range Gather(j, store) {
+	for _, f := range gather(j, store) {
 		all = append(all, Diagnose(*f))
 	}
 	states := []traffic.State{traffic.Failing, traffic.Slowed, traffic.Unknown, traffic.Working, traffic.Idle}
@@ -27,8 +27,8 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 	return all
 }
 
-// Gather returns the facts by target.
-func Gather(j *Journal, store *lease.Memory) map[string]*Facts {
+// gather returns the facts by target.
+func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 	now := time.Now()
 	all, available := j.facts(now), store.Availability()
 	for target := range available.Cooling {
@@ -50,13 +50,25 @@ func Gather(j *Journal, store *lease.Memory) map[string]*Facts {
 	for _, r := range store.Rules() {
 		rules[r.Name] = lease.Signs{Text: r.Name}
 	}
-	gone := func(p Proxy) bool { return !store.Offered(p.Name) }
+	gone := outOfService(store, available)
 	for target, f := range all {
 		f.Healthy, f.Cooling, f.HasRule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target) != lease.Signs{}
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	}
 	return all
+}
+
+// outOfService returns a function that reports whether a proxy is missing from the healthy ones. It asks the store once for each.
+func outOfService(store *lease.Memory, available lease.Availability) func(Proxy) bool {
+	known := map[string]bool{}
+	return func(p Proxy) bool {
+		if _, ok := known[p.Name]; !ok {
+			_, closed := available.Closed[p.Name]
+			known[p.Name] = closed || !store.Offered(p.Name) || available.Held[p.Name] && !store.View(p.Name).SuspendedUntil.IsZero()
+		}
+		return known[p.Name]
+	}
 }
 
 func (f *Facts) addCooldown(c lease.CooldownInfo, j *Journal) {

@@ -39,7 +39,7 @@ func (j *Journal) update(target string, change func(r *record, now time.Time)) {
 			j.targets = map[string]*list.Element{}
 		}
 		target = strings.Clone(target) // it may be part of a long URL
-		e = j.order.PushBack(&record{target: target, proxies: map[string]*pair{}})
+		e = j.order.PushBack(&record{target: target, began: now, proxies: map[string]*pair{}})
 		j.targets[target] = e
 	}
 	j.order.MoveToBack(e)

@@ -7,8 +7,8 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// lateShare is the part of the requests, one in so many, from which late answers are a finding.
-const lateShare = 50
+// rareShare is the part of the requests, one in so many, below which refusals and late answers cost nothing worth a finding.
+const rareShare = 50
 
 // stalledAfter is the time without a page after which the learned pace says nothing about the pages to come.
 const stalledAfter = 15 * time.Second
@@ -16,7 +16,8 @@ const stalledAfter = 15 * time.Second
 // limit finds a site whose limit holds the crawl back now.
 func (f *Facts) limit() finding {
 	m, resting := f.Minute, f.Cooling > len(f.Banned)+len(f.Unreached)
-	if !(f.Interval > 0 && (f.waitsLong() || m.Refusals >= several) || m.Limits >= several || m.Limits > 0 && resting && f.usable() == 0) {
+	frequent := m.Limits >= several && rareShare*m.Limits >= m.requests()
+	if !(f.Interval > 0 && (f.waitsLong() || m.Refusals >= several) || frequent || m.Limits > 0 && resting && f.usable() == 0) {
 		return finding{}
 	}
 	one, evidence := f.scopeOfLimit(), f.paceEvidence()
@@ -35,7 +36,8 @@ func (f *Facts) stalled() bool {
 
 func (f *Facts) paceEvidence() string {
 	m := f.Minute
-	text := fmt.Sprintf("The last minute had %s and %s.", count(m.pages(), "page", "pages"), count(m.refusals(), "refusal", "refusals"))
+	text := "The last minute had " + count(m.pages(), "page", "pages") +
+		choose(m.refusals() > 0, " and "+count(m.refusals(), "refusal", "refusals")+".", ", and requests wait after earlier refusals.")
 	switch {
 	case f.stalled():
 		return text + " The site has refused every attempt for " + span(f.Now.Sub(f.Series.Since)) + "."
@@ -45,13 +47,18 @@ func (f *Facts) paceEvidence() string {
 	return text
 }
 
-// yield says what the fleet can get at the learned pace.
+// yield says what the fleet can get. The learned pace keeps trying shorter intervals, so it counts only as far as pages bear it out.
 func (f *Facts) yield() string {
+	const headroom = 1.1
 	proxies := f.Healthy - len(f.Banned) - len(f.Unreached)
-	if f.Interval == 0 || f.stalled() || proxies <= 0 {
+	if f.Interval < time.Minute/2 { // each proxy that the crawl can get has had a request
+		proxies = min(proxies, f.Used)
+	}
+	if f.Interval == 0 || f.stalled() || proxies <= 0 || f.Used == 0 || f.Span == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" At that pace, %s can get about %.0f pages a minute.", count(proxies, "proxy", "proxies"), float64(proxies)/f.Interval.Minutes())
+	each := min(1/f.Interval.Minutes(), headroom*float64(f.Minute.pages())/f.Span.Minutes()/float64(min(f.Used, proxies)))
+	return fmt.Sprintf(" With %s, the fleet can get about %.0f pages a minute.", count(proxies, "proxy", "proxies"), float64(proxies)*each)
 }
 
 func (f *Facts) scopeOfLimit() finding {
@@ -62,9 +69,9 @@ func (f *Facts) scopeOfLimit() finding {
 			"Some addresses are refused after far fewer pages than others get, as if the site counted by network.",
 			"More addresses would help only if they are in other networks than the present ones.")
 	case s.isShared():
-		return found(traffic.Slowed, "limit_in_total", f.site()+" limits all addresses together",
+		return found(traffic.Slowed, "limit_in_total", f.site()+" limits "+choose(s.widespread, "all", "several")+" addresses together",
 			"It refuses addresses that have had fewer pages than others that it serves.",
-			"More addresses would not help, unless all are in one network. The site may count by login, key or client: "+
+			"More addresses would not help, unless the site counts by network and they are in another one. It may count by login or key: "+
 				"crawl at this rate, or ask it for a higher limit.")
 	case s.isOwn():
 		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address",
@@ -84,8 +91,9 @@ func (f *Facts) scopeOfLimit() finding {
 }
 
 func (f *Facts) moreAddresses() string {
-	if idle := f.usable() - f.Used; 4*idle >= f.Healthy && idle > 0 {
-		return fmt.Sprintf("More addresses would help, but the crawl uses only %d of %d proxies: give it more sessions or connections first.", f.Used, f.Healthy)
+	if idle := f.usable() - f.Used; 4*idle >= f.Healthy && idle > 0 && f.Interval < time.Minute/2 {
+		return fmt.Sprintf("More addresses would help, but the crawl uses only %d of %d proxies. "+
+			"Unless its selector or their role as fallbacks excludes the others, give it more sessions first.", f.Used, f.Healthy)
 	}
 	return "More addresses would help: add proxies, or enlarge the pool. The fleet keeps the pace by itself."
 }
@@ -93,7 +101,7 @@ func (f *Facts) moreAddresses() string {
 // delays finds late answers that the fleet does not take for a limit, or not yet.
 func (f *Facts) delays(limited bool) finding {
 	m := f.Minute
-	if limited || m.Late < 2*several || lateShare*m.Late < m.Requests {
+	if limited || m.Late < 2*several || rareShare*m.Late < m.Requests {
 		return finding{}
 	}
 	return found(traffic.Slowed, "late_answers", "Some answers of "+f.site()+" come late",

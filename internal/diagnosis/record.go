@@ -16,7 +16,7 @@ const (
 	maxProxies = maxPairs / 4
 	// maxObstacles are kept, until no request has waited for obstacleMemory.
 	maxObstacles, obstacleMemory = 9, 10 * time.Second
-	// A proxy does not reach a site if several attempts in a row have failed, or one that took until nothing had answered for silence.
+	// A proxy does not reach a site if several attempts in a row have failed, or one after no proxy had an answer for silence.
 	silence = 10 * time.Second
 	// troubleMemory is how long a failure counts that is not repeated, and not refuted.
 	troubleMemory = 10 * time.Minute
@@ -31,8 +31,8 @@ const (
 
 // record is the recent past of one target.
 type record struct {
-	target string
-	used   time.Time
+	target      string
+	began, used time.Time
 
 	minute   [slots]Tally
 	advanced time.Time // selects the current slot
@@ -62,6 +62,7 @@ type pair struct {
 
 	failures     int64 // attempts in a row that have not got through
 	since, until time.Time
+	outdone      bool // another proxy has had an answer between them, so that an outage of the site is not the cause
 }
 
 func slotOf(t time.Time) int64 { return t.UnixNano() / int64(slotLength) }
@@ -153,7 +154,7 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 		return
 	}
 	if o.Result == traffic.Failed && o.Status == 0 {
-		p.fail(o.Count, now)
+		p.fail(o.Count, r.lastAnswer, now)
 		return
 	}
 	r.answered(p, now)
@@ -174,11 +175,11 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	}
 }
 
-func (p *pair) fail(n int64, now time.Time) {
+func (p *pair) fail(n int64, lastAnswer, now time.Time) {
 	if p.failures == 0 || now.Sub(p.until) > troubleMemory {
 		p.failures, p.since = 0, now
 	}
-	p.failures, p.until = p.failures+n, now
+	p.failures, p.until, p.outdone = p.failures+n, now, lastAnswer.After(p.since)
 }
 
 func (r *record) observeMove(o traffic.Observation, now time.Time) {
@@ -201,6 +202,7 @@ func (r *record) facts(now time.Time) *Facts {
 	f := &Facts{
 		Target: r.target, Now: now, LastAnswer: r.lastAnswer, Series: r.series[observed], Scope: r.scope.evidence(now),
 		Suspect: r.suspect, Status: r.status, Waiting: r.waiting,
+		Span: min(now.Sub(r.began), (slots-1)*slotLength+time.Duration(now.UnixNano()%int64(slotLength))),
 	}
 	for _, t := range r.minute {
 		f.Minute = f.Minute.plus(t)
@@ -226,7 +228,7 @@ func (r *record) addProxies(f *Facts) {
 		if f.Now.Sub(p.tunneled) <= time.Minute {
 			f.Tunneling++
 		}
-		lasting := p.failures >= several && p.until.After(p.since) || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
+		lasting := p.failures >= several && p.outdone || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
 		if lasting && f.Now.Sub(p.until) <= troubleMemory {
 			f.Unreached = append(f.Unreached, Proxy{Name: name, Since: p.since, Served: p.reached})
 		}

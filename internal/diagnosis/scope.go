@@ -188,13 +188,16 @@ type Scope struct {
 	votes [shared + 1]int
 	// uneven reports whether some addresses get far more pages than those that share a limit.
 	uneven bool
+	// widespread reports whether nearly all addresses have been refused.
+	widespread bool
 }
 
 // evidence counts the votes.
 func (s *scope) evidence(now time.Time) (e Scope) {
 	s.settle(now)
-	sharing := map[*address]bool{}
+	sharing, refused := map[*address]bool{}, map[*address]bool{}
 	for _, b := range s.ballots {
+		refused[b.of] = true
 		switch earlier := len(b.of.before(b.sent)); {
 		case b.vote == doubtful && earlier < len(b.of.marks):
 			e.votes[shared]++
@@ -203,6 +206,7 @@ func (s *scope) evidence(now time.Time) (e Scope) {
 			e.votes[b.vote]++
 		}
 	}
+	e.widespread = 4*len(refused) >= 3*len(s.addresses)
 	e.uneven = len(sharing) >= several && s.outdone(sharing, now)
 	return e
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxName  = 64 // characters of a target in a sentence
+	maxName  = 40 // characters of a target in a sentence
 	maxNamed = 4  // proxies that a sentence names
 )
 

@@ -153,14 +153,17 @@ func (o *observer) suspect(x *exchange) traffic.Suspect {
 	var look blockpage.Look
 	switch to, err := x.resp.Location(); {
 	case x.sample != nil:
-		look = blockpage.LookAtPage(x.resp, x.sample.bytes())
+		if body := x.sample.bytes(); !blockpage.IsLarge(x.resp.Header, body) || o.pages.MayReadLarge() {
+			look = blockpage.LookAtPage(x.resp, body)
+		}
 	case err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && o.pages.MayLook():
 		look = blockpage.LookAtRedirect(x.resp.StatusCode, to)
-	case isPage(x.resp) && !isHTML(x.resp) && o.pages.MayLook():
+	case isPage(x.resp) && !isHTML(x.resp) && o.pages.MayLook(): // an ordinary answer
 	default:
 		return traffic.Suspect{}
 	}
-	return o.pages.Add(x.route.request.Target, x.attempt.Proxy, x.request.URL, look)
+	r := &x.route.request
+	return o.pages.Add(blockpage.Request{Target: r.Target, Proxy: x.attempt.Proxy, URL: x.request.URL, Session: r.Session != ""}, look)
 }
 
 // isPage reports whether a response is a success with content of its own.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -216,6 +218,36 @@ func TestExplain(t *testing.T) {
 	got = calling(t, api(t), "explain", "two")
 	if want := "proxyfleet: default/two: proxy not found (404 unknown_proxy): \"proxyfleet get proxies --all-namespaces\" lists all proxies\n"; got.code != cli.ExitFailure || got.stderr != want {
 		t.Errorf("of the unknown: %+v", got)
+	}
+}
+
+func TestExplainTarget(t *testing.T) {
+	c := api(t)
+	c.Diagnoses = func() []traffic.Diagnosis {
+		return []traffic.Diagnosis{{Target: "shop.test", State: traffic.Failing, Findings: []traffic.Finding{{Kind: "block_page", Cause: hostile, Flag: "--rule x"}}}, {Target: "api"}}
+	}
+	for _, name := range []string{"target/shop.test", "target/WWW.shop.test"} {
+		got := calling(t, c, "explain", name).stdout
+		if !strings.HasPrefix(got, "Target shop.test is failing.") || !strings.Contains(got, "--rule x") || strings.ContainsAny(got, "\x1b\u009b\a") {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+	if got := calling(t, c, "get", "targets").stdout; !strings.HasSuffix(got, "failing   block_page\n") {
+		t.Errorf("the list: %q", got)
+	}
+	if got := calling(t, c, "explain", "target/news.test"); got.code != cli.ExitFailure || !strings.Contains(got.stderr, "get targets") {
+		t.Errorf("of the unknown: %+v", got)
+	}
+
+	namesake := proxy.Key{Namespace: "target", Name: "api"}
+	if _, err := c.Proxies.(*proxy.Memory).Put(t.Context(), namesake, proxy.Declaration{Spec: proxy.Spec{Provider: "cloud"}}, "test"); err != nil {
+		t.Fatal(err)
+	}
+	if got := calling(t, c, "explain", "target/api"); !strings.HasPrefix(got.stdout, "target/api is Pending") {
+		t.Errorf("the proxy of that name: %+v", got)
+	}
+	if got := calling(t, c, "explain", "target/api", "-n", "default"); !strings.HasPrefix(got.stdout, "Target api") {
+		t.Errorf("the target beside it: %+v", got)
 	}
 }
 

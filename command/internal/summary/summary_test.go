@@ -36,6 +36,26 @@ a .test     1       0          0        -       0 B
 	}
 }
 
+func TestRedirectsAndClientErrorsAreNoPagesAndFindingsFollow(t *testing.T) {
+	got := printed(Crawl{
+		Targets: []traffic.Row{{Name: "shop.test", Total: traffic.Counts{Requests: 9, Successes: 9, Pageless: 4}}},
+		Diagnoses: []traffic.Diagnosis{{Findings: []traffic.Finding{
+			{Cause: "shop.test\x1b limits", Evidence: "It refuses.", Remedy: "Slow down.", Flag: "--rule shop.test,rate=1"},
+		}}},
+	})
+	const want = `SITE        PAGES   REFUSALS   FAILED   PACE   BYTES   3XX/4XX
+shop.test   5       0          0        -      0 B     4
+
+shop.test  limits
+  Evidence   It refuses.
+  Remedy     Slow down.
+             --rule shop.test,rate=1
+`
+	if got != want {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
+
 func TestTableStaysShortAndTunnelsAreNoPages(t *testing.T) {
 	var c Crawl
 	for i := range 100 {

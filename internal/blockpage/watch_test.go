@@ -1,0 +1,116 @@
+package blockpage
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+func pageOf(body string) Look {
+	return LookAtPage(&http.Response{StatusCode: http.StatusOK}, []byte(body))
+}
+
+func redirectTo(path string) Look {
+	return LookAtRedirect(http.StatusFound, &url.URL{Host: "shop.test", Path: path})
+}
+
+func request(proxy int, path string) Request {
+	return Request{Target: "shop.test", Proxy: fmt.Sprint(proxy), URL: &url.URL{Host: "shop.test", Path: path}}
+}
+
+// block gives four addresses 40 good pages, and then the same answer 40 times. It returns the last suspicion.
+func block(w *Watch, l Look) (last traffic.Suspect) {
+	for i := range 80 {
+		look := pageOf(fmt.Sprint("<title>Shop</title>Product ", i))
+		if i >= 40 {
+			look = l
+		}
+		last = w.Add(request(i%4, fmt.Sprint("/", i)), look)
+	}
+	return last
+}
+
+func TestSuspects(t *testing.T) {
+	for want, l := range map[traffic.Suspect]Look{
+		{Status: 200, Title: "Bitte warten", Text: "Bitte warten"}: pageOf("<title>\n Bitte warten </title>Gleich geht es weiter"),
+		{Status: 200, Title: "Shop"}:                               pageOf("<title>Shop</title>The title is that of good pages too"),
+		{Status: 200, Title: "Q & A"}:                              pageOf("<title>Q &amp; A</title>The body does not have the title as it reads"),
+		{Status: 200, Title: "Shop", Text: "Not a Robot"}:          pageOf("<title>Shop</title>I am Not a Robot"),
+		{Status: 302, Redirect: "/captcha/"}:                       redirectTo("/captcha/8f14e45fceea167a"),
+		{}:                                                         pageOf("<title>Access denied</title>" + strings.Repeat("An article. ", 200)),
+	} {
+		if got := block(new(Watch), l); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestOneURLIsNotManyURLs(t *testing.T) {
+	var w Watch
+	for i := range 50 {
+		if got := w.Add(request(i, "/"), pageOf("Verify you are human")); got != (traffic.Suspect{}) {
+			t.Fatalf("%+v", got)
+		}
+	}
+}
+
+func TestALoginIsKnownByItsForm(t *testing.T) {
+	var w Watch
+	if block(&w, redirectTo("/anmelden")).Redirect == "" {
+		t.Error("a series of redirects to an unknown place is not suspected")
+	}
+	w.Add(request(0, "/anmelden"), pageOf(`<input type="password">`))
+	if got := block(&w, redirectTo("/anmelden")); got != (traffic.Suspect{}) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestALoginThatOnlyOneAddressGetsIsSuspected(t *testing.T) {
+	for _, session := range []bool{false, true} {
+		var w Watch
+		var last traffic.Suspect
+		for i := range 81 {
+			r, l := request(i%4, fmt.Sprint("/", i)), Look{}
+			if r.Session = session; i%4 == 0 {
+				l = redirectTo("/login")
+			}
+			last = w.Add(r, l)
+		}
+		if (last.Redirect == "") != session {
+			t.Errorf("with session %v: %+v", session, last)
+		}
+	}
+}
+
+func TestWatchIsBounded(t *testing.T) {
+	var w Watch
+	for i := range 4 * maxTargets {
+		w.Add(Request{Target: fmt.Sprint(i), URL: new(url.URL)}, Look{})
+		w.Add(request(i, fmt.Sprint("/", i)), Look{})
+	}
+	if len(w.targets) > maxTargets || len(w.targets["shop.test"].answers) > maxAnswers {
+		t.Errorf("%d targets, and %d answers of one", len(w.targets), len(w.targets["shop.test"].answers))
+	}
+}
+
+func FuzzLookAtPage(f *testing.F) {
+	var bomb bytes.Buffer
+	z := gzip.NewWriter(&bomb)
+	z.Write([]byte("<title>" + strings.Repeat("a", 1<<22)))
+	z.Close()
+	f.Add(bomb.Bytes())
+	f.Add([]byte("<title>a\x1b[2J\xff\u202e</title>İ verify you are human"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		s := LookAtPage(&http.Response{Header: http.Header{"Content-Encoding": {"gzip"}}}, body).suspect
+		if text := s.Title + s.Text; len(text) > 2*(maxQuote+4) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			t.Errorf("%q", text)
+		}
+	})
+}
