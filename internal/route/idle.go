@@ -18,6 +18,8 @@ const (
 	poolAttribute = "pool"
 	// idleInterval is how often the holders are examined. A tunnel must have been silent for as long to be idle.
 	idleInterval = 500 * time.Millisecond
+	// maxFarewell is the size of the alerts with which both sides close a TLS connection.
+	maxFarewell = 64
 	// maxMarks bounds the leases of one call.
 	maxMarks = 500
 	// idleMemory is how long a router remembers the pauses in a target's tunnels, and that its store is too old.
@@ -164,10 +166,12 @@ func (t *Tunnel) isIdle() bool {
 	return t.notePause() >= max(idleInterval, t.route.rt.pauses.Get(t.route.request.Target))
 }
 
-// notePause returns for how long the tunnel has been silent, and remembers a pause that has ended since the last call.
+// notePause returns for how long the tunnel has been silent, and remembers a pause that a message has ended since the last call.
 func (t *Tunnel) notePause() time.Duration {
-	silent := t.relay.Idle()
-	if before := time.Duration(t.silent.Swap(int64(silent))); silent < before && idleInterval <= before && before < minIdle {
+	sent, received := t.relay.Bytes()
+	silent, moved := t.relay.Idle(), sent+received
+	before, resumed := time.Duration(t.silent.Swap(int64(silent))), moved-t.moved.Swap(moved) > maxFarewell
+	if resumed && idleInterval <= before && before < minIdle {
 		longest := before + idleInterval
 		t.route.rt.pauses.Set(t.route.request.Target, longest, idleMemory, func(known time.Duration) bool { return known <= longest })
 	}

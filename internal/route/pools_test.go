@@ -67,6 +67,17 @@ func TestTunnelThatIsUsedEveryFewSecondsIsWork(t *testing.T) {
 	})
 }
 
+func TestEndOfAnIdleTunnelIsNoUse(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.site("a", status(http.StatusOK), inPool, oneLease)
+		for range 3 { // each takes the place of the last
+			f.used(shop(""))
+			advance(1200 * time.Millisecond)
+			f.workingAndIdle("after a page", 0, 1)
+		}
+	})
+}
+
 func TestPatientRequestOutlastsTheStartOfAPool(t *testing.T) {
 	for _, c := range []struct {
 		patient, starting bool

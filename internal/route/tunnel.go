@@ -27,7 +27,8 @@ type Tunnel struct {
 	usage   dial.Usage
 	stopped atomic.Bool
 	overdue atomic.Bool  // see watchReturn
-	silent  atomic.Int64 // the last result of notePause
+	silent  atomic.Int64 // its silence at the last call of notePause
+	moved   atomic.Int64 // its bytes at that time
 
 	requests forward.Requests
 	unhold   context.CancelFunc
