@@ -75,7 +75,7 @@ func unescape(text string) string {
 		case e[1] == 'u':
 			return string(rune(n))
 		}
-		return string([]byte{byte(n)}) //nolint:gosec // two digits
+		return string([]byte{byte(n)})
 	})
 }
 
