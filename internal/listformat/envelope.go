@@ -17,8 +17,8 @@ const (
 var (
 	// groupKey matches keys that divide one list: IDs and the codes of countries. Other keys may be "active" and "expired".
 	groupKey = regexp.MustCompile(`^([A-Z]{2}|([A-Za-z]+[-_])?\d+|[-\w]*\d[-\w]*\d[-\w]*)$`)
-	// pagingKey matches the normalized keys of links, which may look like proxies.
-	pagingKey = regexp.MustCompile(`^(next|prev|previous|first|last|self)(page)?(url|uri|link|href)?$`)
+	// pagingKey matches the normalized keys of links and of metadata, which may look like proxies.
+	pagingKey = regexp.MustCompile(`^(next|prev|previous|first|last|self)(page)?(url|uri|link|href)?$|^(meta(data)?|pagination|paging|links)$`)
 
 	errSeveral = errors.New("is JSON with several arrays of proxies, or several objects of them: keep the one that is meant")
 )
@@ -122,7 +122,7 @@ func (e *envelope) searchField(v value, path string, depth int) (p Paging) {
 		p.read(v.key, v.cell())
 	case depth < maxDepth:
 		p = e.search(v, below(path, v.key), depth+1).under(normalize(v.key))
-		if len(e.groups) == before && accountKey.MatchString(normalize(v.key)) {
+		if len(e.groups) == before && isAboutAccount(normalize(v.key)) {
 			return Paging{}
 		}
 		p.readLink(v)
@@ -165,6 +165,10 @@ func below(path, key string) string {
 		key = ""
 	}
 	return path + "/" + key
+}
+
+func isAboutAccount(key string) bool {
+	return accountKey.MatchString(key) && !positionKey.MatchString(key)
 }
 
 func hasDigit(s string) bool { return strings.ContainsAny(s, "0123456789") }

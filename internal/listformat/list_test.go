@@ -177,12 +177,34 @@ func TestPaging(t *testing.T) {
 		`"has_more":"False"`:                                              " false",
 		`"traffic":{"total":5000},"billing":{"next":"12/25"}`:             " false",
 		`"regions":[{"name":"eu","count":9}]`:                             " false",
+		`"data_remaining":5000,"ips_remaining":48`:                        " false",
+		`"remaining_items":48`:                                            " true",
+		`"total_ips":900`:                                                 " true",
+		`"total_ips":900,"total":1`:                                       " false",
+		`"total_size":4096,"has_more":false`:                              " false",
+		`"ip_count":70,"last":7,"next":null`:                              " false",
+		`"more_available":"N"`:                                            " false",
+		`"next_page_params":{"id":7}`:                                     " true",
+		`"next_page_params":null`:                                         " false",
+		`"pagination_params":{"total":30}`:                                " true",
+		`"meta":{"server":"api.example:443","has_more":true}`:             " true",
 		`"next_update":"12/25","more":false`:                              " false",
 	} {
 		scanner := Scanner{Known: func(Line) bool { return true }}
 		s, err := scanner.Scan([]byte(`{"data":["h:1"],` + fields + "}"))
 		if got := fmt.Sprint(s.Paging.Next, " ", s.Paging.Partial(s.Items, 1)); got != want || err != nil {
 			t.Errorf("%s: next page and Partial are %q, %v; want %q", fields, got, err, want)
+		}
+	}
+}
+
+// The last page of a linked list may repeat its own cursor, and leave out the link.
+func TestLastPageHasNoLink(t *testing.T) {
+	for field, want := range map[string]bool{"cursor": false, "next_cursor": true} {
+		var last Paging
+		last.read(field, "x")
+		if last.After(Paging{Next: "/?cursor=x"}).Partial(4, 2) != want {
+			t.Errorf("%s: Partial is not %v", field, want)
 		}
 	}
 }

@@ -26,9 +26,14 @@ type Paging struct {
 	// total and pages are those of the whole list; count may be that of the page.
 	total, count, pages int
 	either              int // the number of pages or of items
+	amount              int // the number of items, or of something else, such as the addresses or the bytes of an account
 }
 
-const nouns = `(items?|records?|results?|entry|entries|elements?|prox(y|ies)|rows?|hits|list|ips?|data|objects?)`
+const (
+	// itemNouns name only the items of a list. The other nouns also name what a vendor sells.
+	itemNouns = `(items?|records?|results?|entry|entries|elements?|rows?|objects?)`
+	nouns     = `(` + itemNouns + `|prox(y|ies)|hits|list|ips?|data)`
+)
 
 // signs say what a field means, by its normalized name. The first match applies.
 var signs = [...]struct {
@@ -43,22 +48,26 @@ var signs = [...]struct {
 	{wholly(`(end|after|page)?cursor|after|marker|pagetoken|scrollid`), func(p *Paging, cell string) { p.cursor = p.cursor || isSet(cell) }},
 	{wholly(`(has|is)?more(pages?|available|` + nouns + `)?|hasnext(page)?`),
 		func(p *Paging, cell string) { p.more, p.last = p.more || isSet(cell), p.last || cell == "false" }},
-	{wholly(`(is)?(truncated|partial|incomplete)(results)?|remaining(pages|` + nouns + `)(count)?|(pages|` + nouns + `)remaining`),
+	{wholly(`(is)?(truncated|partial|incomplete)(results)?|remaining(pages|` + itemNouns + `)(count)?|(pages|` + itemNouns + `)remaining`),
 		func(p *Paging, cell string) { p.more = p.more || isSet(cell) }},
 	{wholly(`(is)?last(url|link)?`), (*Paging).readLast},
 	{wholly(`(is)?lastpage(url|link|number)?`), func(p *Paging, cell string) { p.readLast(cell); p.pages = max(p.pages, wholeNumber(cell)) }},
 	{wholly(`(total|num|nb|numberof)?pages|pages?(count|total)|totalpage(s?count)?|maxpage`),
 		func(p *Paging, cell string) { p.pages = max(p.pages, wholeNumber(cell)) }},
-	{wholly(`total` + nouns + `?(count|size|num|number)?|(count|` + nouns + `)total`),
+	{wholly(`total(proxies|` + itemNouns + `)?(count|num|number)?|(count|` + itemNouns + `)total`),
 		func(p *Paging, cell string) { p.total = max(p.total, wholeNumber(cell)) }},
-	{wholly(`(odata|` + nouns + `)?count|(num|nb|numberof)(found|` + nouns + `)`),
+	{wholly(`(odata|` + itemNouns + `)?count|(num|nb|numberof)(found|` + itemNouns + `)`),
 		func(p *Paging, cell string) { p.count = max(p.count, wholeNumber(cell)) }},
+	{wholly(`total` + nouns + `?(count|size|num|number)?|` + nouns + `(count|total)|(num|nb|numberof)` + nouns),
+		func(p *Paging, cell string) { p.amount = max(p.amount, wholeNumber(cell)) }},
 }
 
 var (
 	// accountKey matches the keys of objects whose totals and dates are not about the list.
 	accountKey = regexp.MustCompile(`traffic|bandwidth|balance|account|quota|usage|plan|subscription|billing|payment|price|credit|user|` +
 		`ratelimit|^limits|rotation|refresh|replacement|renewal|threads|countries|timing|filter|param`)
+	// positionKey matches the keys of objects that are about pages, whatever else they name.
+	positionKey   = regexp.MustCompile(`pagina|paging|nextpage|pageparam`)
 	pageParameter = regexp.MustCompile(`(?i)[?&]page(?:\[number\]|%5Bnumber%5D)?=(\d+)`)
 	headerPrefix  = regexp.MustCompile(`^(x-)?(wp-|api-|pagination-|paging-|page-meta-)?`)
 	linkValue     = regexp.MustCompile(`(?i)<([^>]*)>[^<]*?;\s*rel\s*=\s*("[^"]*"|'[^']*'|[^\s;,]*)`)
@@ -75,7 +84,7 @@ func wholeNumber(cell string) int {
 
 // isSet reports whether a cell is none of the values with which APIs mark the end.
 func isSet(cell string) bool {
-	return !slices.Contains([]string{"", "false", "no", "null", "none", "0", "-1"}, strings.ToLower(cell))
+	return !slices.Contains([]string{"", "false", "no", "n", "null", "none", "0", "-1"}, strings.ToLower(cell))
 }
 
 func (p *Paging) read(key, cell string) {
@@ -143,7 +152,7 @@ func (p *Paging) readLink(object value) {
 		}
 	}
 	switch normalize(cmp.Or(rel, object.key)) {
-	case "next", "nextpage":
+	case "next", "nextpage", "nextpageparams":
 		p.position = p.position || filled
 		p.readNext(target)
 	case "last":
@@ -198,24 +207,28 @@ func (p *Paging) add(q Paging) {
 	p.more, p.position, p.cursor = p.more || q.more, p.position || q.position, p.cursor || q.cursor
 	p.last, p.noNext = p.last || q.last, p.noNext || q.noNext
 	p.total, p.count, p.pages = max(p.total, q.total), max(p.count, q.count), max(p.pages, q.pages)
-	p.either = max(p.either, q.either)
+	p.either, p.amount = max(p.either, q.either), max(p.amount, q.amount)
 }
 
 // After returns p with the totals of the page before it, where p has none. Some APIs give them only on the first page.
+// After a page with a link, the lack of one is as good as an empty one.
 func (p Paging) After(before Paging) Paging {
 	p.total, p.count, p.pages = cmp.Or(p.total, before.total), cmp.Or(p.count, before.count), cmp.Or(p.pages, before.pages)
+	p.amount, p.noNext = cmp.Or(p.amount, before.amount), p.noNext || before.Next != "" && p.Next == ""
 	return p
 }
 
 // Ends reports whether the page says that it is the last one.
 func (p Paging) Ends() bool { return !p.more && (p.last || p.noNext) }
 
-// Partial reports whether the list has more than the items and pages that were read up to this page.
+// Partial reports whether the list has more than the items and pages that were read up to this page. A field that may mean
+// something else counts only if no other one shows the end.
 func (p Paging) Partial(items, pages int) bool {
-	if p.more || max(p.total, p.count) > items || p.pages > pages || p.either > pages && p.either != items {
+	if p.more || max(p.total, p.count) > items || p.pages > pages {
 		return true
 	}
-	return (p.position || p.cursor && !p.noNext) && !p.complete(items, pages)
+	doubt := p.cursor || p.amount > items || p.either > pages && p.either != items
+	return (p.position || doubt && !p.noNext) && !p.complete(items, pages)
 }
 
 func (p Paging) complete(items, pages int) bool {
