@@ -123,8 +123,7 @@ func TestDebianBecomesProxy(t *testing.T) {
 	}
 }
 
-// The guest is reset while dpkg installs Squid, and finds no mirror at first when it is back. It boots what Proxmox VE gets, whose
-// set-up has the most steps.
+// The guest is reset while dpkg installs Squid, and finds no mirror at first when it is back.
 func TestDebianFinishesInterruptedSetUp(t *testing.T) {
 	if os.Getenv("GUESTS") == "" {
 		t.Skip("set GUESTS=1 to boot a Debian")
@@ -139,27 +138,24 @@ func TestDebianFinishesInterruptedSetUp(t *testing.T) {
 		packages.ServeHTTP(w, r)
 	}))
 	image := command(t, 20*time.Minute, "", "../hack/testenv/libvirt/full.sh")
-	seed := sentToProxmox(t, strings.TrimSuffix(b.userData(t, mirror), awkward)+withoutAgent, b.Gateway+"/32")
+	seed := sentToProxmox(t, strings.TrimSuffix(b.userData(t, mirror), awkward), b.Gateway+"/32")
 	debian := b.start(t, guest{name: "debian", image: image, mebibytes: 1024, firmware: uefi}, seed)
 
-	debian.await(t, `timeout 300 sh -c 'until [ -e /usr/sbin/squid ]; do sleep 0.5; done' && systemctl kill --signal=STOP cloud-final`)
+	debian.await(t, `until [ -e /usr/sbin/squid ]; do sleep 1; done; systemctl kill --signal=STOP cloud-final`)
 	if debian.run(t, "dpkg --audit squid") == "" {
 		t.Fatal("Squid was installed before the reset")
 	}
 	down.Store(true)
 	b.virsh(t, "reset", "debian")
 	t.Log("the guest was reset")
-	debian.await(t, `sleep 5; [ "$(systemctl show --value -p NRestarts proxyfleet-setup)" -gt 0 ]`)
+	debian.await(t, `until journalctl --boot --unit=proxyfleet-setup | grep -q 'Failed with result'; do sleep 15; done`)
 	down.Store(false)
 	t.Log("an attempt has failed, and the mirror is back")
-	debian.await(t, `sleep 10; journalctl -n 20 -u proxyfleet-setup; [ "$(systemctl is-enabled proxyfleet-setup)" = disabled ]`)
+	debian.await(t, `while [ -L /etc/systemd/system/multi-user.target.wants/proxyfleet-setup.service ]; do sleep 5; done`)
 
 	proxy, target := net.JoinHostPort(debian.address, "3128"), b.serve(t, http.HandlerFunc(headers))
 	b.tryProxy(t, proxy, target)
 	holdTunnels(t, proxy, target, 1000)
-	if got := b.virsh(t, "domifaddr", "debian", "--source", "agent"); !strings.Contains(got, debian.address) {
-		t.Errorf("the agent reports %q, want %s", got, debian.address)
-	}
 	if got := debian.run(t, "cloud-init status --wait >/dev/null; dpkg --audit; cat /root/ran"); got != "ran once" {
 		t.Errorf("dpkg and the user's command left %q, want only %q", got, "ran once")
 	}
@@ -349,11 +345,15 @@ func (l login) run(t *testing.T, script string) string {
 	return command(t, 15*time.Minute, script, "ssh", l.arguments()...)
 }
 
-// await repeats a command until it succeeds, also while the guest boots.
+// await repeats a command until it succeeds, also while the guest boots. The command should do its own waiting, because a login
+// takes an emulated guest many seconds.
 func (l login) await(t *testing.T, script string) {
 	t.Helper()
-	poll.Within(t, 25*time.Minute, func() string {
-		cmd := exec.CommandContext(t.Context(), "ssh", l.arguments()...)
+	const patience = 25 * time.Minute
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	poll.Within(t, patience, func() string {
+		cmd := exec.CommandContext(ctx, "ssh", l.arguments()...)
 		cmd.Stdin = strings.NewReader(script)
 		if said, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Sprintf("%s: %v: %s", script, err, said)

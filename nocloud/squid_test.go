@@ -196,7 +196,7 @@ func TestSquidHoldsManyTunnels(t *testing.T) {
 	holdTunnels(t, proxy, target.URL, 1000)
 }
 
-// holdTunnels opens n tunnels as the owner and keeps them, and then gets a page through each.
+// holdTunnels opens n tunnels as the owner and keeps them, and then gets another page through each.
 func holdTunnels(t *testing.T, proxy, target string, n int) {
 	t.Helper()
 	host := strings.TrimPrefix(target, "http://")
@@ -220,6 +220,7 @@ func holdTunnels(t *testing.T, proxy, target string, n int) {
 		defer conn.Close()
 		tunnels[i] = conn
 		ask(i, http.MethodConnect, host+" HTTP/1.1\r\nProxy-Authorization: Basic "+login)
+		ask(i, http.MethodHead, "/ HTTP/1.1") // a server closes a connection whose first request is late
 	}
 	for i := range tunnels {
 		ask(i, http.MethodHead, "/ HTTP/1.1")
