@@ -52,7 +52,7 @@ func (e *Engine) observe(ctx context.Context, p *probe, probed Result) *observat
 		t.TLS = nil // its roots and name are those of another host
 	}
 	t.URL, t.URLs, t.ExpectedStatus = t.ExitURL, nil, []int{http.StatusOK}
-	r := e.request(ctx, t)
+	r := e.requestThroughExits(ctx, t)
 	p.exitBytes = r.Bytes
 	switch address, err := netip.ParseAddr(r.Exit); {
 	case !r.OK:

@@ -12,19 +12,19 @@ const exitsPerProbe = 4
 
 // requestThroughExits requests one URL, through further exits while the last one may be the cause of a failure.
 func (e *Engine) requestThroughExits(ctx context.Context, t Target) Result {
-	r := e.request(ctx, t)
+	r := e.request(ctx, t.through("probe"))
 	for n := 1; t.Rotating && n < exitsPerProbe && !r.OK && dependsOnURL(r.Party) && ctx.Err() == nil; n++ {
 		spent := r.Bytes
-		r = e.request(ctx, t)
+		r = e.request(ctx, t.through("probe"+rand.Text()[:8]))
 		r.Bytes += spent
 	}
 	return r
 }
 
-// throughNewExit returns the target with a login that no request has had.
-func (t Target) throughNewExit() Target {
+// through returns the target with the login for the exit with a name.
+func (t Target) through(name string) Target {
 	if t.Rotating {
-		l := placeholder.Login{User: t.User, Password: t.Password}.Fill("probe"+rand.Text()[:8], "")
+		l := placeholder.Login{User: t.User, Password: t.Password}.Fill(name, "")
 		t.User, t.Password = l.User, l.Password
 	}
 	return t

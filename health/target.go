@@ -32,8 +32,8 @@ type Target struct {
 	User secret.Text
 	// Password is the password of User. Every character is allowed.
 	Password secret.Text
-	// Rotating marks a proxy with many exits. The engine fills in the placeholders of User and Password for another exit with each
-	// call of the [Prober], and a URL fails only if it fails through four exits.
+	// Rotating marks a proxy with many exits. The engine fills in the placeholders of User and Password for the session "probe".
+	// After a failure it tries up to three new exits, before the URL counts as failed.
 	Rotating bool
 	// ProxyTLS is used towards a proxy whose scheme is "https". Nil verifies the proxy's certificate against the system's
 	// roots. Without a ServerName in it, the certificate must be valid for Host.

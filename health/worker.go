@@ -106,7 +106,7 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 	defer cancel()
 	ctx, span := e.tracer.Start(ctx, "health.probe", trace.WithNewRoot(), trace.WithAttributes(attribute.String("proxy", t.Key)))
 	defer span.End()
-	r := e.cfg.Prober.Probe(ctx, t.throughNewExit())
+	r := e.cfg.Prober.Probe(ctx, t)
 	if r.At.IsZero() {
 		r.At = time.Now()
 	}
