@@ -136,7 +136,8 @@ func BenchmarkFallback(b *testing.B) {
 	eachSize(b, func(b *testing.B, n int) {
 		m := benchMemory(b, lease.Config{CooldownWindow: hours}, n, func(*lease.Candidate, int) {})
 		m.Set(fallbackProxy("dear"))
-		for _, l := range acquire(b, m, lease.Request{Target: "shop", TTL: hours, Count: n}).Leases {
+		for range n {
+			l := acquire(b, m, forShop).Leases[0]
 			if err := m.Report(b.Context(), l.ID, lease.Report{Outcome: lease.Banned}); err != nil {
 				b.Fatal(err)
 			}

@@ -62,7 +62,7 @@ type Manner int
 const (
 	Forbid    Manner = iota // with 403
 	Challenge               // with 403 and the header of a challenge
-	Drop                    // by closing the connection during the TLS handshake
+	Drop                    // by closing the connection, in the TLS handshake if that is to come
 	Bar                     // by refusing the connection
 )
 
@@ -143,6 +143,9 @@ func (s *Sites) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+	if s.mannerFor(host, exit) == Drop {
+		panic(http.ErrAbortHandler)
+	}
 	status, limit := s.visit(visitor{host, exit}, r.URL.Path)
 	if status == http.StatusTooManyRequests && limit.RetryAfter != "" {
 		w.Header().Set("Retry-After", limit.RetryAfter)

@@ -20,21 +20,24 @@ func TestFallbackCarriesOnlyTheSiteThatBans(t *testing.T) {
 		ban       world.Manner
 		inspected bool
 		user      string
+		after     int64 // the page at which the ban begins
 		mayLose   int64
 	}{
 		"403, inspected":             {ban: world.Forbid, inspected: true},
 		"challenge, inspected":       {ban: world.Challenge, inspected: true},
 		"dropping, inspected":        {ban: world.Drop, inspected: true},
 		"403, inspected, in session": {ban: world.Forbid, inspected: true, user: "session=me:@", mayLose: 12},
+		"dropping later, inspected":  {ban: world.Drop, inspected: true, after: 100},
 		"unreachable, in tunnels":    {ban: world.Bar},
 		"dropping, in tunnels":       {ban: world.Drop, mayLose: 16}, // a dead tunnel cannot be repeated
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := world.New(t)
 			var cheap strings.Builder
+			var exits []string
 			for range 6 {
 				p := w.StartProxy(world.ProxyConfig{})
-				w.Sites.BanBy(world.Host(0), p.Exit, crawl.ban)
+				exits = append(exits, p.Exit)
 				fmt.Fprintln(&cheap, p.URL)
 			}
 			dear := w.StartProxy(world.ProxyConfig{})
@@ -52,11 +55,19 @@ func TestFallbackCarriesOnlyTheSiteThatBans(t *testing.T) {
 			client.Transport.(*http.Transport).DisableKeepAlives = true
 
 			bulk := strings.Repeat("x", 2000) // the pages of the world are smaller than a probe
+			ban := sync.OnceFunc(func() {
+				for _, exit := range exits {
+					w.Sites.BanBy(world.Host(0), exit, crawl.ban)
+				}
+			})
 			var next, lost atomic.Int64
 			var workers sync.WaitGroup
 			for range 4 {
 				workers.Go(func() {
 					for n := next.Add(1); n <= 300; n = next.Add(1) {
+						if n > crawl.after {
+							ban()
+						}
 						if _, err := world.Get(t.Context(), client, fmt.Sprintf("https://%s/%d?%s", world.Host(int(n%10)), n, bulk)); err != nil {
 							lost.Add(1)
 						}
