@@ -655,6 +655,9 @@ func (w *walker) report() {
 
 func (w *walker) reportOn(id string, r lease.Report) {
 	w.Helper()
+	if l := w.model.leases[id]; l != nil { // the model has failures of proxies; vendor_test.go has those of single exits
+		r.Detected = r.Outcome == lease.Failed || r.Outcome == lease.Unreachable && r.Target == "" && l.Target == ""
+	}
 	err := w.store.Report(w.Context(), id, r)
 	now := w.model.tick()
 	l := w.model.leases[id]
