@@ -41,6 +41,9 @@ func (f *Facts) findings() []finding {
 		all = append(all, candidates...)
 		return len(candidates) > 0
 	}
+	if f.Healthy == 0 && add(f.waits(false, false)) {
+		return all // nothing else can improve until there is a proxy
+	}
 	add(f.blockPage())
 	if add(f.boundLogin(), f.refusedEverywhere()) || f.cutOff() && add(f.unreached()) {
 		add(f.tunnels())

@@ -97,13 +97,16 @@ func TestDiagnose(t *testing.T) {
 			"failing banned", "has no proxy left"},
 		"tarpit": {func(f *Facts) { f.Minute.Late = 10 }, "slowed late_answers", "10 attempts"},
 
-		"capacity":  {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
-		"rule":      {waiting(lease.NoMatch{Considered: 2, OverRate: true}), "slowed wait_paced", "more would not help"},
-		"cooldown":  {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
-		"pool":      {waiting(lease.NoMatch{Starting: true}), "slowed wait_starting", "a pool that starts"},
-		"bytes":     {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
-		"no health": {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Failure: "wrong login"}), "slowed wait_unhealthy", "wrong login"},
-		"selector":  {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "failing wait_no_match", "1 request got no proxy"},
+		"capacity": {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
+		"rule":     {waiting(lease.NoMatch{Considered: 2, OverRate: true}), "slowed wait_paced", "more would not help"},
+		"cooldown": {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
+		"pool":     {both(waiting(lease.NoMatch{Starting: true}), func(f *Facts) { f.Healthy = 0 }), "slowed wait_starting", "a pool that starts"},
+		"bytes":    {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
+		"no health": {both(waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Failure: "proxy_traffic: used up"}), func(f *Facts) {
+			f.Healthy, f.Minute.Successes, f.Minute.Unserved = 0, 100, 100
+		}), "failing wait_unhealthy", "proxy_traffic: used up. Buy traffic"},
+		"a start that is over": {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2}), "working", ""},
+		"selector":             {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "failing wait_no_match", "1 request got no proxy"},
 	} {
 		f := healthy()
 		test.change(&f)

@@ -50,7 +50,8 @@ func (f *Facts) waits(limited, banned bool) finding {
 		return finding{}
 	}
 	reason, n := f.obstacle()
-	if limited && reason == shortage.Paced || (limited || banned || len(f.Unreached) > 0) && reason == shortage.InCooldown {
+	explained := limited && reason == shortage.Paced || (limited || banned || len(f.Unreached) > 0) && reason == shortage.InCooldown
+	if explained || f.hasRecovered(reason) {
 		return finding{}
 	}
 	what, remedy := waitFor(reason, &n)
@@ -63,6 +64,23 @@ func (f *Facts) waits(limited, banned bool) finding {
 	}
 	one.Evidence += "The latest reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
 	return one
+}
+
+// hasRecovered reports whether clients have waited for a first proxy, and all have got one.
+func (f *Facts) hasRecovered(reason string) bool {
+	return (reason == starting || reason == shortage.Unhealthy && f.Minute.unserved() == 0) && f.Healthy > 0 && f.Waiting == 0
+}
+
+func remedyForFailure(failure string) string {
+	switch party, _, _ := strings.Cut(failure, ":"); party {
+	case "":
+		return "New proxies need a moment for their first probe."
+	case "proxy_traffic":
+		return "Buy traffic from the vendor, or add other proxies. They return by themselves."
+	case "proxy_auth":
+		return "Correct the login of the proxies, or check the account at the vendor."
+	}
+	return "Repair or replace the proxies."
 }
 
 func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
@@ -79,7 +97,7 @@ func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
 	case shortage.ByteLimit:
 		return "the end of a limit of bytes", "Raise the limit, add proxies without one, or wait for its next period."
 	case shortage.Unhealthy:
-		return "a healthy proxy", `Repair or replace the proxies. "proxyfleet get proxies" shows why they are not ready.`
+		return "a healthy proxy", remedyForFailure(n.Failure) + ` "proxyfleet get proxies" shows the state of each.`
 	}
 	if n.Stalled != "" {
 		return "a pool that cannot start a proxy", `"proxyfleet explain pool/NAME" shows what holds the pool back, and for how long.`
