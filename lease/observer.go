@@ -15,8 +15,9 @@ type Observer interface {
 	Reported(proxy *Candidate, r Report, sent time.Time)
 	// Refused is called for each request that ends without a proxy.
 	Refused(r Request, why NoMatch)
-	// WaitBegan is called when a request, or a turn within a lease, begins to wait. WaitEnded follows, whatever the result.
+	// WaitBegan is called when a request, or a turn within a lease, begins to wait.
 	WaitBegan(target string, why NoMatch)
+	// WaitEnded follows each WaitBegan, whatever the result.
 	WaitEnded(target string)
 }
 

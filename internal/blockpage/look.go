@@ -31,6 +31,7 @@ type Look struct {
 	print   uint64
 	repute  repute
 	login   bool // it asks for a password
+	byTitle bool // suspect.Text is made of the title
 	suspect traffic.Suspect
 }
 
@@ -57,16 +58,14 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	if len(body) >= SmallPage || len(decoded) >= SmallPage || len(p.text) > maxText {
 		return l
 	}
-	if len(l.suspect.Title) > 0 && bytes.Contains(decoded, []byte(l.suspect.Title)) {
-		l.suspect.Text = l.suspect.Title
-	}
+	l.suspect.Text, l.byTitle = p.titleSign(decoded), true
 	words := p.title + " " + p.text
 	switch phrase := find(words, alarmingPhrases()); {
 	case p.password:
 		l.repute = innocent
 	case phrase != "":
 		if l.repute, words = alarming, p.title+phrase; bytes.Contains(decoded, []byte(phrase)) && find(p.title, alarmingPhrases()) == "" {
-			l.suspect.Text = phrase // the title may be that of the whole site
+			l.suspect.Text, l.byTitle = phrase, false // the title may be that of the whole site
 		}
 	case find(words, innocentPhrases()) != "", p.text == "", p.script && len(p.text) <= shellText:
 		l.repute = innocent
@@ -121,6 +120,7 @@ func find(text string, phrases []string) string {
 // page is what a reader sees of a document.
 type page struct {
 	title, text      string
+	rawTitle         string // as the document spells it
 	script, password bool
 }
 
@@ -137,6 +137,9 @@ func read(document []byte) (p page) {
 			p.script = p.script || inside == "script"
 			p.password = p.password || inside == "input" && bytes.Contains(z.Raw(), []byte("password"))
 		case html.TextToken:
+			if inside == "title" && p.title == "" {
+				p.rawTitle = strings.TrimSpace(string(z.Raw()))
+			}
 			p.add(inside, z.Text())
 		default:
 			inside = ""
@@ -155,6 +158,18 @@ func (p *page) add(element string, text []byte) {
 	} else if words != "" {
 		p.text += words + " "
 	}
+}
+
+// titleSign returns a text that marks the document by its title, or "". A short title may occur in any page, so it gets its tags.
+func (p *page) titleSign(document []byte) string {
+	const distinctWords = 3
+	switch tagged := "<title>" + p.rawTitle + "</title>"; {
+	case p.rawTitle == "", quote(p.rawTitle) != p.rawTitle:
+		return ""
+	case len(words(p.title)) < distinctWords && find(p.title, alarmingPhrases()) == "" && bytes.Contains(document, []byte(tagged)):
+		return tagged
+	}
+	return strings.Clone(p.rawTitle)
 }
 
 func words(text string) []string {

@@ -93,7 +93,7 @@ func (w *Watch) Add(r Request, l Look) traffic.Suspect {
 	if len(t.like(a.print)) < manyURLs || !t.suspects(l, r.Session) {
 		return traffic.Suspect{}
 	}
-	if l.suspect.Text == l.suspect.Title && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.print != a.print }) {
+	if l.byTitle && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.print != a.print }) {
 		l.suspect.Text = "" // it would mark good pages too
 	}
 	return l.suspect

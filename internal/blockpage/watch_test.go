@@ -39,12 +39,12 @@ func block(w *Watch, l Look) (last traffic.Suspect) {
 
 func TestSuspects(t *testing.T) {
 	for want, l := range map[traffic.Suspect]Look{
-		{Status: 200, Title: "Bitte warten", Text: "Bitte warten"}: pageOf("<title>\n Bitte warten </title>Gleich geht es weiter"),
-		{Status: 200, Title: "Shop"}:                               pageOf("<title>Shop</title>The title is that of good pages too"),
-		{Status: 200, Title: "Q & A"}:                              pageOf("<title>Q &amp; A</title>The body does not have the title as it reads"),
-		{Status: 200, Title: "Shop", Text: "Not a Robot"}:          pageOf("<title>Shop</title>I am Not a Robot"),
-		{Status: 302, Redirect: "/captcha/"}:                       redirectTo("/captcha/8f14e45fceea167a"),
-		{}:                                                         pageOf("<title>Access denied</title>" + strings.Repeat("An article. ", 200)),
+		{Status: 200, Title: "Bitte warten", Text: "Bitte warten"}:      pageOf("<title>\n Bitte warten </title>Gleich geht es weiter"),
+		{Status: 200, Title: "Shop"}:                                    pageOf("<title>Shop</title>The title is that of good pages too"),
+		{Status: 200, Title: "Q & A", Text: "<title>Q &amp; A</title>"}: pageOf("<title>Q &amp; A</title>A short title may occur in good pages"),
+		{Status: 200, Title: "Shop", Text: "Not a Robot"}:               pageOf("<title>Shop</title>I am Not a Robot"),
+		{Status: 302, Redirect: "/captcha/"}:                            redirectTo("/captcha/8f14e45fceea167a"),
+		{}:                                                              pageOf("<title>Access denied</title>" + strings.Repeat("An article. ", 200)),
 	} {
 		if got := block(new(Watch), l); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
@@ -109,7 +109,7 @@ func FuzzLookAtPage(f *testing.F) {
 	f.Add([]byte("<title>a\x1b[2J\xff\u202e</title>İ verify you are human"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		s := LookAtPage(&http.Response{Header: http.Header{"Content-Encoding": {"gzip"}}}, body).suspect
-		if text := s.Title + s.Text; len(text) > 2*(maxQuote+4) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		if text := s.Title + s.Text; len(text) > 3*maxQuote || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			t.Errorf("%q", text)
 		}
 	})
