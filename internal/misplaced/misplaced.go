@@ -26,6 +26,9 @@ var (
 		`|^[^/\\\s:]{2,}:[^/\s]\S*@[\w[]|^[^/\\\s]+@[-\w.:[\]]+:\d+(\W|$)` + // user:pass@host, key@host:port
 		`|(^|://)([-\w.]*[a-zA-Z.][-\w.]*|\[[\w:]+\]):\d+(-\d+)?:[^:/+]*[^:/+\d][^:/+]*:.` + // host:port:user:pass
 		`|^[\w-]+(\.[\w-]+)+:\d+:\d+:.`) // the same with a number as the user
+	// otherLine matches lines of a list that a name may resemble, such as resolve:ssm:image:3, but hardly a path.
+	otherLine = regexp.MustCompile(`^[^/\\\s:[]{2,}:[^/\\\s:]\S*:([-\w.]*[a-zA-Z.][-\w.]*|\[[\w:]+\]):\d+(-\d+)?$` + // user:pass:host:port
+		`|^(\w+ +)?(\d+(\.\d+){3}|[-\w]+(\.[-\w]+)+)[:,;| \t]\d+[,;| \t][^/\\\s]+[:,;| \t]\S`) // a row with host, port, user and password
 	withQuery = regexp.MustCompile(`\?[-\w.]+=`)
 	quoted    = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 )
@@ -38,9 +41,9 @@ func URL(text string) bool {
 // Login reports whether text is a URL or a proxy with a login.
 func Login(text string) bool { return withLogin.MatchString(text) }
 
-// Path returns [ErrPath] if path is a [URL], unless a file has that name.
+// Path returns [ErrPath] if path is a [URL] or another line of a list with a login, unless a file has that name.
 func Path(path string) error {
-	if !URL(path) {
+	if !URL(path) && !otherLine.MatchString(path) {
 		return nil
 	}
 	if _, err := os.Lstat(path); err == nil {

@@ -35,3 +35,13 @@ func TestPathsAreAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestLineOfAListIsNoPath(t *testing.T) {
+	for _, line := range []string{
+		"bob:secret:host:3128", "bob:se:cret:192.0.2.1:3128", "gate.example,3128,bob,secret", "192.0.2.1:3128|bob|secret", "http 192.0.2.1 3128 bob secret",
+	} {
+		if Path(line) == nil {
+			t.Errorf("%s counts as a path", line)
+		}
+	}
+}
