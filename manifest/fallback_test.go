@@ -6,6 +6,7 @@ import (
 
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 func TestListsOfFallbackProxies(t *testing.T) {
@@ -13,9 +14,9 @@ func TestListsOfFallbackProxies(t *testing.T) {
 	writeFile(t, cheap, "192.0.2.1:80\n")
 	writeFile(t, dear, "192.0.2.2:80\n")
 	set, err := manifest.Load(manifest.Sources{Lists: manifest.Lists{Files: []string{cheap}, FallbackFiles: []string{dear},
-		URLs: []string{"https://a.example/"}, FallbackURLs: []string{"https://b.example/"}, FallbackRotating: true}})
-	if err != nil || len(set.Proxies) != 2 {
-		t.Fatalf("got %v and %v, want two proxies", set, err)
+		URLs: []string{"https://a.example/"}, FallbackURLs: []string{"https://b.example/"}, FallbackRotating: true, Text: secret.New("192.0.2.3:80\n")}})
+	if err != nil || len(set.Proxies) != 3 {
+		t.Fatalf("got %v and %v, want three proxies", set, err)
 	}
 	for _, d := range set.Proxies {
 		if s, want := d.Spec, d.Spec.Endpoint.Host == "192.0.2.2"; s.Fallback != want || s.Rotating != want || (s.Attributes["fallback"] == "true") != want {

@@ -126,7 +126,7 @@ func (b *builder) scanLists(files []file, settings *Lists) []*listEntry {
 		return err
 	}
 	for i, f := range files {
-		list, fallback = &listText{path: f.path}, i >= len(settings.Files)
+		list, fallback = &listText{path: f.path}, i >= len(files)-len(settings.FallbackFiles)
 		if b.set.lists[f.path] = list; f.err == nil {
 			list.Summary, f.err = scanner.Scan(f.data)
 		}

@@ -43,7 +43,7 @@ func (s Sources) read() contents {
 func (c *contents) readFiles(s Sources) {
 	c.files, c.lists, c.listSettings = readEach("file of documents", s.Files), readEach("list", s.Lists.paths()), s.Lists
 	if text := s.Lists.Text; !text.IsZero() {
-		c.lists = append(c.lists, file{path: "list", data: []byte(text.Reveal())})
+		c.lists = slices.Insert(c.lists, len(s.Lists.Files), file{path: "list", data: []byte(text.Reveal())}) // before the fallback lists
 	}
 	c.version.files, c.version.lists = digest(c.files), digest(c.lists)
 }

@@ -81,7 +81,8 @@ func New(ctx context.Context, c Config) (*Client, error) {
 func (c *Client) Service() *service.Service { return c.service }
 
 // Close stops the probes and closes idle connections. Requests that wait for a proxy, and later ones, fail at once with
-// [github.com/proxyfleet/fleet/lease.ErrStopped]. Further calls do nothing.
+// [github.com/proxyfleet/fleet/lease.ErrStopped]. A request that is already on its way goes on; its context can end it.
+// Further calls do nothing.
 func (c *Client) Close() error {
 	defer c.transport.CloseIdleConnections()
 	return c.service.Close()

@@ -74,6 +74,15 @@ func TestNoPageIsLost(t *testing.T) {
 	}
 }
 
+func TestFirstRequestNeedsNoWait(t *testing.T) {
+	w := world.New(t)
+	client := open(t, w, w.StartProxy(world.ProxyConfig{}).URL)
+	grant, err := client.Service().Leases().Acquire(t.Context(), lease.Request{Target: world.Host(0)})
+	if err != nil || grant.Leases[0].Fallback {
+		t.Errorf("Acquire returns %v and %v, want an ordinary proxy", grant, err)
+	}
+}
+
 func TestWrongPasswordIsNamed(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusProxyAuthRequired) }))
 	defer proxy.Close()
