@@ -27,12 +27,12 @@ const (
 
 // Look is what a [Watch] needs to know of an answer. The zero value is an ordinary page.
 type Look struct {
-	// print is equal for answers that are the same but for their IDs. It is 0 if the answer is too large for a block page.
-	print   uint64
-	repute  repute
-	login   bool // it asks for a password
-	byTitle bool // suspect.Text is made of the title
-	suspect traffic.Suspect
+	// fingerprint is equal for answers that are the same but for their IDs. It is 0 if the answer is too large for a block page.
+	fingerprint uint64
+	repute      repute
+	login       bool // it asks for a password
+	byTitle     bool // suspect.Text is made of the title
+	suspect     traffic.Suspect
 }
 
 // repute is what the words of an answer suggest.
@@ -70,7 +70,7 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	case find(words, innocentPhrases()) != "", p.text == "", p.script && len(p.text) <= shellText:
 		l.repute = innocent
 	}
-	l.print = printOf(words)
+	l.fingerprint = fingerprintOf(words)
 	return l
 }
 
@@ -83,7 +83,7 @@ func LookAtRedirect(status int, to *url.URL) Look {
 	case find(path, []string{"captcha", "/sorry/", "/blocked", "denied", "ratelimit", "rate-limit"}) != "":
 		l.repute, path = alarming, beforeID(path)
 	}
-	l.print, l.suspect = digest(to.Host+path), traffic.Suspect{Status: status, Redirect: quote(path)}
+	l.fingerprint, l.suspect = digest(to.Host+path), traffic.Suspect{Status: status, Redirect: quote(path)}
 	return l
 }
 
@@ -179,7 +179,7 @@ func words(text string) []string {
 // isID reports whether a word looks like the ID of a request.
 func isID(word string) bool { return len(word) >= 8 && strings.ContainsAny(word, "0123456789") }
 
-func printOf(text string) uint64 {
+func fingerprintOf(text string) uint64 {
 	return digest(strings.Join(slices.DeleteFunc(words(text), isID), " "))
 }
 

@@ -43,12 +43,12 @@ type Watch struct {
 
 type target struct {
 	answers []answer // oldest first
-	login   uint64   // the print of a redirect that has led to a form for a password
+	login   uint64   // the fingerprint of a redirect that has led to a form for a password
 }
 
 type answer struct {
-	print, title, url, proxy uint64
-	at                       time.Time
+	fingerprint, title, url, proxy uint64
+	at                             time.Time
 }
 
 // MayLook reports whether there is time to look at one more answer.
@@ -77,8 +77,8 @@ type Request struct {
 
 // Add takes the answer to a request, and describes it if it is suspected.
 func (w *Watch) Add(r Request, l Look) traffic.Suspect {
-	a := answer{l.print, digest(l.suspect.Title), digest(r.URL.String()), digest(r.Proxy), time.Now()}
-	followed := LookAtRedirect(0, r.URL).print
+	a := answer{l.fingerprint, digest(l.suspect.Title), digest(r.URL.String()), digest(r.Proxy), time.Now()}
+	followed := LookAtRedirect(0, r.URL).fingerprint
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t := w.target(r.Target)
@@ -90,10 +90,10 @@ func (w *Watch) Add(r Request, l Look) traffic.Suspect {
 	}
 	t.answers = slices.DeleteFunc(t.answers, func(old answer) bool { return a.at.Sub(old.at) > memory })
 	t.answers = append(slices.Delete(t.answers, 0, max(0, len(t.answers)+1-maxAnswers)), a)
-	if len(t.like(a.print)) < manyURLs || !t.suspects(l, r.Session) {
+	if len(t.like(a.fingerprint)) < manyURLs || !t.suspects(l, r.Session) {
 		return traffic.Suspect{}
 	}
-	if l.byTitle && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.print != a.print }) {
+	if l.byTitle && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.fingerprint != a.fingerprint }) {
 		l.suspect.Text = "" // it would mark good pages too
 	}
 	return l.suspect
@@ -128,9 +128,9 @@ func (w *Watch) makeRoom() {
 }
 
 // like returns different URLs that have got an answer, manyURLs at most.
-func (t *target) like(print uint64) (urls []uint64) {
+func (t *target) like(fingerprint uint64) (urls []uint64) {
 	for _, a := range t.answers {
-		if print != 0 && a.print == print && len(urls) < manyURLs && !slices.Contains(urls, a.url) {
+		if fingerprint != 0 && a.fingerprint == fingerprint && len(urls) < manyURLs && !slices.Contains(urls, a.url) {
 			urls = append(urls, a.url)
 		}
 	}
@@ -139,22 +139,22 @@ func (t *target) like(print uint64) (urls []uint64) {
 
 func (t *target) suspects(l Look, session bool) bool {
 	switch {
-	case l.repute == innocent, l.print == t.login:
-		return !session && t.singlesOut(l.print)
+	case l.repute == innocent, l.fingerprint == t.login:
+		return !session && t.singlesOut(l.fingerprint)
 	case l.repute == alarming:
 		return true
 	}
-	return t.comesInSeries(l.print) || t.singlesOut(l.print)
+	return t.comesInSeries(l.fingerprint) || t.singlesOut(l.fingerprint)
 }
 
 // comesInSeries reports whether the next answer to an address is mostly the same again after this answer, and rarely this one
 // after another. If the URL decides, both are equally likely.
-func (t *target) comesInSeries(print uint64) bool {
+func (t *target) comesInSeries(fingerprint uint64) bool {
 	var begun, continued, ended, spared int
 	last := map[uint64]bool{} // by proxy
 	for _, a := range t.answers {
 		was, known := last[a.proxy]
-		is := a.print == print
+		is := a.fingerprint == fingerprint
 		switch last[a.proxy] = is; {
 		case !known:
 		case was && is:
@@ -171,16 +171,16 @@ func (t *target) comesInSeries(print uint64) bool {
 }
 
 // singlesOut reports whether an address has got only this answer for some time, in which the others have mostly got other ones.
-func (t *target) singlesOut(print uint64) bool {
+func (t *target) singlesOut(fingerprint uint64) bool {
 	proxy := t.answers[len(t.answers)-1].proxy
 	var series, same, other int
 	for _, a := range slices.Backward(t.answers) {
 		switch {
-		case a.proxy == proxy && a.print != print:
+		case a.proxy == proxy && a.fingerprint != fingerprint:
 			return false
 		case a.proxy == proxy:
 			series++
-		case a.print == print:
+		case a.fingerprint == fingerprint:
 			same++
 		default:
 			other++

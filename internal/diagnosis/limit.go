@@ -15,9 +15,8 @@ const stalledAfter = 15 * time.Second
 
 // limit finds a site whose limit holds the crawl back now.
 func (f *Facts) limit() finding {
-	m, resting := f.Minute, f.Cooling > len(f.Banned)+len(f.Unreached)
-	frequent := m.Limits >= several && rareShare*m.Limits >= m.requests()
-	if !(f.Interval > 0 && (f.waitsLong() || m.Refusals >= several) || frequent || m.Limits > 0 && resting && f.usable() == 0) {
+	m := f.Minute
+	if !f.isLimited() {
 		return finding{}
 	}
 	one, evidence := f.scopeOfLimit(), f.paceEvidence()
@@ -28,6 +27,14 @@ func (f *Facts) limit() finding {
 		one.state = traffic.Failing
 	}
 	return one
+}
+
+func (f *Facts) isLimited() bool {
+	m := f.Minute
+	paced := f.Interval > 0 && (f.waitsLong() || m.Refusals >= several)
+	frequent := m.Limits >= several && rareShare*m.Limits >= m.requests()
+	allResting := m.Limits > 0 && f.usable() == 0 && f.Cooling > len(f.Banned)+len(f.Unreached)
+	return paced || frequent || allResting
 }
 
 func (f *Facts) stalled() bool {

@@ -17,6 +17,8 @@ import (
 const (
 	// loginMemory is how long the address of a cookie is remembered, and maxCookies how many of one message are.
 	loginMemory, maxCookies = 10 * time.Minute, 16
+	// anyExit stands for the address of a rotating proxy without a session, which differs with each request.
+	anyExit = "(any)"
 	// givenUpAfter separates a client that cancels from one that has waited in vain for a connection.
 	givenUpAfter = 3 * time.Second
 )
@@ -73,28 +75,33 @@ func (r *Route) observeFailure(a *attempt, e *Error, took time.Duration) {
 
 // observe notes an exchange that has ended.
 func (x *exchange) observe(how ending) {
-	r, a, o := x.route, x.attempt, x.route.rt.observer
-	switch {
+	r, a, connecting := x.route, x.attempt, x.stage.Load() < waiting
+	switch o := r.rt.observer; {
 	case o == nil:
 	case x.resp != nil:
-		seen := traffic.Observation{
-			Target: r.request.Target, Proxy: a.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode,
-			Inspected: r.rt.cfg.Gateway && x.request.URL.Scheme == "https", Credentials: r.visit.Credentials, Session: r.request.Session != "",
-		}
-		if x.last && x.mark == "" {
-			seen.Moved = o.moved(x)
-		}
-		if seen.Result == traffic.OK && how == complete {
-			seen.Suspect = o.suspect(x)
-		}
-		o.add(seen)
-	case x.failure != nil && (x.failure.By != Client || x.stage.Load() < waiting):
+		o.addResponse(x, how)
+	case x.failure != nil && (x.failure.By != Client || connecting):
 		r.observeFailure(a, x.failure, time.Since(x.began))
-	case a.Late && x.stage.Load() < waiting:
+	case a.Late && connecting:
 		r.observeUnanswered(a, traffic.Failed)
 	case a.Late && !x.last:
 		r.observeUnanswered(a, traffic.Canceled)
 	}
+}
+
+func (o *observer) addResponse(x *exchange, how ending) {
+	r := x.route
+	seen := traffic.Observation{
+		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode,
+		Inspected: r.rt.cfg.Gateway && x.request.URL.Scheme == "https", Credentials: r.visit.Credentials, Session: r.request.Session != "",
+	}
+	if x.last && x.mark == "" {
+		seen.Moved = o.moved(x)
+	}
+	if seen.Result == traffic.OK && how == complete {
+		seen.Suspect = o.suspect(x)
+	}
+	o.add(seen)
 }
 
 // observedResult returns what the response says by itself.
@@ -112,12 +119,12 @@ func (x *exchange) observedResult() traffic.Result {
 func (o *observer) moved(x *exchange) (moved bool) {
 	status, here := x.resp.StatusCode, x.attempt.Proxy
 	if x.attempt.Rotating && x.route.request.Session == "" {
-		here = "(any)"
+		here = anyExit
 	}
 	note := func(credential, proxy string) {
 		key := sha256.Sum256([]byte(x.route.request.Target + "\n" + strings.TrimSpace(credential)))
 		o.logins.Set(key, proxy, loginMemory, func(last string) bool {
-			moved = moved || last != "" && (last != here || last == "(any)")
+			moved = moved || last != "" && (last != here || last == anyExit)
 			return true
 		})
 	}
