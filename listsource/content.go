@@ -82,16 +82,12 @@ func (c *content) refuses(host string, allowInternal bool) bool {
 }
 
 func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
-	l, collector, items := &list{time: c.Time, place: c.Place, validators: c.validators}, listformat.NewCollector(s.Scheme, s.MaxEntries), 0
+	l, collector := &list{time: c.Time, place: c.Place, validators: c.validators}, listformat.NewCollector(s.Scheme, s.MaxEntries)
 	for _, page := range c.Pages {
 		l.lastPage, err = collector.Scan(page)
 		if err := cmp.Or(listformat.Foreign(page), err); err != nil {
 			return nil, fmt.Errorf("the list %w", err)
 		}
-		items += l.lastPage.Items
-	}
-	if !c.Downloaded && l.lastPage.Paging.Partial(items, 1) { // a download has made this check, with its headers
-		return nil, fmt.Errorf("the list %w", listformat.ErrPartial)
 	}
 	entries, warnings := collector.Finish(source.Name + "\n")
 	l.entries = slices.DeleteFunc(entries, func(e listformat.Named) bool { return c.Downloaded && c.refuses(e.Endpoint.Host, s.AllowInternal) })

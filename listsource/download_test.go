@@ -72,7 +72,7 @@ func TestRedirectToAnotherOriginCarriesNoKey(t *testing.T) {
 			t.Errorf("the other origin gets %s", all)
 		}
 		switch r.URL.RawQuery {
-		case "format=txt&Signature=a%2fb":
+		case "format=txt&gid=7&Signature=a%2fb":
 			answer(200, four, "Link", "<?2>; rel=next")(w, r)
 		case "2":
 			fmt.Fprintln(w, "127.0.0.1:9")
@@ -81,8 +81,8 @@ func TestRedirectToAnotherOriginCarriesNoKey(t *testing.T) {
 	defer storage.Close()
 	x := newFixture(t)
 	x.download(answer(503, ""))
-	x.spec.URL = strings.Replace(x.spec.URL, "://", "://u:sesame@", 1) + "?k=short&format=txt&api_key=open-sesame"
-	location := strings.Replace(storage.URL, "://", "://u:sesame@", 1) + "/list?k=short&format=txt&from=%2F%3Fapi_key%3Dopen-sesame&Signature=a%2fb"
+	x.spec.URL = strings.Replace(x.spec.URL, "://", "://u:sesame@", 1) + "?k=short&format=txt&gid=7&api_key=open-sesame"
+	location := strings.Replace(storage.URL, "://", "://u:sesame@", 1) + "/list?k=short&format=txt&gid=7&from=%2F%3Fapi_key%3Dopen-sesame&Signature=a%2fb"
 	if s := x.download(answer(302, "", "Location", location)); s.Entries != 5 || s.Problem != "" {
 		t.Errorf("%+v, want both pages", s)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/listformat"
 	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -163,6 +164,9 @@ func (f *follower) read(ctx context.Context) error {
 // check returns why a list looks like an accident, or nil. If only the length of the last one is known, a refused list still
 // provides the credentials that it has.
 func (f *follower) check(next *list) error {
+	if page := next.lastPage; !f.origin.downloads() && page.Paging.Partial(page.Items, 1) { // a download has made this check, with its headers
+		return fmt.Errorf("the list %w", listformat.ErrPartial)
+	}
 	if f.list != nil {
 		return next.checkAgainst(len(f.list.entries), f.list, f.origin.Spec, f.allowDelete)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -118,6 +119,16 @@ func TestLeaderAfterOneThatSavedNothing(t *testing.T) {
 			t.Errorf("%+v after the repair", s)
 		}
 	})
+}
+
+// An earlier release knew fewer signs of further pages.
+func TestSavedListIsNotCheckedForPagesAgain(t *testing.T) {
+	x := newClusterFixture(t)
+	x.list = `{"proxies":["127.0.0.1:1:u:sesame"],"cursor":"x"}`
+	testenv.Check(t, x.f.saved.store(t.Context(), &content{Time: time.Now(), Pages: [][]byte{[]byte(x.list)}}))
+	if s, logins := x.takeOver(); s.Entries != 1 || logins != 1 || !strings.Contains(s.Problem, "only a part") {
+		t.Errorf("%+v with %d passwords, want the saved list and a problem", s, logins)
+	}
 }
 
 func TestTemplateGivesOneLoginToAllEntries(t *testing.T) {

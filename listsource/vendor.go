@@ -30,8 +30,9 @@ const (
 
 var (
 	// plainParameter and keyParameter match the names of query parameters that never hold a key, and that usually do.
-	plainParameter = regexp.MustCompile(`(?i)^(page|per_?page|page_?size|limit|offset|format|type|protocol|country|file|filename|download|dl|raw)$`)
-	keyParameter   = regexp.MustCompile(`(?i)key|token|secret|auth|pass|pwd|sig`)
+	plainParameter = regexp.MustCompile(`(?i)^(page|per_?page|page_?size|limit|offset|format|type|protocol|country|file|filename|download|dl|raw|` +
+		`export|output|gid|single|count|countries|anonymity|timeout|ssl)$`)
+	keyParameter = regexp.MustCompile(`(?i)key|token|secret|auth|pass|pwd|sig`)
 
 	errInternal = errors.New("the answer redirects to an internal address: spec.allowInternal or --proxies-allow-internal accepts private ones")
 )
