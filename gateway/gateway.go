@@ -48,6 +48,7 @@ type Gateway struct {
 	clients sync.WaitGroup // counts the clients
 	full    minutely       // the warning about the connection limit
 	crowded minutely       // that about the session limit
+	doubted minutely       // that about a user name
 
 	http1, http2 *server // for plain and inspected requests
 	plain        http.Handler

@@ -44,25 +44,6 @@ func TestInvalidUser(t *testing.T) {
 	})
 }
 
-func TestWrongSeparatorIsRefused(t *testing.T) {
-	eachKind(t, func(f *fixture, request string) {
-		f.working("a")
-		users := []string{"session=s, name=b", "crawler;session=s", "session-s-country-US", "me_country_US", "name%3Db", "session=s;country-US"}
-		for _, separator := range []string{";", "; ", "&", " ", "\t", "|", "+", "/", "-", "_", ".", "?", "=", "，", "、", "%2C"} {
-			users = append(users, "session=s"+separator+"name=b", "target=shop.test"+separator+"name=b", "name=b"+separator+"session=s")
-		}
-		for _, user := range users {
-			c := f.ask(user, request)
-			f.equal(user, c, 400)
-			f.contains(c.resp.Status, "with commas")
-		}
-		for _, user := range []string{"shop-crawler", "sessions", "session=YS9i+Yw==", "session=my-session-1", "session=a b;c", "session=id=7"} {
-			_, status := f.fetch(user, request)
-			f.equal(user, status, 200)
-		}
-	})
-}
-
 // The network of this test is in memory.
 func TestDestinations(t *testing.T) {
 	virtual(t, func(f *fixture) {

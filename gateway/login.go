@@ -33,7 +33,8 @@ type user struct {
 	session  string
 	target   string
 	wait     time.Duration
-	ownWait  bool // the name has set it
+	ownWait  bool   // the name has set it
+	doubtful string // a part that may have a wrong separator
 }
 
 // request returns what the user asks of the request path for a destination.
@@ -52,13 +53,17 @@ func (g *Gateway) login(c *client, name, password string) (user, error) {
 		return user{}, err
 	}
 	u, err := parseUser(cmp.Or(c.portUser, name))
+	if err == nil && c.portUser == "" && owner.Token.IsZero() {
+		err = u.checkPassword(password)
+	}
 	if err != nil {
 		return user{}, badRequest("%v", err)
 	}
-	if c.portUser == "" && owner.Token.IsZero() && pairInPassword.MatchString(password) {
-		return user{}, badRequest("a colon ends the user name: %v", errSeparator)
-	}
 	u.owner, u.address = owner, c.address
+	if u.doubtful != "" && g.doubted.due() {
+		g.cfg.Logger.Warn("a part of a user name seems to hold a further one, which has no effect; if one is meant, "+separatorAdvice,
+			"client", u.name(), "part", u.doubtful)
+	}
 	return u, nil
 }
 
@@ -120,24 +125,31 @@ func parseUser(text string) (user, error) {
 		return user{}, fmt.Errorf("the user name must be UTF-8 of at most %d bytes and %d parts", maxUser, maxParts)
 	}
 	u, seen := user{wait: defaultWait}, map[string]bool{}
-	for i, part := range strings.Split(text, ",") {
+	parts := strings.Split(text, ",")
+	for i, part := range parts {
 		name, value, isPair := strings.Cut(part, "=")
 		if i == 0 && !isPair { // a label, for clients that need some user name
-			if err := checkLabel(part); err != nil {
-				return user{}, fmt.Errorf("part %.80q of the user name: %w", part, err)
-			}
 			continue
 		}
-		err := cmp.Or(checkSeparators(name, value), u.set(name, value))
+		err := u.set(name, value)
 		if seen[name] {
 			err = errRepeated
 		}
 		if err != nil {
-			return user{}, fmt.Errorf("part %.80q of the user name: %w", part, err)
+			return user{}, invalidPart(part, err)
 		}
 		seen[name] = true
 	}
+	for _, part := range parts {
+		if err := u.checkSeparators(part); err != nil {
+			return user{}, invalidPart(part, err)
+		}
+	}
 	return u, nil
+}
+
+func invalidPart(part string, err error) error {
+	return fmt.Errorf("part %.80q of the user name: %w", part, err)
 }
 
 var errRepeated = errors.New("the name occurs twice")

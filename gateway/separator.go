@@ -2,40 +2,92 @@ package gateway
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 )
 
-// A user name with a wrong separator is still well formed: its parts become one value, or a label. The request would be served
-// without the attributes or the session that it asks for. These patterns find such names.
-var (
-	// joinedPair matches a further NAME=VALUE within a value, after any separator. Padding of base64 is no pair.
-	joinedPair = regexp.MustCompile(`[^A-Za-z0-9].*(=|＝|%3[Dd])[^=]`)
-	// joinedWord matches a further part in the style of vendors, after a separator that a name would not have.
-	joinedWord = regexp.MustCompile(`(?i)[;&|\s，；](country|region|session|target|wait)([^a-z0-9]|$)`)
-	// pairInLabel matches a label with a part in the style of vendors, or with an equals sign that was not decoded.
-	pairInLabel = regexp.MustCompile(`(?i)(^|[^a-z0-9])(session|country)[^a-z0-9].|.(＝|%3d).`)
-	// pairInPassword matches a password that begins with a part, because a colon has ended the user name.
-	pairInPassword = regexp.MustCompile(`^[\w.-]+=[^=:].*:`)
+// A user name with a wrong separator is still well formed: its parts become one value, a label, or the beginning of the password.
+// The request would be served without what it asks for. Sessions, labels and passwords may have any text, however. So the gateway
+// refuses only clear cases, and warns of the others.
+
+const (
+	usualName = `(country|region|city|session|target|wait|attr\.[\w.-]+)`
+	equals    = `\s*(?:=|＝|%3d)[^=]` // not the padding of base64
+	divider   = `(?:[;&|\s，；、]|%2c|%3b|%26|%20)`
 )
 
-var errSeparator = errors.New("separate the parts with commas and no blanks, as in session=a,country=US")
+// These patterns find the clear cases. Their group is the name of the part that has no effect.
+var (
+	// joinedUsual matches "a-country=US".
+	joinedUsual = regexp.MustCompile(`(?i)(?:[^a-z0-9]|%[0-9a-f]{2})` + usualName + equals)
+	// joinedOther matches "a;tier=gold", but neither "user-id=7" nor "/search?q=a&page=2".
+	joinedOther = regexp.MustCompile(`(?i)^[^=]*?` + divider + `([a-z][\w.-]*)` + equals)
+	// joinedCountry matches "a;country-US".
+	joinedCountry = regexp.MustCompile(`(?i)` + divider + `(country)[^a-z0-9][a-z]{2}(?:$|[^a-z0-9])`)
+	// vendorLabel matches "session-a-country-US" and "me-country-US-session-a", but not "worker-country-us".
+	vendorLabel = regexp.MustCompile(`(?i)session[-_].+[-_](country)[-_][a-z]{2}(?:$|[-_])|(country)[-_][a-z]{2}[-_]session[-_].`)
+	// leadingUsual matches "country%3DUS" as a label, and "country=US:x" as a password.
+	leadingUsual = regexp.MustCompile(`(?i)^` + usualName + equals)
+)
 
-// checkSeparators returns an error if a part of a user name seems to hold several. A name with attr. is taken as it is, because
-// attributes may have any text.
-func checkSeparators(name, value string) error {
-	if joinedPair.MatchString(value) || joinedWord.MatchString(value) || strings.ContainsAny(name, ";&| \t") {
-		if !strings.HasPrefix(name, "attr.") {
-			return errSeparator
-		}
+// doubtful matches a session, target or label that may hold further parts.
+var doubtful = regexp.MustCompile(`(?i)` + equals + `|(?:^|[^a-z0-9])(?:session|country)[^a-z0-9].|[;&|]` + usualName)
+
+const separatorAdvice = "write NAME=VALUE, and separate the parts with commas and no blanks, as in session=a,country=US"
+
+// checkSeparators returns an error if a part of the user name clearly asks for something that the user lacks. It notes a part that
+// may do so.
+func (u *user) checkSeparators(part string) error {
+	name, value, isPair := strings.Cut(part, "=")
+	var lost, free bool // free text matches no attribute, so no refusal would reveal the mistake
+	switch {
+	case !isPair:
+		value, free = part, true
+		lost = u.lacks(part, leadingUsual, joinedUsual, vendorLabel)
+	case name == "session", name == "target":
+		free = true
+		lost = u.lacks(value, joinedUsual, joinedOther, joinedCountry)
+	case !strings.HasPrefix(name, "attr."):
+		lost = u.lacks(value, joinedUsual) || strings.ContainsAny(name, ";&|") || name != strings.TrimSpace(name)
+	}
+	if lost {
+		return errors.New(separatorAdvice)
+	}
+	if free && doubtful.MatchString(value) {
+		u.doubtful = part
 	}
 	return nil
 }
 
-// checkLabel returns an error if a label, which has no effect, seems to be meant to have one.
-func checkLabel(label string) error {
-	if pairInLabel.MatchString(label) {
-		return errors.New("a part without = has no effect: write NAME=VALUE, and separate the parts with commas, as in session=a,country=US")
+// checkPassword returns an error if a password that is no token clearly continues the user name.
+func (u *user) checkPassword(password string) error {
+	if u.lacks(password, leadingUsual) {
+		return fmt.Errorf("a colon ends the user name: %s", separatorAdvice)
 	}
 	return nil
+}
+
+// lacks reports whether a pattern finds a name in a text that no part of the user name has set.
+func (u *user) lacks(text string, patterns ...*regexp.Regexp) bool {
+	for _, p := range patterns {
+		for _, groups := range p.FindAllStringSubmatch(text, -1) {
+			if !u.has(strings.ToLower(strings.Join(groups[1:], ""))) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (u *user) has(name string) bool {
+	switch name {
+	case "session":
+		return u.session != ""
+	case "target":
+		return u.target != ""
+	case "wait":
+		return u.ownWait
+	}
+	return u.selector[strings.TrimPrefix(name, "attr.")] != ""
 }
