@@ -15,8 +15,11 @@ import (
 // nameWarning returns why clients with their default settings never match the name of a rule, with the name to write, or nil.
 func nameWarning(name string) error {
 	right := rightNames(name)
-	if len(right) == 1 && (right[0] == name || "*."+right[0] == name) || ownTarget.MatchString(name) {
+	switch lower := strings.ToLower(name); {
+	case len(right) == 1 && (right[0] == name || "*."+right[0] == name), ownTarget.MatchString(name) && name == lower:
 		return nil
+	case ownTarget.MatchString(name):
+		return fmt.Errorf("%.256q matches only leases of the API with this spelling; the gateway puts targets into lower case, so write %q", name, lower)
 	}
 	return fmt.Errorf("%.256q matches only if clients choose their targets themselves; by default they send the registrable domain, so %s",
 		name, advice(right))

@@ -47,12 +47,12 @@ func TestInvalidTarget(t *testing.T) {
 
 func TestTargetThatClientsNeverSend(t *testing.T) {
 	for name, suggested := range map[string]string{
-		"example.com": "", "*.example.com": "", "*.co.uk": "", "*": "", "Shop": "", "192.0.2.1": "", "2001:db8::1": "", "me.github.io": "",
+		"example.com": "", "*.example.com": "", "*.co.uk": "", "*": "", "shop": "", "192.0.2.1": "", "2001:db8::1": "", "me.github.io": "",
 		"www.example.co.uk": "example.co.uk", "*.api.example.com": "example.com", "Example.com": "example.com",
 		"https://example.com:8443/a": "example.com", "bücher.de": "xn--bcher-kva.de", "*.COM": "*.com", ".com": "*.com", "co.uk": "*.co.uk",
 		"192.0.2.1:8080": "192.0.2.1", "http://192.0.2.1/": "192.0.2.1", "[2001:DB8::1]:443": "2001:db8::1", "[::1]": "::1",
 		"localhost:8080": "localhost", "http://localhost": "localhost", "*.com": "", "localhost": "", "my_shop.example.com": "example.com",
-		"example.com example.org": "example.org", "example.com,example.org": "example.org",
+		"example.com example.org": "example.org", "example.com,example.org": "example.org", "Shop": "shop", "Shop.test": "shop.test",
 	} {
 		set, err := loadTarget(t, fmt.Sprintf("name: %q", name))
 		if err != nil {
