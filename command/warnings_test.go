@@ -101,3 +101,23 @@ func TestLeaderWarnsOfEditsThatItDoesNotApply(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedCertificateIsAWarningUntilItIsFixed(t *testing.T) {
+	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	certify(t, cert, key)
+	s := startWithFlags(t, "-f", newOptions(t).files[0], "--tls-cert-file", cert, "--tls-key-file", key)
+	await := func(warning bool) {
+		t.Helper()
+		poll.Within(t, poll.Patience, func() string {
+			if status, answer := readiness(s); status != http.StatusOK || strings.Contains(answer, "certificate is not applied") != warning {
+				return fmt.Sprintf("/readyz says %d %q, want a warning: %t", status, answer, warning)
+			}
+			return ""
+		})
+	}
+	await(false)
+	certify(t, cert, filepath.Join(t.TempDir(), "another key"))
+	await(true)
+	certify(t, cert, key)
+	await(false)
+}
