@@ -104,7 +104,7 @@ func (m *model) choose(r lease.Request, now time.Time) ([]*modelProxy, lease.NoM
 	}
 	var ordinary lease.NoMatch
 	if m.stays(r, now) {
-		needed, gated = true, false
+		gated = false
 	} else if !r.Fallback {
 		if best, refusal, _ := m.chooseAt(r, false, now); best != nil || !needed || !m.hasFallback(nil) {
 			return best, refusal

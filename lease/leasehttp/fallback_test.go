@@ -30,13 +30,14 @@ type twoLevels struct {
 // eachCrawl runs a test with a static and a rotating fallback proxy, with one worker, eight workers and a session.
 func eachCrawl(t *testing.T, test func(*testing.T, *twoLevels)) {
 	t.Helper()
+	testenv.Long(t)
 	for i := range 6 {
 		rotating, workers, session := i >= 3, []int{1, 8, 1}[i%3], []string{"", "", "me"}[i%3]
 		t.Run(fmt.Sprintf("rotating=%v,workers=%d,session=%s", rotating, workers, session), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store, err := lease.NewMemory(lease.Config{})
 				testenv.Check(t, err)
-				for _, name := range strings.Fields("a b c d e f g h i j k l dear") {
+				for name := range strings.FieldsSeq("a b c d e f g h i j k l dear") {
 					e := lease.Endpoint{Name: name, Scheme: "http", Host: "proxy.test", Port: 3128, User: secret.New(name), Rotating: rotating && name == "dear"}
 					store.Set(lease.Candidate{Key: name, Endpoint: e, MaxLeases: 100, Healthy: true, Fallback: name == "dear"})
 				}

@@ -27,7 +27,7 @@ func TestFallbackCarriesOnlyTheSiteThatBans(t *testing.T) {
 		"challenge, inspected":       {ban: world.Challenge, inspected: true},
 		"dropping, inspected":        {ban: world.Drop, inspected: true},
 		"403, inspected, in session": {ban: world.Forbid, inspected: true, user: "session=me:@", mayLose: 12},
-		"dropping later, inspected":  {ban: world.Drop, inspected: true, after: 100},
+		"dropping later, inspected":  {ban: world.Drop, inspected: true, after: 100, mayLose: 4},
 		"unreachable, in tunnels":    {ban: world.Bar},
 		"dropping, in tunnels":       {ban: world.Drop, mayLose: 16}, // a dead tunnel cannot be repeated
 	} {

@@ -67,10 +67,14 @@ func (l *Lane[P]) audit(proxies []*Node[P], now time.Time) error {
 		members++
 		want.count(e, 1)
 	}
-	if members != len(l.entries) || want.counts != l.counts || want.counts[None] != len(l.ready) || want.standings != l.standings || want.withheld != l.withheld {
+	if members != len(l.entries) || !l.countsAs(&want) {
 		return fmt.Errorf("lane %q has %d proxies, %d ready, and counts %v; want %d and %v", l.key, len(l.entries), len(l.ready), l.counts, members, want.counts)
 	}
 	return nil
+}
+
+func (l *Lane[P]) countsAs(want *Lane[P]) bool {
+	return l.counts == want.counts && len(l.ready) == want.counts[None] && l.standings == want.standings && l.withheld == want.withheld
 }
 
 func (l *Lane[P]) isCurrent(e *entry[P], now time.Time) bool {
