@@ -61,15 +61,7 @@ func (m *Metrics) Read(s Sources) error {
 		all = append(all, newRecords(s.records))
 	}
 	if s.Leases != nil {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace: namespace, Name: "leases_active", Help: "Leases that are open.",
-		}, func() float64 {
-			sum := 0
-			for _, n := range s.Leases() {
-				sum += n
-			}
-			return float64(sum)
-		}))
+		all = append(all, newActiveLeases(s.Leases))
 	}
 	if s.Cooldowns != nil {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -99,6 +91,16 @@ func (m *Metrics) Read(s Sources) error {
 		all = append(all, newChecks(s.Checks))
 	}
 	return m.add(all...)
+}
+
+func newActiveLeases(counts func() map[string]int) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: "leases_active", Help: "Leases that are open."}, func() float64 {
+		sum := 0
+		for _, n := range counts() {
+			sum += n
+		}
+		return float64(sum)
+	})
 }
 
 // readings are series that are read at each scrape.
