@@ -41,7 +41,7 @@ func SignOf(status int, h http.Header, rotating bool) Sign {
 	if status < http.StatusBadRequest {
 		return ""
 	}
-	switch reason := vendorReason(h); {
+	switch reason := vendorReason(status, h, rotating); {
 	case reason != "" && status < http.StatusInternalServerError && aboutTraffic.MatchString(reason):
 		return NoTraffic
 	case reason != "":
@@ -55,10 +55,14 @@ func SignOf(status int, h http.Header, rotating bool) Sign {
 }
 
 // vendorReason returns the values of the headers that Bright Data, Oxylabs, Webshare and Zyte add to their own errors.
-func vendorReason(h http.Header) string {
+func vendorReason(status int, h http.Header, rotating bool) string {
 	var values []string
-	for _, name := range [...]string{"X-Brd-Err-Code", "X-Brd-Error", "X-Error-Description", "X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error"} {
+	for _, name := range [...]string{"X-Brd-Err-Code", "X-Brd-Error", "X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error"} {
 		values = append(values, h[name]...)
+	}
+	// Sites use this name too. Oxylabs sends no 402, and 400 for a parameter in the login.
+	if status != http.StatusPaymentRequired && (rotating || status != http.StatusBadRequest) {
+		values = append(values, h["X-Error-Description"]...)
 	}
 	return strings.Join(values, " ")
 }

@@ -2,6 +2,7 @@ package dial_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/dial"
@@ -23,6 +24,8 @@ func TestSignOf(t *testing.T) {
 		{503, "X-Crawlera-Error", "banned", dial.NoExit},
 		{452, "Server", "any", dial.NoTraffic},
 		{404, "X-Error-Description", "no such page", ""},
+		{400, "X-Error-Description", "bad parameter", dial.Denied},
+		{402, "X-Error-Description", "card declined", ""},
 		{200, "Zyte-Error-Type", "any", ""},
 		{429, "Server", "any", ""},
 		{504, "Proxy-Status", "v; error=connection_timeout", ""},
@@ -36,16 +39,20 @@ func TestSignOf(t *testing.T) {
 	if got := dial.SignOf(452, nil, false); got != "" {
 		t.Errorf("a site's 452 is %q", got)
 	}
+	if got := dial.SignOf(400, http.Header{"X-Error-Description": {"missing field"}}, false); got != "" {
+		t.Errorf("a site's 400 is %q", got)
+	}
 }
 
 func TestQuotes(t *testing.T) {
-	q := dial.Proxy{User: secret.New("customer-acme77-session-12345678"), Password: secret.New(`s&s/me "1_country-de`)}.Quotes(true)
+	q := dial.Proxy{User: secret.New("customer-acme77-session-12345678"), Password: secret.New(`s&s/me "1_country-de`)}.Quotes(true, "")
 	for text, want := range map[string]bool{
 		`S&S/ME "1 is wrong`:              true,
 		`?p=s%26s%2Fme+%221`:              true,
 		`?p=s%2526s%252fme%2520%25221`:    true,
 		`s&amp;s/me &#34;1`:               true,
 		`{"p":"s\u0026s\/me \"1"}`:        true,
+		`100% \x73\x26s/me \"1\`:          true,
 		"no account acme77":               true,
 		"cyZzL21lICIx":                    true,
 		"dear customer, session 12345678": false,
@@ -55,7 +62,25 @@ func TestQuotes(t *testing.T) {
 		}
 	}
 	word := dial.Proxy{User: secret.New("me"), Password: secret.New("secret")}
-	if !word.Quotes(true).In("/secret") || word.Quotes(false).In("/secret") || !word.Quotes(false).In("me:secret") {
+	if !word.Quotes(true, "").In("/secret") || word.Quotes(false, "").In("/secret") || !word.Quotes(false, "").In("me:secret") {
 		t.Error("a password of letters must count only with words, or with its user")
+	}
+}
+
+func TestQuotesLeaveOutWhatIsKnown(t *testing.T) {
+	q := dial.Proxy{User: secret.New("acme77-shop.test"), Password: secret.New("sesame1")}.Quotes(true, "shop.test sesame1")
+	for text, want := range map[string]bool{"http://shop.test/": false, "acme77": true, "sesame1": true} {
+		if q.In(text) != want {
+			t.Errorf("%s: want %v", text, want)
+		}
+	}
+}
+
+func BenchmarkQuotes(b *testing.B) {
+	q := dial.Proxy{User: secret.New("customer-acme77-session-12345678"), Password: secret.New("sesame1")}.Quotes(true, "")
+	page := strings.Repeat(`<li><a class="item" href="/a%20b?c=1&amp;d=2">An ordinary Link</a></li>`, 3600)
+	b.SetBytes(int64(len(page)))
+	for b.Loop() {
+		q.In(page)
 	}
 }

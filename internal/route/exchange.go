@@ -183,7 +183,7 @@ func (x *exchange) proxyError(resp *http.Response) *Error {
 	if sign == "" && !isProxyError(resp) {
 		return nil
 	}
-	if sign != "" && sign != dial.NoExit {
+	if sign.OfAccount() { // a site may send any other sign by chance
 		x.sent.Store(false) // the vendor has not passed the request on, so it is safe to repeat
 	}
 	refusal := dial.Refusal(x.login(), resp.StatusCode, sign)

@@ -271,6 +271,31 @@ func TestPostGoesOnAfterAccountError(t *testing.T) {
 	})
 }
 
+func TestSiteWithMarkOfVendorGetsPostOnce(t *testing.T) {
+	for code, want := range map[int]string{400: "400 a", 402: "402 a", 403: "proxy a", 429: "proxy a", 500: "proxy a"} {
+		eachFront(t, func(f *rig) {
+			f.site("a", marked(code, "X-Error-Description", "no"))
+			f.working("b")
+			f.equal("answer", f.send(shop(""), http.MethodPost, "/"), want)
+			f.equal("requests at the site", &f.seen, "a")
+		})
+	}
+}
+
+func TestNameOfSessionInAnswerIsNoLogin(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.vendor(marked(302, "Location", "/users/alice99"))
+		way := f.begin(shop("alice99"))
+		defer way.Close()
+		req, err := http.NewRequestWithContext(f.Context(), http.MethodGet, "http://shop.test/", nil)
+		testenv.Check(f, err)
+		resp, err := way.RoundTrip(req)
+		testenv.Check(f, err)
+		defer resp.Body.Close()
+		f.equal("location", resp.Header.Get("Location"), "/users/alice99")
+	})
+}
+
 func TestLoginOfProxyReachesNoClient(t *testing.T) {
 	for _, answer := range []string{
 		"403 No\r\n\r\nyour login YWNtZTc6c2VzQG1lMQ==",

@@ -28,6 +28,11 @@ func (x *exchange) login() dial.Proxy {
 	return dial.Proxy{User: p.User, Password: p.Password}
 }
 
+// quotes leaves out what the client has sent itself: a session may be named after its site, or after an account there.
+func (x *exchange) quotes(words bool) dial.Quotes {
+	return x.login().Quotes(words, x.route.request.Session+" "+x.request.URL.String())
+}
+
 // mayQuote reports whether the response is searched for the login.
 func (x *exchange) mayQuote() bool {
 	return x.resp.StatusCode >= http.StatusMultipleChoices && x.knowsLogin()
@@ -35,7 +40,7 @@ func (x *exchange) mayQuote() bool {
 
 // withoutQuote replaces an error of net/http that quotes a malformed answer.
 func (x *exchange) withoutQuote(err error) error {
-	if x.knowsLogin() && (strings.Contains(err.Error(), `"`) || mentions(err, "malformed") || x.login().Quotes(true).In(err.Error())) {
+	if x.knowsLogin() && (strings.Contains(err.Error(), `"`) || mentions(err, "malformed") || x.quotes(true).In(err.Error())) {
 		return dial.ErrNotHTTP
 	}
 	return err
@@ -44,7 +49,7 @@ func (x *exchange) withoutQuote(err error) error {
 // proxyStatus returns that header of a proxy's own error, unless it quotes the login.
 func (x *exchange) proxyStatus(h http.Header) []string {
 	values, user := h.Values("Proxy-Status"), x.attempt.lease.Proxy.User
-	if text := strings.Join(values, ", "); x.login().Quotes(true).In(text) || (dial.Proxy{Password: user}).Quotes(true).In(text) {
+	if text := strings.Join(values, ", "); x.quotes(true).In(text) || (dial.Proxy{Password: user}).Quotes(true, "").In(text) {
 		return nil
 	}
 	return values
@@ -53,7 +58,7 @@ func (x *exchange) proxyStatus(h http.Header) []string {
 // censor removes the parts of the response that quote the login. Its status stays, because the match may be by chance.
 func (x *exchange) censor() {
 	resp := x.resp
-	q := x.login().Quotes(resp.StatusCode >= http.StatusBadRequest) // a redirect is of no use without its header
+	q := x.quotes(resp.StatusCode >= http.StatusBadRequest) // a redirect is of no use without its header
 	body := string(blockpage.Decode(resp.Header, x.head))
 	for _, h := range [...]http.Header{resp.Header, resp.Trailer} {
 		maps.DeleteFunc(h, func(name string, values []string) bool { return q.In(name) || slices.ContainsFunc(values, q.In) })
