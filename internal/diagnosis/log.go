@@ -55,13 +55,13 @@ func (l *Log) begin(d traffic.Diagnosis, f traffic.Finding) bool {
 		return false
 	}
 	l.lines[f.Kind]++
-	level, args := slog.LevelWarn, []any{"target", printable(d.Target), "finding", f.Kind, "evidence", f.Evidence, "remedy", f.Remedy}
+	level, args := slog.LevelWarn, []any{"target", printable(d.Target), "finding", f.Kind, "cause", f.Cause, "evidence", f.Evidence, "remedy", f.Remedy}
 	if f.Kind == kindTunnels {
 		level = slog.LevelInfo
 	}
 	if f.Flag != "" {
 		args = append(args, "flag", f.Flag)
 	}
-	l.Logger.Log(context.Background(), level, f.Cause, args...)
+	l.Logger.Log(context.Background(), level, "a finding has begun", args...)
 	return true
 }
