@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -49,9 +50,7 @@ func (s *shop) serves(address string) bool {
 	if s.buckets == nil {
 		s.buckets = map[string]time.Time{}
 	}
-	for name, full := range next {
-		s.buckets[name] = full
-	}
+	maps.Copy(s.buckets, next)
 	s.pages++
 	return true
 }
