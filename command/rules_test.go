@@ -1,6 +1,7 @@
 package command
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,9 @@ func TestRulesAndPacesOfAList(t *testing.T) {
 		testenv.Check(t, err)
 		testenv.Check(t, fleet.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.RateLimited, Detected: true}))
 		_, out := invoke(t, "get", "targets", "--server", url)
-		if !strings.Contains(out, "interval=200ms,maxPerProxy=2") || !strings.Contains(out, "rate=0.5") || strings.Contains(out, "news.test") != learns {
+		// A finding may list the target too, without a rule and a pace.
+		paced := strings.Contains(out, "news.test") && !regexp.MustCompile(`news\.test( +-){4} `).MatchString(out)
+		if !strings.Contains(out, "interval=200ms,maxPerProxy=2") || !strings.Contains(out, "rate=0.5") || paced != learns {
 			t.Errorf("with %s:\n%s", flag, out)
 		}
 		if !strings.Contains(out, `blockedText="Sorry, no"`) {
