@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
 	"regexp"
 	"strings"
 	"unicode"
@@ -39,14 +40,17 @@ func advice(names []string) string {
 var (
 	// ownTarget matches one word, which is no misspelt domain: a host without one, or a target that clients name.
 	ownTarget = regexp.MustCompile(`^[\w-]+$`)
-	// beforeHost matches the scheme and the user of a URL, also with a mistyped "://".
-	beforeHost = regexp.MustCompile(`^(([a-z*][a-z0-9+]*)?[:;]/+|[a-z]*//|https?:)?([^/?#]*@)?`)
+	// beforeHost matches the scheme and the user of a URL, also with a mistyped "://", or a prefix such as "target/".
+	beforeHost = regexp.MustCompile(`^(([a-z*][a-z0-9+]*)?[:;]/+|[a-z]*//|https?:|(target|host|domain|site)[:/])?([^/?#]*@)?`)
 	// looseDot matches a dot with blanks or further dots beside it.
 	looseDot = regexp.MustCompile(`[\s.]*\.[\s.]*`)
 )
 
 // rightNames returns the names of the rules that a name stands for. There are several if it is a list.
 func rightNames(name string) (names []string) {
+	if decoded, err := url.PathUnescape(name); err == nil {
+		name = decoded
+	}
 	name = strings.Map(plainRune, strings.ToLower(name))
 	words := strings.FieldsFunc(name, isListSeparator)
 	if _, afterFirst, _ := strings.Cut(name, "."); len(words) > 1 && !strings.Contains(afterFirst, ".") || strings.Contains(name, "?") {
@@ -65,14 +69,14 @@ func rightNames(name string) (names []string) {
 
 func isListSeparator(r rune) bool { return strings.ContainsRune(" ,;|", r) }
 
-// plainRune drops invisible characters, quotes and the marks of regular expressions, and replaces the variants of blank and dot.
+// plainRune drops invisible characters, quotes and the marks of patterns, and replaces the variants of blank and dot.
 func plainRune(r rune) rune {
 	switch {
 	case unicode.IsSpace(r):
 		return ' '
 	case strings.ContainsRune("。．｡", r):
 		return '.'
-	case !unicode.IsPrint(r), unicode.Is(unicode.Quotation_Mark, r), strings.ContainsRune("`<>(){}^$\\", r):
+	case !unicode.IsPrint(r), unicode.Is(unicode.Quotation_Mark, r), strings.ContainsRune("`<>(){}^$\\!+~", r):
 		return -1
 	}
 	return r
@@ -99,6 +103,9 @@ func rightName(host string) string {
 	rest := strings.Trim(host[strings.LastIndexAny(host, "*%")+1:], ".")
 	if _, err := netip.ParseAddr(rest); err == nil || rest == "" {
 		return rest
+	}
+	if strings.Trim(rest, "0123456789.") == "" { // a part of an address
+		return ""
 	}
 	if ascii, err := idna.Lookup.ToASCII(rest); err == nil {
 		rest = ascii

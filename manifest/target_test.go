@@ -53,6 +53,7 @@ func TestTargetThatClientsNeverSend(t *testing.T) {
 		"192.0.2.1:8080": "192.0.2.1", "http://192.0.2.1/": "192.0.2.1", "[2001:DB8::1]:443": "2001:db8::1", "[::1]": "::1",
 		"localhost:8080": "localhost", "http://localhost": "localhost", "*.com": "", "localhost": "", "my_shop.example.com": "example.com",
 		"example.com example.org": "example.org", "example.com,example.org": "example.org", "Shop": "shop", "Shop.test": "shop.test",
+		"192.0.2": "example.com", "192.000.2.1": "example.com", "7": "",
 	} {
 		set, err := loadTarget(t, fmt.Sprintf("name: %q", name))
 		if err != nil {
@@ -71,6 +72,7 @@ func TestMisspeltNameGetsTheRightOne(t *testing.T) {
 		"WWW.EXAMPLE.COM", "*.www.example.com", "*.Example.com", "*.example.com.", "*example.com", "**.example.com", "https://*.example.com/*",
 		"www.*.example.com", "example.com*", "example.com/*", `^.*\.example\.com$`, " example.com", "\texample.com", "example .com", "example,com",
 		"\u00a0example.com", "exam\u200bple.com", "\ufeffexample.com", "ｅｘａｍｐｌｅ。com", "“example.com”", "<example.com>", "example.com;",
+		"target/example.com", "site:example.com", "example.com%20", "https%3A%2F%2Fexample.com", "example.com!", "~example.com", "+.example.com",
 	} {
 		set, err := loadTarget(t, fmt.Sprintf("name: %+q", name))
 		said := fmt.Sprint(err)
