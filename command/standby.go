@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/internal/invalid"
 )
 
 // standby is a standalone server whose leases are in an engine. It answers 503 until it holds the log, and then opens the fleet.
@@ -31,7 +33,7 @@ func (s *standby) run(ctx context.Context) error {
 func (s *standby) runFleet(ctx context.Context, log LeaseLog) (err error) {
 	set, _, err := s.options.load(s.options.program.Providers) // the documents may have changed during the wait
 	if err != nil {
-		return err
+		return invalid.Mark(err)
 	}
 	active := &standalone{process: s.process, leaseLog: log}
 	defer func() { err = errors.Join(err, active.closeService()) }()
