@@ -107,14 +107,14 @@ func (c Config) validate() error {
 		}
 		empty = false
 		if _, err := proxylist.Read(strings.NewReader(url), proxylist.Config{}); err != nil && len(problems) < maxProblems {
-			problems = append(problems, fmt.Errorf("Proxies[%d]: %w", i, err))
+			problems = append(problems, fmt.Errorf("field Proxies[%d]: %w", i, err))
 		}
 	}
 	if empty {
-		problems = append(problems, errors.New("Proxies: is empty: add URLs such as http://user:password@host:3128"))
+		problems = append(problems, errors.New("field Proxies: is empty: add URLs such as http://user:password@host:3128"))
 	}
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: c.ProbeURL})); ok {
-		problems = append(problems, fmt.Errorf("ProbeURL: %s", e.Problem))
+		problems = append(problems, fmt.Errorf("field ProbeURL: %s", e.Problem))
 	}
 	return errors.Join(problems...)
 }
