@@ -57,6 +57,7 @@ type state struct {
 	load    float64   // of the working leases, in members
 	needs   peaks
 	pacer   pacer
+	paced   int             // the requests that waited for a pace in the last pass
 	watched map[string]bool // member.watched, by UID
 	failure string          // of the last pass
 	retryAt time.Time

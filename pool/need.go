@@ -33,11 +33,12 @@ type paceNeed struct {
 
 // measureNeed takes the sample of one pass.
 func (s *state) measureNeed(f *facts, r requests) need {
-	n := need{work: workNeed(f, r.capacity, s)}
+	sample, p := samplePace(f, r.pace), &s.pacer
+	n := need{work: workNeed(f, r.capacity, s, max(0, s.paced-sum(sample.waiting)))}
+	s.paced = sum(sample.waiting)
 	for _, d := range r.capacity {
 		n.waiting += d.Waiting
 	}
-	sample, p := samplePace(f, r.pace), &s.pacer
 	if f.spec.Demand.GrowOnPace {
 		p.observe(sample, paceBounds(f, n.work))
 	} else {
@@ -49,14 +50,15 @@ func (s *state) measureNeed(f *facts, r requests) need {
 	}
 	n.members = max(p.size, s.needs.add(max(n.work, p.settled()), f.now, time.Duration(f.spec.Demand.Settle)))
 	n.pace = paceNeed{
-		members: p.size, waiting: sum(sample.waiting), limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume,
+		members: p.size, waiting: s.paced, limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume,
 		gaps: p.takeOver(sample),
 	}
 	return n
 }
 
-// workNeed returns how many members the working leases and the unmet requests call for.
-func workNeed(f *facts, demand []lease.Demand, s *state) int {
+// workNeed returns how many members the working leases and the unmet requests call for. It leaves out those that waited for a
+// pace until the last pass: a member that is full for a moment would otherwise turn their whole queue into demand.
+func workNeed(f *facts, demand []lease.Demand, s *state, paced int) int {
 	var least, ready, broken, roomy int
 	for i := range f.members {
 		m := &f.members[i]
@@ -71,7 +73,9 @@ func workNeed(f *facts, demand []lease.Demand, s *state) int {
 	}
 	load, capacity := s.load, int(f.spec.Template.MaxLeases)
 	for _, d := range demand {
-		load += float64(d.Waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
+		waiting := max(0, d.Waiting-paced)
+		paced -= d.Waiting - waiting
+		load += float64(waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
 		if d.Waited < roomWait {
 			d.Proxies -= roomy
 		}

@@ -164,7 +164,7 @@ func (p *pacer) judgeCut(r reading, b bounds) {
 	p.from, p.size, p.perAddress = nil, usefulMembers(r, from), r.perAddress()
 	switch {
 	case r.members >= from.members: // minAge or other work has kept them
-		p.needed = r.members
+		p.resume = r.at.Add(max(p.pause, firstPause))
 	case p.size == r.members:
 		p.stepDown(from, r.members, b)
 	case 2*(from.members-p.size) < p.size-r.members:
