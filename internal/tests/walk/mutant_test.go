@@ -35,6 +35,8 @@ var mutants = []mutant{
 	{"one token for all attempts", "create", "f.record.Version", "intent.Hash", reconcilerWalk("rough")},
 	{"NotFound believed at once", "settled", "f.now.Before(f.settlesAt())", "false", reconcilerWalk("rough")},
 	{"an ID given up unsettled", "decideAbsent", "f.settled()", "true", reconcilerWalk("rough, two leaders")},
+	{"an ID given up after an earlier attempt", "create", `f.record.Status.Instance.ID == ""`, "true", reconcilerWalk("refused creates")},
+	{"an ID given up after any error", "unusedID", "!e.NotCreated", "e == nil", reconcilerWalk("refused creates")},
 	{"the provider looked up by the spec", "observe", "providerName(p)", "p.Spec.Provider", reconcilerWalk("calm")},
 	{"the account only in the annotation", "storedFullID", "in.FullID() != in.ID", "in.Attempt < 0", reconcilerWalk("changed account")},
 	{"no account in the intent", "recordIntent", "f.desired.fullID()", `""`, reconcilerWalk("changed account")},

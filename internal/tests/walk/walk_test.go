@@ -14,6 +14,7 @@ var (
 	calm      = nature{fault: 0.1}
 	rough     = nature{fault: 0.1, late: 3, lag: 3, fail: 0.1, crash: 0.1}
 	denied    = nature{fault: 0.1, late: 3, lag: 3, fail: 0.1, crash: 0.1, deny: 0.02}
+	barred    = nature{fault: 0.3, late: 3, lag: 3, fail: 0.1, crash: 0.1, bar: 0.4}
 	inProcess = nature{fault: 0.1, crash: 0.05, local: true}
 )
 
@@ -39,6 +40,7 @@ var innocent = map[string]setting{
 	"changed account, two releases": base(func(s *setting) { s.nature, s.leaders, s.moves, s.mixed = rough, 2, true, true }),
 	"quick, two leaders":            base(func(s *setting) { s.nature, s.leaders, s.quick, s.steps, s.edits = rough, 2, true, 2000, "type" }),
 	"permanent Get":                 base(func(s *setting) { s.nature, s.leaders = denied, 2 }),
+	"refused creates":               base(func(s *setting) { s.nature, s.leaders, s.stable, s.edits = barred, 2, true, "place" }),
 	"image transfers":               base(func(s *setting) { s.nature = rough; s.fetch = 0.5 }),
 	"in one process, over restarts": base(func(s *setting) { s.nature, s.stable, s.stale = inProcess, true, 0 }),
 	"paced": base(func(s *setting) {

@@ -26,6 +26,7 @@ type nature struct {
 	refuse error   // answer of every create
 	crash  float64 // an instance stops soon after it runs
 	deny   float64 // for a while Get is forbidden, and Delete is not
+	bar    float64 // a single Create or Get is forbidden; that Create says that it has created nothing
 	local  bool    // an in-process backend: no delays, and Settle is zero
 	fetch  float64 // a create must wait for the transfer of an image
 	full   bool    // Get and List answer longer IDs than Plan
@@ -272,6 +273,9 @@ func (f *fake) delay(do func()) bool {
 	return true
 }
 
+// barred draws whether a call is forbidden.
+func (f *fake) barred() bool { return f.bar > 0 && f.rng.Float64() < f.bar }
+
 func (f *fake) Create(ctx context.Context, r provider.Request) (got provider.Instance, err error) {
 	id, _ := f.Plan(r)
 	id = f.fullID(id)
@@ -280,6 +284,9 @@ func (f *fake) Create(ctx context.Context, r provider.Request) (got provider.Ins
 		f.asked++
 		if f.refuse != nil {
 			return f.refuse
+		}
+		if f.barred() {
+			return &provider.Error{Op: "create", Class: provider.ErrPermanent, Reason: "Forbidden", NotCreated: true}
 		}
 		if f.insts[key] == nil && f.rng.Float64() < f.fetch {
 			got = provider.Instance{ID: id, Marks: r.Marks, State: provider.Provisioning, Reason: "FetchingImage"}
@@ -309,7 +316,7 @@ func (f *fake) Get(ctx context.Context, r provider.Ref) (got provider.Instance, 
 		if err := f.reach("get", r.ID); err != nil {
 			return err
 		}
-		if f.now < f.denied {
+		if f.now < f.denied || f.barred() {
 			return &provider.Error{Op: "get", Class: provider.ErrPermanent, Reason: "Forbidden"}
 		}
 		switch s := f.see(f.keyOf(r.ID), f.rng.IntN(f.lag+1)); {
