@@ -68,11 +68,14 @@ func (w *writes) try(ctx context.Context, event, member string, do func() error,
 	}
 }
 
-// writeStatus replaces the status of a pool, unless more than its creates have changed since it was read.
+// writeStatus replaces the status of a pool, unless more than its creates have changed since it was read. For a status with
+// reservations those must not have changed either, or a create could be set aside that is spent already.
 func (c *Controller) writeStatus(ctx context.Context, read *Pool, status Status) error {
 	err := c.editStatus(ctx, read.Key, func(p *Pool) (bool, error) {
 		expected := *read
-		expected.Version, expected.Status.Creates, status.Creates = p.Version, p.Status.Creates, p.Status.Creates
+		if expected.Version = p.Version; len(status.Reserved) == 0 {
+			expected.Status.Creates, status.Creates = p.Status.Creates, p.Status.Creates
+		}
 		if !reflect.DeepEqual(&expected, p) {
 			return false, proxy.ErrConflict
 		}

@@ -28,7 +28,7 @@ type Reservation struct {
 const (
 	// reservationGrace is how long a reservation stays although its member shows no replacement yet.
 	reservationGrace = time.Minute
-	// budgetSpent begins the text of each refusal.
+	// budgetSpent begins the text of each refusal by the budget.
 	budgetSpent = "the pool has used its"
 )
 
@@ -105,7 +105,7 @@ func (m *member) awaitsBudget() bool {
 }
 
 // PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or
-// returns why that allows none. It permits all proxies without a pool, and may be called concurrently.
+// returns why that allows none. It refuses members that are draining, permits all proxies without a pool, and may be called concurrently.
 func (c *Controller) PermitCreate(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
 	return c.permit(ctx, member, (*Status).countCreate)
 }
@@ -123,6 +123,10 @@ func (c *Controller) permit(ctx context.Context, member *proxy.Proxy, charge fun
 		return "", nil
 	}
 	err = c.editStatus(ctx, proxy.Key{Namespace: member.Namespace, Name: name}, func(p *Pool) (bool, error) {
+		if member.Draining() { // its instance would get no lease, and could take the create that is set aside for the next member
+			refusal = "the member is leaving its pool, and gets no new instance"
+			return false, nil
+		}
 		now, spec, s := time.Now(), p.Spec.WithDefaults(), &p.Status
 		reserved := len(s.Reserved)
 		s.unreserve(member.UID)

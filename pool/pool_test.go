@@ -579,6 +579,37 @@ func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
 	})
 }
 
+func TestFullPoolDrainsNothingIfARepairHasJustTakenTheLastCreate(t *testing.T) {
+	spec := fixed(2, 2)
+	spec.CreatesPerHour = 3
+	run(t, spec, func(w *world) {
+		w.cause(troubles{beforeAct: func() {
+			w.cause(troubles{})
+			p := w.pool()
+			p.Status.Creates[0].Count++
+			w.equal("UpdateStatus", w.pools.UpdateStatus(w.Context(), p), nil)
+		}})
+		w.image("next")
+		w.wait(10 * time.Minute)
+		w.has(2, 2, 0)
+	})
+}
+
+func TestDrainingMemberLeavesItsCreateToItsSuccessor(t *testing.T) {
+	spec := withLogin(fixed(2, 2))
+	spec.CreatesPerHour, spec.DrainTimeout = 3, proxy.Duration(30*time.Minute)
+	run(t, spec, func(w *world) {
+		w.hold(20, 0)
+		w.image("next")
+		w.wait(time.Minute)
+		w.password("second")
+		w.wait(20 * time.Minute)
+		w.has(1, 2, 0)
+		w.wait(15 * time.Minute)
+		w.has(2, 3, 1)
+	})
+}
+
 func TestMembersThatAreBannedTogetherGetOneNewAddress(t *testing.T) {
 	for _, n := range []int{2, 4} {
 		spec := fixed(int32(n), 10)

@@ -64,6 +64,7 @@ type troubles struct {
 	uncached, dead                                      string      // the name of a record
 	slowPool                                            string      // the name of a pool whose status takes a minute to write
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
+	beforeAct                                           func()      // runs after a pass has read its pool, if it is about to change members
 }
 
 func fixed(replicas, maxInstances int32) pool.Spec {
@@ -128,7 +129,7 @@ func (w *world) lead() {
 func (w *world) permitCreate(ctx context.Context, c *pool.Controller, p *proxy.Proxy) (string, error) {
 	refusal, err := c.PermitCreate(ctx, p)
 	w.locked(func() {
-		if refusal != "" && w.replaced[p.UID] {
+		if refusal != "" && w.replaced[p.UID] && !p.Draining() {
 			w.Errorf("the instance of %s is deleted, but its successor is refused: %s", p.Name, refusal)
 		}
 		delete(w.replaced, p.UID)
@@ -347,6 +348,13 @@ func (m members) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
 		return nil, proxy.ErrNotFound
 	}
 	return m.Memory.Get(ctx, k)
+}
+
+func (m members) Live(ctx context.Context) (map[string]proxy.Held, error) {
+	if do := m.w.trouble().beforeAct; do != nil {
+		do()
+	}
+	return m.Memory.Live(ctx)
 }
 
 func (m members) write(do func() error) error {
