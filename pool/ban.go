@@ -35,7 +35,7 @@ func (p *plan) markBanned() {
 		return
 	}
 	for _, m := range p.kept {
-		m.readBans(p.spec.ReplaceOnBan, *series)
+		m.readBans(p.spec.ReplaceOnBan, series)
 	}
 	banned, refused := count(p.kept, func(m *member) bool { return m.banned }), count(p.kept, func(m *member) bool { return m.refused })
 	switch total := len(p.kept) + len(p.due); {
@@ -48,11 +48,17 @@ func (p *plan) markBanned() {
 	default:
 		p.replaceBanned(func(*member) bool { return true })
 	}
+	p.finishTrial()
+}
+
+// madeDuring reports whether a member was made during the series.
+func (s *BanSeries) madeDuring(m *member) bool {
+	return !s.Since.IsZero() && !m.Created.Std().Before(s.Since.Std())
 }
 
 // readBans sets banned and refused. For a successor, a ban that its exit had before is enough.
-func (m *member) readBans(rule *ReplaceOnBan, series BanSeries) {
-	successor := !series.Since.IsZero() && !m.Created.Std().Before(series.Since.Std())
+func (m *member) readBans(rule *ReplaceOnBan, series *BanSeries) {
+	successor := series.madeDuring(m)
 	m.banned = slices.ContainsFunc(m.load.Bans, func(b lease.Ban) bool {
 		return slices.Contains(rule.Targets, b.Target) && (b.InARow >= int(rule.After) || successor && b.Since.Before(m.planned()))
 	})
@@ -73,6 +79,16 @@ func (p *plan) tryOneAddress(allBanned bool) {
 	}
 	if series.Trial != "" {
 		p.replaceBanned(func(m *member) bool { return m.UID == series.Trial })
+	}
+}
+
+// finishTrial keeps the member of the trial due once it has a successor, whatever the bans do. Otherwise the successor would leave
+// as surplus, and the trial would buy another.
+func (p *plan) finishTrial() {
+	series := &p.status.Bans
+	if i := slices.IndexFunc(p.kept, func(m *member) bool { return m.UID == series.Trial }); i >= 0 && slices.ContainsFunc(p.kept, series.madeDuring) {
+		p.kept[i].due = causeBan
+		p.separateDue()
 	}
 }
 

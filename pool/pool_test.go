@@ -629,6 +629,36 @@ func TestMembersThatAreBannedTogetherGetOneNewAddress(t *testing.T) {
 	}
 }
 
+func TestNewAddressThatIsBannedAtOnceIsTheOnlyOne(t *testing.T) {
+	spec := fixed(3, 10)
+	spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
+	run(t, spec, func(w *world) {
+		w.hold(3, 0)
+		w.release(lease.Banned)
+		for range 8 { // a client waits for the new member, and is banned before the next pass
+			w.hold(1, 30*time.Second)
+			w.release(lease.Banned)
+		}
+		w.wait(time.Minute)
+		w.has(3, 4, 1)
+	})
+}
+
+func TestBansThatEndAndReturnGetOneNewAddress(t *testing.T) {
+	spec := fixed(3, 10)
+	spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
+	run(t, spec, func(w *world) {
+		w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{{Name: site, Cooldown: boot / 4}}), nil)
+		for range 2 { // each ban ends before a successor is Ready
+			w.hold(3, 0)
+			w.release(lease.Banned)
+			w.wait(boot * 3 / 4)
+		}
+		w.wait(2 * time.Minute)
+		w.has(3, 4, 1)
+	})
+}
+
 func TestSlowPoolDelaysNoOther(t *testing.T) {
 	run(t, fixed(1, 5), func(w *world) {
 		w.cause(troubles{slowPool: "a"})
