@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// addUser adds a user with the ACL that the manual has for the engine or the sentinels. The test fails if the server refuses that
+// addUser adds a user with the ACL that the manual has for the database or the sentinels. The test fails if the server refuses that
 // user anything.
 func addUser(t *testing.T, server *valkeytest.Server, of string) {
 	t.Helper()
@@ -37,7 +37,7 @@ func TestDocumentedACL(t *testing.T) {
 	want(t, nil, os.WriteFile(file, []byte("password"), 0o600))
 	use := func(t *testing.T, entry *valkeytest.Server, options ...string) {
 		url := entry.URL(append(options, valkeytest.LongTerm, "password_file="+file)...)
-		_, other, stopHolder := pair(t, strings.Replace(url, "//", "//engine@", 1))
+		_, other, stopHolder := pair(t, strings.Replace(url, "//", "//database@", 1))
 		held := acquire(t, other, lease.Request{})
 		stopHolder()
 		want(t, nil, errorOf(other.Renew(t.Context(), held.ID, 0)))
@@ -45,7 +45,7 @@ func TestDocumentedACL(t *testing.T) {
 	}
 	valkeytest.Each(t, func(t *testing.T, program string) {
 		engine := valkeytest.Start(t, program).Released()
-		addUser(t, engine, "engine")
+		addUser(t, engine, "database")
 		t.Run("single", func(t *testing.T) { use(t, engine) })
 		t.Run("sentinel", func(t *testing.T) {
 			sentinel := valkeytest.Start(t, program, "sentinel monitor main 127.0.0.1 "+engine.Port+" 1")
@@ -57,8 +57,8 @@ func TestDocumentedACL(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
 		primary, replica := valkeytest.StartCluster(t)
-		addUser(t, primary.Released(), "engine")
-		addUser(t, replica, "engine")
+		addUser(t, primary.Released(), "database")
+		addUser(t, replica, "database")
 		use(t, replica, "replicas=1")
 	})
 }
