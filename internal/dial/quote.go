@@ -97,7 +97,7 @@ func writeEscape(b *strings.Builder, text string) (rest string) {
 		}
 		return digits[form.digits:]
 	}
-	if len(text) > 1 && text[0] == '\\' && strings.Contains(`\"/`, text[1:2]) {
+	if len(text) > 1 && text[0] == '\\' && strings.ContainsAny(text[1:2], `\"/`) {
 		text = text[1:]
 	}
 	b.WriteByte(text[0])

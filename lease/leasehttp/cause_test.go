@@ -21,7 +21,7 @@ func TestErrorNamesWhyNoProxyIsReady(t *testing.T) {
 		}
 		const failure = "proxy_auth: the proxy refused the credentials"
 		store.Set(lease.Candidate{Key: "default/a", Failure: failure})
-		_, err = transport.RoundTrip(httptest.NewRequest(http.MethodGet, "http://shop.test/", nil)) //nolint:bodyclose // there is no response
+		_, err = transport.RoundTrip(httptest.NewRequest(http.MethodGet, "http://shop.test/", nil))
 		if err == nil || !strings.Contains(err.Error(), failure) {
 			t.Errorf("got %v, want %q", err, failure)
 		}
