@@ -232,7 +232,7 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	switch {
 	case none.Considered < s.request.Count:
 		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway)
-	case none.Closed == none.Considered && none.RetryAfter > s.left():
+	case none.Closed > 0 && none.Closed+none.InCooldown == none.Considered && none.RetryAfter > s.left(): // or the client may give up before it hears why
 		return none.Starting
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
 		return true
