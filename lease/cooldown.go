@@ -41,7 +41,7 @@ type cooldown struct {
 	detected   bool          // not logged
 	retryAfter time.Duration // length of the window, if the report has set it
 	rest       bool          // the learned pace has set the length
-	silent     bool          // the rate limit was reported as Unreachable; not logged
+	silent     bool          // the rate limit was reported as Unreachable, without a response; not logged
 
 	change time.Time // when the window ends or, after that, when the cooldown is deleted
 	timeline.Position

@@ -76,6 +76,15 @@ func TestSilenceThatLastsIsARefusal(t *testing.T) {
 	})
 }
 
+func TestRestsAfterAnswersAreAPace(t *testing.T) {
+	withFallback(t, func(c crawler, _ *lease.Memory) {
+		for range 6 {
+			c.uses(lease.Request{Target: "shop", Wait: time.Minute}, "cheap", lease.Report{Outcome: lease.Unreachable, Detected: true, Took: time.Millisecond})
+		}
+		c.isRefused(forShop)
+	})
+}
+
 func TestFallbackForBannedProxyAtCapacity(t *testing.T) {
 	withFallback(t, func(c crawler, _ *lease.Memory) {
 		c.uses(forShop, "cheap", lease.Report{Outcome: lease.Banned})

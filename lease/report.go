@@ -70,7 +70,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	}
 	silent := false
 	if r.Outcome == Unreachable && m.learnsFrom(p, t, r, nil) {
-		r.Outcome, silent = RateLimited, true
+		r.Outcome, silent = RateLimited, r.Took <= 0
 	}
 	if p != nil {
 		m.config.Observer.Reported(p.candidate, r, m.sent(t, r, now))

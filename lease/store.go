@@ -185,6 +185,8 @@ type Report struct {
 	Detected bool
 	// Took is the time from sending a request to the header of its response, for [OK]. With Request.Spread, [Memory] offers a proxy
 	// last if it is much slower than the others for the target. A store may ignore it. Defaults to unknown.
+	//
+	// With [Unreachable] and Detected it means that the target has answered, as with status 503. Such rests never lead to a fallback proxy.
 	Took time.Duration
 }
 

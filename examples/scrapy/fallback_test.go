@@ -27,3 +27,16 @@ func TestFallbackProxyIsTheLastResort(t *testing.T) {
 		t.Errorf("got %q, and %d private pages through the fallback proxy; want three pages, and one trial", got, private.Load())
 	}
 }
+
+func TestBusySiteGetsNoFallbackProxy(t *testing.T) {
+	f := newFixture(t)
+	for i := range 6 {
+		f.add(fmt.Sprint("cheap", i), func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	}
+	dear := f.add("dear", func(http.ResponseWriter, *http.Request) {})
+	dear.Fallback = true
+	f.store.Set(dear)
+	if got := f.fetch("{}", "http://shop.test/1"); !strings.HasPrefix(got, "503 cheap") {
+		t.Errorf("got %q, want the 503 of an ordinary proxy", got)
+	}
+}

@@ -133,6 +133,7 @@ class LeaseMiddleware:
         attempt = request.meta["proxyfleet_route"][-1]
         attempt["evidence"] = attempt["classified"] = evidence
         attempt["took"] = request.meta.get("download_latency")
+        attempt["busy"] = evidence == "refused" and response.status == 503 and not is_proxy_error(response)  # as nginx limits a rate
         if evidence in ("forbidden", "banned", "limited"):
             attempt["retry_after"] = retry_after(response)
         if evidence == "banned" and "proxyfleet_hops" in request.meta:
@@ -376,7 +377,7 @@ def may_resort(attempts):
     if not attempts or not attempts[-1].get("has_fallback") or attempts[0].get("in_session") and len(attempts) == 1:
         return False
     refused = all(a["evidence"] in ("forbidden", "banned", "refused", "unusable") and not a.get("fallback") for a in attempts)
-    return refused and attempts[-1]["evidence"] in AMBIGUOUS
+    return refused and attempts[-1]["evidence"] in AMBIGUOUS and not any(a.get("busy") for a in attempts)
 
 
 def worth_waiting(refusal, attempts, count, seconds):

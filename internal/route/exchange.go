@@ -148,7 +148,8 @@ func (x *exchange) classify() {
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
 	x.takeSample()
 	a.unclear, a.Took = x.resp.StatusCode/100 != 4, x.arrival.took
-	a.Shed = x.route.rt.cfg.Classify == nil && x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
+	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
+	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Refused && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
 	if x.verdict.refuses() {
 		a.RetryAfter = RetryAfter(x.resp.Header)

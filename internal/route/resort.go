@@ -81,7 +81,7 @@ func (r *Route) rulesOutResort(a *attempt) bool {
 	switch e := a.Evidence; {
 	case a.lease.Fallback:
 		return a.fault == "" && !a.Rotating // it would answer the same again
-	case e == blame.None, e == blame.Limited, e == blame.SiteError, e.Succeeded():
+	case a.busy, e == blame.None, e == blame.Limited, e == blame.SiteError, e.Succeeded():
 		return true
 	}
 	return a.fault == lease.RateLimited && !r.rt.resorting.Get(r.request.Target)

@@ -54,6 +54,7 @@ type attempt struct {
 	blame.Attempt
 	lease    *keeper.Lease
 	unclear  bool           // the request has left, and neither site nor proxy has turned it down
+	busy     bool           // the response has status 503, by which sites limit a rate
 	weighed  blame.Evidence // that the history knows
 	noted    blame.Evidence // that noteResort has seen
 	fault    lease.Outcome  // that was reported, if any
@@ -221,6 +222,9 @@ func (r *Route) report(a *attempt, outcome lease.Outcome) {
 	case lease.RateLimited:
 		if report.Detected = true; a.Evidence != blame.Limited {
 			report.Outcome = lease.Unreachable // without a word of the site, it is too little for the cooldown of a fixed pace
+		}
+		if a.busy {
+			report.Took = max(a.Took, 1)
 		}
 	case lease.Banned:
 		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged

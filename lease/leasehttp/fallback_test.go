@@ -117,6 +117,31 @@ func TestCrawlMovesToFallbackAndBack(t *testing.T) {
 	}
 }
 
+// limiting returns a site that answers ten requests of each address in a minute, and the others with a status.
+func limiting(status int) func(proxy, path string) int {
+	var mu sync.Mutex
+	asked := map[string]int{}
+	return refusing(status, func(proxy, _ string) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		window := fmt.Sprint(proxy, time.Now().Unix()/60)
+		asked[window]++
+		return asked[window] > 10
+	})
+}
+
+func TestRateLimitNeverReachesFallback(t *testing.T) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			eachCrawl(t, func(t *testing.T, c *twoLevels) {
+				if pages, _, asked := c.crawl(90*time.Second, limiting(status)); asked > 0 || pages < 10 {
+					t.Error("want pages, and no request through the fallback proxy")
+				}
+			})
+		})
+	}
+}
+
 func TestFallbackIsSpared(t *testing.T) {
 	everyAddress := func(string, string) bool { return true }
 	for name, site := range map[string]struct {
