@@ -101,6 +101,9 @@ func (m *Memory) served(id string, r Report, now time.Time) (key string) {
 	if h == nil || m.members.ofLease(h.slot) == nil || now.Sub(h.proxy.served) < activeInterval {
 		return ""
 	}
+	if h.spread && r.Took <= 0 { // such a holder names the time of each page, so this was an error or is presumed
+		return ""
+	}
 	h.proxy.served = now
 	return h.granted.Key
 }

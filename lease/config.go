@@ -34,8 +34,8 @@ type Config struct {
 	// Active is called at a request or a renewal, at most once per 10 seconds; and likewise with true while fallback proxies are
 	// leased. The owner should then probe the stale proxies. It runs on the calling goroutine, without any lock. Defaults to none.
 	Active func(fallback bool)
-	// Served is called with the key of a proxy whose open lease reports [OK], at most once per 10 seconds and proxy. It runs like
-	// Failed. Defaults to none.
+	// Served is called with the key of a proxy whose open lease reports [OK], at most once per 10 seconds and proxy. A lease with
+	// Request.Spread must also report Took. It runs like Failed. Defaults to none.
 	Served func(key string)
 	// Recorder receives every grant, refusal, wait and end. Defaults to none.
 	Recorder Recorder

@@ -23,6 +23,7 @@ type held struct {
 	country string      // in its login, or empty
 	detour  bool        // the session has another proxy until this lease reports OK
 	idle    bool        // see Idler
+	spread  bool        // see Request.Spread; not logged
 
 	fallback    *fallbackUse // nil on an ordinary proxy
 	hasFallback bool         // see Lease.HasFallback
@@ -66,7 +67,7 @@ func (h *held) leastRequest() *Request {
 func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h := m.leases.open(p)
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
-	h.transient, h.country = r.Transient, r.countryOn(p.candidate)
+	h.transient, h.spread, h.country = r.Transient, r.Spread, r.countryOn(p.candidate)
 	if h.hasFallback = m.index.Fallbacks() > 0; p.candidate.Fallback {
 		h.fallback = newFallbackUse(r)
 	}

@@ -132,7 +132,7 @@ class LeaseMiddleware:
         request.meta["proxyfleet_outcome"] = "failed" if response.status == 407 else OUTCOMES.get(evidence)
         attempt = request.meta["proxyfleet_route"][-1]
         attempt["evidence"] = attempt["classified"] = evidence
-        attempt["took"] = request.meta.get("download_latency")
+        attempt["took"] = response.status < 400 and request.meta.get("download_latency")  # an error must not spare the probes
         attempt["busy"] = evidence == "refused" and response.status == 503 and not is_proxy_error(response)  # as nginx limits a rate
         if evidence in ("forbidden", "banned", "limited"):
             attempt["retry_after"] = retry_after(response)

@@ -147,7 +147,7 @@ func (x *exchange) classify() {
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
 	x.takeSample()
-	a.unclear, a.Took = x.resp.StatusCode/100 != 4, x.arrival.took
+	a.status, a.unclear, a.Took = x.resp.StatusCode, x.resp.StatusCode/100 != 4, x.arrival.took
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Refused && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable

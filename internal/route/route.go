@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -54,6 +55,7 @@ type attempt struct {
 	blame.Attempt
 	lease    *keeper.Lease
 	unclear  bool           // the request has left, and neither site nor proxy has turned it down
+	status   int            // of the response, or 0
 	busy     bool           // the response has status 503, by which sites limit a rate
 	weighed  blame.Evidence // that the history knows
 	noted    blame.Evidence // that noteResort has seen
@@ -218,7 +220,9 @@ func (r *Route) report(a *attempt, outcome lease.Outcome) {
 	report := lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.RetryAfter}
 	switch outcome {
 	case lease.OK:
-		report.Took = a.Took
+		if a.status < http.StatusBadRequest { // a broken proxy may send such errors itself, so they must not spare its probes
+			report.Took = a.Took
+		}
 	case lease.RateLimited:
 		if report.Detected = true; a.Evidence != blame.Limited {
 			report.Outcome = lease.Unreachable // without a word of the site, it is too little for the cooldown of a fixed pace

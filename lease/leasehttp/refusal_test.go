@@ -262,6 +262,15 @@ func TestSuccessIsReportedWithItsTime(t *testing.T) {
 	})
 }
 
+func TestErrorIsReportedWithoutItsTime(t *testing.T) {
+	inShop(t, "page", func(s *shop) {
+		s.refuse(reply(http.StatusNotFound), func(string, *http.Request) bool { return true })
+		if _, _, err := get(s.T, s.rt, "http://shop.test/"); err != nil || s.lastOK.Outcome != lease.OK || s.lastOK.Took != 0 {
+			s.Errorf("the error is %v, and the report %+v", err, s.lastOK)
+		}
+	})
+}
+
 // With even rotation all addresses reach their limit together, so no comparison shows it.
 func TestRefusalOfAllAddresses(t *testing.T) {
 	answers := map[string]http.HandlerFunc{"429": reply(429), "challenge": challenge(), "403": reply(403), "503": reply(503), "tarpit": after(15 * time.Second)}
