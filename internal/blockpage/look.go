@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -23,6 +24,8 @@ const (
 	maxText, shellText = 1500, 80
 	// maxQuote bounds what is kept of a title or a path, in bytes.
 	maxQuote = 100
+	// distinctWords are enough to tell a text from others.
+	distinctWords = 3
 )
 
 // Look is what a [Watch] needs to know of an answer. The zero value is an ordinary page.
@@ -39,8 +42,9 @@ type Look struct {
 type repute int
 
 const (
-	neutral  repute = iota
-	innocent        // a login, a missing page or the shell of an application
+	vague    repute = iota // too few words, or a script may add others
+	neutral                // a message or a destination of unknown meaning
+	innocent               // a login, a missing page or the shell of an application
 	alarming
 )
 
@@ -60,25 +64,36 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	}
 	l.suspect.Text, l.byTitle = p.titleSign(decoded), true
 	words := p.title + " " + p.text
-	switch phrase := find(words, alarmingPhrases()); {
-	case p.password:
-		l.repute = innocent
-	case phrase != "":
-		if l.repute, words = alarming, p.title+phrase; bytes.Contains(decoded, []byte(phrase)) && find(p.title, alarmingPhrases()) == "" {
+	l.repute = p.repute()
+	if phrase := find(words, alarmingPhrases()); phrase != "" && l.repute == alarming {
+		words = p.title + phrase
+		if bytes.Contains(decoded, []byte(phrase)) && (l.suspect.Text == "" || !isAlarmingTitle(p.title)) {
 			l.suspect.Text, l.byTitle = phrase, false // the title may be that of the whole site
 		}
-	case find(words, innocentPhrases()) != "", p.text == "", p.script && len(p.text) <= shellText:
-		l.repute = innocent
 	}
-	l.fingerprint = fingerprintOf(words)
+	l.fingerprint = digest(strings.Join(withoutIDs(words), " "))
 	return l
+}
+
+func (p *page) repute() repute {
+	switch {
+	case p.password:
+		return innocent
+	case p.captcha, isAlarmingTitle(p.title), find(p.text, alarmingPhrases()) != "":
+		return alarming
+	case find(p.title+" "+p.text, innocentPhrases()) != "", p.text == "", p.script && (p.mount || len(p.text) <= shellText):
+		return innocent
+	case p.script, p.title == "", len(withoutIDs(p.text)) < distinctWords:
+		return vague
+	}
+	return neutral
 }
 
 // LookAtRedirect describes a redirect.
 func LookAtRedirect(status int, to *url.URL) Look {
-	path, l := cmp.Or(to.EscapedPath(), "/"), Look{}
+	path, l := cmp.Or(to.EscapedPath(), "/"), Look{repute: neutral}
 	switch {
-	case path == "/", find(path, []string{"login", "logon", "signin", "sign-in", "sign_in", "auth", "sso", "account", "session", "404", "found"}) != "":
+	case isLoginOrHome(to.Host, path) && find(path, []string{"captcha", "/blocked"}) == "":
 		l.repute = innocent
 	case find(path, []string{"captcha", "/sorry/", "/blocked", "denied", "ratelimit", "rate-limit"}) != "":
 		l.repute, path = alarming, beforeID(path)
@@ -87,18 +102,38 @@ func LookAtRedirect(status int, to *url.URL) Look {
 	return l
 }
 
+// isLoginOrHome reports whether a place is one that sites send visitors to from a private or a missing page.
+func isLoginOrHome(host, path string) bool {
+	service, _, _ := strings.Cut(host, ".")
+	name, _, _ := strings.Cut(strings.Trim(path, "/"), ".")
+	isHome := len(name) <= len("en") && !strings.HasPrefix(path, "/.") || name == "home" || name == "index"
+	return isHome || slices.Contains([]string{"login", "signin", "auth", "sso", "id", "account", "accounts"}, service) ||
+		find(path, []string{
+			"login", "log-in", "log_in", "logon", "signin", "sign-in", "sign_in", "signup", "register", "auth", "sso", "account", "session",
+			"anmeld", "connexion", "404", "found",
+		}) != ""
+}
+
+// isAlarmingTitle knows further phrases, which in the text of a page may be those of a form or of a spinner.
+func isAlarmingTitle(title string) bool {
+	return find(title, append(alarmingPhrases(), "captcha", "just a moment", "verification required")) != ""
+}
+
 // alarmingPhrases returns what block pages commonly say, and other small pages hardly ever.
 func alarmingPhrases() []string {
 	return []string{
 		"you are human", "you are a human", "you're human", "are you human", "are you a human", "are you a robot", "not a robot", "robot check",
 		"robot or human", "human verification", "access denied", "has been denied", "been blocked", "request blocked", "request rejected",
-		"unusual traffic", "unusual activity", "too many requests", "rate limit exceeded", "just a moment", "attention required",
+		"unusual traffic", "unusual activity", "too many requests", "rate limit exceeded", "attention required",
 		"checking your browser", "pardon our interruption", "security check", "the captcha", "this captcha",
 	}
 }
 
 func innocentPhrases() []string {
-	return []string{"not found", "404", "not exist", "no longer", "no results", "expired", "removed", "log in", "login", "sign in", "loading"}
+	return []string{
+		"not found", "404", "t find", "t be found", "t exist", "nicht gefunden", "introuvable", "no encontrad", "no longer", "not available",
+		"no results", "out of stock", "sold out", "expired", "removed", "log in", "login", "sign in", "loading",
+	}
 }
 
 // find returns the first of some phrases in lower case that a text has, as the text spells it, or "".
@@ -117,11 +152,18 @@ func find(text string, phrases []string) string {
 	return ""
 }
 
+// The elements that the common captchas and frameworks fill.
+var (
+	captchaTag = regexp.MustCompile(`g-recaptcha|h-captcha|px-captcha|cf-turnstile`)
+	mountTag   = regexp.MustCompile(`id=["']?(root|app|__next|__nuxt)["' >]`)
+)
+
 // page is what a reader sees of a document.
 type page struct {
 	title, text      string
 	rawTitle         string // as the document spells it
 	script, password bool
+	captcha, mount   bool // it has an element for a captcha, or one for an application
 }
 
 // read stops once the text is too long for a block page.
@@ -134,8 +176,7 @@ func read(document []byte) (p page) {
 		case html.StartTagToken, html.SelfClosingTagToken:
 			name, _ := z.TagName()
 			inside = string(name)
-			p.script = p.script || inside == "script"
-			p.password = p.password || inside == "input" && bytes.Contains(z.Raw(), []byte("password"))
+			p.open(inside, z.Raw())
 		case html.TextToken:
 			if inside == "title" && p.title == "" {
 				p.rawTitle = strings.TrimSpace(string(z.Raw()))
@@ -146,6 +187,21 @@ func read(document []byte) (p page) {
 		}
 	}
 	return p
+}
+
+// open notes what a start tag shows.
+func (p *page) open(element string, tag []byte) {
+	switch element {
+	case "script":
+		p.script = true
+	case "input":
+		p.password = p.password || bytes.Contains(tag, []byte("password"))
+	case "app-root":
+		p.mount = true
+	case "div":
+		p.captcha = p.captcha || captchaTag.Match(tag)
+		p.mount = p.mount || mountTag.Match(tag)
+	}
 }
 
 func (p *page) add(element string, text []byte) {
@@ -162,14 +218,16 @@ func (p *page) add(element string, text []byte) {
 
 // titleSign returns a text that marks the document by its title, or "". A short title may occur in any page, so it gets its tags.
 func (p *page) titleSign(document []byte) string {
-	const distinctWords = 3
-	switch tagged := "<title>" + p.rawTitle + "</title>"; {
-	case p.rawTitle == "", quote(p.rawTitle) != p.rawTitle:
+	start := strings.TrimSpace(quote(p.rawTitle)) // all of it, unless it is long or not printable
+	switch tagged := "<title>" + start + "</title>"; {
+	case len(words(html.UnescapeString(start))) >= distinctWords, isAlarmingTitle(start):
+		return start
+	case start == "", start != p.rawTitle:
 		return ""
-	case len(words(p.title)) < distinctWords && find(p.title, alarmingPhrases()) == "" && bytes.Contains(document, []byte(tagged)):
+	case bytes.Contains(document, []byte(tagged)):
 		return tagged
 	}
-	return strings.Clone(p.rawTitle)
+	return start
 }
 
 func words(text string) []string {
@@ -179,9 +237,7 @@ func words(text string) []string {
 // isID reports whether a word looks like the ID of a request.
 func isID(word string) bool { return len(word) >= 8 && strings.ContainsAny(word, "0123456789") }
 
-func fingerprintOf(text string) uint64 {
-	return digest(strings.Join(slices.DeleteFunc(words(text), isID), " "))
-}
+func withoutIDs(text string) []string { return slices.DeleteFunc(words(text), isID) }
 
 // beforeID cuts a path before its first ID, unless that leaves too little to tell it from others.
 func beforeID(path string) string {

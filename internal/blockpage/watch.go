@@ -30,6 +30,7 @@ const (
 // belongs to an address and lasts, so an address that has had pages gets nothing else for a while. Hence an answer is suspected
 //
 //   - if its words are those of a block page,
+//   - if it is a frequent message or redirect, and nothing shows that it is innocent,
 //   - if addresses get it in series, or
 //   - where its words are innocent, if one address gets a long series while others get pages.
 //
@@ -141,10 +142,21 @@ func (t *target) suspects(l Look, session bool) bool {
 	switch {
 	case l.repute == innocent, l.fingerprint == t.login:
 		return !session && t.singlesOut(l.fingerprint)
-	case l.repute == alarming:
+	case l.repute == alarming, l.repute == neutral && t.isFrequent(l.fingerprint):
 		return true
 	}
 	return t.comesInSeries(l.fingerprint) || t.singlesOut(l.fingerprint)
+}
+
+// isFrequent reports whether a quarter of the answers or more are this one.
+func (t *target) isFrequent(fingerprint uint64) bool {
+	same := 0
+	for _, a := range t.answers {
+		if a.fingerprint == fingerprint {
+			same++
+		}
+	}
+	return same >= 2*manyURLs && 4*same >= len(t.answers)
 }
 
 // comesInSeries reports whether the next answer to an address is mostly the same again after this answer, and rarely this one

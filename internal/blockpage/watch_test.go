@@ -43,11 +43,50 @@ func TestSuspects(t *testing.T) {
 		{Status: 200, Title: "Shop"}:                                    pageOf("<title>Shop</title>The title is that of good pages too"),
 		{Status: 200, Title: "Q & A", Text: "<title>Q &amp; A</title>"}: pageOf("<title>Q &amp; A</title>A short title may occur in good pages"),
 		{Status: 200, Title: "Shop", Text: "Not a Robot"}:               pageOf("<title>Shop</title>I am Not a Robot"),
+		{Status: 200, Title: "Wait a bit ", Text: "Wait a bit"}:         pageOf("<title>Wait a bit \x1b[2J</title>The rule has the printable start"),
 		{Status: 302, Redirect: "/captcha/"}:                            redirectTo("/captcha/8f14e45fceea167a"),
 		{}:                                                              pageOf("<title>Access denied</title>" + strings.Repeat("An article. ", 200)),
 	} {
 		if got := block(new(Watch), l); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+// A site may block at random, or from the first request on, so that no address shows a change.
+func TestAnswersThatNoAddressExplains(t *testing.T) {
+	for name, test := range map[string]struct {
+		look Look
+		want bool
+	}{
+		"message":               {pageOf("<title>Hold on</title>One more step before you go on."), true},
+		"captcha by title":      {pageOf("<title>Captcha</title><script></script>"), true},
+		"captcha by element":    {pageOf(`<title>Shop</title><div class="g-recaptcha"></div><script></script>`), true},
+		"redirect":              {redirectTo("/challenge"), true},
+		"captcha beside logins": {redirectTo("/auth/captcha"), true},
+		"missing page":          {pageOf("<title>Shop</title>Sorry, we couldn't find that page."), false},
+		"little but an ID":      {pageOf("<title>Shop</title>Item 10000001"), false},
+		"spinner":               {pageOf("<title>Shop</title>Just a moment...<script></script>"), false},
+		"shell with a menu":     {pageOf("<title>Shop</title>" + strings.Repeat("Menu ", 30) + `<div id="app"></div><script></script>`), false},
+		"home page":             {redirectTo("/en/"), false},
+		"host for logins":       {LookAtRedirect(http.StatusFound, &url.URL{Host: "login.shop.test", Path: "/start"}), false},
+	} {
+		for _, tenths := range []int{4, 10} {
+			var w Watch
+			got := false
+			for i := range 100 {
+				l := test.look
+				if i%10 >= tenths {
+					l = Look{}
+				}
+				got = w.Add(request(i%7, fmt.Sprint("/", i)), l) != traffic.Suspect{} || got
+			}
+			if got != test.want {
+				t.Errorf("%s for %d of 10 URLs: suspected is %v", name, tenths, got)
+			}
+		}
+		if !test.want && name != "little but an ID" && block(new(Watch), test.look) != (traffic.Suspect{}) {
+			t.Errorf("%s is suspected for a whole section", name)
 		}
 	}
 }
@@ -63,11 +102,11 @@ func TestOneURLIsNotManyURLs(t *testing.T) {
 
 func TestALoginIsKnownByItsForm(t *testing.T) {
 	var w Watch
-	if block(&w, redirectTo("/anmelden")).Redirect == "" {
+	if block(&w, redirectTo("/eingang")).Redirect == "" {
 		t.Error("a series of redirects to an unknown place is not suspected")
 	}
-	w.Add(request(0, "/anmelden"), pageOf(`<input type="password">`))
-	if got := block(&w, redirectTo("/anmelden")); got != (traffic.Suspect{}) {
+	w.Add(request(0, "/eingang"), pageOf(`<input type="password">`))
+	if got := block(&w, redirectTo("/eingang")); got != (traffic.Suspect{}) {
 		t.Errorf("%+v", got)
 	}
 }
