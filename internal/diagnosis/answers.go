@@ -48,12 +48,18 @@ func (f *Facts) blockPage() finding {
 // boundLogin finds a site that ties its cookies or keys to one address.
 func (f *Facts) boundLogin() finding {
 	m := f.Moves
-	if m.Denied <= m.Accepted || m.Denied < several && f.Series.Refusals < several || f.Minute.requests() == 0 {
+	frequent := !m.Past && (m.Denied >= several || f.Series.Refusals >= several)
+	// A 403 counts as a ban, so the moves end once only the address of the login is left.
+	cornered := m.Accepted == 0 && !m.Session && len(f.Banned) > 1 && f.usable() == 1
+	if m.Denied <= m.Accepted || !frequent && !cornered || f.Minute.requests() == 0 {
 		return finding{}
 	}
 	remedy := "Use one session for each login, so that it stays with one proxy: the user name session=NAME at the gateway, or Session in leasehttp."
 	if m.Session {
 		remedy = "Give each login a session of its own, and log in again after the session has moved to another proxy."
+	}
+	if len(f.Banned) > 0 {
+		remedy += ` The refusals have put proxies in cooldown, which "proxyfleet cooldown clear" ends.`
 	}
 	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login to one address",
 		fmt.Sprintf("Status 401 or 403 has followed %d of %s, in which a cookie or key came through another proxy than before.",

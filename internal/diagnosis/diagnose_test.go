@@ -82,8 +82,9 @@ func TestDiagnose(t *testing.T) {
 		"locked account":  {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
 		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), func(f *Facts) { f.Minute.Refusals = 9 }),
 			"failing limit_per_address", ""},
-		"bound login":   {func(f *Facts) { f.Moves = Moves{Denied: 9} }, "failing login_bound_to_address", "session=NAME"},
-		"private pages": {func(f *Facts) { f.Moves = Moves{Denied: 9, Accepted: 200} }, "working", ""},
+		"bound login":                    {func(f *Facts) { f.Moves = Moves{Denied: 9} }, "failing login_bound_to_address", "session=NAME"},
+		"login that has got its session": {func(f *Facts) { f.Moves = Moves{Denied: 9, Past: true} }, "working", ""},
+		"private pages":                  {func(f *Facts) { f.Moves = Moves{Denied: 9, Accepted: 200} }, "working", ""},
 
 		"block page":                   {captcha, "failing block_page", `--rule 'shop.test,blockedText=It'\''s busy'`},
 		"block page, and a rule":       {both(captcha, func(f *Facts) { f.HasRule = true }), "failing block_page", "Add blockedText=It's busy to the rule"},

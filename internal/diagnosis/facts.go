@@ -110,6 +110,8 @@ type Moves struct {
 	Accepted, Denied int64
 	// Session reports whether the latest denied one had a session.
 	Session bool
+	// Past reports whether the site has accepted requests since, and had no move in the last minute.
+	Past bool
 }
 
 // usable returns the number of proxies that can serve the target now.

@@ -137,9 +137,14 @@ func (j *Journal) Add(b traffic.Batch) {
 	}
 }
 
-// accepted reports whether the site has taken the request for one of a welcome client.
+// accepted reports whether the site has taken the request for one of a welcome client. Some filters of clients answer with
+// statuses that the request path does not count as refusals.
 func accepted(o traffic.Observation) bool {
-	return o.Result == traffic.OK && o.Status != http.StatusUnauthorized
+	switch o.Status {
+	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusNotAcceptable, http.StatusTeapot, http.StatusUnavailableForLegalReasons:
+		return false
+	}
+	return o.Result == traffic.OK
 }
 
 // Active reports whether any target had a request in the last minute.

@@ -210,8 +210,9 @@ func (r *record) facts(now time.Time) *Facts {
 	if f.Series == (Series{}) || f.Minute.Requests == 0 && f.Minute.Served+f.Minute.Refusals > 0 {
 		f.Series = r.series[reported]
 	}
-	if recent := now.Sub(r.movedAt); recent <= time.Minute || recent <= troubleMemory && f.Series.Refusals > 0 {
+	if recent := now.Sub(r.movedAt); recent <= troubleMemory {
 		f.Moves = r.moves
+		f.Moves.Past = recent > time.Minute && f.Series.Refusals == 0
 	}
 	if r.waiting > 0 || now.Sub(r.hindered) <= obstacleMemory || f.Minute.unserved() > 0 {
 		f.Obstacles = slices.Clone(r.obstacles)

@@ -27,10 +27,16 @@ const (
 // value is ready.
 type observer struct {
 	pages  blockpage.Watch
-	logins recent.Map[[sha256.Size]byte, string] // by the digest of a cookie or an Authorization: the proxy at which the site has last seen it
+	logins recent.Map[[sha256.Size]byte, home] // by the digest of a cookie or an Authorization
 
 	mu      sync.Mutex
 	pending map[traffic.Observation]int64
+}
+
+// home is the proxy through which a site has last accepted a credential.
+type home struct {
+	proxy   string
+	refused bool // through another one since, in an attempt that was repeated
 }
 
 func (o *observer) add(seen traffic.Observation) {
@@ -95,7 +101,7 @@ func (o *observer) addResponse(x *exchange, how ending) {
 		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode,
 		Inspected: r.rt.cfg.Gateway && x.request.URL.Scheme == "https", Credentials: r.visit.Credentials, Session: r.request.Session != "",
 	}
-	if x.last && x.mark == "" {
+	if x.mark == "" {
 		seen.Moved = o.moved(x)
 	}
 	if seen.Result == traffic.OK && how == complete {
@@ -121,29 +127,41 @@ func (o *observer) moved(x *exchange) (moved bool) {
 	if x.attempt.Rotating && x.route.request.Session == "" {
 		here = anyExit
 	}
-	note := func(credential, proxy string) {
-		key := sha256.Sum256([]byte(x.route.request.Target + "\n" + strings.TrimSpace(credential)))
-		o.logins.Set(key, proxy, loginMemory, func(last string) bool {
-			moved = moved || last != "" && (last != here || last == anyExit)
-			return true
-		})
-	}
-	accepted := here
-	switch {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		accepted = "" // further refusals of a revoked cookie show nothing new
-	case x.observedResult() != traffic.OK:
+	denied := status == http.StatusUnauthorized || status == http.StatusForbidden
+	if !denied && (!x.last || x.observedResult() != traffic.OK) {
 		return false
 	}
+	note := func(credential string) {
+		key := sha256.Sum256([]byte(x.route.request.Target + "\n" + strings.TrimSpace(credential)))
+		o.logins.Update(key, loginMemory, func(h home) home {
+			moved = moved || h.isLeftFor(here) && (!denied || !h.refused)
+			return h.after(here, denied, x.last)
+		})
+	}
 	for _, credential := range credentialsOf(x.request.Header) {
-		note(credential, accepted)
+		note(credential)
 	}
 	sent := moved
 	for _, line := range firstCookies(x.resp.Header["Set-Cookie"]) {
 		cookie, _, _ := strings.Cut(line, ";")
-		note(cookie, accepted)
+		note(cookie)
 	}
 	return sent
+}
+
+func (h home) isLeftFor(proxy string) bool {
+	return h.proxy != "" && (h.proxy != proxy || proxy == anyExit)
+}
+
+// after returns the home after an answer through a proxy.
+func (h home) after(proxy string, denied, last bool) home {
+	switch {
+	case !denied:
+		return home{proxy: proxy}
+	case last:
+		return home{} // further refusals of a revoked cookie show nothing new
+	}
+	return home{proxy: h.proxy, refused: true}
 }
 
 func credentialsOf(h http.Header) (all []string) {

@@ -200,6 +200,30 @@ func TestSessionsHelpWhereTheFindingAsksForThem(t *testing.T) {
 	}
 }
 
+// The retries of a 403 end at the address of the login, and leave the other proxies in cooldown.
+func TestALoginThatIsForbiddenElsewhereIsNoBan(t *testing.T) {
+	testenv.Long(t)
+	for _, proxies := range []int{3, 12} {
+		d, _ := last(t, 3*time.Minute, func() diagnosed {
+			home := 0
+			return diagnosed{logins: true, workers: 1, proxies: proxies, site: siteOf(func(w http.ResponseWriter, r *http.Request, address, page int) {
+				switch {
+				case r.URL.Path == "/login":
+					home = address
+					w.Header().Set("Set-Cookie", "id=1")
+				case address == home:
+					product(w, page)
+				default:
+					w.WriteHeader(http.StatusForbidden)
+				}
+			})}
+		})
+		if firstFinding(d).Kind != "login_bound_to_address" {
+			t.Errorf("%d proxies: %+v", proxies, d)
+		}
+	}
+}
+
 func TestFirstFinding(t *testing.T) {
 	testenv.Long(t)
 	for name, test := range map[string]struct {
@@ -209,6 +233,10 @@ func TestFirstFinding(t *testing.T) {
 		status func(address, page int) int // 0 ends the connection
 	}{
 		"every address is forbidden": {kind: "client_refused", status: func(int, int) int { return 403 }},
+		"a filter answers 406":       {kind: "client_refused", usable: 12, status: func(int, int) int { return 406 }},
+		"most addresses are banned, with a login": {kind: "banned", usable: 3, logins: true, status: func(address, _ int) int {
+			return map[bool]int{true: 200, false: 403}[address < 3]
+		}},
 		"the account is locked": {kind: "all_refused", logins: true, status: func(_, page int) int {
 			return map[bool]int{true: 200, false: 403}[page < 100]
 		}},
