@@ -81,7 +81,7 @@ func (f *Facts) refusedEverywhere() finding {
 		who, check = "this client or this login", "Check whether the login has expired, or the account is locked or out of quota."
 	}
 	if s.Inspected && s.Status != http.StatusUnauthorized {
-		check += " With inspection the site sees the TLS handshake of the gateway, which may be the cause: try without --gateway-inspect for it."
+		check += " With inspection the site sees the TLS handshake of the gateway, which may be the cause: try --gateway-inspect off, or name only other hosts there."
 	}
 	if s.Fresh >= several {
 		return found(traffic.Failing, "client_refused", f.site()+" refuses "+who,

@@ -37,7 +37,8 @@ func (f *Facts) unreached() finding {
 	}
 	if f.cutOff() {
 		one.state = traffic.Failing
-		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy, "If it is, it blocks these proxies, or their vendor blocks the site.")
+		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy,
+			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the error of a request says which.")
 	}
 	return one
 }

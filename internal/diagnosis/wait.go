@@ -95,7 +95,7 @@ func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
 	case shortage.InCooldown:
 		return "the end of a cooldown", `Crawl the site more slowly. "proxyfleet get cooldowns" shows the cause and the end of each.`
 	case shortage.ByteLimit:
-		return "the end of a limit of bytes", "Raise the limit, add proxies without one, or wait for its next period."
+		return "the end of a byte limit", "Raise the limit, add proxies without one, or wait for its next period."
 	case shortage.Unhealthy:
 		return "a healthy proxy", remedyForFailure(n.Failure) + ` "proxyfleet get proxies" shows the state of each.`
 	}
