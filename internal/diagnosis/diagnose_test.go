@@ -103,6 +103,10 @@ func TestDiagnose(t *testing.T) {
 		"cooldown": {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
 		"pool":     {both(waiting(lease.NoMatch{Starting: true}), func(f *Facts) { f.Healthy = 0 }), "slowed wait_starting", "a pool that starts"},
 		"bytes":    {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
+		"bytes after a slow start": {both(waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), func(f *Facts) {
+			starting := lease.NoMatch{Considered: 2, Unhealthy: 2}
+			f.Healthy, f.Obstacles = 0, append([]lease.NoMatch{starting, starting}, f.Obstacles[0])
+		}), "slowed wait_byte_limit", "5 GB are used"},
 		"no health": {both(waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Failure: "proxy_traffic: used up"}), func(f *Facts) {
 			f.Healthy, f.Minute.Successes, f.Minute.Unserved = 0, 100, 100
 		}), "failing wait_unhealthy", "proxy_traffic: used up. Buy traffic"},

@@ -32,8 +32,12 @@ func reasonOf(n *lease.NoMatch) string {
 	return shortage.Reason(n)
 }
 
-// obstacle returns the most frequent reason, and its latest case.
+// obstacle returns the most frequent reason, and its latest case. While there is no proxy at all, only the latest reason still holds.
 func (f *Facts) obstacle() (reason string, latest lease.NoMatch) {
+	if f.Healthy == 0 {
+		latest = f.Obstacles[len(f.Obstacles)-1]
+		return reasonOf(&latest), latest
+	}
 	counts := map[string]int{}
 	for _, n := range f.Obstacles {
 		r := reasonOf(&n)
