@@ -63,7 +63,7 @@ func both[T any](own, also func(T)) func(T) {
 	}
 }
 
-// Served says that a proxy, by namespace/name, has just served a page that no lease reports, as in a tunnel. A listed proxy then
+// Served records that a proxy, by namespace/name, has just served a page that no lease reports, as in a tunnel. A listed proxy then
 // needs no probe for one interval.
 func (f *Fleet) Served(key string) { f.engine.Served(key) }
 

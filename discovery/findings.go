@@ -72,7 +72,7 @@ func leading(all []traffic.Diagnosis, requests int64) int {
 	return first
 }
 
-// headlineOfWork says that the crawl works if most requests are for targets that do.
+// headlineOfWork returns the headline of a working crawl if most requests are for working targets.
 func headlineOfWork(all []traffic.Diagnosis, requests int64) (headline, lede string) {
 	var working, active int
 	var served int64

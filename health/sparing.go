@@ -25,7 +25,7 @@ func (e *Engine) demandOf(fallback bool) *demand {
 	return &e.demand
 }
 
-// Active says that requests want the ordinary proxies, or else the fallback proxies; see [Target.Sparing]. It makes the probes due
+// Active records that requests want the ordinary proxies, or else the fallback proxies; see [Target.Sparing]. It makes the probes due
 // that were postponed for lack of requests. While there are requests, call it at least once per interval.
 func (e *Engine) Active(fallback bool) {
 	e.mu.Lock()
@@ -43,7 +43,7 @@ func (e *Engine) Active(fallback bool) {
 	signal(e.wake)
 }
 
-// Served says that a target has just served a page, which makes a probe needless for one interval; see [Target.Sparing]. It ignores
+// Served records that the proxy with a key has just served a page, which makes a probe needless for one interval; see [Target.Sparing]. It ignores
 // an unknown key.
 func (e *Engine) Served(key string) {
 	e.mu.Lock()

@@ -10,7 +10,7 @@ import (
 // silentRests is after how many rests in a row, without a word of the target, an address counts as refused instead of limited.
 const silentRests = 4
 
-// Standing says whether the proxy keeps the fallback proxies from a target. A byte limit is a kind of capacity, so it does.
+// Standing returns the state of the proxy that decides on fallback proxies for a target. A byte limit counts as a lack of capacity.
 func (p *member) Standing(target string) index.Standing {
 	switch {
 	case p.closure != nil:
@@ -33,7 +33,7 @@ func (p *member) isAt(fallback bool) bool {
 	return p != nil && p.known && p.candidate.Fallback == fallback
 }
 
-// need says whether a request that gets no ordinary proxy may have a fallback proxy.
+// need is the claim to a fallback proxy of a request that gets no ordinary one.
 type need int
 
 const (

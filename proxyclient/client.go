@@ -36,7 +36,7 @@ type Config struct {
 	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
 	// host:port:user:password mean http. Blank elements and repetitions are skipped.
 	Proxies []string
-	// Rotating says that the proxies are endpoints of a vendor, with many exits each. Defaults to false.
+	// Rotating marks the proxies as endpoints of a vendor, with many exits each. Defaults to false.
 	Rotating bool
 	// ProbeURL must answer 200 or 204 through each proxy. Defaults to the URLs of [proxy.HealthCheck].
 	ProbeURL string

@@ -33,7 +33,7 @@ type resort struct {
 	ownTarget bool // its session has one for another target
 }
 
-// urgency says whether the next lease is to be on a fallback proxy.
+// urgency is how strongly a route asks for a fallback proxy for its next lease.
 type urgency int
 
 const (
