@@ -30,7 +30,6 @@ type testFeed struct {
 	engine  *health.Engine
 	leases  *lease.Memory
 	log     *double.Log
-	stop    context.CancelFunc
 
 	failUntil time.Time // reads of the store fail until then
 
@@ -49,10 +48,9 @@ func newTestFeed(t *testing.T) *testFeed {
 		t.Fatal(err)
 	}
 	f.restart()
-	var ctx context.Context
-	ctx, f.stop = context.WithCancel(t.Context())
-	go f.engine.Run(ctx)
-	t.Cleanup(f.stop)
+	var running sync.WaitGroup
+	running.Go(func() { _ = f.engine.Run(t.Context()) })
+	t.Cleanup(running.Wait) // time stops when the test ends, and a probe that sleeps would never return
 	return f
 }
 
