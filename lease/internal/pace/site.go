@@ -175,15 +175,9 @@ func (s *site) serve(a *address, v Visit) (reopened bool) {
 	if gap := s.note(v.Sent); !a.served { // in a large fleet, addresses may never get a second page
 		s.fresh = s.fresh.served(gap, v.Configured)
 	}
-	switch paced := a.learner.start > 0; {
+	switch {
 	case a.block == nil:
-		progress := scale(a.note(v.Sent, s.rotation(v.Proxies)), a.zeal)
-		if a.addPage(); a.recovered && s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
-			progress = 0
-		}
-		if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {
-			s.fresh = a.learner
-		}
+		s.speedUp(a, v)
 	case v.Sent.Before(a.rested): // it was under way
 		a.addPage()
 	default:
@@ -195,6 +189,20 @@ func (s *site) serve(a *address, v Visit) (reopened bool) {
 		s.saveIfDue(a, v.Now)
 	}
 	return reopened
+}
+
+// speedUp shortens the interval of an address after a page.
+func (s *site) speedUp(a *address, v Visit) {
+	paced, progress := a.learner.start > 0, scale(a.note(v.Sent, s.rotation(v.Proxies)), a.zeal)
+	if a.addPage(); a.recovered && s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
+		progress = 0
+	}
+	if a.learner.horizon > minHorizon && s.noise.excuses(a) {
+		a.learner = a.learner.hurried()
+	}
+	if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {
+		s.fresh = a.learner
+	}
 }
 
 // recover ends the block of an address. Only now is its length known, and thereby the mean interval that the target accepts.
@@ -218,6 +226,7 @@ func (s *site) recover(a *address, v Visit) {
 
 // refuse records a refusal, and returns the rest.
 func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
+	s.noise.count(v.Sent)
 	if a.block == nil && v.Sent.Before(a.rested) {
 		return r.RetryAfter
 	}
@@ -244,7 +253,8 @@ func (s *site) slowDown(a *address, v Visit) {
 		a.gap = max(a.gap, s.rotation(v.Proxies), 1)
 	}
 	s.blocked++
-	a.block = &block{began: began, ignored: s.noise.ignores(a, v.Sent)}
+	s.noise.weigh(a, v.Sent)
+	a.block = &block{began: began, ignored: s.noise.excuses(a)}
 	if a.block.ignored {
 		a.block.next = a.learner.hurried()
 		return

@@ -118,13 +118,29 @@ func TestAddressesTakeTurnsWhileAllAreRefused(t *testing.T) {
 }
 
 func TestRefusalsAtAnyPaceStopSlowingTheCrawl(t *testing.T) {
+	for seed, share := range []float64{0.005, 0.01, 0.02, 0.02, 0.05, 0.05, 0.1, 0.1} {
+		c, random := newCrawl(12), rand.New(rand.NewPCG(uint64(seed), 0))
+		for range 2 {
+			c.run(5*time.Minute, func(int, time.Time) bool { return random.Float64() > share })
+		}
+		// A refusal costs its own second, and one more of rest.
+		if pages, most := float64(sum(c.pages)), 3600*(1-share)/(1+share); pages < 0.8*most {
+			t.Errorf("%.1f %% refused: %.0f pages of %.0f in the second five minutes", 100*share, pages, most)
+		}
+	}
+}
+
+// The limit refuses an address only after several pages, as noise does.
+func TestALimitIsNotTakenForNoiseForLong(t *testing.T) {
 	for seed := range uint64(5) {
 		c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
+		c.run(20*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.01 })
+		limit := buckets(1100 * time.Millisecond)
 		for range 2 {
-			c.run(10*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.02 })
+			c.run(10*time.Minute, limit)
 		}
-		if pages := sum(c.pages); pages < 5400 {
-			t.Errorf("seed %d: %d pages of 7,200 in the second ten minutes", seed, pages)
+		if pages, refusals := sum(c.pages), sum(c.refusals); pages < 5600 || refusals > 60 {
+			t.Errorf("seed %d: %d pages of 6,545, with %d refusals", seed, pages, refusals)
 		}
 	}
 }
