@@ -56,6 +56,7 @@ type state struct {
 	sampled time.Time // when the leases were
 	load    float64   // of the working leases, in members
 	needs   peaks
+	work    recentWork
 	pacer   pacer
 	paced   int             // the requests that waited for a pace in the last pass
 	watched map[string]bool // member.watched, by UID

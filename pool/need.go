@@ -34,7 +34,8 @@ type paceNeed struct {
 // measureNeed takes the sample of one pass.
 func (s *state) measureNeed(f *facts, r requests) need {
 	sample, p := samplePace(f, r.pace), &s.pacer
-	n := need{work: workNeed(f, r.capacity, s, max(0, s.paced-sum(sample.waiting)))}
+	var n need
+	n.work = s.work.add(workNeed(f, r.capacity, s, max(0, s.paced-sum(sample.waiting))), p.meter.pressure > 0)
 	s.paced = sum(sample.waiting)
 	for _, d := range r.capacity {
 		n.waiting += d.Waiting
@@ -112,6 +113,19 @@ func paceBounds(f *facts, work int) bounds {
 		b.most = min(int(f.spec.MaxInstances), ready+b.creates)
 	}
 	return b
+}
+
+// recentWork holds the members that the work of the last passes called for.
+type recentWork []int
+
+// add records the work of a pass, and returns what counts of it. While a pace holds clients back, that is only the work which has
+// lasted: the end of each pause releases them all at once, and they fill the members for a moment.
+func (r *recentWork) add(work int, paced bool) int {
+	*r = append((*r)[max(0, len(*r)+1-limitedAfter):], work)
+	if !paced {
+		return work
+	}
+	return max(slices.Min(*r), min(work, 1))
 }
 
 // peaks holds each need that no later one has reached, oldest first.

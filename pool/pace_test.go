@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -191,27 +190,16 @@ func TestPoolGrowsWhileAddressesBringPages(t *testing.T) {
 	})
 }
 
-// The timing of a crawl is not seeded, and about one in fifteen keeps four members for some time. The only site of a usual run is
-// therefore judged by the median of five crawls. With -sites, each crawl must keep the bound.
 func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
 		s.each, s.all = 0, s.each*(1+10*r.Float64())
 		s.latency = min(s.latency, time.Duration(4/s.all*float64(time.Second))) // one member has the capacity
 		t.Logf("%.1f pages/s for all", s.all)
-		sizes := make([]float64, 1)
-		if *sites == 1 {
-			sizes = make([]float64, 5)
-		}
-		for i := range sizes {
-			s.run(t, growsOnPace(int32(s.places)), gateway, 5, func(w *world, _ func()) {
-				members, rate := w.means(s.shop)
-				sizes[i] = members
-				w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
-			})
-		}
-		if slices.Sort(sizes); sizes[len(sizes)/2] > 3 {
-			t.Errorf("the mean members of the crawls are %.1f, want at most 3", sizes)
-		}
+		s.run(t, growsOnPace(int32(s.places)), gateway, 5, func(w *world, _ func()) {
+			members, rate := w.means(s.shop)
+			w.atMost("mean members", members, 3)
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
+		})
 	})
 }
 
@@ -259,6 +247,18 @@ func TestPaceBuysNothingByDefault(t *testing.T) {
 			w.equal("limit after the crawl", w.limit(), "WithinLimits")
 		})
 	}
+}
+
+// Each end of a cooldown releases all clients at once.
+func TestBurstsAfterRateLimitsBuyNothing(t *testing.T) {
+	spec := onDemand(10)
+	spec.Demand.Settle = proxy.Duration(time.Minute)
+	run(t, spec, func(w *world) {
+		w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{{Name: site, Cooldown: 10 * time.Second, MaxCooldown: 10 * time.Second}}), nil)
+		defer w.crawl(&shop{all: 1, burst: 10, latency: time.Second}, gateway, 30)()
+		w.wait(5 * time.Minute)
+		w.atMost("members", w.size(), 1)
+	})
 }
 
 func TestRateOfARuleBuysNothing(t *testing.T) {
