@@ -9,7 +9,7 @@ import (
 )
 
 // Closure takes the proxies of a selector out of service, as a byte limit does. They get no lease, renewals return [ErrProxyGone],
-// and reports of [Failed] and [Unreachable] on them have no effect.
+// and reports of [Failed] and [Unreachable] on them have no effect. A request does not wait if all its proxies are closed for longer.
 type Closure struct {
 	// Selector is as in a [Request]. The store takes ownership of it.
 	Selector map[string]string
@@ -41,6 +41,12 @@ func (m *Memory) SetClosures(all []Closure) {
 			m.touched.proxy(p)
 		}
 	}
+}
+
+// staysClosed reports whether closures keep a request from all its proxies for longer than it waits. Such a request is refused at
+// once, because its client may give up before it hears why.
+func (m *Memory) staysClosed(r *Request, e *NoMatch) bool {
+	return e.Closed > 0 && e.Closed+e.InCooldown == e.Considered && e.RetryAfter > r.Wait && !selectsAny(r.Selector, m.demand.starting)
 }
 
 // closureList holds the closures, the one that ends last first.

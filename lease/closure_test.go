@@ -40,6 +40,20 @@ func TestClosedProxiesGetNoLeaseAndRefusalsSayWhy(t *testing.T) {
 	})
 }
 
+func TestRequestWaitsOnlyForAClosureThatEndsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{}, ofVendor("x", "a"))
+		c, began := crawler{t, m}, time.Now()
+		m.SetClosures([]lease.Closure{{Reason: "used up", Until: began.Add(time.Minute)}})
+		time.AfterFunc(time.Minute, func() { m.SetClosures(nil) })
+		c.getsNone(lease.Request{Wait: time.Second}, lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: "used up", RetryAfter: time.Minute})
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("refused after %v", waited)
+		}
+		c.gets(lease.Request{Wait: 2 * time.Minute}, "a")
+	})
+}
+
 func TestRefusalNamesTheClosureOfAFallbackProxy(t *testing.T) {
 	dear := ofVendor("y", "b")
 	dear.Fallback = true
