@@ -8,8 +8,8 @@ import (
 const (
 	// A refusal is lone if at least lonePages pages came before it, which prove their pace. Otherwise it is quick.
 	lonePages = 5
-	// manyQuick refusals of one address in a row show a limit, also at a noisy target.
-	manyQuick = 4
+	// So many quick refusals in a row show a limit: of one address also at a noisy target, and of any addresses one that may be new.
+	manyQuick, fleetQuick = 4, 3
 	// The rate of the fleet is proven by fleetPages in fleetTime or more. Answers that are under way would distort a shorter time.
 	fleetPages, fleetTime = 25, 10 * time.Second
 	// A refusal contradicts a proven pace if the address and the whole fleet were slower by this factor.
@@ -18,8 +18,10 @@ const (
 	noisyScore, scoreDecay = 2, 0.1
 	// The usual number of pages between two refusals is a mean over so many of them.
 	usualRefusals = 16
-	// Noise accounts for tolerance times the usual refusals, and for maxNoise a page at most. maxExcess further ones end the verdict.
-	tolerance, maxNoise, maxExcess = 2.5, 0.25, 8
+	// Noise accounts for tolerance times the usual refusals, and for maxNoise a page at most.
+	tolerance, maxNoise = 2.5, 0.25
+	// So many further refusals end the verdict: of all addresses, or of one, which the pages of the others could hide.
+	fleetExcess, addressExcess = 8, 4
 )
 
 // noise recognises a target that fails some requests at any pace. Without it, each failure would slow the crawl further.
@@ -30,12 +32,14 @@ type noise struct {
 	pages int // of all addresses
 
 	score    float64
+	quick    int     // quick refusals of any addresses in a row
 	proving  mark    // the refusal from which the next rate is measured
 	bestRate float64 // the highest proven one, in pages per second
 
 	latest   int     // the value of pages at the latest refusal
 	refusals int     // up to usualRefusals
-	usual    float64 // pages between two refusals, before the verdict
+	usual    float64 // pages between two refusals
+	before   float64 // usual at the verdict; later refusals can only lower the estimate of the noise
 	excess   float64 // refusals since the verdict that noise does not account for
 }
 
@@ -47,9 +51,10 @@ type mark struct {
 
 // doubt is the part of noise that each address has.
 type doubt struct {
-	began mark          // its last block
-	best  time.Duration // its shortest proven interval
-	quick int           // refusals in a row
+	began  mark          // the first refusal of its last block
+	best   time.Duration // its shortest proven interval
+	quick  int           // its quick refusals in a row
+	excess float64       // as that of noise
 }
 
 func (n *noise) isNoisy() bool { return n.score >= noisyScore }
@@ -61,23 +66,35 @@ func (n *noise) rateSince(m mark, sent time.Time) float64 {
 	return float64(n.pages-m.pages) / max(sent.Sub(m.sent), 1).Seconds()
 }
 
-// count takes every refusal.
+// count takes every refusal. It keeps track of their share, and tests the verdict with that.
 func (n *noise) count(sent time.Time) {
-	pages := float64(n.pages - n.latest)
+	pages := n.pages - n.latest
 	n.latest = n.pages
+	n.refusals = min(n.refusals+1, usualRefusals)
+	n.usual += (float64(pages) - n.usual) / float64(n.refusals)
 	if n.isNoisy() {
-		n.excess = max(n.excess-pages*min(tolerance/max(n.usual, 1), maxNoise), 0) + 1
+		n.charge(&n.excess, pages, fleetExcess)
 	} else {
-		n.refusals = min(n.refusals+1, usualRefusals)
-		n.usual += (pages - n.usual) / float64(n.refusals)
+		n.before = n.usual
 	}
-	switch {
-	case n.excess > maxExcess: // the target has a limit, and the proof may be from before that
-		n.score, n.excess, n.bestRate = 0, 0, 0
-	case n.proving.sent.IsZero():
-	case n.pages-n.proving.pages < fleetPages || sent.Sub(n.proving.sent) < fleetTime:
-		return
-	default:
+	n.proveRate(sent)
+}
+
+// charge adds a refusal that has followed some pages to an excess. Beyond its bound the target has a limit after all, which may be
+// newer than the proven rate.
+func (n *noise) charge(excess *float64, pages int, bound float64) {
+	allowed := float64(pages) * min(tolerance/max(n.before, n.usual, 1), maxNoise)
+	if *excess = max(*excess-allowed, 0) + 1; *excess > bound {
+		*excess, n.excess, n.score, n.bestRate, n.proving = 0, 0, 0, 0, mark{}
+	}
+}
+
+// proveRate measures the rate of the fleet from an earlier refusal to this one.
+func (n *noise) proveRate(sent time.Time) {
+	if !n.proving.sent.IsZero() {
+		if n.pages-n.proving.pages < fleetPages || sent.Sub(n.proving.sent) < fleetTime {
+			return
+		}
 		n.bestRate = max(n.bestRate, n.rateSince(n.proving, sent))
 	}
 	n.proving = mark{sent, n.pages}
@@ -87,11 +104,14 @@ func (n *noise) count(sent time.Time) {
 func (n *noise) weigh(a *address, sent time.Time) {
 	d, pages := &a.doubt, a.cycle.pages
 	if d.quick++; pages >= lonePages {
-		d.quick = 0
+		d.quick, n.quick = 0, 0
+	} else if n.quick++; n.quick >= fleetQuick {
+		n.bestRate, n.proving = 0, mark{sent, n.pages}
 	}
 	switch {
 	case n.isNoisy():
-	case d.quick == 0 && d.best > 0 && a.actual() > scale(d.best, slower) && slower*n.rateSince(d.began, sent) < n.bestRate:
+		n.charge(&d.excess, pages, addressExcess)
+	case n.contradicts(a, sent):
 		n.score++
 	default:
 		n.score = max(n.score-scoreDecay, 0)
@@ -103,4 +123,10 @@ func (n *noise) weigh(a *address, sent time.Time) {
 		d.best = min(cmp.Or(d.best, mean), mean)
 	}
 	d.began = mark{sent, n.pages}
+}
+
+// contradicts reports whether a refusal is lone, although the address and the fleet were slower than the target has accepted.
+func (n *noise) contradicts(a *address, sent time.Time) bool {
+	d := a.doubt
+	return d.quick == 0 && d.best > 0 && a.actual() > scale(d.best, slower) && slower*n.rateSince(d.began, sent) < n.bestRate
 }

@@ -145,6 +145,28 @@ func TestALimitIsNotTakenForNoiseForLong(t *testing.T) {
 	}
 }
 
+func TestOtherAddressesDoNotHideALimitAsNoise(t *testing.T) {
+	for seed := range uint64(3) {
+		c, random := newCrawl(30), rand.New(rand.NewPCG(seed, 0))
+		c.run(10*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.05 })
+		limit := buckets(1500 * time.Millisecond)
+		c.run(20*time.Minute, func(i int, now time.Time) bool { return i >= 3 || limit(i, now) })
+		if refusals := sum(c.refusals); refusals > 100 {
+			t.Errorf("seed %d: three limited addresses cost %d refusals", seed, refusals)
+		}
+	}
+}
+
+func TestALowerLimitIsNotTakenForNoise(t *testing.T) {
+	for _, interval := range []time.Duration{3 * time.Second, 4 * time.Second, 6 * time.Second} {
+		c := newCrawl(12)
+		c.run(20*time.Minute, buckets(2*time.Second))
+		if c.run(20*time.Minute, buckets(interval)); sum(c.refusals) > 60 {
+			t.Errorf("a page in %v costs the refusals %v", interval, c.refusals)
+		}
+	}
+}
+
 func TestStateIsBoundedAndEnds(t *testing.T) {
 	saved, now := map[Pair]bool{}, time.Unix(0, 0)
 	table := Table{Save: func(s Saved) {
