@@ -56,9 +56,8 @@ type state struct {
 	sampled time.Time // when the leases were
 	load    float64   // of the working leases, in members
 	needs   peaks
-	work    recentWork
 	pacer   pacer
-	paced   int             // the requests that waited for a pace in the last pass
+	paced   peaks           // of the requests that wait for a pace
 	watched map[string]bool // member.watched, by UID
 	failure string          // of the last pass
 	retryAt time.Time

@@ -9,8 +9,12 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// roomWait is how long a request may wait for an idle lease to make room. A gateway takes back only its own, after up to 10 s.
-const roomWait = 15 * time.Second
+const (
+	// roomWait is how long a request may wait for an idle lease to make room. A gateway takes back only its own, after up to 10 s.
+	roomWait = 15 * time.Second
+	// burstMemory is how long after a wait for a pace the work of a client does not count.
+	burstMemory = 10 * time.Second
+)
 
 // need is what the clients of a pool with demand ask of it.
 type need struct {
@@ -34,9 +38,8 @@ type paceNeed struct {
 // measureNeed takes the sample of one pass.
 func (s *state) measureNeed(f *facts, r requests) need {
 	sample, p := samplePace(f, r.pace), &s.pacer
-	var n need
-	n.work = s.work.add(workNeed(f, r.capacity, s, max(0, s.paced-sum(sample.waiting))), p.meter.pressure > 0)
-	s.paced = sum(sample.waiting)
+	paced := sum(sample.waiting)
+	n := need{work: workNeed(f, r.capacity, s, s.paced.add(paced, f.now, burstMemory)-paced)}
 	for _, d := range r.capacity {
 		n.waiting += d.Waiting
 	}
@@ -51,15 +54,15 @@ func (s *state) measureNeed(f *facts, r requests) need {
 	}
 	n.members = max(p.size, s.needs.add(max(n.work, p.settled()), f.now, time.Duration(f.spec.Demand.Settle)))
 	n.pace = paceNeed{
-		members: p.size, waiting: s.paced, limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume,
+		members: p.size, waiting: paced, limited: p.meter.limited, target: p.meter.target, trying: p.trying(), resume: p.resume,
 		gaps: p.takeOver(sample),
 	}
 	return n
 }
 
-// workNeed returns how many members the working leases and the unmet requests call for. It leaves out those that waited for a
-// pace until the last pass: a member that is full for a moment would otherwise turn their whole queue into demand.
-func workNeed(f *facts, demand []lease.Demand, s *state, paced int) int {
+// workNeed returns how many members the working leases and the unmet requests call for. It leaves out the clients that a pace
+// has just released: the end of a rest lets them all go at once, and they fill the members for a moment.
+func workNeed(f *facts, demand []lease.Demand, s *state, released int) int {
 	var least, ready, broken, roomy int
 	for i := range f.members {
 		m := &f.members[i]
@@ -74,14 +77,18 @@ func workNeed(f *facts, demand []lease.Demand, s *state, paced int) int {
 	}
 	load, capacity := s.load, int(f.spec.Template.MaxLeases)
 	for _, d := range demand {
-		waiting := max(0, d.Waiting-paced)
-		paced -= d.Waiting - waiting
+		waiting := d.Waiting - released
+		if released = max(0, -waiting); released > 0 {
+			least = max(least, 1)
+			continue
+		}
 		load += float64(waiting) / float64(min(capacity, cmp.Or(d.MaxPerProxy, capacity)))
 		if d.Waited < roomWait {
 			d.Proxies -= roomy
 		}
 		least = max(least, broken+min(d.Proxies, ready+1)) // retries multiply refusals, so they add one member at a time
 	}
+	load -= float64(released) / float64(capacity)
 	const rounding = 1e-10
 	return max(least, int(math.Ceil(load*100/float64(100-*f.spec.Demand.Free)-rounding)))
 }
@@ -113,19 +120,6 @@ func paceBounds(f *facts, work int) bounds {
 		b.most = min(int(f.spec.MaxInstances), ready+b.creates)
 	}
 	return b
-}
-
-// recentWork holds the members that the work of the last passes called for.
-type recentWork []int
-
-// add records the work of a pass, and returns what counts of it. While a pace holds clients back, that is only the work which has
-// lasted: the end of each pause releases them all at once, and they fill the members for a moment.
-func (r *recentWork) add(work int, paced bool) int {
-	*r = append((*r)[max(0, len(*r)+1-limitedAfter):], work)
-	if !paced {
-		return work
-	}
-	return max(slices.Min(*r), min(work, 1))
 }
 
 // peaks holds each need that no later one has reached, oldest first.

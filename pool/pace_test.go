@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -258,6 +259,28 @@ func TestBurstsAfterRateLimitsBuyNothing(t *testing.T) {
 		defer w.crawl(&shop{all: 1, burst: 10, latency: time.Second}, gateway, 30)()
 		w.wait(5 * time.Minute)
 		w.atMost("members", w.size(), 1)
+	})
+}
+
+func TestBurstsToAnotherSiteBuyMembersWhileClientsWaitForAPace(t *testing.T) {
+	run(t, onDemand(10), func(w *world) {
+		w.equal("SetTargets", w.leases.SetTargets([]lease.Rule{{Name: site, Interval: 5 * time.Second}}), nil)
+		defer w.crawl(&shop{latency: time.Second / 10}, gateway, 5)()
+		w.wait(3 * time.Minute)
+		var refused atomic.Int32
+		for range 10 {
+			refused.Store(0)
+			for range 80 {
+				go func() {
+					r := lease.Request{Target: "other.example", Wait: 5 * time.Second, TTL: 2 * time.Second, Transient: true}
+					if _, err := w.leases.Acquire(w.Context(), r); err != nil {
+						refused.Add(1)
+					}
+				}()
+			}
+			w.wait(15 * time.Second)
+		}
+		w.atMost("refused requests of the last burst", float64(refused.Load()), 0)
 	})
 }
 
