@@ -24,6 +24,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -85,7 +86,7 @@ func (f *fixture) run(args func(fleet string) []string) string {
 	f.Helper()
 	server := httptest.NewServer(f.api)
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(f.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(f.Context(), poll.Patience)
 	defer cancel()
 	output, err := exec.CommandContext(ctx, testenv.Python(f, "scrapy"), args(server.URL)...).CombinedOutput()
 	f.Logf("%s", output)

@@ -168,7 +168,7 @@ func (r *Trial) plan() {
 // Run runs a crawler to its end and returns what it printed.
 func (r *Trial) Run(cmd func(ctx context.Context) *exec.Cmd) string {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.ctx, 3*time.Minute)
+	ctx, cancel := context.WithTimeout(r.ctx, 2*poll.Patience)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	c := cmd(ctx)

@@ -3,6 +3,7 @@ package traffic
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os/exec"
 	"strings"
 	"sync"
@@ -109,12 +110,22 @@ func testShortSessions(t *testing.T, w *world.World, program world.Program) {
 func exit(t *testing.T, w *world.World, gateway, scheme string) string {
 	t.Helper()
 	client := w.Client(gateway)
-	defer client.CloseIdleConnections()
+	defer client.Transport.(*http.Transport).CloseIdleConnections()
+	client.Transport = neverLate{client.Transport}
 	address, err := world.Get(t.Context(), client, scheme+"://"+world.Host(0)+"/")
 	if err != nil {
 		t.Error(err)
 	}
 	return address
+}
+
+// neverLate marks requests as streams. The gateway sends any other again if its answer takes 2 s, which a pause of the machine can cause.
+type neverLate struct{ http.RoundTripper }
+
+func (n neverLate) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Accept", "text/event-stream")
+	return n.RoundTripper.RoundTrip(r)
 }
 
 // One client that opens one tunnel at a time uses all proxies.
