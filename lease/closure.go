@@ -43,10 +43,13 @@ func (m *Memory) SetClosures(all []Closure) {
 	}
 }
 
-// staysClosed reports whether closures keep a request from all its proxies for longer than it waits. Such a request is refused at
-// once, because its client may give up before it hears why.
+// staysClosed reports whether closures keep a request from all its proxies, also those that may start, for longer than it waits.
+// Such a request is refused at once, because its client may give up before it hears why.
 func (m *Memory) staysClosed(r *Request, e *NoMatch) bool {
-	return e.Closed > 0 && e.Closed+e.InCooldown == e.Considered && e.RetryAfter > r.Wait && !selectsAny(r.Selector, m.demand.starting)
+	return e.Closed > 0 && e.Closed == e.Considered && e.RetryAfter > r.Wait &&
+		!slices.ContainsFunc(m.demand.starting, func(attributes map[string]string) bool {
+			return index.Matches(r.Selector, attributes) && m.closures.of(&Candidate{Attributes: attributes}) == nil
+		})
 }
 
 // closureList holds the closures, the one that ends last first.

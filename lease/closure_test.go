@@ -54,6 +54,19 @@ func TestRequestWaitsOnlyForAClosureThatEndsInTime(t *testing.T) {
 	})
 }
 
+func TestRequestWaitsForATrialBesideClosedProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{}, ofVendor("x", "a"), ofVendor("y", "b"))
+		c := crawler{t, m}
+		m.SetClosures([]lease.Closure{{Selector: map[string]string{"vendor": "x"}, Until: time.Now().Add(time.Hour)}})
+		c.tells(c.gets(forShop, "b"), lease.Report{Outcome: lease.RateLimited, Detected: true})
+		time.Sleep(3 * time.Second)
+		trial := c.gets(forShop, "b")
+		time.AfterFunc(time.Second, func() { c.tells(trial, lease.Report{Outcome: lease.OK}) })
+		c.gets(lease.Request{Target: "shop", Wait: 30 * time.Second}, "b")
+	})
+}
+
 func TestRefusalNamesTheClosureOfAFallbackProxy(t *testing.T) {
 	dear := ofVendor("y", "b")
 	dear.Fallback = true

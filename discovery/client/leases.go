@@ -38,6 +38,8 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 		none, isNone := errors.AsType[*lease.NoMatch](err)
 		answered, _ := errors.AsType[*APIError](err)
 		switch {
+		case isNone && none.Closed > 0 && none.Closed == none.Considered && !none.Starting && none.RetryAfter > time.Until(end):
+			return lease.Grant{}, err
 		case isNone && time.Since(begun) < shortestPause:
 			pause = max(min(none.RetryAfter, longestWait), shortestPause)
 		case isNone:

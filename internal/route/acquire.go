@@ -232,10 +232,20 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	switch {
 	case none.Considered < s.request.Count:
 		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway)
-	case none.Closed > 0 && none.Closed+none.InCooldown == none.Considered && none.RetryAfter > s.left(): // or the client may give up before it hears why
+	case s.staysClosed(none): // or the client may give up before it hears why
 		return none.Starting
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:
 		return true
 	}
 	return none.InCooldown > 0 && none.RetryAfter > 0 && none.RetryAfter < s.left()
+}
+
+// staysClosed reports whether a byte limit leaves no proxy within the wait. The RetryAfter of a proxy on trial is the end of that
+// lease, which only a gateway keeps short enough to tell a trial from a long cooldown.
+func (s *search) staysClosed(none *lease.NoMatch) bool {
+	out := none.Closed
+	if s.route.rt.cfg.Gateway {
+		out += none.InCooldown
+	}
+	return none.Closed > 0 && out == none.Considered && none.RetryAfter > s.left()
 }
