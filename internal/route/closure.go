@@ -41,11 +41,25 @@ func (r *Route) closed(u *dial.Usage) *Error {
 	return r.failed(Error{By: Fleet, Doing: "using the proxy", evidence: blame.Unusable}, refusal)
 }
 
-// leaveClosed ends all use of the proxies that are closed by a receipt, or for lack of one.
+// leaveClosed ends all use of the proxies that are closed by a receipt, or for lack of one. Sessions leave before transfers end,
+// because the clients ask again at once. Their leases are released last, because the store may be slow.
 func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 	rt.sessions.mu.Lock()
 	sessions := slices.Collect(maps.Values(rt.sessions.byKey))
 	rt.sessions.mu.Unlock()
+	for proxy := range closed {
+		rt.pool.drop(proxy)
+	}
+	for _, s := range sessions {
+		left := s.apply(func() {
+			if _, ok := closed[s.proxy]; ok {
+				s.current = nil
+			}
+		})
+		if left != nil {
+			defer left.Release()
+		}
+	}
 	rt.meter.endFlows(func(f *flow) bool {
 		c, ok := closed[f.key.Proxy]
 		if ok {
@@ -53,14 +67,4 @@ func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 		}
 		return ok
 	})
-	for proxy := range closed {
-		rt.pool.drop(proxy)
-	}
-	for _, s := range sessions {
-		s.update(func() {
-			if _, ok := closed[s.proxy]; ok {
-				s.current = nil
-			}
-		})
-	}
 }

@@ -87,24 +87,29 @@ func (r *Route) NoteFailure(refusal, reason string) {
 
 // update changes the session under its lock. If the change replaces the lease, it releases the previous one afterwards.
 func (s *Session) update(change func()) {
+	if previous := s.apply(change); previous != nil {
+		previous.Release()
+	}
+}
+
+// apply is update without the call of the store. It returns the lease that the caller must release, or nil.
+func (s *Session) apply(change func()) (previous *keeper.Lease) {
 	s.mu.Lock()
-	previous := s.current
+	defer s.mu.Unlock()
+	previous = s.current
 	change()
-	replaced := s.current != previous
-	if replaced && s.current == nil {
+	switch s.current {
+	case previous:
+		return nil
+	case nil:
 		s.rt.room.remove(s)
-	} else if replaced {
+	default:
 		s.tenure = tenure{proxy: s.current.Proxy.FullName(), unconfirmed: s.unconfirmed}
 		s.target = cmp.Or(s.target, s.current.Target)
 		s.rt.room.add(s)
 	}
-	if replaced {
-		s.rt.idle.hold(s, s.current)
-	}
-	s.mu.Unlock()
-	if replaced && previous != nil {
-		previous.Release()
-	}
+	s.rt.idle.hold(s, s.current)
+	return previous
 }
 
 // leaseFor returns a lease for the next attempt of a route: that of the session, or else one to compare it with. It reports
