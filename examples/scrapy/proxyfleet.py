@@ -38,6 +38,7 @@ IDEMPOTENT = {"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"}
 REDIRECTS = {301, 302, 303, 307, 308}
 
 MAX_WAIT = 30  # seconds for which one call to the API waits for a proxy
+HOLD_OUT = 15  # seconds for which a retry waits for the pace of other proxies, before it takes one that was refused
 DEFAULT_PAUSE = 1  # seconds between two calls when the API names no time
 RESORT_POLL, RESORT_SOON, RESORT_PATIENCE = 0.25, 2, 10  # seconds of the wait for a fallback proxy
 MAX_PAUSE = 5  # seconds between two attempts to deliver a report or a release
@@ -90,6 +91,7 @@ class LeaseMiddleware:
         self.ban_texts = [t.encode() for t in settings.getlist("PROXYFLEET_BAN_TEXTS")]
         self.split_host = tldextract.TLDExtract(suffix_list_urls=(), cache_dir=None, include_psl_private_domains=True)
         self.history = History()
+        self.refused = Recent(monotonic, SERIES_MEMORY, ())  # by target, the proxies whose last answer was a refusal
         self.held = {}  # when each open lease expires, by ID
         crawler.signals.connect(self.spider_closed, signal=signals.spider_closed)
         if settings.getbool("HTTPCACHE_ENABLED"):
@@ -187,7 +189,7 @@ class LeaseMiddleware:
             raise NoProxy("Scrapy would send an ftp request without a proxy: use an http or https URL")
         attempts, page = request.meta.get("proxyfleet_route", []), (self._target(request), request.url)
         advice = self.history.advise(*page)
-        avoid = [*advice.avoid_later, attempts[-1]["proxy"]] if attempts else advice.avoid_first
+        avoid = [*advice.avoid_later, *self.refused[page[0]], attempts[-1]["proxy"]] if attempts else advice.avoid_first
         session = request.meta.get("proxyfleet_session")
         lease = await self._acquire(page[0], session, attempts, avoid if session is None else [])  # a suspicion moves no session
         proxy = lease["proxy"]
@@ -206,7 +208,16 @@ class LeaseMiddleware:
     async def _finish(self, request):
         """Sends the reports that follow from the last attempt, and releases its lease."""
         attempts = request.meta["proxyfleet_route"]
+        self._note_refusal(attempts[-1])
         await self._release(attempts[-1]["lease"], self._reports(attempts))
+
+    def _note_refusal(self, attempt):
+        """Keeps retries from a refused proxy. While the others wait for their pace, the end of its rest makes it the only free one."""
+        target, proxy = attempt["page"][0], attempt["proxy"]
+        if attempt["evidence"] in ("served", "redirected"):
+            self.refused[target] = without(self.refused[target], proxy)
+        elif attempt["evidence"] in ("forbidden", "banned", "limited") and not attempt["rotating"]:
+            self.refused[target] = with_last(self.refused[target], proxy, MAX_SUSPECTS)
 
     def _reports(self, attempts):
         """Returns the calls for the faults that the last attempt has shown, and for its success. A redirect is none yet: it may
@@ -292,7 +303,8 @@ class LeaseMiddleware:
         return again
 
     async def _acquire(self, target, session, attempts, avoid):
-        """Leases a proxy that the attempts do not rule out, and one of avoid only if no other is free."""
+        """Leases a proxy that the attempts do not rule out, and one of avoid only if no other is free. A retry first waits
+        a little for one that a pace holds back."""
         deadline = monotonic() + self.wait
         tried = [a["proxy"] for a in attempts if not may_return(a)]
         body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1, "spread": True}
@@ -303,7 +315,7 @@ class LeaseMiddleware:
         probing = attempts or avoid  # such a call does not wait: its answer shows whether waiting can help
         while True:
             began = monotonic()
-            wait = 0 if probing else max(0, min(MAX_WAIT, math.ceil(deadline - began)))
+            wait = 0 if probing else max(0, min(HOLD_OUT if avoid else MAX_WAIT, math.ceil(deadline - began)))
             status, answer = await self.fleet.acquire(body, [*tried, *avoid], wait)
             if status == 201:
                 if lease := await self._choose(answer.get("leases") or [answer], tried):
@@ -314,8 +326,11 @@ class LeaseMiddleware:
                 raise NoProxy(f"the fleet answers {status}: {answer.get('message')}")
             pause = answer.get("retryAfterSeconds") or DEFAULT_PAUSE
             if status == 409:
+                if avoid and probing and attempts and is_paced(answer):
+                    probing = False
+                    continue
                 if avoid:
-                    avoid = []
+                    avoid, probing = [], True
                     continue
                 if not worth_waiting(answer, attempts, body["count"], deadline - monotonic()):
                     if not answer.get("atCapacity") and may_resort(attempts):
@@ -378,6 +393,11 @@ def may_resort(attempts):
         return False
     refused = all(a["evidence"] in ("forbidden", "banned", "refused", "unusable") and not a.get("fallback") for a in attempts)
     return refused and attempts[-1]["evidence"] in AMBIGUOUS and not any(a.get("busy") for a in attempts)
+
+
+def is_paced(refusal):
+    """Reports whether only a pace keeps a proxy from a request."""
+    return refusal.get("paced") or refusal.get("overRate") and refusal["eligible"]
 
 
 def worth_waiting(refusal, attempts, count, seconds):

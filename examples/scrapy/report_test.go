@@ -8,8 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -78,6 +80,18 @@ func TestRotation(t *testing.T) {
 	f, j := withJournal(t, "a b c", func(string, http.ResponseWriter, *http.Request) {})
 	f.equal(f.fetch("{}", "http://shop/1", "http://shop/2", "http://shop/3"), "200 a; 200 b; 200 c")
 	f.equal(j.take(), "3 leases: ok timed, ok timed, ok timed")
+}
+
+// The proxy a comes free before b, but it has been refused.
+func TestRetryWaitsForAProxyThatIsServed(t *testing.T) {
+	f, _ := withJournal(t, "a b c", func(name string, w http.ResponseWriter, r *http.Request) {
+		if name != "b" {
+			pause.For(r.Context(), time.Second/2) // longer than the jitter of the interval
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	})
+	testenv.Check(t, f.store.SetTargets([]lease.Rule{{Name: "shop", Interval: 3 * time.Second, Cooldown: time.Second}}))
+	f.equal(f.fetch(`{"PROXYFLEET_RETRIES": 1, "PROXYFLEET_WAIT": 60}`, "http://shop/1", "http://shop/2"), "200 b; 200 b")
 }
 
 func TestServerWithoutTookRefusesOneReport(t *testing.T) {
