@@ -14,14 +14,16 @@ const (
 	fleetPages, fleetTime = 25, 10 * time.Second
 	// A refusal contradicts a proven pace if the address and the whole fleet were slower by this factor.
 	slower = 1.15
+	// A fleet that noise has slowed by this factor speeds up all its addresses at once.
+	farSlower = 1.25
 	// A contradiction adds 1 to the score, and each other refusal takes scoreDecay. From noisyScore on, refusals are noise.
 	noisyScore, scoreDecay = 2, 0.1
 	// The usual number of pages between two refusals is a mean over so many of them.
-	usualRefusals = 16
+	usualRefusals = 32
 	// Noise accounts for tolerance times the usual refusals, and for maxNoise a page at most.
 	tolerance, maxNoise = 2.5, 0.25
 	// So many further refusals end the verdict: of all addresses, or of one, which the pages of the others could hide.
-	fleetExcess, addressExcess = 8, 4
+	maxExcess = 8
 )
 
 // noise recognises a target that fails some requests at any pace. Without it, each failure would slow the crawl further.
@@ -34,7 +36,8 @@ type noise struct {
 	score    float64
 	quick    int     // quick refusals of any addresses in a row
 	proving  mark    // the refusal from which the next rate is measured
-	bestRate float64 // the highest proven one, in pages per second
+	rate     float64 // the latest proven one, in pages per second
+	bestRate float64 // the highest
 
 	latest   int     // the value of pages at the latest refusal
 	refusals int     // up to usualRefusals
@@ -62,6 +65,9 @@ func (n *noise) isNoisy() bool { return n.score >= noisyScore }
 // excuses reports whether the refusals of an address say nothing about its pace.
 func (n *noise) excuses(a *address) bool { return n.isNoisy() && a.doubt.quick < manyQuick }
 
+// hurries reports whether an address should speed up without waiting for its next refusal. That is costly if the verdict is wrong.
+func (n *noise) hurries(a *address) bool { return n.excuses(a) && farSlower*n.rate < n.bestRate }
+
 func (n *noise) rateSince(m mark, sent time.Time) float64 {
 	return float64(n.pages-m.pages) / max(sent.Sub(m.sent), 1).Seconds()
 }
@@ -73,18 +79,18 @@ func (n *noise) count(sent time.Time) {
 	n.refusals = min(n.refusals+1, usualRefusals)
 	n.usual += (float64(pages) - n.usual) / float64(n.refusals)
 	if n.isNoisy() {
-		n.charge(&n.excess, pages, fleetExcess)
+		n.charge(&n.excess, pages)
 	} else {
 		n.before = n.usual
 	}
 	n.proveRate(sent)
 }
 
-// charge adds a refusal that has followed some pages to an excess. Beyond its bound the target has a limit after all, which may be
+// charge adds a refusal that has followed some pages to an excess. Beyond maxExcess the target has a limit after all, which may be
 // newer than the proven rate.
-func (n *noise) charge(excess *float64, pages int, bound float64) {
+func (n *noise) charge(excess *float64, pages int) {
 	allowed := float64(pages) * min(tolerance/max(n.before, n.usual, 1), maxNoise)
-	if *excess = max(*excess-allowed, 0) + 1; *excess > bound {
+	if *excess = max(*excess-allowed, 0) + 1; *excess > maxExcess {
 		*excess, n.excess, n.score, n.bestRate, n.proving = 0, 0, 0, 0, mark{}
 	}
 }
@@ -95,7 +101,8 @@ func (n *noise) proveRate(sent time.Time) {
 		if n.pages-n.proving.pages < fleetPages || sent.Sub(n.proving.sent) < fleetTime {
 			return
 		}
-		n.bestRate = max(n.bestRate, n.rateSince(n.proving, sent))
+		n.rate = n.rateSince(n.proving, sent)
+		n.bestRate = max(n.bestRate, n.rate)
 	}
 	n.proving = mark{sent, n.pages}
 }
@@ -110,7 +117,7 @@ func (n *noise) weigh(a *address, sent time.Time) {
 	}
 	switch {
 	case n.isNoisy():
-		n.charge(&d.excess, pages, addressExcess)
+		n.charge(&d.excess, pages)
 	case n.contradicts(a, sent):
 		n.score++
 	default:
@@ -128,5 +135,5 @@ func (n *noise) weigh(a *address, sent time.Time) {
 // contradicts reports whether a refusal is lone, although the address and the fleet were slower than the target has accepted.
 func (n *noise) contradicts(a *address, sent time.Time) bool {
 	d := a.doubt
-	return d.quick == 0 && d.best > 0 && a.actual() > scale(d.best, slower) && slower*n.rateSince(d.began, sent) < n.bestRate
+	return d.quick == 0 && d.best > 0 && a.actual() > scale(d.best, slower) && slower*max(n.rateSince(d.began, sent), n.rate) < n.bestRate
 }

@@ -197,7 +197,7 @@ func (s *site) speedUp(a *address, v Visit) {
 	if a.addPage(); a.recovered && s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
 		progress = 0
 	}
-	if a.learner.horizon > minHorizon && s.noise.excuses(a) {
+	if a.learner.horizon > minHorizon && s.noise.hurries(a) {
 		a.learner = a.learner.hurried()
 	}
 	if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {

@@ -118,6 +118,18 @@ func TestAddressesTakeTurnsWhileAllAreRefused(t *testing.T) {
 }
 
 func TestRefusalsAtAnyPaceStopSlowingTheCrawl(t *testing.T) {
+	for seed := range uint64(20) {
+		c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
+		for range 2 {
+			c.run(10*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.02 })
+		}
+		if pages := sum(c.pages); pages < 6500 {
+			t.Errorf("seed %d: %d pages of 7,200 in the second ten minutes", seed, pages)
+		}
+	}
+}
+
+func TestNoiseIsRecognisedWithinMinutes(t *testing.T) {
 	for seed, share := range []float64{0.005, 0.01, 0.02, 0.02, 0.05, 0.05, 0.1, 0.1} {
 		c, random := newCrawl(12), rand.New(rand.NewPCG(uint64(seed), 0))
 		for range 2 {
