@@ -64,7 +64,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)
 		return a, nil
-	case r.Wait > 0 && !m.staysClosed(r, refusal):
+	case r.Wait > 0:
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
 		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target) || m.index.Fallbacks() > 0, now)

@@ -9,7 +9,7 @@ import (
 )
 
 // Closure takes the proxies of a selector out of service, as a byte limit does. They get no lease, renewals return [ErrProxyGone],
-// and reports of [Failed] and [Unreachable] on them have no effect. A request does not wait if all its proxies are closed for longer.
+// and reports of [Failed] and [Unreachable] on them have no effect.
 type Closure struct {
 	// Selector is as in a [Request]. The store takes ownership of it.
 	Selector map[string]string
@@ -41,15 +41,6 @@ func (m *Memory) SetClosures(all []Closure) {
 			m.touched.proxy(p)
 		}
 	}
-}
-
-// staysClosed reports whether closures keep a request from all its proxies, also those that may start, for longer than it waits.
-// Such a request is refused at once, because its client may give up before it hears why.
-func (m *Memory) staysClosed(r *Request, e *NoMatch) bool {
-	return e.Closed > 0 && e.Closed == e.Considered && e.RetryAfter > r.Wait &&
-		!slices.ContainsFunc(m.demand.starting, func(attributes map[string]string) bool {
-			return index.Matches(r.Selector, attributes) && m.closures.of(&Candidate{Attributes: attributes}) == nil
-		})
 }
 
 // closureList holds the closures, the one that ends last first.

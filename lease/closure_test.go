@@ -40,33 +40,6 @@ func TestClosedProxiesGetNoLeaseAndRefusalsSayWhy(t *testing.T) {
 	})
 }
 
-func TestRequestWaitsOnlyForAClosureThatEndsInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(t, lease.Config{}, ofVendor("x", "a"))
-		c, began := crawler{t, m}, time.Now()
-		m.SetClosures([]lease.Closure{{Reason: "used up", Until: began.Add(time.Minute)}})
-		time.AfterFunc(time.Minute, func() { m.SetClosures(nil) })
-		c.getsNone(lease.Request{Wait: time.Second}, lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: "used up", RetryAfter: time.Minute})
-		if waited := time.Since(began); waited > 0 {
-			t.Errorf("refused after %v", waited)
-		}
-		c.gets(lease.Request{Wait: 2 * time.Minute}, "a")
-	})
-}
-
-func TestRequestWaitsForATrialBesideClosedProxies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(t, lease.Config{}, ofVendor("x", "a"), ofVendor("y", "b"))
-		c := crawler{t, m}
-		m.SetClosures([]lease.Closure{{Selector: map[string]string{"vendor": "x"}, Until: time.Now().Add(time.Hour)}})
-		c.tells(c.gets(forShop, "b"), lease.Report{Outcome: lease.RateLimited, Detected: true})
-		time.Sleep(3 * time.Second)
-		trial := c.gets(forShop, "b")
-		time.AfterFunc(time.Second, func() { c.tells(trial, lease.Report{Outcome: lease.OK}) })
-		c.gets(lease.Request{Target: "shop", Wait: 30 * time.Second}, "b")
-	})
-}
-
 func TestRefusalNamesTheClosureOfAFallbackProxy(t *testing.T) {
 	dear := ofVendor("y", "b")
 	dear.Fallback = true

@@ -87,7 +87,6 @@ type Request struct {
 	// TTL is how long the lease lasts unless it is renewed. Defaults to the store's default.
 	TTL time.Duration
 	// Wait is how long to wait for a proxy to come free. Defaults to no wait. A store that cannot wait answers [ErrNotSupported].
-	// It may refuse at once if all proxies are closed for longer; see [Closure].
 	Wait time.Duration
 	// Session names a series of requests that should go through one proxy for as long as that is possible. Defaults to
 	// none. A store without sessions answers [ErrNotSupported].

@@ -38,8 +38,6 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 		none, isNone := errors.AsType[*lease.NoMatch](err)
 		answered, _ := errors.AsType[*APIError](err)
 		switch {
-		case isNone && closedBeyond(none, end):
-			return lease.Grant{}, err
 		case isNone && time.Since(begun) < shortestPause:
 			pause = max(min(none.RetryAfter, longestWait), shortestPause)
 		case isNone:
@@ -54,11 +52,6 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 		}
 		r.Wait = left
 	}
-}
-
-// closedBeyond reports whether a byte limit keeps all the proxies of a refusal closed until after a time.
-func closedBeyond(none *lease.NoMatch, end time.Time) bool {
-	return none.Closed > 0 && none.Closed == none.Considered && !none.Starting && none.RetryAfter > time.Until(end)
 }
 
 // acquireCompatibly asks without the fields that the server does not know. It drops the newest first.

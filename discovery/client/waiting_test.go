@@ -19,7 +19,6 @@ import (
 const (
 	notReady = `{"error":"not_ready","message":"later"}`
 	noMatch  = `{"error":"no_match","message":"none","considered":1,"atCapacity":1}`
-	closed   = `{"error":"no_match","message":"used up","considered":1,"unhealthy":1,"closed":1}`
 )
 
 // script is a server's sequence of answers, with their delays.
@@ -59,9 +58,6 @@ func TestWaiting(t *testing.T) {
 		{"one that is not for longer", 7 * time.Second, script{{503, notReady, 5, now}, {503, notReady, 5, now}},
 			[]asked{{0, 7, "id"}, {5 * time.Second, 2, "id"}}, true},
 		{"one that is not, without a wait", 0, script{{503, notReady, 5, now}}, []asked{{0, 0, "id"}}, true},
-		{"proxies that are closed for longer", time.Hour, script{{409, closed, 7200, now}}, []asked{{0, 60, "id"}}, true},
-		{"proxies that open in time", time.Hour, script{{409, closed, 90, now}, {201, granted, 0, now}},
-			[]asked{{0, 60, "id"}, {time.Minute, 60, "id"}}, false},
 		{"a request that is wrong", time.Hour, script{{400, `{"error":"invalid_ttl","message":"no"}`, 0, now}}, []asked{{0, 60, "id"}}, true},
 	}
 	for _, test := range tests {
