@@ -305,7 +305,7 @@ class LeaseMiddleware:
     async def _acquire(self, target, session, attempts, avoid):
         """Leases a proxy that the attempts do not rule out, and one of avoid only if no other is free. A retry first waits
         a little for one that a pace holds back."""
-        deadline = monotonic() + self.wait
+        deadline, hold_out = monotonic() + self.wait, min(HOLD_OUT, int(self.wait / 2))
         tried = [a["proxy"] for a in attempts if not may_return(a)]
         body = {"selector": self.selector, "target": target, "ttlSeconds": self.ttl, "count": 1, "spread": True}
         if session is not None:
@@ -315,7 +315,7 @@ class LeaseMiddleware:
         probing = attempts or avoid  # such a call does not wait: its answer shows whether waiting can help
         while True:
             began = monotonic()
-            wait = 0 if probing else max(0, min(HOLD_OUT if avoid else MAX_WAIT, math.ceil(deadline - began)))
+            wait = 0 if probing else max(0, min(hold_out if avoid else MAX_WAIT, math.ceil(deadline - began)))
             status, answer = await self.fleet.acquire(body, [*tried, *avoid], wait)
             if status == 201:
                 if lease := await self._choose(answer.get("leases") or [answer], tried):
@@ -326,7 +326,7 @@ class LeaseMiddleware:
                 raise NoProxy(f"the fleet answers {status}: {answer.get('message')}")
             pause = answer.get("retryAfterSeconds") or DEFAULT_PAUSE
             if status == 409:
-                if avoid and probing and attempts and is_paced(answer):
+                if avoid and probing and attempts and body["count"] == 1 and is_paced(answer, hold_out):
                     probing = False
                     continue
                 if avoid:
@@ -395,9 +395,10 @@ def may_resort(attempts):
     return refused and attempts[-1]["evidence"] in AMBIGUOUS and not any(a.get("busy") for a in attempts)
 
 
-def is_paced(refusal):
-    """Reports whether only a pace keeps a proxy from a request."""
-    return refusal.get("paced") or refusal.get("overRate") and refusal["eligible"]
+def is_paced(refusal, seconds):
+    """Reports whether only a pace keeps a proxy from a request, and may end within some time."""
+    paced = refusal.get("paced") or refusal.get("overRate") and refusal["eligible"]
+    return paced and 0 < refusal.get("retryAfterSeconds", 0) <= seconds
 
 
 def worth_waiting(refusal, attempts, count, seconds):
