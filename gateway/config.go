@@ -19,7 +19,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/forward"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"

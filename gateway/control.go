@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 

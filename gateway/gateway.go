@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/internal/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/workers"
 )
 
@@ -23,7 +23,7 @@ import (
 //
 //  1. gateway.go accepts the connection and recognises its protocol.
 //  2. login.go checks the token and reads the user name; address.go checks the destination.
-//  3. tunnel.go and plain.go pass it to internal/route, which leases, dials, retries and reports, as it does for package leasehttp.
+//  3. tunnel.go and plain.go pass it to internal/request/route, which leases, dials, retries and reports, as it does for package leasehttp.
 //     inspect.go turns a tunnel to an inspected host into plain requests.
 //  4. refusal.go turns any error into an answer.
 

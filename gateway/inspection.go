@@ -11,7 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
 // inspection is a tunnel whose requests the gateway serves itself.

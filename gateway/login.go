@@ -12,7 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/internal/forward"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
 // The limits of a user name. Those of its parts are within the limits of the lease API.

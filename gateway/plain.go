@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/auth"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
 type routeKey struct{}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/dial"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"

@@ -9,7 +9,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/traffic"
 )
 

@@ -233,7 +233,7 @@ func TestSilentSiteSuspendsNoProxy(t *testing.T) {
 }
 
 func TestSameRulesAsGo(t *testing.T) {
-	args := []string{"-B", "-m", "testdata.rules", "../../internal/blame/testdata/cases.json"}
+	args := []string{"-B", "-m", "testdata.rules", "../../internal/request/blame/testdata/cases.json"}
 	for host := range strings.FieldsSeq("www.example.co.uk WWW.Example.COM.:8080 a.b.shop.test a.user.github.io co.uk shop 192.0.2.1 " +
 		"www.bücher.de www.shop.公司.cn a.b.c.ck a.www.ck") {
 		url := "http://" + host + "/"

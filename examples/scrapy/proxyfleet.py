@@ -520,7 +520,7 @@ def classify_failure(exception):
     return OWN_ERRORS.get(type(exception).__name__, (None, False))
 
 
-# Blame by evidence. The Go package internal/blame explains these words and rules, and its test cases hold for both.
+# Blame by evidence. The Go package internal/request/blame explains these words and rules, and its test cases hold for both.
 
 AMBIGUOUS = {"forbidden", "refused", "site_error"}  # the URL may be the cause
 FAULTS = {"unusable": "failed", "limited": "rate_limited", "banned": "banned"}  # these need no comparison

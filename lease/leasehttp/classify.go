@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/proxyfleet/fleet/internal/blockpage"
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 )
 

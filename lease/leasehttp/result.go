@@ -3,7 +3,7 @@ package leasehttp
 import (
 	"net/http"
 
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
 // Served returns the name of the proxy through which a response came, as namespace/name. It is empty for a response that did

@@ -10,7 +10,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/proxyfleet/fleet/internal/route"
+	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
 // Transport is an [http.RoundTripper] that leases a proxy for each request. It is safe for concurrent use. Read each body

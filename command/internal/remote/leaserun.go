@@ -16,7 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/internal/keeper"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
 

@@ -1,0 +1,160 @@
+package route
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// Verdict is the judgement of one HTTP attempt by itself. Package leasehttp documents its fields.
+type Verdict struct {
+	Outcome lease.Outcome
+	Retry   bool
+}
+
+func (v Verdict) refuses() bool { return v.Outcome == lease.Banned || v.Outcome == lease.RateLimited }
+
+// The marks of a block page.
+const (
+	markChallenge = "challenge" // a header that is built in
+	markSign      = "sign"      // of the target's rule
+)
+
+// VerdictOnResponse returns the default verdict on a response.
+func VerdictOnResponse(resp *http.Response) Verdict {
+	switch code := resp.StatusCode; {
+	case blockpage.IsChallenge(resp.Header):
+		return Verdict{lease.Banned, true}
+	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable && RetryAfter(resp.Header) > 0:
+		return Verdict{lease.RateLimited, true}
+	case code == http.StatusForbidden:
+		return Verdict{lease.Banned, true}
+	case code >= http.StatusInternalServerError:
+		return Verdict{Retry: code >= http.StatusBadGateway && code <= http.StatusGatewayTimeout}
+	}
+	return Verdict{Outcome: lease.OK}
+}
+
+// VerdictOnFailure returns the default verdict on the failure of a party.
+func VerdictOnFailure(party string) Verdict {
+	if party == Proxy {
+		return Verdict{lease.Failed, true}
+	}
+	return Verdict{Retry: party != Client}
+}
+
+// classifyFailure returns the verdict and the evidence of an attempt without a response.
+func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
+	cfg, usual := &x.route.rt.cfg, VerdictOnFailure(e.By)
+	if usual.Retry = usual.Retry && !e.final; cfg.Classify == nil {
+		return usual, e.evidence
+	}
+	own := cfg.Classify(nil, nil, cfg.Export(e))
+	if own.Outcome == usual.Outcome || own.Outcome == lease.Failed && e.evidence == blame.Refused && e.Status != 0 {
+		return own, e.evidence
+	}
+	return own, declared(own.Outcome)
+}
+
+// classifyResponse returns the verdict and the evidence of a response, and sets the mark of a block page.
+func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, blame.Evidence) {
+	classify, signs, v := x.route.rt.cfg.Classify, x.route.signs, VerdictOnResponse(resp)
+	if classify != nil {
+		v = classify(resp, head, nil)
+	} else if blockpage.IsChallenge(resp.Header) {
+		x.mark = markChallenge
+	}
+	switch {
+	case classify != nil && v.Outcome != "" && v.Outcome != lease.OK:
+	case x.asksForBlockPage(): // the client follows a redirect that was judged already
+		x.mark = markSign
+		return Verdict{Outcome: lease.Banned}, blame.SiteError
+	case blockpage.HasSign(signs, resp, head):
+		x.mark, v = markSign, Verdict{lease.Banned, true}
+	case classify == nil && !v.refuses() && x.relayed() && isVendorStatus(resp.StatusCode):
+		v = Verdict{Retry: true}
+	}
+	return v, x.evidenceOf(v)
+}
+
+// asksForBlockPage reports whether the request is for the page to which its target redirects when it refuses, or the target that has
+// sent the client here.
+func (x *exchange) asksForBlockPage() bool {
+	from, to := resultOf(x.request.Response), x.request.URL
+	return blockpage.IsDestination(x.route.signs, to) || from != nil && blockpage.IsDestination(from.route.signs, to)
+}
+
+// evidenceOf returns what a verdict on the response shows about the proxy.
+func (x *exchange) evidenceOf(v Verdict) blame.Evidence {
+	switch banned := v.Outcome == lease.Banned; {
+	case v.Outcome == lease.OK && redirects(x.resp):
+		return blame.Redirected
+	case banned && resultOf(x.request.Response) != nil:
+		return blame.Forbidden // after a redirect, the ban may be that of another site
+	case banned && x.mark != "":
+		return blame.Challenged
+	case banned && x.route.rt.cfg.Classify == nil:
+		return blame.Forbidden
+	case v.Outcome != "":
+		return declared(v.Outcome)
+	case x.relayed() && isVendorStatus(x.resp.StatusCode):
+		return blame.Refused
+	}
+	return blame.SiteError
+}
+
+// declared returns the evidence of an outcome that is taken at its word.
+func declared(o lease.Outcome) blame.Evidence {
+	switch o {
+	case lease.OK:
+		return blame.Served
+	case lease.Banned:
+		return blame.Banned
+	case lease.RateLimited:
+		return blame.Limited
+	case lease.Failed:
+		return blame.Unusable
+	case lease.Unreachable:
+		return blame.Unreachable
+	}
+	return blame.None
+}
+
+// isVendorStatus reports whether proxies use a status for their own errors. Sites do too, so it proves nothing by itself.
+func isVendorStatus(code int) bool {
+	return code == http.StatusPaymentRequired || code >= http.StatusBadGateway && code < 600 && code != http.StatusHTTPVersionNotSupported
+}
+
+// isProxyError reports whether a response is marked as a proxy's own: by its status, by RFC 9209, or as Squid and tinyproxy do.
+func isProxyError(resp *http.Response) bool {
+	h := resp.Header
+	return resp.StatusCode == http.StatusProxyAuthRequired || h.Get("X-Squid-Error") != "" || strings.Contains(h.Get("Proxy-Status"), "error=") ||
+		resp.StatusCode >= http.StatusBadRequest && strings.HasPrefix(h.Get("Server"), "tinyproxy/")
+}
+
+func redirects(resp *http.Response) bool {
+	return resp.StatusCode/100 == 3 && resp.Header.Get("Location") != ""
+}
+
+// RetryAfter returns the time in the Retry-After header, at least a second, or 0 if there is no valid one.
+func RetryAfter(h http.Header) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil || errors.Is(err, strconv.ErrRange) {
+		return time.Duration(max(seconds, 1)) * time.Second
+	}
+	until, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date")) // the target's clock may differ from ours
+	if err != nil {
+		now = time.Now()
+	}
+	return max(until.Sub(now), time.Second)
+}

@@ -1,0 +1,85 @@
+package route
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/blame"
+)
+
+const (
+	// http1Time is for how long a site gets HTTP/1.1 after its HTTP/2 has failed.
+	http1Time = time.Hour
+	// maxDials bounds the connections for one request. net/http would dial for ever if a site turns each stream away.
+	maxDials = 2
+)
+
+var errRedialing = errors.New("the site turns the request away on each connection of HTTP/2")
+
+// roundTrip sends a request over the link. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel.
+func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := x.link.roundTrip(req, x.direct())
+	if err == nil || !x.route.rt.cfg.Gateway {
+		return resp, err
+	}
+	demanded := mentions(err, "HTTP_1_1_REQUIRED", "INADEQUATE_SECURITY")
+	if !demanded && !errors.Is(err, errRedialing) && !mentions(err, "PROTOCOL_ERROR", "COMPRESSION_ERROR", "FRAME_SIZE_ERROR", "FLOW_CONTROL_ERROR") {
+		return nil, err
+	}
+	x.route.rt.http1Only.Set(strings.Clone(req.URL.Host), true, http1Time, func(known bool) bool { return !known })
+	if !demanded && !idempotent(req) {
+		return nil, err
+	}
+	body, ok := bodyAgain(x.request)
+	if !ok {
+		return nil, err
+	}
+	again := *req
+	again.Body = body
+	x.link.replace(x.newTransport())
+	return x.link.roundTrip(&again, x.direct())
+}
+
+// unfit describes a failure that is the same through every proxy, and that a client may not have in a tunnel. It returns nil for
+// any other. A certificate that does not verify is not among them: a client may rely on the gateway to verify it.
+func (x *exchange) unfit(err error) *Error {
+	if !x.route.rt.cfg.Gateway || x.request.URL.Scheme != "https" || x.stage.Load() < securing {
+		return nil
+	}
+	reason := unfitReason(err)
+	if reason == "" {
+		return nil
+	}
+	if tell := x.route.request.Unfit; tell != nil {
+		tell(reason)
+	}
+	return x.route.failed(Error{By: Target, Doing: reason, evidence: blame.SiteError, final: true}, err)
+}
+
+// unfitReason reads the text of an error, because packages http and tls export no types for these.
+func unfitReason(err error) string {
+	if _, unverified := errors.AsType[*tls.CertificateVerificationError](err); unverified || mentions(err, "x509: ") {
+		return ""
+	}
+	op, _ := errors.AsType[*net.OpError](err)
+	switch alert := op != nil && op.Op == "remote error"; {
+	case alert && mentions(op.Err, "certificate required", "bad certificate"):
+		return "the site demands a client certificate"
+	case alert && mentions(op.Err, "handshake failure", "protocol version", "insufficient security", "illegal parameter", "no application protocol"),
+		mentions(err, "tls: server selected unsupported", "tls: server chose an unconfigured"):
+		return "the site does not accept the TLS of the gateway"
+	case mentions(err, "malformed", "transfer encoding", "Content-Length", "headers exceeded", "Trailer", "chunk"):
+		return "the response of the site is malformed"
+	}
+	return ""
+}
+
+func mentions(err error, words ...string) bool {
+	text := err.Error()
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
+}

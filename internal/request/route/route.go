@@ -1,0 +1,253 @@
+package route
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Request says which proxies a route may use.
+type Request struct {
+	Selector map[string]string
+	Target   string
+	Session  string
+	// Client is the name under which the route is counted. Two clients share no connection.
+	Client string
+	// Wait is the time to wait for free proxies, over all attempts.
+	Wait time.Duration
+	// Patient lets the wait last up to five minutes if the request finds a pool starting. It suits a Wait that is only a default.
+	Patient bool
+	// Address is the host and port that proxies are asked for, if that is not the host of an https URL.
+	Address string
+	// Unfit, if set, is told why the site may work only in a tunnel.
+	Unfit func(reason string)
+}
+
+// Route is the way of one request. One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.
+type Route struct {
+	record
+	rt       *Router
+	request  Request  // with the remaining Wait
+	session  *Session // or nil
+	page     blame.Page
+	visit    *blame.Visit // of which page is a part; nil for a tunnel
+	signs    lease.Signs
+	late     stragglers
+	resort   resort
+	advice   blame.Advice
+	attempts []*attempt
+	excluded []string      // proxies that further attempts do not use, and leases whose exits they do not
+	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
+	detour   bool          // the store has not moved the session to the proxy of the last grant
+	end      func()        // ends the last attempt, or nil
+}
+
+// attempt is one try through one proxy.
+type attempt struct {
+	blame.Attempt
+	lease    *keeper.Lease
+	unclear  bool           // the request has left, and neither site nor proxy has turned it down
+	status   int            // of the response, or 0
+	busy     bool           // the response has status 503, by which sites limit a rate
+	weighed  blame.Evidence // that the history knows
+	noted    blame.Evidence // that noteResort has seen
+	fault    lease.Outcome  // that was reported, if any
+	released atomic.Bool
+	flow     flow
+
+	began       time.Time
+	patience    time.Duration // see exitPatience
+	sign        dial.Sign     // of a vendor's own error
+	exitSuspect bool          // the exit of a rotating proxy may be the cause of its failure, and the next attempt has another
+}
+
+// provesPace reports whether the site has served the attempt as it serves an address that is within its limit. A late page may
+// come from a tarpit.
+func (a *attempt) provesPace() bool { return a.Evidence == blame.Served && a.fault == "" && !a.Late }
+
+func (a *attempt) release() {
+	if !a.released.Swap(true) {
+		a.lease.Release()
+	}
+}
+
+// Begin returns the route for a request. With Config.Gateway it may fail, and the caller must close the route.
+func (rt *Router) Begin(request Request) (_ *Route, err error) {
+	r := &Route{rt: rt, request: request, record: record{began: time.Now()}}
+	if request.Session != "" {
+		r.stay = max(request.Wait, 0)
+	}
+	if request.Session != "" && rt.cfg.Gateway {
+		r.session, err = rt.sessions.enter(rt, request)
+	}
+	return r, err
+}
+
+// Close ends the tunnel or the response.
+func (r *Route) Close() {
+	if r.end != nil {
+		r.end()
+	}
+	r.count(traffic.Canceled)
+	if r.session != nil {
+		r.rt.sessions.leave(r.session)
+	}
+}
+
+// Lease returns the lease of the tunnel or the response.
+func (r *Route) Lease() lease.Lease { return r.last().lease.Lease }
+
+func (r *Route) last() *attempt { return r.attempts[len(r.attempts)-1] }
+
+// run makes attempts at the page. try sets the evidence of each, and reports whether another proxy may do better. The error says why
+// there was no lease for the next attempt. The caller concludes the route and releases the last attempt.
+func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (retry bool)) error {
+	for {
+		a, err := r.nextAttempt(ctx)
+		if err != nil {
+			return err
+		}
+		trying, end := r.rt.span(ctx, "attempt", a.Proxy)
+		retry := try(trying, a)
+		a = r.last() // an earlier one may have got the answer
+		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
+		if r.judge(); !retry || !r.goesOn(ctx, a) {
+			return nil
+		}
+	}
+}
+
+// goesOn reports whether another attempt follows a failed one, and prepares it.
+func (r *Route) goesOn(ctx context.Context, a *attempt) bool {
+	if ctx.Err() != nil || !r.planRetry(a) && !r.turnToFallback(a) {
+		return false
+	}
+	if !r.late.has(a) {
+		a.release() // retries that kept their leases could wait for each other
+	}
+	r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
+	return true
+}
+
+// nextAttempt leases a proxy, and adds an attempt through it.
+func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
+	began := time.Now()
+	leasing, end := r.rt.span(ctx, "lease", "")
+	leasing, stop := r.late.until(leasing)
+	defer stop()
+	var l *keeper.Lease
+	err := r.holdBack(leasing)
+	if err == nil {
+		l, err = r.nextLease(leasing)
+	}
+	end(err != nil)
+	r.resort.ask = notAsking
+	r.waited += time.Since(began)
+	switch first := len(r.attempts) == 0; {
+	case err != nil && first:
+		r.countUnleased(ctx)
+		return nil, err
+	case err != nil:
+		return nil, err
+	case !first:
+		r.rt.meter.count(r.key(), traffic.Counts{Retries: 1})
+	}
+	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l, began: time.Now()}
+	r.attempts = append(r.attempts, a)
+	a.flow.key, a.patience = r.key(), r.exitPatience(a)
+	return a, nil
+}
+
+// mayRetry reports whether another attempt may do better. [Route.planRetry] decides.
+func (r *Route) mayRetry(a *attempt) bool {
+	switch {
+	case r.spentRetries(nil):
+		return false
+	case !a.Evidence.Ambiguous() && a.Evidence != blame.Limited, a.fault != "" && !a.Rotating:
+		return true
+	}
+	return !r.advice.Once
+}
+
+// judge sends the reports that follow from the evidence of the last attempt.
+func (r *Route) judge() {
+	r.weigh(r.last())
+	for i, fault := range blame.Judge(r.evidence()) {
+		if a := r.attempts[i]; fault != "" && a.fault == "" {
+			if a.fault = fault; r.visit != nil {
+				r.visit.Reported(a.Proxy, fault)
+			}
+			r.report(a, fault)
+		}
+	}
+	r.noteResort(r.last())
+}
+
+// weigh looks up the past of the last attempt, once for each evidence.
+func (r *Route) weigh(a *attempt) {
+	switch {
+	case a.weighed == a.Evidence:
+	case r.visit != nil:
+		a.Past = r.visit.Weigh(r.evidence())
+		a.Past.Convincing = a.Past.Convincing || a.Evidence == blame.Limited && r.rt.cfg.Classify != nil
+	case a.Evidence.Ambiguous():
+		a.Past = r.page.Recall(a.Proxy)
+	}
+	a.weighed = a.Evidence
+}
+
+// conclude records the evidence for later requests.
+func (r *Route) conclude() { r.page.Record(r.evidence()) }
+
+func (r *Route) evidence() []blame.Attempt {
+	all := make([]blame.Attempt, len(r.attempts))
+	for i, a := range r.attempts {
+		all[i] = a.Attempt
+	}
+	return all
+}
+
+// report names the target, because the lease of a session may be for another one.
+func (r *Route) report(a *attempt, outcome lease.Outcome) {
+	report := lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.RetryAfter}
+	switch outcome {
+	case lease.OK:
+		if a.status < http.StatusBadRequest { // a broken proxy may send such errors itself, so they must not spare its probes
+			report.Took = a.Took
+		}
+	case lease.RateLimited:
+		if report.Detected = true; a.Evidence != blame.Limited {
+			report.Outcome = lease.Unreachable // without a word of the site, it is too little for the cooldown of a fixed pace
+		}
+		if a.busy {
+			report.Took = max(a.Took, 1)
+		}
+	case lease.Banned:
+		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged
+	case lease.Failed:
+		report.Detected = a.Rotating // the fault is not that of one exit
+	case lease.Unreachable:
+	}
+	_ = r.rt.report(r.request.Client, a.lease, r.session, report)
+}
+
+func (r *Route) excludes(l lease.Lease) bool {
+	return len(r.excluded) > 0 && (slices.Contains(r.excluded, l.Proxy.FullName()) || slices.Contains(r.excluded, l.ID))
+}
+
+// unleased is the error of a request for which there is no lease.
+func (r *Route) unleased(ctx context.Context, err error) *Error {
+	by := Fleet
+	if ctx.Err() != nil {
+		by = Client
+	}
+	return &Error{By: by, Doing: "leasing a proxy", Target: r.request.Target, Attempts: len(r.attempts), Err: err}
+}

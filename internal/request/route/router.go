@@ -1,0 +1,147 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/recent"
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/internal/workers"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// Config configures a [Router]. The fronts validate it, and supply the defaults.
+type Config struct {
+	Store lease.Store
+	// Gateway means that the requests are those of other programs. Leases then are short, and end with this process. The
+	// routes of a session share one lease, and a selector that matches no proxy is refused at once. [Router.Run] must run.
+	Gateway bool
+	// TTL is that of the leases without Gateway; 0 is the store's default.
+	TTL time.Duration
+	// Retries is how many attempts may follow the first.
+	Retries int
+	// DialTimeout limits the time to open a tunnel, or a connection to a proxy.
+	DialTimeout time.Duration
+	// Timeout limits the time from the lease to the header of a response, and each read of its body.
+	Timeout time.Duration
+	// Buffer is how many bytes of a body are read before the response is judged.
+	Buffer int
+	// Base has the settings of connections. Its DialContext is set.
+	Base *http.Transport
+	// ProxyTLS is used towards https proxies, where their endpoints say nothing else. It may be nil.
+	ProxyTLS *tls.Config
+	Reuse    Reuse
+	// MaxIdle lowers the number of connections that are kept for reuse, unless it is 0.
+	MaxIdle int
+	// Classify is the caller's own judgement of HTTP attempts, or nil.
+	Classify func(resp *http.Response, body []byte, err error) Verdict
+	// Export converts errors for Classify and for the caller. If it is nil, they get the [*Error].
+	Export func(*Error) error
+	// Recorder may be nil.
+	Recorder Recorder
+	// Span begins the span of a step: lease, attempt or dial. It may be nil.
+	Span   func(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool))
+	Logger *slog.Logger
+}
+
+// Router holds what the requests of one front share. It is safe for concurrent use.
+type Router struct {
+	cfg      Config
+	keeper   keeper.Keeper
+	history  *blame.History
+	pool     pool
+	sessions sessionTable
+	room     *room
+	idle     *idleWatch
+	meter    *meter
+	limits   limitingStore // or nil
+	observer *observer     // or nil
+	tunnels  forward.Tunnels
+	workers  *workers.Pool // nil without Gateway
+	known    signCache
+	unpaced  warned // targets with tunnels of HTTP/2
+
+	unanswered recent.Map[sessionProxy, streak]
+	reached    recent.Map[string, time.Time]     // when a rotating proxy last got through, by host
+	reporters  recent.Map[clientTarget, bool]    // clients that report rate limits themselves
+	pauses     recent.Map[string, time.Duration] // the longest after which a tunnel has gone on, by target
+
+	exits         recent.Map[sessionProxy, *lease.Endpoint] // the login through which a site has last answered a session
+	doubted       recent.Map[sessionHost, string]           // the ID of a lease; see doubtExit
+	dialTimes     recent.Map[string, time.Duration]         // the usual one, by rotating proxy
+	accountErrors recent.Map[proxyTarget, bool]             // see weighSign
+	resorting     recent.Map[string, bool]                  // targets whose last page came through a fallback proxy
+	drops         recent.Map[string, drops]                 // by host
+
+	http1Only recent.Map[string, bool] // by the host of a URL
+}
+
+// New returns a router.
+func New(c Config) *Router {
+	if c.Export == nil {
+		c.Export = func(e *Error) error { return e }
+	}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c)}
+	if rt.meter = newMeter(c, rt.leaveClosed); rt.meter.outbox != nil {
+		rt.observer = &rt.meter.outbox.observer
+	}
+	rt.limits, _ = c.Store.(limitingStore)
+	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	if c.Gateway {
+		rt.workers = workers.New()
+	}
+	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
+	rt.sessions.byKey = map[string]*Session{}
+	return rt
+}
+
+// Run lets idle sessions and tunnels make room for waiting requests. The caller ends ctx after it has closed all routes; Run then
+// releases the leases of the sessions.
+func (rt *Router) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	watching.Go(func() { rt.idle.run(ctx) })
+	rt.room.run(ctx)
+	watching.Wait()
+	rt.workers.Close()
+	rt.sessions.close()
+	rt.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), meterInterval)
+	defer cancel()
+	_ = rt.Flush(ctx) // counts must not delay a shutdown
+}
+
+// CloseIdleConnections closes the connections that are kept for reuse.
+func (rt *Router) CloseIdleConnections() { rt.pool.dropAll() }
+
+func (rt *Router) callFailed(l lease.Lease, call string, err error) {
+	if errors.Is(err, lease.ErrProxyGone) {
+		rt.pool.drop(l.Proxy.FullName())
+	}
+	if !rt.cfg.Gateway || !keeper.Lost(err) { // a restart of the server ends all leases of a gateway
+		rt.cfg.Logger.Warn("a call of the lease store failed", "call", call, "proxy", l.Proxy.FullName(), "target", l.Target, "err", err)
+	}
+}
+
+// report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
+func (rt *Router) report(client string, l *keeper.Lease, s *Session, r lease.Report) error {
+	err := l.Report(r)
+	if r.Outcome == lease.Unreachable && r.Detected { // as in the store
+		r.Outcome = lease.RateLimited
+	}
+	if r.Outcome != lease.OK {
+		rt.countReport(client, l.Proxy.FullName(), r)
+		rt.pool.drop(l.Proxy.FullName())
+		if s != nil {
+			s.leaveAfter(l, r)
+		}
+	}
+	return err
+}

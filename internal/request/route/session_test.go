@@ -1,0 +1,309 @@
+package route_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func TestSessionHasOneLease(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		f.store.down.Store(true) // so that all ask at once
+		time.AfterFunc(time.Second, func() { f.store.down.Store(false) })
+		var all sync.WaitGroup
+		for range 2 {
+			all.Go(func() { f.equal("request", f.get(shop("s")), "200 a") })
+			all.Go(func() { f.equal("tunnel", f.tunnel(shop("s")).get("Connection: close\r\n"), "200 a") })
+		}
+		all.Wait()
+		tunnel := f.tunnel(to("other.test", "s"))
+		for range 30 {
+			advance(4 * time.Minute)
+			f.equal("page", tunnel.get(), "200 a")
+		}
+		f.equal("grants", &f.store.grants, "a shop.test")
+		tunnel.get("Connection: close\r\n")
+		tunnel.Close()
+		advance(59 * time.Second)
+		f.equal("leases after 59s", f.openLeases(), 1)
+		advance(time.Second)
+		f.equal("leases after 60s", f.openLeases(), 0)
+	})
+}
+
+func TestSessionKeepsItsSelector(t *testing.T) {
+	eachKind(t, func(f *rig, fetch func(route.Request) string) {
+		f.working("a", "b")
+		f.equal("first", fetch(via("a", shop("s"))), "200 a")
+		f.equal("second", fetch(via("b", shop("s"))), "200 b")
+	})
+}
+
+func TestSessionReplacesLostLease(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		tunnel := f.tunnel(shop("s"))
+		f.store.Remove("default/a")
+		advance(2 * time.Minute)
+		f.equal("new tunnel", f.tunnelOnce(shop("s")), "200 b")
+		f.equal("old tunnel", tunnel.get(), "200 a")
+	})
+}
+
+func TestBusySessionLeavesDrainingProxy(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		var first lease.Candidate
+		f.site("a", status(200), func(c *lease.Candidate) { first = *c })
+		old := f.tunnel(shop("s"))
+		f.working("b")
+		first.Draining = true
+		f.store.Set(first)
+		advance(10 * time.Second)
+
+		f.equal("proxy of a new tunnel", f.tunnel(shop("s")).proxy, "b")
+		advance(30 * time.Second)
+		f.equal("leases of the draining proxy", f.store.Active(first.Key), 1)
+		f.equal("page through the old tunnel", old.get("Connection: close\r\n"), "200 a")
+		old.Close()
+		advance(time.Second)
+		f.equal("its leases after its last tunnel", f.store.Active(first.Key), 0)
+	})
+}
+
+func TestDeadDestinationMovesNoSession(t *testing.T) {
+	eachKind(t, func(f *rig, fetch func(route.Request) string) {
+		f.working("a", "b")
+		fetch(shop("s"))
+		id := f.leaseOf("s")
+		fetch(to("dead.test", "s"))
+		f.equal("lease", f.leaseOf("s"), id)
+		f.equal("faults", &f.store.faults, "")
+	})
+}
+
+func TestSessionOutlastsDeadDestination(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.working("a", "b")
+		for range 7 {
+			f.get(to("dead.test", "s"))
+		}
+		f.equal("answer", f.get(shop("s")), "200 a")
+		f.equal("faults", &f.store.faults, "")
+	})
+}
+
+func TestDeadTunnelsMoveNoSession(t *testing.T) {
+	for _, own := range []http.HandlerFunc{status(502), hangUp} {
+		asGateway(t, func(f *rig) {
+			f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodConnect {
+					own(w, r)
+				}
+			})
+			f.proxy("b", hangUp)
+			for range 7 {
+				f.tunnelOnce(to("dead.test", "s"))
+			}
+			f.equal("answer", f.get(shop("s")), "200 a")
+		})
+	}
+}
+
+func TestTunnelsLeaveBrokenProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(407), status(502), silent} {
+		asGateway(t, func(f *rig) {
+			f.proxy("a", broken)
+			f.working("b")
+			f.equal("tunnel", f.tunnelOnce(shop("s")), "200 b")
+			f.equal("request", f.get(shop("s")), "200 b")
+			f.equal("grants", &f.store.grants, "a shop.test, b shop.test")
+			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+		})
+	}
+}
+
+func TestRequestsLeaveBrokenProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(502), status(504), silent} {
+		eachFront(t, func(f *rig) {
+			f.proxy("a", broken)
+			f.working("b", "c")
+			for range 2 {
+				f.get(shop("s"))
+			}
+			f.equal("requests through other proxies", &f.seen, "")
+			f.equal("the third answer", f.get(shop("s")), "200 b")
+			f.equal("the next answer", f.get(shop("s")), "200 b")
+			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+			f.equal("leases of the broken proxy", f.store.Active("default/a"), 0)
+		})
+	}
+}
+
+func TestRequestsLeaveUnhealthyProxy(t *testing.T) {
+	for _, broken := range []http.HandlerFunc{status(502), silent} {
+		asGateway(t, func(f *rig) {
+			f.proxy("b", broken)
+			f.get(shop("s"))
+			f.working("a")
+			for range 6 {
+				f.send(shop("s"), http.MethodPost, "/") // is not repeated
+			}
+			f.equal("requests through the other proxy", &f.seen, "")
+			f.proxy("b", broken, func(c *lease.Candidate) { c.Healthy = false })
+			for range 3 {
+				f.send(shop("s"), http.MethodPost, "/")
+			}
+			f.equal("answer", f.get(shop("s")), "200 a")
+			f.equal("faults", &f.store.faults, "")
+		})
+	}
+}
+
+// The request has not reached the site, so another proxy is tried at once. Its answer may set a cookie.
+func TestSessionFollowsItsAnswer(t *testing.T) {
+	redirect := func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/home", http.StatusFound) }
+	for want, site := range map[string]http.HandlerFunc{"200 b": status(200), "302 b": redirect, "403 b": status(403), "500 b": status(500)} {
+		eachFront(t, func(f *rig) {
+			f.proxy("a", status(http.StatusProxyAuthRequired))
+			f.site("b", site)
+			f.equal("answer", f.get(shop("s")), want)
+			f.working("a", "c")
+			advance(2 * time.Minute)
+			f.equal("the next answer", f.get(shop("s")), want)
+		})
+	}
+}
+
+func TestAnswersOfTheSiteAreNotCompared(t *testing.T) {
+	for _, code := range []int{http.StatusForbidden, http.StatusInternalServerError} {
+		eachFront(t, func(f *rig) {
+			f.site("a", func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != "/" {
+					w.WriteHeader(code)
+				}
+			})
+			f.working("b")
+			for range 3 {
+				f.equal("answer", f.send(shop("s"), http.MethodGet, "/private"), fmt.Sprint(code, " a"))
+			}
+			advance(2 * time.Minute)
+			f.equal("the next page", f.get(shop("s")), "200 a")
+			f.equal("requests", &f.seen, "a, a, a, a")
+		})
+	}
+}
+
+func TestSessionLeavesProxyThatIsForbiddenEverything(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", status(http.StatusForbidden))
+		f.working("b")
+		f.equal("the first answer", f.get(shop("s")), "403 a")
+		var last string
+		for i := range 6 {
+			f.get(via("b", shop("")))
+			last = f.send(shop("s"), http.MethodGet, fmt.Sprint("/", i))
+		}
+		f.equal("the last answer", last, "200 b")
+	})
+}
+
+func TestConnectionsOfASessionMoveTogether(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.proxy("a", silent)
+		f.working("b", "c", "d")
+		var all sync.WaitGroup
+		for range 6 {
+			all.Go(func() {
+				tunnel := f.tunnel(shop("s"))
+				defer tunnel.Close()
+				f.equal("page", tunnel.get("Connection: close\r\n"), "200 b")
+			})
+		}
+		all.Wait()
+		advance(20 * time.Minute)
+		f.equal("after a pause", f.get(shop("s")), "200 b")
+	})
+}
+
+func TestMovedSessionKeepsItsTarget(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodConnect {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		})
+		f.working("b")
+		f.get(shop("s"))
+		f.tunnelOnce(to("images.test", "s"))
+		f.report("s", lease.Banned)
+		f.equal("faults", &f.store.faults, "a unreachable images.test, b banned shop.test")
+	})
+}
+
+func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		var logins events
+		f.site("a", func(w http.ResponseWriter, r *http.Request) {
+			login := r.Header.Get("Proxy-Authorization")
+			if logins.add(login); strings.HasPrefix(logins.String()+",", login+",") {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}, rotating)
+		f.equal("answer", f.get(shop("s")), "200 a")
+		advance(2 * time.Minute)
+		f.get(shop("s"))
+		if all := strings.Split(logins.String(), ", "); len(all) != 3 || all[1] != all[2] {
+			f.Errorf("logins %q, want the banned one and then another one twice", all)
+		}
+	})
+}
+
+func TestReportedRateLimitMovesSession(t *testing.T) {
+	for _, pause := range []time.Duration{0, 10 * time.Second} {
+		asGateway(t, func(f *rig) {
+			f.working("a", "b")
+			f.used(shop("s"))
+			f.report("s", lease.RateLimited)
+			f.equal("learned paces", len(f.store.Paces()), 1)
+			advance(pause)
+			f.equal("wait", took(func() { f.equal("answer", f.tunnelOnce(shop("s")), "200 b") }), "0s")
+			advance(2 * time.Minute)
+			f.equal("after a pause", f.tunnelOnce(shop("s")), "200 b")
+		})
+	}
+}
+
+func TestPaceRisesForClientThatReports(t *testing.T) {
+	for name, pages := range map[string]func(*rig, route.Request) func() string{
+		"one tunnel":   func(f *rig, r route.Request) func() string { t := f.tunnel(r); return func() string { return t.get() } },
+		"many tunnels": func(f *rig, r route.Request) func() string { return func() string { return f.tunnelOnce(r) } },
+	} {
+		for client, rises := range map[string]bool{"": true, "quiet": false} {
+			t.Run(name+"/"+client, func(t *testing.T) {
+				asGateway(t, func(f *rig) {
+					f.working("a")
+					f.used(shop("s"))
+					f.report("s", lease.RateLimited)
+					first, r := f.store.Paces()[0].Interval, shop("t")
+					r.Client = client
+					page := pages(f, r)
+					for range 12 {
+						f.equal("page", page(), "200 a")
+					}
+					paces := f.store.Paces()
+					f.equal("the pace has risen", len(paces) == 0 || paces[0].Interval < first, rises)
+					if rises {
+						f.equal("cooldowns", len(f.store.ListCooldowns(lease.CooldownFilter{})), 0)
+					}
+				})
+			})
+		}
+	}
+}
