@@ -13,7 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/request/route"
 )
 

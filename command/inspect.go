@@ -9,8 +9,8 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/authority"
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/authority"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 

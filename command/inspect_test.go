@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/authority"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 )
 
 func TestCAPrintsOnlyTheCertificate(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/command/internal/serving"
 	"github.com/proxyfleet/fleet/discovery"
-	"github.com/proxyfleet/fleet/internal/hostheader"
+	"github.com/proxyfleet/fleet/internal/network/hostheader"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"

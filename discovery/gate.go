@@ -8,7 +8,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
-	"github.com/proxyfleet/fleet/internal/hostheader"
+	"github.com/proxyfleet/fleet/internal/network/hostheader"
 	"github.com/proxyfleet/fleet/secret"
 )
 

@@ -3,7 +3,7 @@ package gateway
 import (
 	"crypto/tls"
 
-	"github.com/proxyfleet/fleet/internal/authority"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 )
 
 // LoadOrCreateCA returns the CA in a PEM file, for [Config.CA]. If the file does not exist, it creates a new CA there, with mode 0600.

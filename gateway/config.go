@@ -18,7 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/auth"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"

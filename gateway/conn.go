@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
-	"github.com/proxyfleet/fleet/internal/destination"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/destination"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/workers"

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // The limits of HTTP/2. A window is how many bytes the gateway takes before their receiver reads them.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/authority"
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/authority"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/lease"
 )
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/authority"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
 )

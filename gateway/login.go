@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/proxyfleet/fleet/auth"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/route"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/shortage"
 	"github.com/proxyfleet/fleet/lease"

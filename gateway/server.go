@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 type clientKey struct{}

@@ -1,7 +1,7 @@
 package gateway
 
 import (
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/lease"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 )
 
 // onlyHTTP2 is the message for a server without HTTP/1.1.

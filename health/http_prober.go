@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 )
 
 // HTTPProber probes a proxy with one GET request for the target's URL. The zero value is ready for use.

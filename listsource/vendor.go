@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/destination"
 	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 const (

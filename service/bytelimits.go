@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/bytelimit"
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/dial"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )

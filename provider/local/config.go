@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/provider"
 )
 

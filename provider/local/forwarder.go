@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // forwarder answers the requests that come to a listener.

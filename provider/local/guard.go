@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"syscall"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 // guard decides which addresses the proxies relay to.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/provider"
 )
 

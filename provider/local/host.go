@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 // hostAge is how long interface addresses are cached. A host may have thousands, and every connection needs them.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/provider"
 )
 

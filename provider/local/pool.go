@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/destination"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 // maxAddresses limits a configuration. More is a mistake, such as a whole IPv6 prefix.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // receiver is a TCP connection that notes how it is written to.

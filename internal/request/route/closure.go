@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // direct reports whether a [forward.Line] may send the request, if the site chooses HTTP/1.1. The callers of leasehttp expect

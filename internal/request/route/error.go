@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 )
 

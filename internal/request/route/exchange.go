@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/lease"

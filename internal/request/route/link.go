@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/lease"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/forward"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 )
 

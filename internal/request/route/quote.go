@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"

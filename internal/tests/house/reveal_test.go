@@ -25,7 +25,7 @@ var reveals = []reveal{
 	{"reconcile/hasher.go", "Hasher.stretch", "digests them by PBKDF2, so that a rotated secret replaces the instance"},
 	{"internal/scheduler/identity.go", "loginExit", "keeps 16 bits of a digest of the user, so that bans outlast the record but not the user"},
 	{"internal/scheduler/changefilter.go", "changeFilter.digest", "digests them with a seed of the process, so that a rotated secret wakes its proxies"},
-	{"internal/dial/proxy.go", "Proxy.login", "shows a proxy its own credentials"},
+	{"internal/network/dial/proxy.go", "Proxy.login", "shows a proxy its own credentials"},
 	{"discovery/gate.go", "newGate", "checks that a header can carry the API's token"},
 	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},

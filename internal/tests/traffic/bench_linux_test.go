@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/authority"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/authority"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/pause"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/dial"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/secret"
 )
 
