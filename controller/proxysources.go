@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
-	"github.com/proxyfleet/fleet/internal/logins"
+	"github.com/proxyfleet/fleet/internal/list/logins"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"

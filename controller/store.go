@@ -17,7 +17,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
-	"github.com/proxyfleet/fleet/internal/logins"
+	"github.com/proxyfleet/fleet/internal/list/logins"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/batch"
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

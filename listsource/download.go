@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 )
 
 const (

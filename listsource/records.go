@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/batch"
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 )
 
 // restore uses the saved list, and then one that needs no download.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )

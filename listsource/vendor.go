@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 )
 
 // listText is kept of a list to recognize that its next version is cut off.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/proxyfleet/fleet/internal/logins"
+	"github.com/proxyfleet/fleet/internal/list/logins"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

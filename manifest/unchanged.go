@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/proxyfleet/fleet/internal/listformat"
+	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

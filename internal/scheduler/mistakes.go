@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/proxyfleet/fleet/internal/placeholder"
+	"github.com/proxyfleet/fleet/internal/list/placeholder"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

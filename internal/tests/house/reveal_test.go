@@ -35,7 +35,7 @@ var reveals = []reveal{
 	{"manifest/sources.go", "contents.readFiles", "gives a list in memory to the parser"},
 	{"listsource/origin.go", "origin.read", "gives a list to the parser and to its private copy"},
 	{"listsource/origin.go", "origin.vendor", "shows the vendor its key"},
-	{"internal/placeholder/placeholder.go", "Login.clear", "puts session and country into the login of a rotating proxy"},
+	{"internal/list/placeholder/placeholder.go", "Login.clear", "puts session and country into the login of a rotating proxy"},
 	{"lease/endpoint.go", "Endpoint.RevealURL", "the crawler that holds the lease needs the credentials to use the proxy"},
 	{"internal/request/route/link.go", "Router.linkFor", "a connection serves only the login that has opened it"},
 	{"internal/request/route/link.go", "exchange.newTransport", "shows the proxy that is leased its own credentials"},
