@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/proxyfleet/fleet/auth"
-	"github.com/proxyfleet/fleet/internal/follow"
-	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/file/follow"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 )
 
 // readClients returns the clients of a file. An optional file has none while it is missing, like a Secret that is created later.

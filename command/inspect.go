@@ -9,9 +9,9 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/network/destination"
-	"github.com/proxyfleet/fleet/internal/smallfile"
 )
 
 // inspectFlags are the flags for the HTTPS requests that the gateway sends itself.

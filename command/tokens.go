@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/internal/follow"
+	"github.com/proxyfleet/fleet/internal/file/follow"
 	"github.com/proxyfleet/fleet/secret"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
-	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

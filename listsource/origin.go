@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/file/textfile"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
-	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )

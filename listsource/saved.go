@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/proxyfleet/fleet/internal/file/textfile"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
-	"github.com/proxyfleet/fleet/internal/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
-	"github.com/proxyfleet/fleet/internal/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

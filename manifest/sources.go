@@ -7,8 +7,8 @@ import (
 	"hash"
 	"slices"
 
-	"github.com/proxyfleet/fleet/internal/misplaced"
-	"github.com/proxyfleet/fleet/internal/textfile"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/textfile"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

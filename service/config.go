@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/manifest"

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/proxyfleet/fleet/internal/boltfile"
+	"github.com/proxyfleet/fleet/internal/file/boltfile"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/record"
 )

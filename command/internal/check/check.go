@@ -16,7 +16,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxylist"
 )

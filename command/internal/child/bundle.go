@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 )
 
 // Bundle is a set of trusted certificates. The zero value is empty.

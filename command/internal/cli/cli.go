@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proxyfleet/fleet/internal/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 )
 
 // The exit codes other than 0.

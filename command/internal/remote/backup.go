@@ -12,7 +12,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/internal/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 )
 
 func newBackup() *cobra.Command {

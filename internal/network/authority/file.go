@@ -15,8 +15,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/misplaced"
-	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 )
 
 const validYears = 10

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 )
 
 // Opening a pipe without a writer would block forever.

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/proxyfleet/fleet/internal/misplaced"
+	"github.com/proxyfleet/fleet/internal/file/misplaced"
 )
 
 // Limit is how large a file may be. It is far more than a bundle of all certificates of the Web takes.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/smallfile"
+	"github.com/proxyfleet/fleet/internal/file/smallfile"
 )
 
 func TestRead(t *testing.T) {
