@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
-	"github.com/proxyfleet/fleet/internal/safejson"
+	"github.com/proxyfleet/fleet/internal/text/safejson"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )

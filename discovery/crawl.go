@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/amount"
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )

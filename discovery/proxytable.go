@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
-	"github.com/proxyfleet/fleet/internal/amount"
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/safejson"
+	"github.com/proxyfleet/fleet/internal/text/safejson"
 	"github.com/proxyfleet/fleet/traffic"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/route"
-	"github.com/proxyfleet/fleet/internal/shortage"
+	"github.com/proxyfleet/fleet/internal/text/shortage"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )

@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/causes"
+	"github.com/proxyfleet/fleet/internal/text/causes"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 

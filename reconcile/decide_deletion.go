@@ -1,7 +1,7 @@
 package reconcile
 
 import (
-	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/provider"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/shortage"
+	"github.com/proxyfleet/fleet/internal/text/shortage"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/message"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"k8s.io/client-go/util/workqueue"
 
-	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )

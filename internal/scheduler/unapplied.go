@@ -4,7 +4,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/proxyfleet/fleet/internal/message"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/causes"
+	"github.com/proxyfleet/fleet/internal/text/causes"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"
 )

@@ -10,7 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/proxyfleet/fleet/internal/safejson"
+	"github.com/proxyfleet/fleet/internal/text/safejson"
 )
 
 // Format is how lines of the log are written.

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/internal/safejson"
+	"github.com/proxyfleet/fleet/internal/text/safejson"
 )
 
 // format is the value of --output.

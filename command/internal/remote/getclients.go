@@ -10,7 +10,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
-	"github.com/proxyfleet/fleet/internal/amount"
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/traffic"
 )
 

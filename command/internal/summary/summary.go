@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/internal/amount"
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )

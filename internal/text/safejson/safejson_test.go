@@ -3,7 +3,7 @@ package safejson_test
 import (
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/safejson"
+	"github.com/proxyfleet/fleet/internal/text/safejson"
 )
 
 func TestEscape(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/causes"
+	"github.com/proxyfleet/fleet/internal/text/causes"
 )
 
 func TestFailuresThatDifferInDetailHaveOneCause(t *testing.T) {
