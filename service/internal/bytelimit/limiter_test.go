@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/bytelimit"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/service/internal/bytelimit"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
