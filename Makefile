@@ -84,6 +84,7 @@ test-short: ## Run the quick tests, which need no server and no C compiler.
 .PHONY: test
 test: ## Run every test under the race detector.
 	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...
+	CGO_ENABLED=0 go test -trimpath $(TESTFLAGS) $$(grep -rl --include='*_test.go' 'testenv\.Simulation(' . | xargs -n1 dirname | sort -u)
 	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/tests/walk # the race detector is slow
 	cd examples/colly && go test -race $(TESTFLAGS) ./...
 

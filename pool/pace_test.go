@@ -147,7 +147,7 @@ type scene struct {
 }
 
 func eachScene(t *testing.T, test func(*testing.T, scene, *rand.Rand)) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for seed := range *sites {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := scene{shop: &shop{each: 0.4 * math.Pow(10, r.Float64()), burst: 1 + 4*r.Float64()}, places: 5 + r.IntN(26), clients: 8 + r.IntN(60)}
@@ -218,7 +218,7 @@ func TestPoolStopsAtTheCommonLimit(t *testing.T) {
 }
 
 func TestPoolShrinksWhenTheWaitingEnds(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	s, spec := &shop{each: 1, burst: 2, latency: time.Second}, growsOnPace(16)
 	spec.Demand.Settle = proxy.Duration(time.Minute)
 	run(t, spec, func(w *world) {
@@ -295,7 +295,7 @@ func TestRateOfARuleBuysNothing(t *testing.T) {
 }
 
 func TestMembersThatMinAgeKeepsAreNoBaseForGrowth(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	spec := growsOnPace(30)
 	spec.MinAge = proxy.Duration(55 * time.Minute)
 	run(t, spec, func(w *world) {

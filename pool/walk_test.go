@@ -19,7 +19,7 @@ var walks = flag.Uint64("walks", 4, "number of random histories")
 // Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec, and neither idle leases nor
 // a pace keep it larger.
 func TestWalk(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for seed := range *walks {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))

@@ -51,7 +51,7 @@ func (s *shop) wantSpeed(c *crowd, percent int, d time.Duration) {
 }
 
 func TestUnsteadySiteIsCrawledAtFullSpeed(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for _, percent := range []int{2, 5} {
 		inShop(t, fmt.Sprint(percent, " in 100"), func(s *shop) {
 			c := s.crowd(8)

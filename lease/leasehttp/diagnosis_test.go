@@ -141,7 +141,7 @@ func blocking(refuse func(w http.ResponseWriter, r *http.Request)) http.HandlerF
 }
 
 func TestBlockPagesAreFoundAndTheirRulesHelp(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for flag, refuse := range map[string]func(http.ResponseWriter, *http.Request){
 		`'shop.test,blockedText=you are human'`: func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, "<title>Shop</title><p>Verify you are human. Request %d</p>", rand.Int())
@@ -189,7 +189,7 @@ func binding() http.HandlerFunc {
 }
 
 func TestSessionsHelpWhereTheFindingAsksForThem(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	d, before := last(t, time.Minute, func() diagnosed { return diagnosed{site: binding(), logins: true} })
 	if f := firstFinding(d); f.Kind != "login_bound_to_address" || !strings.Contains(f.Remedy, "session=") {
 		t.Errorf("%+v", d)
@@ -202,7 +202,7 @@ func TestSessionsHelpWhereTheFindingAsksForThem(t *testing.T) {
 
 // The retries of a 403 end at the address of the login, and leave the other proxies in cooldown.
 func TestALoginThatIsForbiddenElsewhereIsNoBan(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for _, proxies := range []int{3, 12} {
 		d, _ := last(t, 3*time.Minute, func() diagnosed {
 			home := 0
@@ -225,7 +225,7 @@ func TestALoginThatIsForbiddenElsewhereIsNoBan(t *testing.T) {
 }
 
 func TestFirstFinding(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for name, test := range map[string]struct {
 		kind   string
 		usable int
@@ -273,7 +273,7 @@ func TestFirstFinding(t *testing.T) {
 }
 
 func TestHealthyCrawlsHaveNoFinding(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	type answer = func(http.ResponseWriter, *http.Request)
 	for name, odd := range map[string]answer{
 		"404": http.NotFound,
@@ -321,7 +321,7 @@ func limitKind(t *testing.T, s limitedSite, length time.Duration) (kind string, 
 }
 
 func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for want, s := range map[string]limitedSite{
 		"limit_per_address": {Counts: "address", Interval: 3 * time.Second, Burst: 5},
 		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
@@ -338,7 +338,7 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 
 // TestScopeOfLimits crawls random sites. The diagnosis may leave open whose requests they count, but may hardly ever be wrong.
 func TestScopeOfLimits(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	results, sites := map[string]int{}, 3**drawnSites
 	for seed := range sites {
 		s := drawSite(seed)

@@ -30,7 +30,7 @@ type twoLevels struct {
 // eachCrawl runs a test with a static and a rotating fallback proxy, with one worker, eight workers and a session.
 func eachCrawl(t *testing.T, test func(*testing.T, *twoLevels)) {
 	t.Helper()
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for i := range 6 {
 		rotating, workers, session := i >= 3, []int{1, 8, 1}[i%3], []string{"", "", "me"}[i%3]
 		t.Run(fmt.Sprintf("rotating=%v,workers=%d,session=%s", rotating, workers, session), func(t *testing.T) {

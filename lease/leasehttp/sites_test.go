@@ -141,7 +141,7 @@ func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64
 
 // TestSimulatedSites checks that a rule gets what a site allows. With -v it prints the table of docs/targets.md.
 func TestSimulatedSites(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	twoPerSecond := lease.Rule{Interval: time.Second / 2}
 	for _, site := range []struct {
 		name string

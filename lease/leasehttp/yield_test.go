@@ -238,7 +238,7 @@ func (s limitedSite) fleet(t *testing.T) (y yield) {
 // that a site allows, at the price of many offences and lost pages. Each address costs a few offences to find its pace,
 // so a large fleet may exceed a fifth of them.
 func TestYield(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	ratios, costly := 0.0, 0
 	for seed := range *drawnSites {
 		s := drawSite(seed)
@@ -263,7 +263,7 @@ func TestYield(t *testing.T) {
 
 // TestYieldOnUsualSites has six workers and twelve proxies. With -v it prints the table of docs/pace.md, as medians of five runs.
 func TestYieldOnUsualSites(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	const two = 2 * time.Second
 	for _, site := range []struct {
 		name           string
