@@ -150,6 +150,12 @@ type LearnedPace struct {
 	RefusedAt time.Duration
 	// Slowed is when an interval was last lengthened.
 	Slowed time.Time
+	// Confirmed reports whether slowing down has lowered the refusals. Until then the target may have no limit.
+	Confirmed bool
+	// AtOnce is the number of requests that one proxy may have under way, or 0 for any.
+	AtOnce int
+	// Quota is the latest one that the target has stated, with Reset counted from now. Interval is 0 if there is only a quota.
+	Quota Quota
 }
 
 // Paces returns the learned paces of the ordinary proxies, sorted by target. There are at most 4,096.
@@ -161,7 +167,7 @@ func (m *Memory) Paces() []LearnedPace {
 		if strings.HasSuffix(s.Target, fallbackPace) {
 			continue
 		}
-		all = append(all, LearnedPace{s.Target, max(m.rules.of(s.Target).Interval, s.Interval), s.RefusedAt, s.Slowed})
+		all = append(all, LearnedPace{Target: s.Target, Interval: max(m.rules.of(s.Target).Interval, s.Interval), RefusedAt: s.RefusedAt, Slowed: s.Slowed})
 	}
 	m.unlock()
 	slices.SortFunc(all, func(a, b LearnedPace) int { return cmp.Compare(a.Target, b.Target) })

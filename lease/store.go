@@ -147,6 +147,22 @@ type Lease struct {
 	Draining bool
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the store has any.
 	Fallback, HasFallback bool
+	// Pacing describes how the store paces the target, as of the grant.
+	Pacing Pacing
+}
+
+// Pacing is what a holder that compares refusals must know about the pace of its target. The zero value means the defaults.
+type Pacing struct {
+	// Interval is the least time between two requests through the proxy, or 0. The store keeps it between grants. A holder that
+	// must connect first keeps it between the moments at which it sends.
+	Interval time.Duration
+	// Scout reports whether the proxy runs ahead of the learned pace, to find out whether the limit has gone. The holder reports
+	// a refusal without comparing it.
+	Scout bool
+	// Fixed reports whether the target has [PaceFixed].
+	Fixed bool
+	// MaxCooldown is that of the target's rule, or 0 for the default of [Config].
+	MaxCooldown time.Duration
 }
 
 // Outcome is how the use of a lease went.
@@ -188,6 +204,22 @@ type Report struct {
 	//
 	// With [Unreachable] and Detected it means that the target has answered, as with status 503. Such rests never lead to a fallback proxy.
 	Took time.Duration
+	// Confirmed marks a Detected refusal that the client has shown not to be chance. Such a client also holds back its own requests
+	// during an outage. [Memory] weighs other refusals itself before they change the pace. A store may ignore it. Defaults to false.
+	Confirmed bool
+	// Quota is what the response says about the target's quota, for [OK]. [Memory] keeps the proxy within it, unless the target has
+	// [PaceFixed]. A store may ignore it. Defaults to none.
+	Quota Quota
+}
+
+// Quota is a limit that a target states: so many requests until a reset. The zero value is none.
+type Quota struct {
+	// Limit is the number of requests in one window, and Remaining the number of those that are left.
+	Limit, Remaining int
+	// Reset is the time until the quota is renewed, or 0 if the target does not state it.
+	Reset time.Duration
+	// Shared reports whether the quota falls across addresses, so that it belongs to a key or a client. It holds no proxy back.
+	Shared bool
 }
 
 // The errors of a [Store], besides [*NoMatch] and those of the context.
