@@ -10,8 +10,8 @@ import (
 // silentRests is after how many rests in a row, without a word of the target, an address counts as refused instead of limited.
 const silentRests = 4
 
-// Standing returns the state of the proxy that decides on fallback proxies for a target. A byte limit counts as a lack of capacity.
-func (p *member) Standing(target string) index.Standing {
+// Prospect returns the state of the proxy that decides on fallback proxies for a target. A byte limit counts as a lack of capacity.
+func (p *member) Prospect(target string) index.Prospect {
 	switch {
 	case p.closure != nil:
 		return index.Able
@@ -47,7 +47,7 @@ const (
 // clients also exclude proxies that are limited or merely suspect.
 func (m *Memory) needOfFallback(r *Request, now time.Time) need {
 	q := m.query(r, false)
-	n := m.index.CensusFor(&q, now).Standings
+	n := m.index.CensusFor(&q, now).Prospects
 	switch working := n[index.Able] + n[index.Refused]; {
 	case r.Fallback && working+n[index.Starting] > 0, n[index.Able] == 0 && n[index.Refused] > 0:
 		return gatedNeed
@@ -151,7 +151,7 @@ func (m *Memory) reviewFallback(h *held, now time.Time) {
 	m.presumeFallbackPage(h, now)
 	q := m.query(&h.fallback.request, false)
 	c := m.index.CensusFor(&q, now)
-	able := c.Standings[index.Able] - c.Counts[index.Closed]
+	able := c.Prospects[index.Able] - c.Counts[index.Closed]
 	h.fallback.over = able+c.Counts[index.None] > 0 && !m.gates.isConfirmed(h.target, now)
 }
 

@@ -37,8 +37,8 @@ func (m *model) hasFallback(selector map[string]string) bool {
 	return slices.ContainsFunc(m.matching(selector, ""), func(p *modelProxy) bool { return p.Fallback })
 }
 
-// standings counts the ordinary proxies that match a request.
-func (m *model) standings(r lease.Request) (able, starting, refused int) {
+// prospects counts the ordinary proxies that match a request.
+func (m *model) prospects(r lease.Request) (able, starting, refused int) {
 	isRefusal := func(c *modelCooldown) bool { return !c.opened && c.outcome != lease.RateLimited }
 	for _, p := range m.matching(r.Selector, r.Target) {
 		switch {
@@ -57,7 +57,7 @@ func (m *model) standings(r lease.Request) (able, starting, refused int) {
 
 // need reports whether a request may have a fallback proxy, and whether only through the gate.
 func (m *model) need(r lease.Request) (needed, gated bool) {
-	able, starting, refused := m.standings(r)
+	able, starting, refused := m.prospects(r)
 	if able+starting+refused == 0 {
 		return true, false
 	}
@@ -189,7 +189,7 @@ func (m *model) miss(l *modelLease, at time.Time) {
 // unneeded reports whether the renewal of a lease asks for another one.
 func (m *model) unneeded(l *modelLease, now time.Time) bool {
 	r := lease.Request{Selector: l.request.Selector, Target: l.Target}
-	able, _, _ := m.standings(r)
+	able, _, _ := m.prospects(r)
 	return l.Fallback && able+m.census(r, false, now).Eligible > 0 && !m.confirmed(l.Target, now)
 }
 

@@ -28,8 +28,8 @@ type Census struct {
 	Excluded int
 	// Next is when the first of the counted ones comes free, or the zero time if that is unknown.
 	Next time.Time
-	// Standings has the number of those with each standing, including the Excluded ones.
-	Standings [Standings]int
+	// Prospects has the number of those with each prospect, including the Excluded ones.
+	Prospects [Prospects]int
 	// Withheld is the number of fallback proxies that match a query for ordinary ones. No other field counts them.
 	Withheld int
 }
@@ -116,7 +116,7 @@ func (x *Index[P]) CensusFor(q *Query[P], now time.Time) Census {
 
 func (x *Index[P]) census(l *Lane[P], exclude []string, now time.Time) Census {
 	c := Census{Counts: l.counts, Next: l.blocked.NextExcept(func(e *entry[P]) bool { return e.node.Among(exclude) })}
-	c.Standings, c.Withheld = l.standings, l.withheld
+	c.Prospects, c.Withheld = l.prospects, l.withheld
 	for _, name := range exclude {
 		for p := x.names[name]; p != nil; p = p.namesake.next {
 			if p.fallback == l.fallback && p.Matches(l.selector) {

@@ -31,7 +31,7 @@ func (p *proxy) Obstacle(target string, _ time.Time) (index.Obstacle, time.Time)
 	return p.obstacle, p.until
 }
 
-func (p *proxy) Standing(target string) index.Standing {
+func (p *proxy) Prospect(target string) index.Prospect {
 	if p.obstacle == index.InCooldown && (!p.shopOnly || target == "shop") {
 		return index.Refused
 	}
@@ -85,7 +85,7 @@ func (f *fleet) scan(q query) (free []*proxy, c index.Census) {
 			c.Withheld++
 			continue
 		}
-		c.Standings[p.Standing(q.Target)]++
+		c.Prospects[p.Prospect(q.Target)]++
 		switch o, until := p.Obstacle(q.Target, f.now); {
 		case slices.Contains(q.Exclude, p.name):
 			c.Excluded++

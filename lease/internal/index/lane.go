@@ -19,7 +19,7 @@ type Lane[P Proxy[P]] struct {
 	at        []int32                      // position of each entry in ready, from 1; 0 if it is not there
 	blocked   timeline.Timeline[*entry[P]] // entries that come free at a known time
 	counts    [Obstacles]int               // entries per obstacle
-	standings [Standings]int               // entries per standing
+	prospects [Prospects]int               // entries per prospect
 	withheld  int                          // entries that are neither offered nor counted
 
 	shared  attribute     // names its group
@@ -41,7 +41,7 @@ type entry[P Proxy[P]] struct {
 	lane              *Lane[P]
 	node              *Node[P]
 	obstacle          Obstacle
-	standing          Standing
+	prospect          Prospect
 	index             int       // in lane.entries
 	nodeIndex         int       // in node.entries
 	free              time.Time // when it comes free, if that is known
@@ -95,7 +95,7 @@ func (l *Lane[P]) count(e *entry[P], n int) {
 		return
 	}
 	l.counts[e.obstacle] += n
-	l.standings[e.standing] += n
+	l.prospects[e.prospect] += n
 }
 
 // update moves an entry to where the state of its proxy puts it.
@@ -106,7 +106,7 @@ func (l *Lane[P]) update(e *entry[P], now time.Time) {
 		return
 	}
 	l.count(e, -1)
-	e.obstacle, e.standing = o, e.node.Proxy.Standing(l.target)
+	e.obstacle, e.prospect = o, e.node.Proxy.Prospect(l.target)
 	l.count(e, 1)
 	if o == None {
 		l.blocked.Drop(e)

@@ -10,8 +10,8 @@ type Proxy[P any] interface {
 	comparable
 	// Obstacle returns what keeps the proxy from a lease for a target, and when that ends, or the zero time if that is unknown.
 	Obstacle(target string, now time.Time) (Obstacle, time.Time)
-	// Standing returns what can be expected of the proxy for a target.
-	Standing(target string) Standing
+	// Prospect returns what can be expected of the proxy for a target.
+	Prospect(target string) Prospect
 	// Demoted reports whether its rank is a penalty, and so says nothing about the front of an order.
 	Demoted() bool
 	// Conflicts reports whether a free proxy must not be granted for a target together with others.
@@ -32,16 +32,16 @@ const (
 	Obstacles
 )
 
-// Standing is what can be expected of a proxy, whatever its load and its pace.
-type Standing uint8
+// Prospect is what can be expected of a proxy, whatever its load and its pace.
+type Prospect uint8
 
-// The standings, and their number.
+// The prospects, and their number.
 const (
-	Able Standing = iota
+	Able Prospect = iota
 	Starting
 	Down
 	Refused
-	Standings
+	Prospects
 )
 
 // Rank is a place in an order: by A, then by B, then by Node.Key.
