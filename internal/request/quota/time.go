@@ -1,0 +1,74 @@
+package quota
+
+import (
+	"math"
+	"net/http"
+	"time"
+)
+
+const (
+	// The name of a header does not give the unit of a reset, but its size does. Both are September 2001.
+	minUnixSeconds = 1e9
+	minUnixMillis  = 1e12
+	// maxReset is the longest window that is believed.
+	maxReset = 366 * 24 * time.Hour
+	// maxSkew is the most by which the Date of a response differs from our clock if both are right. Date has no fraction.
+	maxSkew = 2 * time.Second
+)
+
+// RetryAfter returns the time in the Retry-After header of a response that was received at now, at least a second, or 0 if there is
+// no valid one. The seconds may have a fraction.
+func RetryAfter(h http.Header, now time.Time) time.Duration {
+	value := first(h["Retry-After"])
+	if value == "" {
+		return 0
+	}
+	if n, ok := number(value); ok {
+		return max(seconds(min(n, math.MaxInt32)), time.Second)
+	}
+	if until, ok := date(value); ok {
+		return max(until.Sub(siteTime(h, now)), time.Second)
+	}
+	return 0
+}
+
+// untilReset returns the time until a reset. It is not positive if the reset is invalid or has passed.
+func untilReset(value string, h http.Header, now time.Time) time.Duration {
+	var left time.Duration
+	switch n, ok := number(value); {
+	case !ok:
+		if at, ok := date(value); ok {
+			left = at.Sub(siteTime(h, now))
+		}
+	case n < minUnixSeconds:
+		left = seconds(n)
+	case n < minUnixMillis:
+		left = time.UnixMilli(int64(math.Round(n * 1000))).Sub(siteTime(h, now))
+	case n < minUnixMillis*1000:
+		left = time.UnixMilli(int64(n)).Sub(siteTime(h, now))
+	}
+	if left > maxReset {
+		return 0
+	}
+	return left
+}
+
+func seconds(n float64) time.Duration {
+	return time.Duration(math.Round(n*1000)) * time.Millisecond
+}
+
+func date(value string) (time.Time, bool) {
+	t, err := time.Parse(time.RFC3339, value)
+	if err != nil {
+		t, err = http.ParseTime(value)
+	}
+	return t, err == nil
+}
+
+// siteTime returns now by the site's clock. Ours is more precise, so it counts unless the two disagree.
+func siteTime(h http.Header, now time.Time) time.Time {
+	if stated, ok := date(first(h["Date"])); ok && stated.Sub(now).Abs() > maxSkew {
+		return stated
+	}
+	return now
+}
