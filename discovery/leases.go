@@ -168,18 +168,14 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	if err := readBody(r, &body); err != nil {
 		return err
 	}
-	if body.RetryAfterSeconds < 0 {
-		return invalid("retryAfterSeconds must not be negative, but is %d", body.RetryAfterSeconds)
-	}
-	if body.TookMillis < 0 || body.TookMillis > wire.MaxTookMillis {
-		return invalid("tookMillis must be 0 to %d, not %d", wire.MaxTookMillis, body.TookMillis)
-	}
-	if err := checkText("target", body.Target); err != nil {
+	if err := checkReport(body); err != nil {
 		return err
 	}
+	q := body.Quota
 	report := lease.Report{
 		Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds), Detected: body.Detected,
-		Took: time.Duration(body.TookMillis) * time.Millisecond,
+		Took: time.Duration(body.TookMillis) * time.Millisecond, Confirmed: body.Confirmed,
+		Quota: lease.Quota{Limit: q.Limit, Remaining: q.Remaining, Reset: wire.Fractional(q.ResetSeconds), Shared: q.Shared},
 	}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)
 	if errors.Is(err, lease.ErrInvalidResult) {
@@ -190,6 +186,25 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
+}
+
+// checkReport enforces the API's limits. The lease store checks the result.
+func checkReport(r wire.ReportRequest) error {
+	if r.RetryAfterSeconds < 0 {
+		return invalid("retryAfterSeconds must not be negative, but is %d", r.RetryAfterSeconds)
+	}
+	if r.TookMillis < 0 || r.TookMillis > wire.MaxTookMillis {
+		return invalid("tookMillis must be 0 to %d, not %d", wire.MaxTookMillis, r.TookMillis)
+	}
+	if r.Confirmed && !r.Detected {
+		return invalid("confirmed is only for a refusal with detected")
+	}
+	if r.Quota != (wire.Quota{}) {
+		if err := r.Quota.Check(); err != nil {
+			return invalid("%v", err)
+		}
+	}
+	return checkText("target", r.Target)
 }
 
 func (a *api) release(w http.ResponseWriter, r *http.Request) error {
@@ -242,5 +257,9 @@ func showLease(l lease.Lease) wire.Lease {
 		Draining:    l.Draining,
 		Fallback:    l.Fallback,
 		HasFallback: l.HasFallback,
+		Pacing: wire.Pacing{
+			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed,
+			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(),
+		},
 	}
 }

@@ -32,3 +32,20 @@ func TestWaitEndsWithTheProcess(t *testing.T) {
 		}
 	})
 }
+
+func TestImpossibleReportsAreRefused(t *testing.T) {
+	for fields, message := range map[string]string{
+		`"confirmed":true`:                              "confirmed is only for a refusal with detected",
+		`"quota":5`:                                     "quota must be an object, not number",
+		`"quota":{"left":5}`:                            `unknown field "left"`,
+		`"quota":{"remaining":5}`:                       "quota.limit must be at least 1, not 0",
+		`"quota":{"limit":4,"remaining":5}`:             "quota.remaining must be 0 to the limit of 4, not 5",
+		`"quota":{"limit":4,"resetSeconds":"1"}`:        "quota.resetSeconds must be a number, not string",
+		`"quota":{"limit":4,"resetSeconds":1800000000}`: "quota.resetSeconds must be 0 to 31622400, counted from now, not 1800000000",
+	} {
+		got := serve(t, handler(t, config(t)), request(t, "POST /v1/leases/L/report", `{"result":"ok",`+fields+`}`))
+		if diff := cmp.Diff(failure("invalid_request", message), plain(t, got.Body.String())); got.Code != 400 || diff != "" {
+			t.Errorf("%s: status %d (-want +got):\n%s", fields, got.Code, diff)
+		}
+	}
+}

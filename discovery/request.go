@@ -127,6 +127,10 @@ func kind(t reflect.Type) string {
 		return "true or false"
 	case reflect.Slice:
 		return "a list"
+	case reflect.Struct:
+		return "an object"
+	case reflect.Float64:
+		return "a number"
 	default:
 		return "a whole number"
 	}

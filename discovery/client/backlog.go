@@ -35,7 +35,8 @@ func (n notice) call() call {
 // notify sends a notice, and adds it to the backlog if the server is unavailable.
 func (c *Client) notify(ctx context.Context, n notice) error {
 	err := c.dialect.deliver(n, func(k call) error { return c.do(ctx, k) })
-	n.report.TookMillis = 0 // so that the successes of one lease take one place in the backlog
+	// The successes of one lease thus take one place in the backlog. A quota would be out of date when it arrives.
+	n.report.TookMillis, n.report.Quota = 0, wire.Quota{}
 	if unavailable(err) && c.backlog.add(n) {
 		return fmt.Errorf("%w (retrying in the background)", err)
 	}

@@ -98,3 +98,32 @@ func TestReportToServerWithoutRetryAfter(t *testing.T) {
 		})
 	}
 }
+
+func TestLateReportsHaveNoQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		var got []string
+		c := over(t, func(r *http.Request) (*http.Response, error) {
+			switch body, _ := io.ReadAll(r.Body); {
+			case r.URL.Path == "/v1/leases":
+				return answer(http.StatusCreated, granted), nil
+			case time.Since(start) < time.Minute:
+				return nil, io.EOF
+			default:
+				got = append(got, strings.TrimSpace(string(body)))
+				return answer(http.StatusNoContent, ""), nil
+			}
+		})
+		if _, err := c.Acquire(t.Context(), lease.Request{}); err != nil {
+			t.Fatal(err)
+		}
+		for left := range 2 {
+			c.Report(t.Context(), "l", lease.Report{Outcome: lease.OK, Quota: lease.Quota{Limit: 9, Remaining: left}})
+		}
+		c.Report(t.Context(), "l", lease.Report{Outcome: lease.Banned, Detected: true, Confirmed: true})
+		want := []string{`{"result":"ok"}`, `{"result":"banned","detected":true,"confirmed":true}`}
+		if err := c.Flush(t.Context()); err != nil || !slices.Equal(got, want) {
+			t.Errorf("delivered %q (%v)", got, err)
+		}
+	})
+}

@@ -17,6 +17,7 @@ type dialect struct {
 	exclude                    field // and spread
 	stay                       field
 	observations               field // and pageless
+	quota                      field // and confirmed
 	took, detected, retryAfter field
 }
 
@@ -49,6 +50,9 @@ func (d *dialect) deliver(n notice, send func(call) error) error {
 
 // translate returns a report without the fields that the server has refused.
 func (d *dialect) translate(r wire.ReportRequest) wire.ReportRequest {
+	if !d.quota.known() {
+		r.Confirmed, r.Quota = false, wire.Quota{}
+	}
 	if !d.took.known() {
 		r.TookMillis = 0
 	}
@@ -64,6 +68,8 @@ func (d *dialect) translate(r wire.ReportRequest) wire.ReportRequest {
 // dropNewest marks the newest field of a refused report as unknown, and reports whether there is one.
 func (d *dialect) dropNewest(r wire.ReportRequest) bool {
 	switch {
+	case r.Confirmed, r.Quota != wire.Quota{}:
+		d.quota.refuse()
 	case r.TookMillis > 0:
 		d.took.refuse()
 	case r.Detected:

@@ -144,19 +144,31 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	return c.notify(ctx, notice{leaseID: id, release: true})
 }
 
-// Report reports the outcome of using a lease. A server up to 0.3.0 gets no Took, and takes a detected ban like any other. One up
-// to 0.2.0 gets no Detected, and 0.1.0 no RetryAfter.
+// Report reports the outcome of using a lease. A Quota that is impossible is left out.
+//
+// A server up to 0.4.0 gets neither Confirmed nor Quota. One up to 0.3.0 gets no Took, and takes a detected ban like any other. One
+// up to 0.2.0 gets no Detected, and 0.1.0 no RetryAfter.
 func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
 	report := wire.ReportRequest{
 		Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0)), Detected: r.Detected,
+		Confirmed: r.Confirmed && r.Detected, Quota: sentQuota(r.Quota),
 	}
 	if r.Took > 0 {
 		report.TookMillis = min(max(r.Took.Milliseconds(), 1), wire.MaxTookMillis)
 	}
 	return c.notify(ctx, notice{leaseID: id, report: report})
+}
+
+// sentQuota returns none for a quota that the server would refuse, and the rest of the report with it.
+func sentQuota(q lease.Quota) wire.Quota {
+	sent := wire.Quota{Limit: q.Limit, Remaining: q.Remaining, ResetSeconds: q.Reset.Seconds(), Shared: q.Shared}
+	if q.Limit == 0 || sent.Check() != nil {
+		return wire.Quota{}
+	}
+	return sent
 }
 
 // read converts a lease from its JSON form.
@@ -187,6 +199,10 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Draining:    w.Draining,
 		Fallback:    w.Fallback,
 		HasFallback: w.HasFallback,
+		Pacing: lease.Pacing{
+			Interval: wire.Fractional(w.Pacing.IntervalSeconds), Scout: w.Pacing.Scout, Fixed: w.Pacing.Fixed,
+			MaxCooldown: wire.Fractional(w.Pacing.MaxCooldownSeconds),
+		},
 	}
 	if u.User != nil {
 		password, _ := u.User.Password()

@@ -61,10 +61,11 @@ type sentLease struct {
 	Remaining time.Duration
 	Proxy     sentEndpoint
 
-	Incarnation, Exit     string `json:",omitzero"`
-	Paced                 bool   `json:",omitzero"`
-	Draining              bool   `json:",omitzero"`
-	Fallback, HasFallback bool   `json:",omitzero"`
+	Incarnation, Exit     string       `json:",omitzero"`
+	Paced                 bool         `json:",omitzero"`
+	Draining              bool         `json:",omitzero"`
+	Fallback, HasFallback bool         `json:",omitzero"`
+	Pacing                lease.Pacing `json:",omitzero"`
 }
 
 func resultReply(g result, received time.Time, keys *keyring, publicKey []byte) reply {
@@ -75,7 +76,8 @@ func resultReply(g result, received time.Time, keys *keyring, publicKey []byte) 
 			return errorReply(err)
 		}
 		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback,
+			Pacing: l.Pacing})
 	}
 	return r
 }
@@ -108,7 +110,8 @@ func (r reply) result(sent time.Time, keys *keyring) (result, error) {
 			return result{}, fmt.Errorf("share: credentials in the holder's reply: %w", err)
 		}
 		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
-			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback})
+			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback,
+			Pacing: l.Pacing})
 	}
 	return g, nil
 }

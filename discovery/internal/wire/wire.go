@@ -139,6 +139,8 @@ type Lease struct {
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the fleet has any.
 	Fallback    bool `json:"fallback,omitempty"`
 	HasFallback bool `json:"hasFallback,omitempty"`
+	// Pacing is left out by servers up to 0.4.0.
+	Pacing Pacing `json:"pacing,omitzero"`
 }
 
 // Endpoint is the proxy of a lease.
@@ -192,6 +194,10 @@ type ReportRequest struct {
 	Detected bool `json:"detected,omitempty"`
 	// TookMillis is the time to the header of a successful response. Servers up to 0.3.0 do not know it.
 	TookMillis int64 `json:"tookMillis,omitempty"`
+	// Confirmed marks a detected refusal that is shown not to be chance, and Quota is what a successful response has stated.
+	// Servers up to 0.4.0 know neither.
+	Confirmed bool  `json:"confirmed,omitempty"`
+	Quota     Quota `json:"quota,omitzero"`
 }
 
 // MaxTookMillis is the highest TookMillis of a report: a day.

@@ -36,6 +36,14 @@ func TestDuration(t *testing.T) {
 	}
 }
 
+func TestFractional(t *testing.T) {
+	for s, want := range map[float64]time.Duration{-1: 0, 0.22: 220 * time.Millisecond, 1e300: wire.Duration(math.MaxInt64)} {
+		if got := wire.Fractional(s); got != want {
+			t.Errorf("%v seconds are %v, want %v", s, got, want)
+		}
+	}
+}
+
 func TestSelector(t *testing.T) {
 	tests := []struct {
 		text string
