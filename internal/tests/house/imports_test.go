@@ -200,7 +200,7 @@ var house = rules{
 			"its sites and proxies judge the program from outside, so they share none of its protocols"},
 		{"./hack/testenv/k8s/cluster", "./internal/testbed/cluster",
 			"it runs the cluster of the tests for experiments"},
-		{"./internal/tests/house ./internal/tests/guides ./internal/tests/released ./internal/tests/scale ./internal/tests/traffic ./internal/tests/walk ./deploy", "",
+		{"./internal/tests/house ./internal/tests/guides ./internal/tests/released ./internal/tests/scale ./internal/tests/traffic ./internal/tests/walk ./internal/tests/yield ./deploy", "",
 			"they hold nothing but tests"},
 		{"./hack/testenv/libvirt/guest", "sigs.k8s.io/yaml",
 			"the tiny guest reads cloud-config, and is no part of the product"},

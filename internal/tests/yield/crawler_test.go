@@ -1,0 +1,275 @@
+package yield
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	tries, backoff = 4, time.Second / 2 // for each page
+	mostHops       = 5
+)
+
+// crawl describes sites, proxies and a crawler. The zero value is a site without limit or fault.
+type crawl struct {
+	seed int
+
+	answers  behaviour
+	closed   span                            // the site refuses connections
+	url      func(n int) (host, path string) // defaults to pages of the shop
+	hopeless func(seed, n int) bool          // nobody can get this page, so it does not count as lost
+
+	proxies int    // defaults to 12
+	exits   []exit // defaults to usual proxies in one network
+	signs   lease.Signs
+
+	workers  int                                  // defaults to 8
+	timeout  int                                  // of a request in seconds; defaults to 30
+	header   func(h http.Header, worker, run int) // adds to each request
+	cookies  bool                                 // a jar for each try
+	sessions bool                                 // each worker keeps its proxy
+	login    bool                                 // each worker has an account, and a jar
+	gullible bool                                 // takes any 200 for the page, which is then lost
+
+	length  int  // in seconds; defaults to 150
+	warmUp  int  // seconds whose pages do not count
+	job     int  // the crawl ends after trying so many pages
+	enough  int  // the crawl ends with so many good pages
+	restart span // an earlier run ends, and the one that counts begins
+}
+
+func (c crawl) withDefaults() *crawl {
+	if c.answers == nil {
+		c.answers = firstOf()
+	}
+	if c.url == nil {
+		c.url = shopPage
+	}
+	if c.exits == nil {
+		c.exits = make([]exit, cmp.Or(c.proxies, 12))
+	}
+	c.workers, c.timeout, c.length = cmp.Or(c.workers, 8), cmp.Or(c.timeout, 30), cmp.Or(c.length, 150)
+	return &c
+}
+
+func (c crawl) with(change func(*crawl)) crawl {
+	change(&c)
+	return c
+}
+
+func shopPage(n int) (host, path string) { return shop, "/page/" + strconv.Itoa(n) }
+
+// A way returns the function that sends the requests of a worker's next try.
+type way func(worker int) getter
+
+type getter func(ctx context.Context, host, path string, header http.Header) (reply, error)
+
+// result is what a run has got.
+type result struct {
+	pages, lost, refusals, bans int
+	took                        time.Duration
+}
+
+// crawler is one run of a crawl.
+type crawler struct {
+	*site
+	way   way
+	run   int
+	start time.Time
+	stop  context.CancelFunc
+
+	counting sync.Mutex
+	begun    int
+	result   result
+}
+
+// runCrawler crawls for some seconds at most.
+func runCrawler(ctx context.Context, s *site, w way, run, length int, progress func(pages int)) result {
+	ctx, stop := context.WithTimeout(ctx, seconds(length))
+	defer stop()
+	s.takeCounts()
+	c := &crawler{site: s, way: w, run: run, start: time.Now(), stop: stop}
+	if progress != nil {
+		go c.watch(ctx, progress)
+	}
+	var workers sync.WaitGroup
+	for worker := range s.workers {
+		workers.Go(func() { c.work(ctx, worker) })
+	}
+	workers.Wait()
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	c.result.took = time.Since(c.start)
+	c.result.refusals, c.result.bans = s.takeCounts()
+	return c.result
+}
+
+func (s *site) takeCounts() (refusals, bans int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	refusals, bans, s.refusals, s.bans = s.refusals, s.bans, 0, 0
+	return refusals, bans
+}
+
+// watch calls a function with the pages of each ten seconds.
+func (c *crawler) watch(ctx context.Context, progress func(pages int)) {
+	for before := 0; sleep(ctx, 10*time.Second) == nil; {
+		c.counting.Lock()
+		pages := c.result.pages
+		c.counting.Unlock()
+		progress(pages - before)
+		before = pages
+	}
+}
+
+func (c *crawler) work(ctx context.Context, worker int) {
+	time.Sleep(time.Duration(worker+1) * time.Millisecond)
+	var account string // the cookie of a login
+	for ctx.Err() == nil {
+		n, ok := c.nextPage()
+		if !ok {
+			return
+		}
+		if good := c.fetch(ctx, worker, n, &account); ctx.Err() == nil {
+			c.count(n, good)
+		}
+	}
+}
+
+func (c *crawler) nextPage() (n int, ok bool) {
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	c.begun++
+	return c.run*1_000_000 + c.begun - 1, c.job == 0 || c.begun <= c.job
+}
+
+func (c *crawler) count(n int, good bool) {
+	c.counting.Lock()
+	defer c.counting.Unlock()
+	switch {
+	case c.hopeless != nil && c.hopeless(c.seed, n), time.Since(c.start) < seconds(c.warmUp):
+	case good:
+		if c.result.pages++; c.result.pages == c.enough {
+			c.stop()
+		}
+	default:
+		c.logf("page %d is lost", n)
+		c.result.lost++
+	}
+}
+
+// fetch reports whether it has got a page.
+func (c *crawler) fetch(ctx context.Context, worker, n int, account *string) bool {
+	host, path := c.url(n)
+	for try := 1; ; try++ {
+		got := c.try(ctx, worker, host, path, account)
+		good := got.status == http.StatusOK && got.text == pageText(path)
+		if good || try == tries || c.gullible && got.status == http.StatusOK {
+			return good
+		}
+		if sleep(ctx, jitter(backoff, chance("backoff", c.seed, n, try))) != nil {
+			return false
+		}
+	}
+}
+
+// try logs in if necessary, and follows redirects. After an error the reply is zero.
+func (c *crawler) try(ctx context.Context, worker int, host, path string, account *string) (got reply) {
+	get, header := c.way(worker), http.Header{"User-Agent": {"crawler"}}
+	if c.header != nil {
+		c.header(header, worker, c.run)
+	}
+	if c.login && *account == "" {
+		if got = c.send(ctx, get, host, fmt.Sprint("/login/", worker), header); got.header["Set-Cookie"] == "" {
+			return got
+		}
+		*account = got.header["Set-Cookie"]
+	}
+	if c.login {
+		header.Set("Cookie", *account)
+	}
+	for range mostHops {
+		if got = c.send(ctx, get, host, path, header); got.status != http.StatusFound {
+			break
+		}
+		if path = got.header["Location"]; c.cookies && got.header["Set-Cookie"] != "" {
+			header.Set("Cookie", got.header["Set-Cookie"])
+		}
+	}
+	if got.status == http.StatusUnauthorized {
+		*account = ""
+	}
+	return got
+}
+
+func (c *crawler) send(ctx context.Context, get getter, host, path string, header http.Header) reply {
+	ctx, cancel := context.WithTimeout(ctx, seconds(c.timeout))
+	defer cancel()
+	got, err := get(ctx, host, path, header)
+	if err != nil {
+		c.logf("client: %s%s: %v", host, path, err)
+		return reply{}
+	}
+	return got
+}
+
+// roundRobin takes the next proxy for each try, and keeps connections open. A session stays with one proxy.
+type roundRobin struct {
+	*site
+	turns sync.Mutex
+	turn  int
+	idle  map[tunnel]int
+}
+
+type tunnel struct {
+	from int
+	host string
+}
+
+func (rr *roundRobin) way(worker int) getter {
+	rr.turns.Lock()
+	defer rr.turns.Unlock()
+	from := rr.turn % len(rr.exits)
+	if rr.turn++; rr.sessions {
+		from = worker % len(rr.exits)
+	}
+	return func(ctx context.Context, host, path string, header http.Header) (reply, error) {
+		return rr.send(ctx, tunnel{from, host}, path, header)
+	}
+}
+
+func (rr *roundRobin) send(ctx context.Context, t tunnel, path string, header http.Header) (reply, error) {
+	for {
+		reused := rr.addIdle(t, -1)
+		if !reused {
+			if err := rr.connect(ctx, t.from); err != nil {
+				return reply{}, err
+			}
+		}
+		got, err := rr.get(ctx, t.from, t.host, path, header)
+		if err == nil {
+			rr.addIdle(t, 1)
+		}
+		if err != errReset || !reused {
+			return got, err
+		}
+	}
+}
+
+// addIdle changes the number of idle connections, unless it would fall below zero.
+func (rr *roundRobin) addIdle(t tunnel, n int) bool {
+	rr.turns.Lock()
+	defer rr.turns.Unlock()
+	if rr.idle[t]+n < 0 {
+		return false
+	}
+	rr.idle[t] += n
+	return true
+}

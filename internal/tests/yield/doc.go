@@ -1,0 +1,8 @@
+// Package yield holds nothing but tests. They compare, in virtual time, what one crawler gets from a simulated site through
+// [github.com/proxyfleet/fleet/lease/leasehttp] with default settings, and what it gets with round-robin.
+//
+//	go test -v ./internal/tests/yield                                 # one line for each crawl, as fleet/round-robin
+//	go test -v ./internal/tests/yield -run 'Messy/^limit$' -trace     # requests, reports and paces
+//	go test -v ./internal/tests/yield -run Messy -seed 2              # other chances in the named crawls
+//	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
+package yield

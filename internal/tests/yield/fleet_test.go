@@ -1,0 +1,178 @@
+package yield
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/list/listformat"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+)
+
+// fleet sends each request, also that for a redirect, as a new one through leasehttp, as the client of a gateway does.
+type fleet struct {
+	*site
+	t         *testing.T
+	store     *lease.Memory
+	transport *leasehttp.Transport
+	wrong     sync.Once
+}
+
+type sessionKey struct{}
+
+// newFleet returns a fleet whose proxies work until ctx ends. The log may be nil.
+func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet {
+	config := lease.Config{Log: log}
+	if s.signs != (lease.Signs{}) {
+		config.Targets = []lease.Rule{{Name: "shop.test", Blocked: s.signs}}
+	}
+	store, err := lease.NewMemory(config)
+	testenv.Check(t, err)
+	for i, x := range s.exits {
+		e := lease.Endpoint{Name: fmt.Sprint("p", i), Scheme: "socks5", Host: fmt.Sprintf("198.18.%d.%d", x.network, i+1), Port: firstPort + i}
+		store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: listformat.DefaultMaxLeases, Healthy: true})
+	}
+	c := leasehttp.Config{Store: store, Base: &http.Transport{DialContext: s.dialer(ctx)}}
+	if s.trace != nil {
+		c.Store = &tracedStore{Memory: store, site: s}
+	}
+	if s.sessions {
+		c.Session = func(r *http.Request) string { return fmt.Sprint("w", r.Context().Value(sessionKey{})) }
+	}
+	transport, err := leasehttp.New(c)
+	testenv.Check(t, err)
+	return &fleet{site: s, t: t, store: store, transport: transport}
+}
+
+func (f *fleet) way(worker int) getter {
+	return func(ctx context.Context, host, path string, header http.Header) (reply, error) {
+		u := &url.URL{Scheme: "http", Host: host}
+		u.Path, u.RawQuery, _ = strings.Cut(path, "?")
+		r := &http.Request{Method: http.MethodGet, URL: u, Host: host, Header: header.Clone()}
+		resp, err := f.transport.RoundTrip(r.WithContext(context.WithValue(ctx, sessionKey{}, worker)))
+		if err != nil {
+			return reply{}, err
+		}
+		defer resp.Body.Close()
+		got := reply{status: resp.StatusCode}
+		if got.status == http.StatusFound || f.login {
+			got.header = fields{"Location": resp.Header.Get("Location"), "Set-Cookie": resp.Header.Get("Set-Cookie")}
+		}
+		if got.text, err = readTitle(resp.Body); err == nil {
+			f.checkVerdict(resp, got, path)
+		}
+		return got, err
+	}
+}
+
+// readTitle reads a body to its end.
+func readTitle(body io.Reader) (string, error) {
+	begin := make([]byte, 80)
+	if _, err := io.ReadAtLeast(body, begin, 1); err != nil {
+		return "", err
+	}
+	title, _, _ := bytes.Cut(bytes.TrimPrefix(begin, []byte("<html><title>")), []byte("<"))
+	_, err := io.Copy(io.Discard, body)
+	return string(title), err
+}
+
+// checkVerdict checks that a page is called a page, and that a refusal which the fleet can know is not.
+func (f *fleet) checkVerdict(resp *http.Response, got reply, path string) {
+	known := got.status == http.StatusTooManyRequests || got.status == http.StatusForbidden || got.status == http.StatusServiceUnavailable ||
+		got.text == f.signs.Text
+	if v := leasehttp.VerdictOf(resp); v.Outcome == lease.OK && known || v.Outcome != lease.OK && got.text == pageText(path) {
+		f.wrong.Do(func() { f.t.Errorf("%d %q has the verdict %+v", got.status, got.text, v) })
+	}
+}
+
+func (f *fleet) logProgress(pages int) {
+	f.logf("== %d pages in 10 s", pages)
+	for _, pace := range f.store.Paces() {
+		f.logf("== pace%s", setFields(pace))
+	}
+}
+
+// setFields prints the fields of a struct that are not zero.
+func setFields(of any) (text string) {
+	for field, value := range reflect.ValueOf(of).Fields() {
+		if field.IsExported() && !value.IsZero() {
+			text += fmt.Sprintf(" %s=%+v", field.Name, value)
+		}
+	}
+	return text
+}
+
+// tracedStore logs the reports of anything but a page.
+type tracedStore struct {
+	*lease.Memory
+	site    *site
+	proxyOf sync.Map // by ID of the lease
+}
+
+func (s *tracedStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	grant, err := s.Memory.Acquire(ctx, r)
+	for _, l := range grant.Leases {
+		s.proxyOf.Store(l.ID, l.Proxy.Name)
+	}
+	return grant, err
+}
+
+func (s *tracedStore) Report(ctx context.Context, id string, r lease.Report) error {
+	if proxy, _ := s.proxyOf.Load(id); r.Outcome != lease.OK {
+		s.site.logf("%v report%s", proxy, setFields(r))
+	}
+	return s.Memory.Report(ctx, id, r)
+}
+
+// memoryLog is a [lease.Log] that needs no goroutine and no file.
+type memoryLog struct {
+	mu      sync.Mutex
+	n       uint64
+	records map[[4]string]lease.Record
+}
+
+// reopen returns a copy, which the timers of the earlier store do not reach.
+func (l *memoryLog) reopen() *memoryLog {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := &memoryLog{records: map[[4]string]lease.Record{}}
+	maps.Copy(next.records, l.records)
+	return next
+}
+
+func (l *memoryLog) Load(fn func(lease.Record) error) error {
+	for _, r := range l.reopen().records {
+		if err := fn(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *memoryLog) Append(records ...lease.Record) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range records {
+		name := [4]string{r.Lease, r.Session}
+		if r.Lease == "" && r.Session == "" {
+			name[2], name[3] = r.Key, r.Target
+		}
+		if l.records[name] = r; r.Gone {
+			delete(l.records, name)
+		}
+		l.n++
+	}
+	return l.n
+}
+
+func (l *memoryLog) Sync(context.Context, uint64) error { return nil }

@@ -1,0 +1,102 @@
+package yield
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The proxies speak SOCKS5, so that a request for an http URL goes through a tunnel, like one for https, without the cost of TLS.
+const firstPort = 10000
+
+// dialer returns a function that connects in memory to the proxy of a port. The proxies work until ctx ends.
+func (s *site) dialer(ctx context.Context) func(context.Context, string, string) (net.Conn, error) {
+	filler := strings.Repeat(" lorem ipsum", 250)
+	return func(_ context.Context, _, address string) (net.Conn, error) {
+		_, port, _ := net.SplitHostPort(address)
+		n, _ := strconv.Atoi(port)
+		near, far := net.Pipe()
+		go func() {
+			defer far.Close()
+			defer context.AfterFunc(ctx, func() { far.Close() })()
+			p := proxyConn{site: s, from: n - firstPort, conn: far, in: bufio.NewReaderSize(far, 512), filler: filler}
+			for ok := p.open(ctx); ok; {
+				ok = p.serve(ctx)
+			}
+		}()
+		return near, nil
+	}
+}
+
+// proxyConn plays a proxy and the site behind it.
+type proxyConn struct {
+	*site
+	from   int
+	conn   net.Conn
+	in     *bufio.Reader
+	out    []byte
+	filler string
+}
+
+func (p *proxyConn) open(ctx context.Context) bool {
+	// A greeting ends with a counted list, and a request with a counted name and a port.
+	if !p.skipCounted(2, 0) || !p.write([]byte{5, 0}) || !p.skipCounted(5, 2) {
+		return false
+	}
+	switch p.connect(ctx, p.from) {
+	case nil:
+		return p.write([]byte{5, 0, 0, 1, 0, 0, 0, 0, 0, 0})
+	case errRefused:
+		p.write([]byte{5, 5, 0, 1, 0, 0, 0, 0, 0, 0})
+	}
+	return false
+}
+
+// skipCounted skips a head, as many bytes as its last one says, and a tail.
+func (p *proxyConn) skipCounted(head, tail int) bool {
+	b := make([]byte, head)
+	if _, err := io.ReadFull(p.in, b); err != nil {
+		return false
+	}
+	_, err := p.in.Discard(int(b[head-1]) + tail)
+	return err == nil
+}
+
+func (p *proxyConn) write(b []byte) bool {
+	_, err := p.conn.Write(b)
+	return err == nil
+}
+
+// serve answers one request.
+func (p *proxyConn) serve(ctx context.Context) bool {
+	r, err := http.ReadRequest(p.in)
+	if err != nil {
+		return false
+	}
+	got, err := p.get(ctx, p.from, r.Host, r.RequestURI, r.Header)
+	if err != nil {
+		return false
+	}
+	const end = "</body></html>"
+	begin, fillers := "<html><title>"+got.text+"</title><body>"+got.text, got.size/len(p.filler)
+	b := fmt.Appendf(p.out[:0], "HTTP/1.1 %d %s\r\nContent-Type: text/html\r\nContent-Length: %d\r\n",
+		got.status, http.StatusText(got.status), len(begin)+fillers*len(p.filler)+len(end))
+	if got.header["Date"] == "" {
+		b = append(time.Now().UTC().AppendFormat(append(b, "Date: "...), http.TimeFormat), "\r\n"...)
+	}
+	for name, value := range got.header {
+		b = fmt.Appendf(b, "%s: %s\r\n", name, value)
+	}
+	b = append(append(b, "\r\n"...), begin...)
+	for range fillers {
+		b = append(b, p.filler...)
+	}
+	p.out = append(b, end...)
+	return p.write(p.out)
+}

@@ -1,0 +1,297 @@
+package yield
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	roundTrip = 200 * time.Millisecond // through a usual proxy; a new connection costs one more
+	pageTime  = 300 * time.Millisecond // that the site needs for a usual page
+	never     = 2 * time.Minute        // longer than any client waits
+	shop      = "www.shop.test"
+	blockText = "Verify you are human"
+)
+
+var (
+	errReset   = errors.New("connection reset")
+	errRefused = errors.New("the site refuses connections")
+)
+
+// chance returns a number from 0 to 1 that depends only on its arguments, and so is the same in both modes.
+func chance(purpose string, numbers ...int) float64 {
+	var h uint64
+	mix := func(n uint64) {
+		h = (h + n + 0x9e3779b97f4a7c15) * 0xbf58476d1ce4e5b9
+		h = (h ^ h>>31) * 0x94d049bb133111eb
+		h ^= h >> 29
+	}
+	for i := range len(purpose) {
+		mix(uint64(purpose[i]))
+	}
+	for _, n := range numbers {
+		mix(uint64(n))
+	}
+	mix(0)
+	return float64(h>>11) / (1 << 53)
+}
+
+func scale(d time.Duration, factor float64) time.Duration { return time.Duration(float64(d) * factor) }
+
+func jitter(d time.Duration, luck float64) time.Duration { return scale(d, 0.95+luck/10) }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// exit is a proxy, and the address that the site sees.
+type exit struct {
+	network int
+	trip    time.Duration // defaults to roundTrip
+	resets  float64       // share of new connections
+	silent  bool
+}
+
+// answer is what a site does with a request.
+type answer struct {
+	status int // 0 resets the connection
+	header fields
+	think  time.Duration
+	text   string // in place of the page
+	size   int    // of a page; defaults to 3,000 bytes
+}
+
+type fields map[string]string
+
+func page(think time.Duration) *answer { return &answer{status: http.StatusOK, think: think} }
+
+// refuse returns a quick answer, with headers as pairs of name and value.
+func refuse(status int, header ...string) *answer {
+	a := &answer{status: status, header: fields{}, think: 50 * time.Millisecond, text: http.StatusText(status)}
+	for i := 0; i < len(header); i += 2 {
+		a.header[header[i]] = header[i+1]
+	}
+	return a
+}
+
+func challenge(status int) *answer { return refuse(status, "Cf-Mitigated", "challenge") }
+
+func (a answer) after(think time.Duration) *answer {
+	a.think = think
+	return &a
+}
+
+func (a answer) saying(text string) *answer {
+	a.text = text
+	return &a
+}
+
+func (a *answer) refusal() bool {
+	return a.status >= 400 || a.status == http.StatusOK && a.text != "" && a.header["Set-Cookie"] == ""
+}
+
+func pageText(path string) string {
+	path, _, _ = strings.Cut(path, "?")
+	return "content of " + path + ";"
+}
+
+// request is a request as the site sees it.
+type request struct {
+	*site
+	host, path string
+	header     http.Header
+	from       int           // the exit
+	n, nth     int           // number of the page, and of the request for this URL
+	at         time.Duration // since the first run began
+	announced  fields        // headers for whatever answer it gets
+	delay      time.Duration // of whatever answer it gets
+}
+
+// luck differs for each request.
+func (r *request) luck(purpose string) float64 {
+	return chance(purpose, r.seed, r.n, r.nth, len(r.path))
+}
+
+// fate is the same for each request for one page.
+func (r *request) fate(purpose string) float64 { return chance(purpose, r.seed, r.n) }
+
+// A behaviour answers a request, or returns nil for the usual page. It runs with the site locked, and keeps its state there.
+type behaviour func(r *request) *answer
+
+// firstOf returns the first answer of several behaviours.
+func firstOf(all ...behaviour) behaviour {
+	return func(r *request) *answer {
+		for _, b := range all {
+			if a := b(r); a != nil {
+				return a
+			}
+		}
+		return nil
+	}
+}
+
+// site plays the sites and proxies of a crawl, for one mode.
+type site struct {
+	*crawl
+	began time.Time
+	trace io.Writer
+
+	mu             sync.Mutex
+	asked          map[string]int
+	connections    int
+	state          map[any]any
+	firewall       map[int]firewallRule // by exit
+	refusals, bans int
+}
+
+type firewallRule struct {
+	until time.Duration
+	drops bool // and does not reset
+}
+
+func newSite(c *crawl, trace io.Writer) *site {
+	return &site{crawl: c, began: time.Now(), trace: trace, asked: map[string]int{}, state: map[any]any{}, firewall: map[int]firewallRule{}}
+}
+
+// stateOf returns the state that a behaviour keeps under a key.
+func stateOf[T any](s *site, key any) *T {
+	if s.state[key] == nil {
+		s.state[key] = new(T)
+	}
+	return s.state[key].(*T)
+}
+
+func (s *site) now() time.Duration { return time.Since(s.began) }
+
+func (s *site) logf(format string, args ...any) {
+	if s.trace != nil {
+		fmt.Fprintf(s.trace, "%7.2f %s\n", s.now().Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
+func (s *site) trip(from int) time.Duration { return cmp.Or(s.exits[from].trip, roundTrip) }
+
+// passFirewall waits while the packets of an exit are dropped, and reports whether they are then accepted.
+func (s *site) passFirewall(ctx context.Context, from int) bool {
+	s.mu.Lock()
+	rule := s.firewall[from]
+	s.mu.Unlock()
+	left := rule.until - s.now()
+	return left <= 0 || rule.drops && sleep(ctx, left) == nil
+}
+
+// connect opens a tunnel through an exit.
+func (s *site) connect(ctx context.Context, from int) error {
+	s.mu.Lock()
+	s.connections++
+	nth := s.connections
+	s.mu.Unlock()
+	if s.exits[from].silent {
+		s.logf("p%d is silent", from)
+		return cmp.Or(sleep(ctx, never), errReset)
+	}
+	if err := sleep(ctx, jitter(s.trip(from), chance("connect", s.seed, nth))); err != nil {
+		return err
+	}
+	switch {
+	case chance("reset", s.seed, nth) < s.exits[from].resets:
+		s.logf("p%d resets", from)
+		return errReset
+	case s.closed.has(s.now()) || !s.passFirewall(ctx, from):
+		s.logf("p%d cannot connect", from)
+		return errRefused
+	}
+	return nil
+}
+
+// reply is an answer as the crawler sees it.
+type reply struct {
+	status int
+	header fields
+	text   string // the title
+	size   int
+}
+
+// get sends a request through an open tunnel.
+func (s *site) get(ctx context.Context, from int, host, path string, header http.Header) (reply, error) {
+	if s.closed.has(s.now()) || !s.passFirewall(ctx, from) {
+		s.logf("p%d %s%s reset", from, host, path)
+		return reply{}, cmp.Or(ctx.Err(), errReset)
+	}
+	r := &request{site: s, host: host, path: path, header: header, from: from, n: pageNumber(path), at: s.now()}
+	a := s.decide(r)
+	took := jitter(a.think+s.trip(from), r.luck("jitter")) + r.delay
+	if s.trace != nil {
+		s.logf("p%d %s%s %d in %.2f %s", from, host, path, a.status, took.Seconds(), remarks(a, r))
+	}
+	if a.status == 0 {
+		return reply{}, errReset
+	}
+	got := reply{status: a.status, header: a.header, text: a.text}
+	if a.text == "" {
+		got.text, got.size = pageText(path), cmp.Or(a.size, 3000)
+	}
+	if r.announced != nil {
+		for name, value := range a.header {
+			r.announced[name] = value
+		}
+		got.header = r.announced
+	}
+	return got, sleep(ctx, took)
+}
+
+func (s *site) decide(r *request) *answer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	url := r.host + r.path
+	r.nth = s.asked[url]
+	s.asked[url]++
+	a := cmp.Or(s.answers(r), page(pageTime))
+	if a.refusal() {
+		s.refusals++
+	}
+	return a
+}
+
+// pageNumber returns the 7 of "/page/7?step=2".
+func pageNumber(path string) int {
+	path, _, _ = strings.Cut(path, "?")
+	n, _ := strconv.Atoi(path[strings.LastIndexByte(path, '/')+1:])
+	return n
+}
+
+func remarks(a *answer, r *request) (text string) {
+	if a.status == http.StatusOK {
+		text = a.text
+	}
+	for _, f := range []fields{a.header, r.announced} {
+		if len(f) > 0 {
+			text += strings.TrimPrefix(fmt.Sprint(f), "map")
+		}
+	}
+	return text
+}
+
+// span is a time of a crawl, in seconds.
+type span struct{ from, to int }
+
+func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
+
+func (s span) has(at time.Duration) bool { return seconds(s.from) <= at && at < seconds(s.to) }
