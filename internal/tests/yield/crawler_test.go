@@ -22,6 +22,7 @@ type crawl struct {
 	seed int
 
 	answers  behaviour
+	think    time.Duration                   // for a usual page; defaults to pageTime
 	closed   span                            // the site refuses connections
 	url      func(n int) (host, path string) // defaults to pages of the shop
 	hopeless func(seed, n int) bool          // nobody can get this page, so it does not count as lost
@@ -36,6 +37,7 @@ type crawl struct {
 	cookies  bool                                 // a jar for each try
 	sessions bool                                 // each worker keeps its proxy
 	login    bool                                 // each worker has an account, and a jar
+	persists bool                                 // tries a page until it has it, unless it is hopeless
 	gullible bool                                 // takes any 200 for the page, which is then lost
 
 	length  int  // in seconds; defaults to 150
@@ -51,6 +53,9 @@ func (c crawl) withDefaults() *crawl {
 	}
 	if c.url == nil {
 		c.url = shopPage
+	}
+	if c.hopeless == nil {
+		c.hopeless = func(int, int) bool { return false }
 	}
 	if c.exits == nil {
 		c.exits = make([]exit, cmp.Or(c.proxies, 12))
@@ -154,7 +159,7 @@ func (c *crawler) count(n int, good bool) {
 	c.counting.Lock()
 	defer c.counting.Unlock()
 	switch {
-	case c.hopeless != nil && c.hopeless(c.seed, n), time.Since(c.start) < seconds(c.warmUp):
+	case c.hopeless(c.seed, n), time.Since(c.start) < seconds(c.warmUp):
 	case good:
 		if c.result.pages++; c.result.pages == c.enough {
 			c.stop()
@@ -171,7 +176,8 @@ func (c *crawler) fetch(ctx context.Context, worker, n int, account *string) boo
 	for try := 1; ; try++ {
 		got := c.try(ctx, worker, host, path, account)
 		good := got.status == http.StatusOK && got.text == pageText(path)
-		if good || try == tries || c.gullible && got.status == http.StatusOK {
+		spent := try >= tries && (!c.persists || c.hopeless(c.seed, n))
+		if good || spent || c.gullible && got.status == http.StatusOK {
 			return good
 		}
 		if sleep(ctx, jitter(backoff, chance("backoff", c.seed, n, try))) != nil {

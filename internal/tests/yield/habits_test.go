@@ -101,9 +101,11 @@ func overloaded(slow span) behaviour {
 	}
 }
 
+func isBlockPage(path string) bool { return path == "/geo" || path == "/captcha" }
+
 // blockPages serves the targets of the redirects that refuse.
 func blockPages(r *request) *answer {
-	if r.path == "/geo" || r.path == "/captcha" {
+	if isBlockPage(r.path) {
 		return blockPage()
 	}
 	return nil

@@ -2,8 +2,6 @@ package yield
 
 import (
 	"cmp"
-	"fmt"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -63,7 +61,7 @@ func (l limit) with(change func(*limit)) limit {
 
 func byAddress(r *request) string { return strconv.Itoa(r.from) }
 func byNetwork(r *request) string { return strconv.Itoa(r.exits[r.from].network) }
-func byKey(r *request) string     { return r.header.Get("X-Api-Key") + r.header.Get("Cookie") }
+func byKey(r *request) string     { return cmp.Or(r.header.Get("X-Api-Key"), r.header.Get("Cookie")) }
 func together(*request) string    { return "" }
 
 // meter is the state of a limit for one key.
@@ -125,9 +123,6 @@ func (l *limit) answer(r *request, m *meter) *answer {
 		return nil
 	case l.retryAfter:
 		r.set("Retry-After", wholeSeconds(q.wait))
-	}
-	if !l.refusal.refusal() {
-		r.refusals++ // a redirect or silence, which the site does not count by itself
 	}
 	return l.refusal
 }
@@ -192,37 +187,4 @@ func (l *limit) countInWindow(m *meter, now time.Duration) quota {
 		return quota{reset: reset, wait: reset}
 	}
 	return quota{allowed: true, left: left, reset: reset}
-}
-
-// A dialect states a quota in the headers of an answer.
-type dialect func(r *request, q quota)
-
-func (r *request) set(name string, value any) {
-	if r.announced == nil {
-		r.announced = fields{}
-	}
-	r.announced[name] = fmt.Sprint(value)
-}
-
-func wholeSeconds(d time.Duration) int { return int(math.Ceil(d.Seconds())) }
-
-func unixReset(q quota) int64 { return time.Now().Add(q.reset + time.Second - 1).Unix() }
-
-func (r *request) setThree(prefix string, limit, left, reset any) {
-	r.set(prefix+"Limit", limit)
-	r.set(prefix+"Remaining", left)
-	r.set(prefix+"Reset", reset)
-}
-
-func express(r *request, q quota) { r.setThree("X-RateLimit-", q.limit, q.left, unixReset(q)) }
-
-// flexible is what the README of rate-limiter-flexible suggests. Even a page has a Retry-After.
-func flexible(r *request, q quota) {
-	express(r, q)
-	r.set("Retry-After", fmt.Sprintf("%.3f", q.reset.Seconds()))
-}
-
-func draft8(r *request, q quota) {
-	r.set("RateLimit", fmt.Sprintf(`"default"; r=%d; t=%d`, q.left, wholeSeconds(q.reset)))
-	r.set("RateLimit-Policy", fmt.Sprintf(`"default"; q=%d; w=%d; pk=:MTJjYTE3YjQ5YWYy:`, q.limit, wholeSeconds(q.period)))
 }

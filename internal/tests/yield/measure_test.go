@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -20,12 +21,16 @@ var (
 	trace = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
 )
 
-// simulation begins a test. Heaps are small, so rarer collections save much time.
+// simulation begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
+// hardly two goroutines are ready at once.
 func simulation(t *testing.T) {
 	t.Helper()
 	testenv.Simulation(t)
-	before := debug.SetGCPercent(1000)
-	t.Cleanup(func() { debug.SetGCPercent(before) })
+	percent, threads := debug.SetGCPercent(400), runtime.GOMAXPROCS(1)
+	t.Cleanup(func() {
+		debug.SetGCPercent(percent)
+		runtime.GOMAXPROCS(threads)
+	})
 }
 
 // comparison has the results of both modes.

@@ -104,7 +104,7 @@ func (a answer) saying(text string) *answer {
 }
 
 func (a *answer) refusal() bool {
-	return a.status >= 400 || a.status == http.StatusOK && a.text != "" && a.header["Set-Cookie"] == ""
+	return a.status >= 400 || a.text == blockText || isBlockPage(a.header["Location"])
 }
 
 func pageText(path string) string {
@@ -263,8 +263,8 @@ func (s *site) decide(r *request) *answer {
 	url := r.host + r.path
 	r.nth = s.asked[url]
 	s.asked[url]++
-	a := cmp.Or(s.answers(r), page(pageTime))
-	if a.refusal() {
+	a := cmp.Or(s.answers(r), page(cmp.Or(s.think, pageTime)))
+	if a.refusal() && !isBlockPage(r.path) { // the redirect to it was counted
 		s.refusals++
 	}
 	return a

@@ -102,6 +102,7 @@ func fail2banFleets() (all []named) {
 	for _, size := range [][2]int{{3, 1}, {3, 2}, {3, 3}, {6, 3}, {6, 6}, {12, 12}, {50, 20}, {50, 50}} {
 		c := usualCrawl(fail2ban())
 		c.exits, c.workers = inNetworks(size[0], func(i int) int { return i }), size[1]
+		c.length = min(c.length, 9000/size[0]) // some thousand pages at most
 		all = append(all, named{fmt.Sprintf("fail2ban-p%d-w%d", size[0], size[1]), goal{ratio: floor, noBan: true}, c})
 	}
 	return all

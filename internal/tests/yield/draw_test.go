@@ -1,0 +1,377 @@
+package yield
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// A drawn crawl is sized so that the site serves about drawnPages, and the crawler asks for at most fastest pages a second.
+const drawnPages, fastest = 1800, 30.0
+
+// drawing is a crawl that is being drawn.
+type drawing struct {
+	crawl
+	*rand.Rand
+	about string
+	parts []behaviour
+	speed float64 // pages a second without a limit
+}
+
+// draw returns the crawl of a seed. The first behaviour with an answer counts, so the order is that of a real site: its edge,
+// its limiter, its application.
+func draw(seed int) *drawing {
+	d := &drawing{crawl: crawl{seed: seed}, parts: []behaviour{blockPages}}
+	d.dice("kind")
+	limited, excess := d.sometimes(2.0/3), d.between(1.2, 5)
+	if !limited {
+		excess = 1
+	}
+	d.drawSize(excess)
+	d.feature("sessions", 0.2, d.drawSessions)
+	d.drawNetworks()
+	d.feature("blocked proxies", 0.15, d.drawBlockedProxies)
+	d.feature("poor proxies", 0.15, d.drawPoorProxies)
+	d.feature("outage", 0.2, d.drawOutage)
+	d.feature("cookie", 0.15, func() { d.header = oneCookie; d.say("cookie") })
+	if limited {
+		d.feature("limit", 1, func() { d.drawLimit(d.speed / excess) })
+	} else {
+		d.feature("idle quota", 0.1, d.drawIdleQuota)
+	}
+	d.feature("noise", 0.35, d.drawNoise)
+	if d.login {
+		d.parts = append(d.parts, accounts)
+	}
+	d.feature("bad URLs", 0.35, d.drawBadURLs)
+	d.feature("redirects", 0.12, d.drawRedirects)
+	d.feature("slow pages", 0.2, d.drawSlowPages)
+	d.answers = firstOf(d.parts...)
+	return d
+}
+
+// dice gives each feature numbers of its own, so that a change to one leaves the others of a seed as they are.
+func (d *drawing) dice(feature string) {
+	d.Rand = rand.New(rand.NewPCG(math.Float64bits(chance(feature, d.seed)), 0))
+}
+
+func (d *drawing) feature(name string, share float64, add func()) {
+	if d.dice(name); d.sometimes(share) {
+		add()
+	}
+}
+
+func (d *drawing) sometimes(share float64) bool { return d.Float64() < share }
+
+// between is as likely to return a number as its double.
+func (d *drawing) between(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }
+
+func (d *drawing) say(format string, args ...any) { d.about += " " + fmt.Sprintf(format, args...) }
+
+func among[T any](d *drawing, all ...T) T { return all[d.IntN(len(all))] }
+
+func anyOf[T any](d *drawing, all map[string]T) (name string, value T) {
+	name = among(d, slices.Sorted(maps.Keys(all))...)
+	return name, all[name]
+}
+
+// drawSize takes the factor by which the crawler exceeds the limit.
+func (d *drawing) drawSize(excess float64) {
+	d.workers, d.proxies = int(d.between(1, 65)), int(d.between(2, 201))
+	if excess > 1 {
+		d.proxies = min(d.proxies, 12*d.workers) // or no address would reach its limit
+	}
+	d.think = max(pageTime, scale(time.Second, float64(d.workers)/fastest)-roundTrip)
+	d.speed = float64(d.workers) / (d.think + roundTrip).Seconds()
+	d.length = min(int(drawnPages*excess/d.speed), 300)
+	if d.say("w%d", d.workers); d.think > pageTime {
+		d.say("page=%.1fs", (d.think + roundTrip).Seconds())
+	}
+	if d.sometimes(0.12) {
+		// Round-robin would otherwise finish first by giving pages up.
+		d.job, d.persists, d.length = 50, true, 300
+		d.say("job")
+	} else {
+		d.say("%ds", d.length)
+	}
+	if d.sometimes(0.1) {
+		d.timeout = 10
+		d.say("timeout=10s")
+	}
+}
+
+// expected returns the seconds that the crawl takes without any trouble.
+func (d *drawing) expected() float64 {
+	if d.job > 0 {
+		return max(float64(d.job)/d.speed, 4)
+	}
+	return float64(d.length)
+}
+
+func (d *drawing) drawSessions() {
+	if d.sessions, d.login = true, d.sometimes(0.5); d.sometimes(0.4) {
+		d.proxies = 100
+	}
+	if d.say("sessions"); d.login {
+		d.say("login")
+	}
+}
+
+// drawNetworks puts the proxies into one network, each into its own, or half of them into networks of four.
+func (d *drawing) drawNetworks() {
+	d.dice("networks")
+	name, network := anyOf(d, map[string]func(int) int{
+		"": func(i int) int { return i }, "/one-net": func(int) int { return 0 },
+		"/nets-of-4": func(i int) int {
+			if i < d.proxies/2 {
+				return i / 4
+			}
+			return i
+		},
+	})
+	d.exits = inNetworks(d.proxies, network)
+	d.say("p%d%s", d.proxies, name)
+}
+
+// someProxies returns at least one proxy, and at most half of them.
+func (d *drawing) someProxies() []int {
+	return d.Perm(d.proxies)[:max(int(d.between(0.1, 0.55)*float64(d.proxies)), 1)]
+}
+
+func (d *drawing) drawBlockedProxies() {
+	blocked := d.someProxies()
+	name, a := anyOf(d, map[string]*answer{
+		"403": refuse(403), "451": refuse(451), "challenge": challenge(403), "200": blockPage(), "302": redirect("/geo"),
+	})
+	d.parts = append(d.parts, when(func(r *request) bool { return slices.Contains(blocked, r.from) }, a))
+	d.say("blocked=%dx%s", len(blocked), name)
+}
+
+func (d *drawing) drawPoorProxies() {
+	poor, kind := d.someProxies(), among(d, "slow", "slow", "flaky", "silent")
+	for _, i := range poor {
+		switch kind {
+		case "slow":
+			d.exits[i].trip = scale(time.Second, d.between(1, 3))
+		case "flaky":
+			d.exits[i].resets = 0.3
+		default:
+			d.exits[i].silent = true
+		}
+	}
+	d.say("%s-proxies=%d", kind, len(poor))
+}
+
+// spell returns a time that begins in the first third of the crawl, and lasts for at most a third.
+func (d *drawing) spell() span {
+	from := 1 + int(d.between(0.1, 0.33)*d.expected())
+	return span{from, from + 1 + int(min(d.between(0.03, 0.33)*d.expected(), 60))}
+}
+
+func (d *drawing) drawOutage() {
+	s := d.spell()
+	name, a := anyOf(d, map[string]*answer{
+		"503": refuse(503), "503+ra600": refuse(503, "Retry-After", "600"), "502": refuse(502), "429": refuse(429), "403": refuse(403),
+		"refused": nil,
+	})
+	if a == nil {
+		d.closed = s
+	} else {
+		d.parts = append(d.parts, during(s, a))
+	}
+	d.say("outage=%s@%d-%d", name, s.from, s.to)
+}
+
+func (d *drawing) drawNoise() {
+	share, statuses := d.between(0.01, 0.2), among(d, []int{429}, []int{403}, []int{503}, []int{502}, []int{429, 403, 503, 502})
+	d.parts = append(d.parts, atRandom(share, statuses...))
+	d.say("noise=%.0f%%%v", 100*share, statuses)
+}
+
+func (d *drawing) drawBadURLs() {
+	share, run := d.between(0.01, 0.12), among(d, 1, 1, 10, 30)
+	name, a := anyOf(d, map[string]*answer{
+		"403": refuse(403), "404": refuse(404), "429": refuse(429), "500": refuse(500), "503": refuse(503), "challenge": challenge(403),
+		"429+ra600": refuse(429, "Retry-After", "600"), "503+ra120": refuse(503, "Retry-After", "120"), "hang": page(never),
+	})
+	d.hopeless = somePages(share, run)
+	d.parts = append(d.parts, onPages(d.hopeless, a))
+	d.say("bad-urls=%.0f%%:%s%s", 100*share, name, inRuns(run))
+}
+
+func inRuns(run int) string {
+	if run == 1 {
+		return ""
+	}
+	return fmt.Sprint("/runs-of-", run)
+}
+
+func (d *drawing) drawRedirects() {
+	if d.sometimes(0.4) && d.header == nil && !d.login {
+		d.parts, d.cookies = append(d.parts, cart), true
+		d.say("cart")
+		return
+	}
+	share := d.between(0.03, 0.5)
+	d.parts = append(d.parts, signedLinks(share))
+	d.say("signed=%.0f%%", 100*share)
+}
+
+func (d *drawing) drawSlowPages() {
+	slow := page(scale(time.Second, d.between(3, 8)))
+	switch among(d, "pages", "pages", "spell", "log-normal") {
+	case "pages":
+		share, run := d.between(0.02, 0.1), among(d, 1, 30)
+		// The offset keeps them apart from the bad URLs.
+		d.parts = append(d.parts, onPages(func(seed, n int) bool { return somePages(share, run)(-seed-1, n+100) }, slow))
+		d.say("slow=%.0f%%:%.0fs%s", 100*share, slow.think.Seconds(), inRuns(run))
+	case "spell":
+		s := d.spell()
+		d.parts = append(d.parts, during(s, slow))
+		d.say("slow=%.0fs@%d-%d", slow.think.Seconds(), s.from, s.to)
+	default:
+		d.parts = append(d.parts, logNormal)
+		d.say("log-normal")
+	}
+}
+
+// drawLimit adds a limit that allows about so many pages a second over all keys.
+func (d *drawing) drawLimit(rate float64) {
+	l := limit{kind: among(d, bucket, bucket, window, window, aligned, sliding, estimated, atOnce)}
+	d.say("LIMIT %s", l.kind)
+	d.drawAmount(&l, rate*d.drawPart(&l)/float64(d.drawKey(&l)))
+	d.drawRefusal(&l)
+	if l.kind != atOnce && d.sometimes(0.35) {
+		d.drawDialect(&l)
+	}
+	b, second := l.behaviour(), 1+int(d.between(0.2, 0.5)*d.expected())
+	switch luck := d.Float64(); {
+	case luck < 0.1:
+		b = changing(b, second, firstOf())
+		d.say("lifted@%d", second)
+	case luck < 0.2:
+		b = changing(l.with(func(l *limit) { l.n *= 2 }).behaviour(), second, b)
+		d.say("halved-to-that@%d", second)
+	}
+	d.parts = append(d.parts, b)
+}
+
+// drawPart may confine a limit to a path or a subdomain. It returns the share of the pages that are limited.
+func (d *drawing) drawPart(l *limit) float64 {
+	switch luck, share := d.Float64(), d.between(0.1, 0.5); {
+	case luck < 0.1:
+		l.only, d.url = isSearch, mixedURLs(share, shop, "/search/")
+		d.say("on-path=%.0f%%", 100*share)
+		return share
+	case luck < 0.2:
+		l.only, d.url = isShop, mixedURLs(1-share, "img.shop.test", "/img/")
+		d.say("on-subdomain=%.0f%%", 100*share)
+		return share
+	}
+	return 1
+}
+
+// drawKey draws what a limit counts, and returns how many of those round-robin uses.
+func (d *drawing) drawKey(l *limit) int {
+	used := d.exits
+	if d.sessions {
+		used = used[:min(d.workers, d.proxies)]
+	}
+	name := among(d, "address", "address", "address", "address", "network", "all", "key", "worker's-key")
+	d.say("by-%s", name)
+	switch name {
+	case "address":
+		return len(used)
+	case "network":
+		l.key = byNetwork
+		return len(slices.CompactFunc(slices.Clone(used), func(a, b exit) bool { return a.network == b.network }))
+	case "all":
+		l.key = together
+		return 1
+	case "key":
+		l.key = byKey
+		d.addHeader(oneKey)
+		return 1
+	}
+	l.key = byKey
+	d.addHeader(ownKey)
+	return d.workers
+}
+
+func (d *drawing) addHeader(add func(h http.Header, worker, run int)) {
+	before := d.header
+	d.header = func(h http.Header, worker, run int) {
+		if add(h, worker, run); before != nil {
+			before(h, worker, run)
+		}
+	}
+}
+
+// drawAmount takes the pages a second for one key. A crawl has at least four periods, so that its end decides little.
+func (d *drawing) drawAmount(l *limit, rate float64) {
+	if l.kind == atOnce {
+		l.n, l.period = max(int(rate*d.think.Seconds()), 1), d.think
+		d.say("%d", l.n)
+		return
+	}
+	longest := min(float64(d.length)/4, 60)
+	period := d.between(1, longest)
+	if d.job > 0 {
+		period = d.between(1, 10)
+	}
+	period = math.Ceil(min(max(period, 3/rate), longest))
+	l.n, l.period = max(int(math.Round(rate*period)), 2), seconds(int(period))
+	d.say("%d/%.0fs", l.n, period)
+}
+
+func (d *drawing) drawRefusal(l *limit) {
+	name := among(d, "429", "429", "429+ra", "429+ra", "503", "403", "challenge", "sign-text", "sign-redirect")
+	l.refusal, l.retryAfter = refuse(http.StatusTooManyRequests), strings.HasSuffix(name, "+ra")
+	blocks := 0.25
+	switch name {
+	case "503":
+		l.refusal = refuse(http.StatusServiceUnavailable)
+	case "403":
+		l.refusal, blocks = refuse(http.StatusForbidden), 0.7
+	case "challenge":
+		l.refusal, blocks = challenge(http.StatusForbidden), 0.7
+	case "sign-text":
+		l.refusal, blocks, d.signs = blockPage(), 0.7, lease.Signs{Text: blockText}
+	case "sign-redirect":
+		l.refusal, blocks, d.signs = redirect("/captcha"), 0.7, lease.Signs{Redirect: "/captcha"}
+	}
+	if d.say("%s", name); l.kind != atOnce && d.sometimes(blocks) {
+		*l = l.blocking(among(d, 1, 1, 5), int(d.between(5, min(float64(d.length)/4, 60))), refusing)
+		d.say("block=%.0fs/%d-strikes", l.block.Seconds(), l.strikes)
+	}
+}
+
+func (d *drawing) drawDialect(l *limit) {
+	var name string
+	name, l.announce = anyOf(d, dialects())
+	if d.sometimes(0.4) {
+		flaw, spoil := anyOf(d, flaws())
+		name, l.announce = name+"/"+flaw, spoil(l.announce)
+	}
+	d.say("says=%s", name)
+}
+
+// drawIdleQuota announces a quota that the site does not enforce.
+func (d *drawing) drawIdleQuota() {
+	l := limit{kind: window}
+	d.say("unenforced")
+	d.drawAmount(&l, d.speed/d.between(1.5, 5)/float64(d.proxies))
+	d.drawDialect(&l)
+	count := l.behaviour()
+	d.parts = append(d.parts, func(r *request) *answer {
+		count(r)
+		return nil
+	})
+}
