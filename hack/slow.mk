@@ -32,7 +32,7 @@ slow-pools:
 
 slow-leases:
 	$(call WALKTEST,20000) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
-	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Yield)$$' ./lease/leasehttp -sites 200
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Drawn)$$' ./internal/tests/yield -sites 200
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog
