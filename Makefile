@@ -82,11 +82,12 @@ test-short: ## Run the quick tests, which need no server and no C compiler.
 	CGO_ENABLED=0 go test -short -trimpath -vet=off -p $(JOBS) $(TESTFLAGS) ./...
 
 .PHONY: test
-test: ## Run every test under the race detector.
-	go test -race -p $(JOBS) -timeout 40m $(TESTFLAGS) ./...
-	CGO_ENABLED=0 go test -trimpath $(TESTFLAGS) $$(grep -rl --include='*_test.go' 'testenv\.Simulation(' . | xargs -n1 dirname | sort -u)
-	WALK=300 CGO_ENABLED=0 go test -trimpath -run 'Innocent|Swept|OverRestarts' $(TESTFLAGS) ./internal/tests/walk # the race detector is slow
-	cd examples/colly && go test -race $(TESTFLAGS) ./...
+test: ## Run the tests that need no cluster, hypervisor or imitated cloud, and one real crawl.
+	@hack/test.sh $@ -p $(JOBS) $(TESTFLAGS)
+
+.PHONY: test-backends
+test-backends: ## Run the other tests: clusters, hypervisors, clouds, packages, guides and other crawlers.
+	@hack/test.sh $@ -p $(JOBS) $(TESTFLAGS)
 
 include hack/slow.mk
 

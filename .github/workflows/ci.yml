@@ -15,9 +15,14 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  test:
+  check:
+    name: ${{ matrix.targets }}
+    strategy:
+      fail-fast: false
+      matrix:
+        targets: [lint compat, test, test-backends]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       # The tests install Debian packages, and make namespaces and containers as root. Overlay mounts need a volume below them.
       image: golang:1.26-bookworm
@@ -32,7 +37,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.targets }}
 
   govulncheck:
     runs-on: ubuntu-latest

@@ -7,8 +7,8 @@ import (
 )
 
 // Simulation marks a test that computes for seconds and judges results, not the sharing of memory. It skips the test under the race
-// detector, which makes it ten times slower, and under -short. "make test" runs each package whose files name this function once more,
-// without the detector. Concurrent code needs other tests beside its simulations.
+// detector, which makes it ten times slower, and under -short. hack/test.sh runs each package whose test files name this function once
+// more, without the detector. Concurrent code needs other tests beside its simulations.
 func Simulation(t testing.TB) {
 	t.Helper()
 	Long(t)

@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// The parts of make test-slow select tests by name, and go test passes if a name matches nothing.
+// The parts of make test-slow select tests by name, and go test passes if a name matches nothing, or only a test that skips itself.
 func TestSlowTargetsNameTests(t *testing.T) {
-	declared := map[string]bool{} // by package and name
+	declared := map[string]*ast.FuncDecl{} // by package and name
 	for _, folder := range loadSource(t).folders {
 		for _, file := range folder.files {
 			for _, decl := range file.Decls {
 				if fn, ok := decl.(*ast.FuncDecl); ok {
-					declared["./"+folder.path+" "+fn.Name.Name] = true
+					declared["./"+folder.path+" "+fn.Name.Name] = fn
 				}
 			}
 		}
@@ -26,14 +26,18 @@ func TestSlowTargetsNameTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := regexp.MustCompile(`-run '\^Test\((.*)\)\$\$' (.*)`).FindAllStringSubmatch(string(text), -1)
+	runs := regexp.MustCompile(`(.*)-run '\^Test\((.*)\)\$\$' (.*)`).FindAllStringSubmatch(string(text), -1)
 	if len(runs) != strings.Count(string(text), " -run ") {
 		t.Error("hack/slow.mk: want each selection in the form -run '^Test(A|B)$$' PACKAGES")
 	}
 	for _, run := range runs {
-		for name := range strings.SplitSeq(run[1], "|") {
-			if !slices.ContainsFunc(strings.Fields(run[2]), func(pkg string) bool { return declared[pkg+" Test"+name] }) {
-				t.Errorf("hack/slow.mk: there is no Test%s in %s", name, run[2])
+		raced := strings.Contains(run[1], "-race") || strings.Contains(run[1], "$(KILLTEST)")
+		for name := range strings.SplitSeq(run[2], "|") {
+			if !slices.ContainsFunc(strings.Fields(run[3]), func(pkg string) bool {
+				test := declared[pkg+" Test"+name]
+				return test != nil && (!raced || !simulates(test))
+			}) {
+				t.Errorf("hack/slow.mk: there is no Test%s in %s, or it is a simulation and the target has -race", name, run[3])
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package house
 import (
 	"os"
 	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -17,4 +19,23 @@ func TestWorkflow(t *testing.T) {
 	if out, err := lint.CombinedOutput(); err != nil {
 		t.Errorf("actionlint: %v\n%s", err, out)
 	}
+}
+
+func TestWorkflowRunsWhatMustPass(t *testing.T) {
+	jobs := find(t, ".github/workflows/ci.yml", `targets: \[(.*)\]`)
+	if want := find(t, ".ci/run", `targets=\$\{\*:-(.*)\}`); strings.ReplaceAll(jobs, ",", "") != want {
+		t.Errorf("the jobs of the workflow run %q, and .ci/run runs %q", jobs, want)
+	}
+}
+
+// find returns what the first group of a pattern matches in a file of the module.
+func find(t *testing.T, path, pattern string) string {
+	t.Helper()
+	text, err := os.ReadFile(root + "/" + path)
+	testenv.Check(t, err)
+	match := regexp.MustCompile(pattern).FindSubmatch(text)
+	if match == nil {
+		t.Fatalf("%s has nothing like %s", path, pattern)
+	}
+	return string(match[1])
 }

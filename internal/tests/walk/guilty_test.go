@@ -27,7 +27,7 @@ func unversioned(h *history, c *cache, providers map[string]provider.Provider) p
 const enough = 3000
 
 func TestGuilty(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range guilty {
 		t.Run(name, func(t *testing.T) {

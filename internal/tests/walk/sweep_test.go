@@ -50,7 +50,7 @@ var swept = map[string]struct {
 
 // TestSwept checks that no sweep deletes a live instance, and that the final sweeps leave no orphan.
 func TestSwept(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range swept {
 		t.Run(name, func(t *testing.T) {

@@ -48,7 +48,7 @@ var innocent = map[string]setting{
 	}),
 }
 
-// histories is the number of histories per kind. WALK raises it: make test repeats the walks with more, without the race detector.
+// histories is the number of histories per kind. WALK raises it: make test-backends repeats the walks with more.
 func histories() int {
 	if n, err := strconv.Atoi(os.Getenv("WALK")); err == nil {
 		return n
@@ -63,7 +63,7 @@ func run(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, trace f
 }
 
 func TestInnocent(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range innocent {
 		t.Run(name, func(t *testing.T) {
