@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -28,13 +28,7 @@ func (f *fixture) behind(site http.HandlerFunc, names ...string) {
 }
 
 // raw is a proxy that sends a text and hangs up.
-func raw(answer string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		c, _, _ := http.NewResponseController(w).Hijack()
-		io.WriteString(c, answer)
-		c.Close()
-	}
-}
+func raw(answer string) http.HandlerFunc { return mocknet.Raw(answer) }
 
 func TestForbiddenPagesBanNoProxy(t *testing.T) {
 	virtual(t, func(f *fixture) {

@@ -7,20 +7,18 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -35,10 +33,9 @@ type fixture struct {
 	stop    func() // returns when the gateway has
 	siteTLS *tls.Config
 
-	pipes     bool // instead of TCP, for virtual time
-	listeners sync.Map
-	ports     atomic.Int32
-	seen      events // "proxy METHOD host" for each request to a proxy
+	pipes   bool // instead of TCP, for virtual time
+	network *mocknet.Network
+	seen    events // "proxy METHOD host" for each request to a proxy
 }
 
 type events struct {
@@ -88,12 +85,12 @@ func (s *recordingStore) Report(ctx context.Context, id string, r lease.Report) 
 
 // virtual runs a test in virtual time.
 func virtual(t *testing.T, test func(*fixture), options ...func(*gateway.Config)) {
-	synctest.Test(t, func(t *testing.T) { test(start(&fixture{T: t, pipes: true}, options)) })
+	synctest.Test(t, func(t *testing.T) { test(start(&fixture{T: t, pipes: true, network: mocknet.InMemory(t)}, options)) })
 }
 
 // overTCP returns a fixture on loopback.
 func overTCP(t *testing.T, options ...func(*gateway.Config)) *fixture {
-	return start(&fixture{T: t}, options)
+	return start(&fixture{T: t, network: mocknet.Loopback(t)}, options)
 }
 
 func start(f *fixture, options []func(*gateway.Config)) *fixture {
@@ -149,31 +146,11 @@ func (f *fixture) openLeases() (open int) {
 	return open
 }
 
-func (f *fixture) listen() (l net.Listener) {
-	if l = double.NewPipes(int(f.ports.Add(1))); !f.pipes {
-		l = must(net.Listen("tcp", "127.0.0.1:0"))
-	}
-	f.listeners.Store(l.Addr().String(), l)
-	return l
-}
+func (f *fixture) listen() net.Listener { return f.network.Listen(mocknet.AnyPort) }
 
 // dial fails the test for any address but the fixture's own.
 func (f *fixture) dial(_ context.Context, network, address string) (net.Conn, error) {
-	switch l, _ := f.listeners.Load(address); l := l.(type) {
-	case nil:
-		f.Errorf("%s was dialled, and is no proxy", address)
-		return nil, syscall.ECONNREFUSED
-	case *double.Pipes:
-		return l.Dial(context.Background(), network, address)
-	}
-	return net.Dial(network, address)
-}
-
-func (f *fixture) serve(l net.Listener, h http.HandlerFunc) *http.Server {
-	s := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
-	go s.Serve(l)
-	f.Cleanup(func() { s.Close() })
-	return s
+	return f.network.DialOwn(context.Background(), network, address)
 }
 
 // declare adds a proxy to the store. Among equals, the store offers proxies in the order of their names.
@@ -194,7 +171,7 @@ func oneLease(c *lease.Candidate) { c.MaxLeases = 1 }
 // proxy adds a proxy that answers with h. Closing the result kills it.
 func (f *fixture) proxy(name string, h http.HandlerFunc, options ...func(*lease.Candidate)) io.Closer {
 	l := f.listen()
-	f.serve(l, func(w http.ResponseWriter, r *http.Request) {
+	f.network.Serve(l, func(w http.ResponseWriter, r *http.Request) {
 		f.seen.add(name, r.Method, r.Host)
 		h(w, r)
 	})
@@ -211,33 +188,7 @@ func (f *fixture) working(names ...string) {
 
 // relayTo is a proxy behind which every host is the site, except dead.test. Port 7 echoes, between "hi " and " bye".
 func (f *fixture) relayTo(site http.HandlerFunc) http.HandlerFunc {
-	tunnels := double.NewPipes(0)
-	f.serve(tunnels, site)
-	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Hostname() == "dead.test" {
-			w.WriteHeader(http.StatusBadGateway)
-			return
-		}
-		if r.Method != http.MethodConnect {
-			site(w, r)
-			return
-		}
-		const opened = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
-		c, _, _ := http.NewResponseController(w).Hijack()
-		switch r.URL.Port() {
-		case "7":
-			io.WriteString(c, opened+"hi ")
-			io.Copy(c, c)
-			io.WriteString(c, " bye")
-			c.Close()
-		case "443":
-			io.WriteString(c, opened)
-			tunnels.Put(context.Background(), tls.Server(c, f.siteTLS))
-		default:
-			io.WriteString(c, opened)
-			tunnels.Put(context.Background(), c)
-		}
-	}
+	return f.network.Front(site, func() *tls.Config { return f.siteTLS })
 }
 
 func text(s string) http.HandlerFunc {

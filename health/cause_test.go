@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -27,7 +28,7 @@ func TestUnreachableURLIsNamed(t *testing.T) {
 }
 
 func TestHTTP2OnlyURLIsNamed(t *testing.T) {
-	certificates := []tls.Certificate{testCertificate(t)}
+	certificates := []tls.Certificate{mocknet.Certificate()}
 	closing := func(cfg *tls.Config) string {
 		return "https://" + serve(t, func(_ context.Context, c net.Conn) { _, _ = tls.Server(c, cfg).Read(make([]byte, 4096)) })
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -69,7 +70,7 @@ func after(m misdeed, answers ...string) misdeed {
 // insideTLS puts a peer behind a handshake with the certificate that tests trust.
 func insideTLS(t *testing.T, m misdeed) misdeed {
 	t.Helper()
-	cfg := &tls.Config{Certificates: []tls.Certificate{testCertificate(t)}, MinVersion: tls.VersionTLS12}
+	cfg := &tls.Config{Certificates: []tls.Certificate{mocknet.Certificate()}, MinVersion: tls.VersionTLS12}
 	return func(ctx context.Context, c net.Conn) { m(ctx, tls.Server(c, cfg)) }
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -137,7 +138,7 @@ func TestTLS(t *testing.T) {
 	overTLS := forwardProxy(t, true, "", "")
 	// The server requires a client certificate, as a proxy and as a target.
 	cfg := &tls.Config{
-		Certificates: []tls.Certificate{testCertificate(t)}, MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert,
+		Certificates: []tls.Certificate{mocknet.Certificate()}, MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert,
 	}
 	demanding := serve(t, func(ctx context.Context, c net.Conn) {
 		_ = tls.Server(c, cfg).HandshakeContext(ctx)

@@ -134,7 +134,7 @@ func TestStaleHTTP2ConnectionCausesNoReport(t *testing.T) {
 	proxies, endpoints := fleetOf(t, 1)
 	target := newTarget(t, true, func(_ http.ResponseWriter, r *http.Request) {
 		if _, again := visitors.LoadOrStore(r.RemoteAddr, true); again {
-			proxies[0].cut()
+			proxies[0].Cut()
 		}
 	})
 	store := newStore(t, endpoints)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
@@ -25,11 +25,7 @@ import (
 // newPipes serves proxies at the other end of pipes, for as long as the test runs.
 func newPipes(t *testing.T, h http.HandlerFunc) *http.Transport {
 	t.Helper()
-	p := double.NewPipes(0)
-	s := &http.Server{Handler: h}
-	go func() { _ = s.Serve(p) }()
-	t.Cleanup(func() { _ = s.Close() })
-	return &http.Transport{DialContext: p.Dial}
+	return &http.Transport{DialContext: mocknet.InMemory(t).Everywhere(h)}
 }
 
 const page = "http://www.example.com/"

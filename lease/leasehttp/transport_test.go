@@ -80,14 +80,16 @@ func TestEveryKindOfProxy(t *testing.T) {
 				t.Run(fmt.Sprintf("%s, login %v, TLS %v", scheme, login, secure), func(t *testing.T) {
 					target := newTarget(t, secure, site)
 					f := newForward(t, scheme, "127.0.61.7")
-					f.ask = login
+					if login {
+						f.ask()
+					}
 					store := newStore(t, map[string]lease.Endpoint{"berlin": f.endpoint("berlin")})
 					rt := newTransport(t, leasehttp.Config{Store: store})
 					const requests = 3
 					// net/http drops a connection whose writing goroutine runs 50 ms late, so a series may have to be repeated.
 					poll.For(t, func() string {
 						rt.CloseIdleConnections()
-						f.conns.Store(0)
+						before := f.Usage().Connections
 						for range requests {
 							resp, body, err := get(t, rt, target.URL)
 							if err != nil {
@@ -104,7 +106,7 @@ func TestEveryKindOfProxy(t *testing.T) {
 						if diff := cmp.Diff(slices.Repeat([]string{"berlin ok"}, requests), store.said()); diff != "" {
 							t.Fatalf("reports (-want +got):\n%s", diff)
 						}
-						if got := f.conns.Load(); got != 1 {
+						if got := f.Usage().Connections - before; got != 1 {
 							return fmt.Sprintf("%d connections to the proxy for %d requests", got, requests)
 						}
 						return ""
@@ -432,9 +434,9 @@ func TestWhoFailed(t *testing.T) {
 		{name: "proxy is down", proxy: func(f *forward) { f.close() }, by: leasehttp.Proxy},
 		{name: "proxy is down, TLS", secure: true, proxy: func(f *forward) { f.close() }, by: leasehttp.Proxy},
 		{name: "socks5 is down", scheme: "socks5", proxy: func(f *forward) { f.close() }, by: leasehttp.Proxy},
-		{name: "wrong login", proxy: func(f *forward) { f.ask = true }, by: leasehttp.Proxy, status: 407},
-		{name: "wrong login, TLS", secure: true, proxy: func(f *forward) { f.ask = true }, by: leasehttp.Proxy, status: 407},
-		{name: "wrong login, socks5", scheme: "socks5", proxy: func(f *forward) { f.ask = true }, by: leasehttp.Proxy},
+		{name: "wrong login", proxy: (*forward).ask, by: leasehttp.Proxy, status: 407},
+		{name: "wrong login, TLS", secure: true, proxy: (*forward).ask, by: leasehttp.Proxy, status: 407},
+		{name: "wrong login, socks5", scheme: "socks5", proxy: (*forward).ask, by: leasehttp.Proxy},
 		{name: "a proxy's certificate", scheme: "https", distrust: true, by: leasehttp.Proxy},
 		{name: "refused", secure: true, proxy: func(f *forward) {
 			f.answer = func(w http.ResponseWriter, _ *http.Request) bool { w.WriteHeader(http.StatusForbidden); return true }

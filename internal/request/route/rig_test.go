@@ -18,7 +18,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/route"
-	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
@@ -29,8 +29,8 @@ type rig struct {
 	*testing.T
 	*route.Router
 	store   *store
-	proxies sync.Map // *double.Pipes by address
-	seen    events   // the proxy of each request that has reached a site
+	network *mocknet.Network
+	seen    events // the proxy of each request that has reached a site
 }
 
 type events struct {
@@ -98,10 +98,10 @@ func run(t *testing.T, gateway bool, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		m, err := lease.NewMemory(lease.Config{})
 		testenv.Check(t, err)
-		f := &rig{T: t, store: &store{Memory: m}}
+		f := &rig{T: t, store: &store{Memory: m}, network: mocknet.InMemory(t)}
 		f.Router = route.New(route.Config{
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
-			Base: &http.Transport{DialContext: f.dial}, Logger: slog.New(slog.DiscardHandler),
+			Base: &http.Transport{DialContext: f.network.DialOwn}, Logger: slog.New(slog.DiscardHandler),
 		})
 		ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 		var running sync.WaitGroup
@@ -131,21 +131,9 @@ func (f *rig) openLeases() (open int) {
 	return open
 }
 
-func (f *rig) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	l, _ := f.proxies.Load(address)
-	return l.(*double.Pipes).Dial(ctx, network, address)
-}
-
-func (f *rig) serve(h http.HandlerFunc) *double.Pipes {
-	l, s := double.NewPipes(0), &http.Server{Handler: h}
-	go s.Serve(l)
-	f.Cleanup(func() { s.Close() })
-	return l
-}
-
 // proxy adds or replaces a proxy that answers with h. Among equals, the store offers proxies in the order of their names.
 func (f *rig) proxy(name string, h http.HandlerFunc, options ...func(*lease.Candidate)) {
-	f.proxies.Store(name+".test:3128", f.serve(h))
+	f.network.Serve(f.network.Listen(name+".test:3128"), h)
 	c := lease.Candidate{
 		Key: "default/" + name, Healthy: true, MaxLeases: 100, Attributes: map[string]string{"name": name},
 		Endpoint: lease.Endpoint{Namespace: "default", Name: name, Scheme: "http", Host: name + ".test", Port: 3128},
@@ -168,23 +156,10 @@ func (f *rig) site(name string, h http.HandlerFunc, options ...func(*lease.Candi
 
 // relay returns a proxy behind which every host answers with h, except dead.test.
 func (f *rig) relay(name string, h http.HandlerFunc) http.HandlerFunc {
-	site := func(w http.ResponseWriter, r *http.Request) {
+	return f.network.Front(func(w http.ResponseWriter, r *http.Request) {
 		f.seen.add(name)
 		h(w, r)
-	}
-	tunnels := f.serve(site)
-	return func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Hostname() == "dead.test":
-			w.WriteHeader(http.StatusBadGateway)
-		case r.Method == http.MethodConnect:
-			c, _, _ := http.NewResponseController(w).Hijack()
-			io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
-			tunnels.Put(context.Background(), c)
-		default:
-			site(w, r)
-		}
-	}
+	}, nil)
 }
 
 func (f *rig) working(names ...string) {
@@ -207,11 +182,7 @@ func status(code int) http.HandlerFunc {
 func silent(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
 // hangUp confirms a tunnel and closes it, as proxies do that confirm before they have connected.
-func hangUp(w http.ResponseWriter, _ *http.Request) {
-	c, _, _ := http.NewResponseController(w).Hijack()
-	io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
-	c.Close()
-}
+func hangUp(w http.ResponseWriter, r *http.Request) { mocknet.Raw(mocknet.Confirmation)(w, r) }
 
 // to returns a request for a target in a session, which may be empty.
 func to(target, session string) route.Request {

@@ -18,6 +18,7 @@ const maxPage = 16 << 20
 func (w *World) Client(proxyURL string) *http.Client {
 	transport := &http.Transport{
 		Proxy:           func(*http.Request) (*url.URL, error) { return url.Parse(proxyURL) },
+		DialContext:     w.net.Dial,
 		TLSClientConfig: &tls.Config{RootCAs: w.Roots, MinVersion: tls.VersionTLS12},
 	}
 	w.t.Cleanup(transport.CloseIdleConnections)

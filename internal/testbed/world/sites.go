@@ -3,8 +3,6 @@ package world
 import (
 	"crypto/tls"
 	"fmt"
-	"io"
-	"log"
 	"net"
 	"net/http"
 	"net/url"
@@ -13,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 // Sites are all web sites of a world. The text of every page is the visitor's address. The methods may run concurrently.
@@ -67,23 +65,17 @@ const (
 )
 
 func (w *World) startSites() *Sites {
-	plain, secure := w.listen("127.0.0.1:0"), w.listen("127.0.0.1:0")
+	plain, secure := w.net.Listen(mocknet.AnyPort), w.net.Listen(mocknet.AnyPort)
 	s := &Sites{
 		addresses: map[string]string{"80": plain.Addr().String(), "443": secure.Addr().String()},
 		limits:    map[string]Limit{}, visitors: map[visitor]standing{},
 	}
-	server := newServer(s.serve)
-	server.TLSConfig = w.tls.Clone()
-	server.TLSConfig.NextProtos = []string{"h2", "http/1.1"}
-	server.TLSConfig.GetConfigForClient = s.greet
-	go func() { _ = server.Serve(plain) }()
-	go func() { _ = server.ServeTLS(secure, "", "") }()
-	w.t.Cleanup(func() { _ = server.Close() })
+	settings := w.tls.Clone()
+	settings.NextProtos = []string{"h2", "http/1.1"}
+	settings.GetConfigForClient = s.greet
+	w.net.Serve(plain, s.serve)
+	w.net.Serve(tls.NewListener(secure, settings), s.serve)
 	return s
-}
-
-func newServer(h http.HandlerFunc) *http.Server {
-	return &http.Server{Handler: h, ReadHeaderTimeout: poll.Patience, ErrorLog: log.New(io.Discard, "", 0)}
 }
 
 // resolve returns the listener of a site. Other destinations must be loopback addresses.

@@ -2,15 +2,13 @@ package world
 
 import (
 	"cmp"
-	"context"
-	"encoding/base64"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httputil"
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 // LoginFormats returns the logins that seven vendors accept, by the vendor's name, as patterns for "user:password". The account is
@@ -35,15 +33,7 @@ func LoginFormats() map[string]string {
 const VendorPassword = "s3same77"
 
 // Answer is what a vendor does in place of serving a request.
-type Answer struct {
-	// Status is that of an HTTP answer, whose body quotes the login. A SOCKS5 client gets a refusal. Without a status, the vendor
-	// closes the connection.
-	Status int
-	// Header is a line such as "X-Error: no peer". Defaults to none.
-	Header string
-	// Hang makes the vendor stay silent until the client leaves.
-	Hang bool
-}
+type Answer = mocknet.Answer
 
 // VendorConfig describes a vendor.
 type VendorConfig struct {
@@ -62,7 +52,7 @@ type Vendor struct {
 
 	cfg    VendorConfig
 	format *regexp.Regexp
-	sites  *Sites
+	world  *World
 
 	mu       sync.Mutex
 	byID     map[string]*vendorExit
@@ -72,7 +62,7 @@ type Vendor struct {
 }
 
 type vendorExit struct {
-	Proxy
+	address string
 	country string
 	dead    *Answer
 }
@@ -80,21 +70,11 @@ type vendorExit struct {
 // StartVendor starts a vendor.
 func (w *World) StartVendor(c VendorConfig) *Vendor {
 	w.t.Helper()
-	l := newMeter(w.listen(w.Address(100+int(w.proxies.Add(1))) + ":0"))
-	w.t.Cleanup(func() { _ = l.Close() })
 	v := &Vendor{
-		Address: l.Addr().String(), cfg: c, format: regexp.MustCompile("^" + c.Format + "$"), sites: w.Sites,
+		cfg: c, format: regexp.MustCompile("^" + c.Format + "$"), world: w,
 		byID: map[string]*vendorExit{}, exits: map[string]*vendorExit{},
 	}
-	if c.Scheme != "socks5h" {
-		go func() { _ = newServer(v.serveHTTP).Serve(l) }()
-		return v
-	}
-	go func(ctx context.Context) {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go v.serveSOCKS(ctx, socksClient{c})
-		}
-	}(w.t.Context())
+	v.Address = w.net.StartProxy(mocknet.ProxyConfig{Scheme: c.Scheme, Address: w.nextProxyAddress(), Admit: v.admit}).Address()
 	return v
 }
 
@@ -126,64 +106,23 @@ func (v *Vendor) Requests() int {
 	return v.requests
 }
 
-// choose returns the exit for a login, or the answer that takes its place.
-func (v *Vendor) choose(login string) (*Proxy, *Answer) {
+// admit chooses the exit for a login, or the answer that takes its place.
+func (v *Vendor) admit(user, password string) mocknet.Admission {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.requests++
-	parts := v.format.FindStringSubmatch(login)
+	parts := v.format.FindStringSubmatch(user + ":" + password)
 	if parts == nil || v.refusal != nil {
-		return nil, cmp.Or(v.refusal, &Answer{Status: http.StatusProxyAuthRequired})
+		return mocknet.Admission{Answer: cmp.Or(v.refusal, &Answer{Status: http.StatusProxyAuthRequired}), AtLogin: true}
 	}
 	id := parts[v.format.SubexpIndex("id")]
 	e := v.byID[id] // a new country within a session is ignored, as some vendors do
 	if n := len(v.exits); e == nil || id == "" {
-		e = &vendorExit{Proxy: Proxy{Exit: fmt.Sprintf("127.32.%d.%d", n/250, n%250+1), sites: v.sites}}
+		e = &vendorExit{address: fmt.Sprintf("127.32.%d.%d", n/250, n%250+1)}
 		if e.country = strings.ToLower(parts[v.format.SubexpIndex("country")]); v.cfg.Dead != nil {
 			e.dead = v.cfg.Dead(n)
 		}
-		v.byID[id], v.exits[e.Exit] = e, e
+		v.byID[id], v.exits[e.address] = e, e
 	}
-	return &e.Proxy, e.dead
-}
-
-func (v *Vendor) serveHTTP(w http.ResponseWriter, r *http.Request) {
-	login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
-	switch exit, a := v.choose(string(login)); {
-	case a == nil && r.Method == http.MethodConnect:
-		exit.tunnel(w, r)
-	case a == nil:
-		transport := &http.Transport{DialContext: exit.dial, DisableCompression: true, DisableKeepAlives: true}
-		(&httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: transport, ErrorLog: newServer(nil).ErrorLog}).ServeHTTP(w, r)
-	case a.Hang:
-		<-r.Context().Done()
-	case a.Status == 0:
-		panic(http.ErrAbortHandler)
-	default:
-		if name, value, ok := strings.Cut(a.Header, ": "); ok {
-			w.Header().Set(name, value)
-		}
-		http.Error(w, "no service for "+string(login), a.Status)
-	}
-}
-
-func (v *Vendor) serveSOCKS(ctx context.Context, c socksClient) {
-	defer c.Close()
-	var exit *Proxy
-	var a *Answer
-	accepted := c.login(func(user, password string) bool {
-		exit, a = v.choose(user + ":" + password)
-		return exit != nil
-	})
-	switch {
-	case !accepted:
-	case a == nil:
-		exit.connectSOCKS(ctx, c)
-	case a.Hang:
-		_, _ = io.Copy(io.Discard, c)
-	default:
-		if c.destination(); a.Status != 0 {
-			c.reply(socksUnreachable)
-		}
-	}
+	return mocknet.Admission{Dial: v.world.dialFrom(e.address, 0), Answer: e.dead}
 }

@@ -2,7 +2,7 @@
 // their own, and the real program in front of them. Everything ends with the test.
 //
 // The sites have the names that [Host] returns. Only the world's proxies resolve them, so a client that bypasses the proxies gets
-// no page.
+// no page. The network and the protocols of the proxies are those of package mocknet.
 package world
 
 import (
@@ -10,12 +10,12 @@ import (
 	"crypto/x509"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -39,7 +39,8 @@ type World struct {
 
 	t       testing.TB
 	dir     string
-	network string // a prefix of loopback addresses, such as 127.7.8.
+	net     *mocknet.Network
+	prefix  string // of loopback addresses, such as 127.7.8.
 	proxies atomic.Int32
 	tls     *tls.Config
 }
@@ -47,14 +48,20 @@ type World struct {
 // New starts the sites, without limits.
 func New(t testing.TB) *World {
 	t.Helper()
-	w := &World{t: t, dir: t.TempDir(), network: fmt.Sprintf("127.%d.%d.", 64+rand.IntN(190), rand.IntN(256))}
+	return On(t, mocknet.Loopback(t))
+}
+
+// On is like [New] for any network. Other programs, such as a fleet, cannot reach a world in memory.
+func On(t testing.TB, n *mocknet.Network) *World {
+	t.Helper()
+	w := &World{t: t, dir: t.TempDir(), net: n, prefix: fmt.Sprintf("127.%d.%d.", 64+rand.IntN(190), rand.IntN(256))}
 	w.certify()
 	w.Sites = w.startSites()
 	return w
 }
 
 // Address returns loopback address i of this world, from 1 to 254. Proxies take those above 100.
-func (w *World) Address(i int) string { return fmt.Sprint(w.network, i) }
+func (w *World) Address(i int) string { return fmt.Sprint(w.prefix, i) }
 
 // Write replaces a file in the world's folder atomically, and returns its path.
 func (w *World) Write(name, text string) string {
@@ -63,11 +70,4 @@ func (w *World) Write(name, text string) string {
 	testenv.Check(w.t, os.WriteFile(path+".new", []byte(text), 0o600))
 	testenv.Check(w.t, os.Rename(path+".new", path))
 	return path
-}
-
-func (w *World) listen(address string) net.Listener {
-	w.t.Helper()
-	l, err := net.Listen("tcp", address)
-	testenv.Check(w.t, err)
-	return l
 }

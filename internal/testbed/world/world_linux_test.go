@@ -6,13 +6,21 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestSitesLimitAndBanByExit(t *testing.T) {
-	w := New(t)
+	t.Run("loopback", func(t *testing.T) { checkLimitAndBan(t, New(t)) })
+	t.Run("in memory", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { checkLimitAndBan(t, On(t, mocknet.InMemory(t))) })
+	})
+}
+
+func checkLimitAndBan(t *testing.T, w *World) {
 	w.Sites.Limit(Host(0), Limit{Interval: time.Hour, Burst: 2, BanAfter: 2})
 	for _, scheme := range []string{"http", "socks5h"} {
 		p := w.StartProxy(ProxyConfig{Scheme: scheme})
@@ -44,13 +52,14 @@ func TestLimitAllowsItsRate(t *testing.T) {
 }
 
 func TestUsageCountsEveryByte(t *testing.T) {
-	p := New(t).StartProxy(ProxyConfig{})
-	c, err := net.Dial("tcp", p.listener.Addr().String())
+	w := New(t)
+	p := w.StartProxy(ProxyConfig{})
+	c, err := net.Dial("tcp", p.Address())
 	testenv.Check(t, err)
 	defer c.Close()
 	up, _ := fmt.Fprintf(c, "CONNECT %s:80 HTTP/1.0\r\n\r\nGET / HTTP/1.0\r\n\r\n", Host(0))
 	down, _ := io.Copy(io.Discard, c)
-	if got, want := p.Usage(), (Usage{1, int64(up), down}); got != want || len(p.sites.Hits()) != 1 {
-		t.Errorf("got %+v for %d pages, want %+v for one", got, len(p.sites.Hits()), want)
+	if got, want := p.Usage(), (Usage{Connections: 1, Up: int64(up), Down: down}); got != want || len(w.Sites.Hits()) != 1 {
+		t.Errorf("got %+v for %d pages, want %+v for one", got, len(w.Sites.Hits()), want)
 	}
 }

@@ -1,8 +1,8 @@
-package world
+package mocknet
 
 import (
-	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 )
 
@@ -16,14 +16,9 @@ type Usage struct {
 // meter is a listener that counts the usage of its connections, and closes them with itself.
 type meter struct {
 	net.Listener
-	open                  context.Context
-	end                   context.CancelFunc
 	connections, up, down atomic.Int64
-}
-
-func newMeter(l net.Listener) *meter {
-	open, end := context.WithCancel(context.Background())
-	return &meter{Listener: l, open: open, end: end}
+	open                  sync.Map // of *meteredConn
+	closed                atomic.Bool
 }
 
 func (m *meter) usage() Usage { return Usage{m.connections.Load(), m.up.Load(), m.down.Load()} }
@@ -34,19 +29,30 @@ func (m *meter) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	m.connections.Add(1)
-	return &meteredConn{Conn: c, meter: m, forget: context.AfterFunc(m.open, func() { _ = c.Close() })}, nil
+	metered := &meteredConn{Conn: c, meter: m}
+	m.open.Store(metered, nil)
+	if m.closed.Load() { // Close may have missed it
+		_ = metered.Close()
+	}
+	return metered, nil
+}
+
+func (m *meter) cut() {
+	for c := range m.open.Range {
+		_ = c.(*meteredConn).Close()
+	}
 }
 
 func (m *meter) Close() error {
-	defer m.end()
+	m.closed.Store(true)
+	defer m.cut()
 	return m.Listener.Close()
 }
 
 type meteredConn struct {
 	net.Conn
-	meter  *meter
-	forget func() bool
-	bytes  atomic.Int64
+	meter *meter
+	bytes atomic.Int64
 }
 
 func (c *meteredConn) Read(b []byte) (int, error) {
@@ -65,6 +71,6 @@ func (c *meteredConn) Write(b []byte) (int, error) {
 }
 
 func (c *meteredConn) Close() error {
-	c.forget()
+	c.meter.open.Delete(c)
 	return c.Conn.Close()
 }
