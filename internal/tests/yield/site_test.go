@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -249,9 +250,7 @@ func (s *site) get(ctx context.Context, from int, host, path string, header http
 		got.text, got.size = pageText(path), cmp.Or(a.size, 3000)
 	}
 	if r.announced != nil {
-		for name, value := range a.header {
-			r.announced[name] = value
-		}
+		maps.Copy(r.announced, a.header)
 		got.header = r.announced
 	}
 	return got, sleep(ctx, took)
