@@ -61,7 +61,7 @@ func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to addr
 
 // refusePlain answers a request that has no response.
 func (g *Gateway) refusePlain(w http.ResponseWriter, req *http.Request, err error) {
-	g.refuseRequest(w, req, routeRefusal(routeOf(req), err))
+	g.refuseRequest(w, req, g.routeRefusal(routeOf(req), err, req.Context().Err() != nil))
 }
 
 // routeTransport sends a request along the route in its context.

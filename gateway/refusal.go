@@ -62,9 +62,15 @@ func prohibited(format string, args ...any) *refusal {
 	return &refusal{status: http.StatusForbidden, kind: "destination_ip_prohibited", text: fmt.Sprintf(format, args...)}
 }
 
-// routeRefusal is the refusal of a route that has failed. It is noted in the session.
-func routeRefusal(way *route.Route, err error) (r *refusal) {
+// routeRefusal is the refusal of a route that has failed. It is noted in the session. ended reports whether the context of the route
+// has ended, which makes any error a consequence.
+func (g *Gateway) routeRefusal(way *route.Route, err error, ended bool) (r *refusal) {
 	switch failure, ok := errors.AsType[*route.Error](err); {
+	case ended && g.ctx.Err() != nil:
+		r = refusalOf(errors.New("the gateway is shutting down"))
+	case ended:
+		r = refusalOf(fmt.Errorf("the client has left before the answer: %w", err))
+		r.cause = "abandoned"
 	case ok && (failure.By == route.Fleet || dial.IsLocal(err)):
 		r = refusalOf(failure.Err)
 	case !ok, failure.By == route.Client:

@@ -39,9 +39,10 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 	defer g.end(&v)
 	ctx, stopWatching := c.watch(ctx)
 	t, err := v.Tunnel(ctx, to.String())
+	ended := ctx.Err() != nil
 	stopWatching()
 	if err != nil {
-		return routeRefusal(v.Route, err)
+		return g.routeRefusal(v.Route, err, ended)
 	}
 	if _, err := c.Write(p.opened(v.Lease())); err == nil {
 		t.Relay(g.ctx, forward.End{Conn: c.Conn, Ahead: c.ahead})

@@ -33,7 +33,7 @@ func (p *Process) NewGateway() (*Gateway, error) {
 		results: byValue(results, traffic.OK, traffic.Forbidden, traffic.RateLimited, traffic.SiteError, traffic.Failed, traffic.Broken,
 			traffic.NoProxy, traffic.Canceled, traffic.Unused, traffic.Rejected),
 		refusals: byValue(refusals, "login", "forbidden", "bad_request", "no_match", "unhealthy", "in_cooldown", "at_capacity", "paced",
-			"byte_limit", "session_limit", "unavailable", "proxy_failed", "timeout"),
+			"byte_limit", "session_limit", "unavailable", "abandoned", "proxy_failed", "timeout"),
 		attempts:  prometheus.NewCounter(opts("attempts_total", "Proxies that the ended tunnels and requests have tried.")),
 		sent:      bytes.WithLabelValues("sent"),
 		received:  bytes.WithLabelValues("received"),

@@ -39,7 +39,8 @@ type Request struct {
 	Tunnel bool
 	Result Result
 	// Refusal is why the gateway has answered in place of the site, or empty: login, forbidden, bad_request, no_match, unhealthy,
-	// in_cooldown, at_capacity, paced, byte_limit, session_limit, unavailable, proxy_failed or timeout.
+	// in_cooldown, at_capacity, paced, byte_limit, session_limit, unavailable, proxy_failed or timeout. It is abandoned if the
+	// client has left before any answer.
 	Refusal string
 	// Status is that of the site's response, or 0.
 	Status   int
