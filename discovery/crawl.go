@@ -29,7 +29,10 @@ type crawl struct {
 	Worst       []worstProxy
 }
 
-type crawlTarget struct{ Name, Tone, State, Rate, Learned, Usable, Bytes string }
+type crawlTarget struct {
+	Name, Tone, State, Rate, Usable, Bytes string
+	Learned                                []string
+}
 
 type worstProxy struct {
 	Name, Href, Success, Attempts string
@@ -87,7 +90,8 @@ func (a *api) crawlTargets(s traffic.Summary, available lease.Availability, diag
 		c := recent[d.Target]
 		delete(recent, d.Target)
 		row := crawlTargetOf(d, c, available.Healthy)
-		if row.Learned = learned[d.Target]; c.Successes > c.Tunneled {
+		row.Learned = limitsOf(learned[d.Target])
+		if c.Successes > c.Tunneled {
 			row.Rate = grouped(int64(float64(c.Pages())/minutes + 0.5))
 		}
 		rows = append(rows, row)
@@ -117,14 +121,32 @@ func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarg
 	return t
 }
 
-func (a *api) learnedPaces() map[string]string {
-	paces := map[string]string{}
+func (a *api) learnedPaces() map[string]lease.LearnedPace {
+	paces := map[string]lease.LearnedPace{}
 	if store, ok := a.Leases.(targetStore); ok {
 		for _, p := range store.Paces() {
-			paces[p.Target] = millis(p.Interval.Milliseconds())
+			paces[p.Target] = p
 		}
 	}
 	return paces
+}
+
+// limitsOf returns a line for each limit of a target.
+func limitsOf(p lease.LearnedPace) (lines []string) {
+	if interval := millis(p.Interval.Milliseconds()); interval != "" {
+		lines = append(lines, "learned pace: "+interval+" per proxy")
+	}
+	if p.AtOnce > 0 {
+		lines = append(lines, "learned limit: "+grouped(p.AtOnce)+" at once per proxy")
+	}
+	if q := p.Quota; q.Limit > 0 {
+		line := "quota: " + grouped(q.Remaining) + " of " + grouped(q.Limit) + " left"
+		if q.Reset > 0 {
+			line += ", renewed in " + span(max(q.Reset, time.Second))
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 func (a *api) worstProxy(r traffic.Row) worstProxy {

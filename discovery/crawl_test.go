@@ -103,6 +103,25 @@ func TestFewFindingsLeaveTheHeadlineToABroadCrawl(t *testing.T) {
 	})
 }
 
+// pacedStore is a lease store that has learned something.
+type pacedStore struct {
+	*lease.Memory
+	paces []lease.LearnedPace
+}
+
+func (s pacedStore) Paces() []lease.LearnedPace { return s.paces }
+
+func TestPageShowsLimitsAndQuotas(t *testing.T) {
+	c := newCrawling(t, 1)
+	c.Leases = pacedStore{c.store, []lease.LearnedPace{
+		{Target: "api.test", Quota: lease.Quota{Limit: 5000, Remaining: 12, Reset: 42 * time.Second}},
+		{Target: "shop.test", Interval: time.Second / 2, AtOnce: 2},
+	}}
+	c.count(0, "api.test", traffic.Counts{Requests: 1, Successes: 1})
+	c.count(0, "shop.test", traffic.Counts{Requests: 1, Successes: 1})
+	c.says("/", "api.test quota: 12 of 5,000 left, renewed in 42 s", "shop.test learned pace: 500 ms per proxy learned limit: 2 at once per proxy")
+}
+
 func TestTargetsOfProgramsThatLeaseByThemselves(t *testing.T) {
 	c := newCrawling(t, 1)
 	g, err := c.store.Acquire(t.Context(), lease.Request{Target: "shop.test"})

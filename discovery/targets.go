@@ -49,10 +49,7 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 		}
 	}
 	for _, p := range store.Paces() {
-		row(p.Target).Learned = &wire.Pace{
-			IntervalSeconds: p.Interval.Round(time.Millisecond).Seconds(), RefusedAtSeconds: p.RefusedAt.Round(time.Millisecond).Seconds(),
-			SlowedAt: instant(p.Slowed),
-		}
+		showLearned(row(p.Target), p)
 	}
 	available, known := a.availability()
 	for _, t := range a.counted().Targets {
@@ -66,6 +63,19 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 	}
 	names := slices.Sorted(maps.Keys(byName))
 	return wire.TargetList{At: instant(time.Now()), Targets: showEach(names, func(name string) wire.TargetInfo { return *byName[name] })}
+}
+
+func showLearned(t *wire.TargetInfo, p lease.LearnedPace) {
+	seconds := func(d time.Duration) float64 { return d.Round(time.Millisecond).Seconds() }
+	t.AtOnce = p.AtOnce
+	if p.Interval > 0 {
+		t.Learned = &wire.Pace{
+			IntervalSeconds: seconds(p.Interval), RefusedAtSeconds: seconds(p.RefusedAt), SlowedAt: instant(p.Slowed), Confirmed: p.Confirmed,
+		}
+	}
+	if q := p.Quota; q.Limit > 0 {
+		t.Quota = &wire.Quota{Limit: q.Limit, Remaining: q.Remaining, ResetSeconds: seconds(max(q.Reset, 0)), Shared: q.Shared}
+	}
 }
 
 func (a *api) listSigns(w http.ResponseWriter, r *http.Request) error {

@@ -20,6 +20,8 @@ type (
 	TargetRule = wire.TargetRule
 	// Pace is what the server has learned from the rate limits of a target.
 	Pace = wire.Pace
+	// Quota is a limit that a target states.
+	Quota = wire.Quota
 )
 
 var (

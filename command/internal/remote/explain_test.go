@@ -10,6 +10,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -232,7 +233,7 @@ func TestExplainTarget(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
-	if got := calling(t, c, "get", "targets").stdout; !strings.HasSuffix(got, "failing   block_page\n") {
+	if got := calling(t, c, "get", "targets").stdout; !strings.HasSuffix(got, "failing   block_page   -       -         -\n") {
 		t.Errorf("the list: %q", got)
 	}
 	if got := calling(t, c, "explain", "target/news.test"); got.code != cli.ExitFailure || !strings.Contains(got.stderr, "get targets") {
@@ -248,6 +249,39 @@ func TestExplainTarget(t *testing.T) {
 	}
 	if got := calling(t, c, "explain", "target/api", "-n", "default"); !strings.HasPrefix(got.stdout, "Target api") {
 		t.Errorf("the target beside it: %+v", got)
+	}
+}
+
+// pacedStore is a lease store that has learned something.
+type pacedStore struct {
+	*lease.Memory
+	paces []lease.LearnedPace
+}
+
+func (s pacedStore) Paces() []lease.LearnedPace { return s.paces }
+
+func TestQuotasAndLimitsAtOnceAreShown(t *testing.T) {
+	c := api(t)
+	c.Leases = pacedStore{c.Leases.(*lease.Memory), []lease.LearnedPace{
+		{Target: "api.test", Quota: lease.Quota{Limit: 100, Remaining: 12, Reset: 89500 * time.Millisecond}},
+		{Target: "key.test", Quota: lease.Quota{Limit: 60, Shared: true}},
+		{Target: "shop.test", Interval: time.Second, Confirmed: true, AtOnce: 2},
+	}}
+	for command, want := range map[string][]string{
+		"explain target/api.test":  {"Usable proxies - Stated quota 12 of 100 left, renewed in 1m30s $"},
+		"explain target/key.test":  {"Stated quota 0 of 60 left, for all addresses together $"},
+		"explain target/shop.test": {"Learned pace 1s for each proxy Learned limit 2 at once for each proxy $"},
+		"get targets":              {"FINDING QUOTA RENEWED AT ONCE api.test - - ", "12 of 100 left in 1m30s - key.test", "- - 2 $"},
+		"get targets -o json": {
+			`"name": "api.test", "quota": { "limit": 100, "remaining": 12, "resetSeconds": 89.5 }`, `"confirmed": true }, "atOnce": 2`,
+		},
+	} {
+		got := strings.Join(strings.Fields(calling(t, c, strings.Fields(command)...).stdout), " ") + " $"
+		for _, part := range want {
+			if !strings.Contains(got, part) {
+				t.Errorf("%s: %q is missing in %q", command, part, got)
+			}
+		}
 	}
 }
 

@@ -69,10 +69,27 @@ func printTarget(w io.Writer, t client.TargetInfo) error {
 	if t.Learned != nil {
 		line("Learned pace     %s for each proxy", formatInterval(t.Learned.IntervalSeconds))
 	}
+	if t.AtOnce > 0 {
+		line("Learned limit    %d at once for each proxy", t.AtOnce)
+	}
+	if t.Quota != nil {
+		line("Stated quota     %s", describeQuota(t.Quota))
+	}
 	if t.Rule != nil {
 		line("Rule             %s", formatRule(t.Rule))
 		line("Signs            %s", formatSigns(t.Rule))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func describeQuota(q *client.Quota) string {
+	text := formatQuota(q)
+	if q.ResetSeconds > 0 {
+		text += ", renewed " + formatReset(q)
+	}
+	if q.Shared {
+		text += ", for all addresses together"
+	}
+	return text
 }

@@ -40,7 +40,7 @@ func TestTrafficInTables(t *testing.T) {
 		var out strings.Builder
 		err := (&table{header: l.header}).print(&out, l.items[0].rows)
 		if got := out.String(); err != nil || strings.ContainsAny(got, "\x1b\u202e") || strings.Count(got, "\n") != 2 ||
-			!strings.HasSuffix(strings.TrimSuffix(strings.Join(strings.Fields(got), " "), " - - -"), "1000 99% 2 3 1.0 MB") {
+			!strings.HasSuffix(strings.TrimSuffix(strings.Join(strings.Fields(got), " "), " - - - - - -"), "1000 99% 2 3 1.0 MB") {
 			t.Errorf("%q, %v", got, err)
 		}
 	}

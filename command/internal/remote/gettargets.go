@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ func newGetTargets(c *connection) *cobra.Command {
 		Short:   "List the busiest targets with their traffic, rules, learned paces and findings",
 		Long: `targets lists the limits of each rule, and each target that has limited the rate within the last hour. LEARNED is
 the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.
+QUOTA is what the site has last stated, and RENEWED its reset. AT ONCE is the learned limit on the requests that one
+proxy has under way.
 
 The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
 is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it. SIGNS are the
@@ -41,18 +44,21 @@ the remedy.`,
 }
 
 func targetListing(list client.TargetList) listing {
-	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(), []string{"SIGNS", "STATE", "FINDING"})
+	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(),
+		[]string{"SIGNS", "STATE", "FINDING", "QUOTA", "RENEWED", "AT ONCE"})
 	l := listing{document: list, header: header, empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
 	for _, t := range list.Targets {
 		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
 		usable := usableProxies(t)
 		last := append(trafficCells(t.Traffic, t.Traffic.Requests), formatSigns(t.Rule))
 		last = append(last, diagnosisCells(t)...)
+		quota, renewed, atOnce := formatQuota(t.Quota), formatReset(t.Quota), formatAtOnce(t.AtOnce)
 		cells := func(learned string) []string {
-			return append([]string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}, last...)
+			first := []string{t.Name, rule, learned, formatInterval(pace.RefusedAtSeconds), ago(list.At, pace.SlowedAt), usable}
+			return slices.Concat(first, last, []string{quota, renewed, atOnce})
 		}
 		learned := formatInterval(pace.IntervalSeconds)
-		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(last...),
+		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(last...) + quota + atOnce,
 			rows: [][]string{cells(learned)}, gone: cells("ended")})
 	}
 	return l
@@ -108,6 +114,28 @@ func formatSigns(r *client.TargetRule) string {
 		}
 	}
 	return cmp.Or(strings.Join(signs, ","), "-")
+}
+
+func formatQuota(q *client.Quota) string {
+	if q == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%d of %d left", q.Remaining, q.Limit)
+}
+
+// formatReset returns when a quota, which may be nil, is renewed.
+func formatReset(q *client.Quota) string {
+	if q == nil || q.ResetSeconds == 0 {
+		return "-"
+	}
+	return "in " + formatInterval(math.Ceil(q.ResetSeconds))
+}
+
+func formatAtOnce(requests int) string {
+	if requests == 0 {
+		return "-"
+	}
+	return fmt.Sprint(requests)
 }
 
 func formatInterval(seconds float64) string {

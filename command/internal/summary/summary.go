@@ -27,29 +27,48 @@ type Crawl struct {
 	Diagnoses []traffic.Diagnosis
 }
 
-// Print prints a table of the busiest sites and the sum of the others, and then the most important findings. Answers that are no
-// pages and tunnels, whose pages are unknown, have columns if there were some.
+// none is the cell of a value that a site does not have.
+const none = "-"
+
+// column is one column of the table. One with an empty value is left out if all its cells have that.
+type column struct {
+	title string
+	cell  func(traffic.Row) any
+	empty string
+}
+
+func (c Crawl) columns() []column {
+	return []column{
+		{"SITE", func(r traffic.Row) any { return cli.Printable(r.Name) }, ""},
+		{"PAGES", func(r traffic.Row) any { return r.Total.Pages() }, ""},
+		{"REFUSALS", func(r traffic.Row) any { return r.Total.Bans + r.Total.RateLimits }, ""},
+		{"FAILED", func(r traffic.Row) any { return r.Total.Requests - r.Total.Successes }, ""},
+		{"PACE", func(r traffic.Row) any { return c.pace(r.Name) }, ""},
+		{"BYTES", func(r traffic.Row) any { return amount.Bytes(r.Total.Sent + r.Total.Received) }, ""},
+		{"TUNNELS", func(r traffic.Row) any { return r.Total.Tunneled }, "0"},
+		{"3XX/4XX", func(r traffic.Row) any { return r.Total.Pageless }, "0"},
+		{"AT ONCE", func(r traffic.Row) any { return atOnce(c.learned(r.Name)) }, none},
+		{"QUOTA", func(r traffic.Row) any { return quota(c.learned(r.Name).Quota) }, none},
+	}
+}
+
+// Print prints a table of the busiest sites and the sum of the others, and then the most important findings.
 func (c Crawl) Print(w io.Writer) {
 	rows := busiest(c.Targets)
-	var total traffic.Counts
-	for _, r := range rows {
-		total = total.Plus(r.Total)
+	lines := make([][]string, 1+len(rows))
+	for _, col := range c.columns() {
+		filled := func(r traffic.Row) bool { return fmt.Sprint(col.cell(r)) != col.empty }
+		if col.empty != "" && !slices.ContainsFunc(rows, filled) {
+			continue
+		}
+		lines[0] = append(lines[0], col.title)
+		for i, r := range rows {
+			lines[1+i] = append(lines[1+i], fmt.Sprint(col.cell(r)))
+		}
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	line := func(tunnels, pageless any, cells ...any) {
-		if total.Tunneled > 0 {
-			cells = append(cells, tunnels)
-		}
-		if total.Pageless > 0 {
-			cells = append(cells, pageless)
-		}
-		fmt.Fprintf(table, strings.Repeat("%v\t", len(cells)-1)+"%v\n", cells...)
-	}
-	line("TUNNELS", "3XX/4XX", "SITE", "PAGES", "REFUSALS", "FAILED", "PACE", "BYTES")
-	for _, r := range rows {
-		n := r.Total
-		line(n.Tunneled, n.Pageless, cli.Printable(r.Name), n.Pages(), n.Bans+n.RateLimits, n.Requests-n.Successes, c.pace(r.Name),
-			amount.Bytes(n.Sent+n.Received))
+	for _, cells := range lines {
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
 	}
 	_ = table.Flush() // there is no other place to report it
 	c.printFindings(w)
@@ -84,14 +103,37 @@ func busiest(targets []traffic.Row) (rows []traffic.Row) {
 	return rows
 }
 
+// learned returns what the fleet has learned about a target, or the zero value.
+func (c Crawl) learned(target string) lease.LearnedPace {
+	if i := slices.IndexFunc(c.Paces, func(p lease.LearnedPace) bool { return p.Target == target }); i >= 0 {
+		return c.Paces[i]
+	}
+	return lease.LearnedPace{}
+}
+
+func atOnce(p lease.LearnedPace) string {
+	if p.AtOnce == 0 {
+		return none
+	}
+	return fmt.Sprint(p.AtOnce)
+}
+
+func quota(q lease.Quota) string {
+	if q.Limit == 0 {
+		return none
+	}
+	text := fmt.Sprintf("%d of %d left", q.Remaining, q.Limit)
+	if q.Reset > 0 {
+		text += ", renewed in " + cli.FormatDuration((q.Reset + time.Second - 1).Truncate(time.Second))
+	}
+	return text
+}
+
 // pace returns the time between two requests of one address: learned, or by a rule.
 func (c Crawl) pace(target string) string {
-	interval := c.rule(target).Interval
-	if i := slices.IndexFunc(c.Paces, func(p lease.LearnedPace) bool { return p.Target == target }); i >= 0 {
-		interval = max(interval, c.Paces[i].Interval)
-	}
+	interval := max(c.rule(target).Interval, c.learned(target).Interval)
 	if interval == 0 || target == traffic.Other {
-		return "-"
+		return none
 	}
 	if interval >= time.Second {
 		interval = interval.Round(100 * time.Millisecond)

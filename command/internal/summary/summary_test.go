@@ -36,6 +36,26 @@ a .test     1       0          0        -       0 B
 	}
 }
 
+func TestQuotasAndLimitsAtOnceComeLast(t *testing.T) {
+	one := traffic.Counts{Requests: 1, Successes: 1}
+	got := printed(Crawl{
+		Targets: []traffic.Row{{Name: "api.test", Total: one}, {Name: "key.test", Total: one}, {Name: "shop.test", Total: one}},
+		Paces: []lease.LearnedPace{
+			{Target: "api.test", Quota: lease.Quota{Limit: 100, Remaining: 12, Reset: 89500 * time.Millisecond}},
+			{Target: "key.test", Quota: lease.Quota{Limit: 60}},
+			{Target: "shop.test", AtOnce: 2},
+		},
+	})
+	const want = `SITE        PAGES   REFUSALS   FAILED   PACE   BYTES   AT ONCE   QUOTA
+api.test    1       0          0        -      0 B     -         12 of 100 left, renewed in 1m30s
+key.test    1       0          0        -      0 B     -         0 of 60 left
+shop.test   1       0          0        -      0 B     2         -
+`
+	if got != want {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
+
 func TestRedirectsAndClientErrorsAreNoPagesAndFindingsFollow(t *testing.T) {
 	got := printed(Crawl{
 		Targets: []traffic.Row{{Name: "shop.test", Total: traffic.Counts{Requests: 9, Successes: 9, Pageless: 4}}},

@@ -37,6 +37,10 @@ type TargetInfo struct {
 	UsableProxies *int `json:"usableProxies,omitempty"`
 	// Diagnosis is set for a target with recent requests or with cooldowns. Servers up to 0.3.0 have none.
 	Diagnosis *traffic.Diagnosis `json:"diagnosis,omitempty"`
+	// Quota is the latest one that the target has stated, with its reset counted from the time of the list.
+	Quota *Quota `json:"quota,omitempty"`
+	// AtOnce is the learned number of requests that one proxy may have under way, or 0 for any.
+	AtOnce int `json:"atOnce,omitempty"`
 }
 
 // TargetRule has the limits and signs of a rule. Zero is none.
@@ -73,4 +77,6 @@ type Pace struct {
 	RefusedAtSeconds float64 `json:"refusedAtSeconds,omitempty"`
 	// SlowedAt is when the interval was last lengthened.
 	SlowedAt time.Time `json:"slowedAt"`
+	// Confirmed reports whether slowing down has lowered the refusals. Servers up to 0.4.0 do not say.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
