@@ -1,10 +1,11 @@
-package leasehttp_test
+package diagnosis_test
 
 import (
 	"compress/gzip"
 	"context"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/diagnosis"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -38,6 +40,24 @@ type countingStore struct {
 	*traffic.Ledger
 }
 
+// serve returns a transport to a handler that plays all proxies and the site.
+func serve(t *testing.T, h http.HandlerFunc) *http.Transport {
+	pipes, server := double.NewPipes(0), &http.Server{Handler: h}
+	go server.Serve(pipes)
+	t.Cleanup(func() { server.Close() })
+	return &http.Transport{DialContext: pipes.Dial}
+}
+
+func send(rt http.RoundTripper, r *http.Request) (*http.Response, string, error) {
+	resp, err := rt.RoundTrip(r)
+	if err != nil {
+		return nil, "", err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	return resp, string(body), err
+}
+
 // run returns the diagnosis every five seconds, and the number of pages that were those of their URL.
 func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagnosis, pages int) {
 	journal, ledger := new(diagnosis.Journal), traffic.NewLedger()
@@ -51,11 +71,13 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 		e := lease.Endpoint{Namespace: "default", Name: fmt.Sprint("p", i), Scheme: "http", Host: "192.0.2.1", Port: 3128, User: secret.New(fmt.Sprint(i))}
 		store.Set(lease.Candidate{Key: e.FullName(), Endpoint: e, MaxLeases: 10, Healthy: true})
 	}
-	config := leasehttp.Config{Store: countingStore{store, ledger}, Wait: time.Minute, Base: newPipes(t, c.site)}
+	config := leasehttp.Config{Store: countingStore{store, ledger}, Wait: time.Minute, Base: serve(t, c.site)}
 	if c.sessions {
 		config.Session = func(r *http.Request) string { return r.Header.Get("Worker") }
 	}
-	rt := newTransport(t, config)
+	rt, err := leasehttp.New(config)
+	testenv.Check(t, err)
+	t.Cleanup(rt.CloseIdleConnections)
 	ctx, stop := context.WithCancel(t.Context())
 	var paths, good atomic.Int32
 	var workers sync.WaitGroup
@@ -70,7 +92,7 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 				if r.Header.Set("Worker", fmt.Sprint(i)); cookie != "" {
 					r.Header.Set("Cookie", cookie)
 				}
-				switch resp, body, err := send(t, rt, r); {
+				switch resp, body, err := send(rt, r); {
 				case err != nil:
 					time.Sleep(time.Second)
 				case resp.StatusCode == http.StatusUnauthorized, path == "/login":

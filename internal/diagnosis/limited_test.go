@@ -1,4 +1,4 @@
-package leasehttp_test
+package diagnosis_test
 
 import (
 	"encoding/base64"
