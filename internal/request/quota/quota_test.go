@@ -54,6 +54,8 @@ var quotas = []struct {
 	{"Unix milliseconds", half + "X-RateLimit-Reset: 1800000060250", stated(100, 50, 60)},
 	{"HTTP date", half + "X-RateLimit-Reset: Fri, 15 Jan 2027 08:01:00 GMT", stated(100, 50, 59.75)},
 	{"ISO date", half + "X-RateLimit-Reset: 2027-01-15T09:05:00.250000+01:00", stated(100, 50, 300)},
+	{"seconds of a clock in 2000", half + "X-RateLimit-Reset: 946684860|Date: Sat, 01 Jan 2000 00:00:00 GMT", stated(100, 50, 60)},
+	{"milliseconds of that clock", half + "X-RateLimit-Reset: 946684860000|Date: Sat, 01 Jan 2000 00:00:00 GMT", stated(100, 50, 60)},
 	{"clocks agree", half + "X-RateLimit-Reset: 1800000060|Date: Fri, 15 Jan 2027 07:59:59 GMT", stated(100, 50, 59.75)},
 	{"the site's clock is behind", half + "X-RateLimit-Reset: 1799996460|Date: Fri, 15 Jan 2027 07:00:00 GMT", stated(100, 50, 60)},
 
@@ -68,7 +70,7 @@ var quotas = []struct {
 	{name: "from a cache", header: half + "Age: 3"},
 	{name: "reset has passed", header: half + "X-RateLimit-Reset: 1799999999"},
 	{name: "reset is now", header: half + "X-RateLimit-Reset: 0"},
-	{name: "reset in years", header: half + "X-RateLimit-Reset: 999999999"},
+	{name: "reset in years", header: half + "X-RateLimit-Reset: 99999999"},
 	{name: "reset overflows", header: half + "X-RateLimit-Reset: " + strings.Repeat("9", 400)},
 	{name: "reset is a word", header: half + "X-RateLimit-Reset: soon"},
 	{name: "only a limit", header: "X-RateLimit-Limit: 100"},

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// The name of a header does not give the unit of a reset, but its size does. Both are September 2001.
-	minUnixSeconds = 1e9
-	minUnixMillis  = 1e12
+	// The name of a header does not give the unit of a reset, but its size does. Both are March 1973.
+	minUnixSeconds = 1e8
+	minUnixMillis  = 1e11
 	// maxReset is the longest window that is believed.
 	maxReset = 366 * 24 * time.Hour
 	// maxSkew is the most by which the Date of a response differs from our clock if both are right. Date has no fraction.
