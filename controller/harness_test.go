@@ -9,7 +9,6 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -141,7 +141,7 @@ func runStore(t testing.TB, cfg Config) (s *Store, stop func()) {
 		}
 	})
 	t.Cleanup(stop)
-	limited, done := context.WithTimeout(t.Context(), time.Minute)
+	limited, done := context.WithTimeout(t.Context(), poll.Patience)
 	defer done()
 	if err := s.Synced(limited); err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/proxy"
@@ -50,7 +51,7 @@ func TestPromtoolFindsNothing(t *testing.T) {
 	m := newMetrics(t, metrics.Config{Providers: []string{"cloud"}})
 	read(t, m, sources())
 	history(m)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	promtool := exec.CommandContext(ctx, testenv.Installed(t, "promtool", "prometheus"), "check", "metrics")
 	promtool.Stdin = strings.NewReader(scrape(t, m.Handler()))

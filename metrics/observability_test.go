@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/metrics"
 )
@@ -25,7 +25,7 @@ const observability = "../deploy/observability"
 // promtool runs it in a directory, and fails the test when it finds something.
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, testenv.Installed(t, "promtool", "prometheus"), args...)
 	cmd.Dir = dir
