@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -206,6 +207,7 @@ func (w *world) run() {
 }
 
 func TestModel(t *testing.T) {
+	testenv.Simulation(t)
 	deletes := 0
 	for seed := range uint64(80) {
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -27,7 +27,7 @@ func TestURLInThePlaceOfAPathIsRefusedUnseen(t *testing.T) {
 }
 
 func TestNoProblemShowsAURLInAnyKeyOrValue(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	t.Parallel()
 	path, word := filepath.Join(t.TempDir(), "fleet.yaml"), regexp.MustCompile(`[\w./]+`)
 	const head = "apiVersion: crawl.example.com/v1alpha1\nkind: "

@@ -80,7 +80,7 @@ func randomEdit(r *rand.Rand, parts []string, part string) []string {
 
 // Run skips what an edit has not changed. It must accept, refuse and store the same as an applier that is given whole sets.
 func TestRunAgreesWithWholeSets(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { compareEdits(t, rand.New(rand.NewPCG(seed, 0))) })

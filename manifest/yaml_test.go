@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	kubectl "sigs.k8s.io/yaml"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -110,6 +111,7 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestEachProblemIsOneShortLine(t *testing.T) {
+	testenv.Simulation(t)
 	huge := `"a\nb\e` + strings.Repeat("ü", 50_000) + `"`
 	for _, text := range []string{
 		"kind: HUGE",
