@@ -1,7 +1,7 @@
 #!/bin/bash
 # test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages.
 #
-# Each package is in exactly one half, because the first is what the list below leaves. Both run their packages in the same way.
+# Each package is in exactly one half, because the first is what the list of backends leaves. Both run their packages in the same way.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,9 +17,12 @@ backends=(
 	./command/{kubernetes,tracing} ./internal/tests/released
 )
 
+# The longest packages of "make test" start first, so that neither core idles at the end.
+longest=(./pool ./lease ./gateway ./command)
+
 half=${1-}
 case $half in
-test) packages=$(go list ./... | grep -vxF "$(go list "${backends[@]}")") ;;
+test) packages=$(go list "${longest[@]}" ./... | grep -vxF "$(go list "${backends[@]}")") ;;
 test-backends) packages=$(go list "${backends[@]}") ;;
 *)
 	echo "usage: $0 test|test-backends [FLAG…]" >&2
