@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/proxyfleet/fleet/internal/request/quota"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -61,7 +63,7 @@ func fromPage(h http.Header) bool {
 func takeReport(r *http.Request, u user, s *route.Session) error {
 	outcome := lease.Outcome(strings.TrimPrefix(r.URL.Path, "/"))
 	target := strings.ToLower(r.URL.Query().Get("target"))
-	retryAfter := route.RetryAfter(r.Header)
+	retryAfter := quota.RetryAfter(r.Header, time.Now())
 	switch {
 	case r.Method != http.MethodPost || !slices.Contains([]lease.Outcome{lease.Banned, lease.RateLimited, lease.Failed, lease.OK}, outcome):
 		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /banned, /rate_limited, /failed or /ok"}

@@ -141,7 +141,7 @@ func (m *Memory) chooseAtLevel(r *Request, fallback bool, now time.Time) ([]*mem
 func (m *Memory) preferred(r *Request, fallback bool, now time.Time) (*index.Node[*member], *NoMatch) {
 	s := m.sessions.byName[r.Session]
 	if s == nil {
-		return nil, nil
+		return r.followed(m.leases.find(r.Follows), m.members, fallback, now)
 	}
 	if p := m.members.ofSession(s); p != nil && p.candidate.Fallback == fallback {
 		if !p.node.Matches(r.Selector) || r.excludes(p) {
@@ -156,6 +156,21 @@ func (m *Memory) preferred(r *Request, fallback bool, now time.Time) (*index.Nod
 		return &p.node, nil
 	}
 	return nil, nil
+}
+
+// followed is preferred for a request that follows an earlier lease, which may be nil.
+func (r *Request) followed(earlier *slot, members memberTable, fallback bool, now time.Time) (*index.Node[*member], *NoMatch) {
+	if earlier == nil {
+		return nil, nil
+	}
+	p := members.ofLease(earlier)
+	if !p.isAt(fallback) || !p.node.Matches(r.Selector) || r.excludes(p) {
+		return nil, nil
+	}
+	if granted, refusal := p.offerToSession(r, now); !granted {
+		return nil, refusal
+	}
+	return &p.node, nil
 }
 
 func (m *Memory) query(r *Request, fallback bool) index.Query[*member] {

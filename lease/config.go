@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+const defaultMaxCooldown = 6 * time.Hour
+
 // Config configures a [Memory]. The zero value is valid.
 type Config struct {
 	// DefaultTTL is the TTL of requests that name none. Defaults to 5 minutes, or to MaxTTL if that is shorter.
@@ -51,7 +53,7 @@ func (c Config) withDefaults() Config {
 	c.DefaultTTL = cmp.Or(c.DefaultTTL, min(5*time.Minute, c.MaxTTL))
 	c.CooldownWindow = cmp.Or(c.CooldownWindow, 10*time.Minute)
 	c.CooldownFactor = cmp.Or(c.CooldownFactor, 2)
-	c.MaxCooldown = cmp.Or(c.MaxCooldown, max(6*time.Hour, c.CooldownWindow))
+	c.MaxCooldown = cmp.Or(c.MaxCooldown, max(defaultMaxCooldown, c.CooldownWindow))
 	if c.Policy == nil {
 		c.Policy = FewestActive{}
 	}

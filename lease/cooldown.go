@@ -99,7 +99,8 @@ func (c *cooldown) covers(w window, running bool, now time.Time) bool {
 	case running && now.Add(w.RetryAfter).Before(c.until):
 		return true
 	}
-	return slices.Contains(c.bans, w.by.id) && (running || !w.rest) // the lease of a session may outlast several rests
+	// The lease of a session may outlast several rests, and a client may name the Retry-After once it has shown whose it is.
+	return slices.Contains(c.bans, w.by.id) && (!w.rest || running && w.RetryAfter <= c.retryAfter)
 }
 
 // countsAsBan reports whether the window is one of a series of bans. A rest is too short a reason to replace a proxy, until it is

@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -29,6 +30,7 @@ type held struct {
 	hasFallback bool         // see Lease.HasFallback
 
 	paced    bool        // see Lease.Paced
+	pacing   Pacing      // not logged
 	admitted time.Time   // of its last turn, if any
 	answered bool        // the request of its grant or its last turn has been reported
 	places   []keptPlace // of its turns whose wait has just passed
@@ -48,7 +50,7 @@ func (h *held) lease() Lease {
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target, Expires: h.expires, TTL: h.ttl,
 		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining || h.fallback.isOver(),
-		Fallback: h.granted.Fallback, HasFallback: h.hasFallback}
+		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing}
 }
 
 // leastRequest returns the parts of its request that outlast the grant.
@@ -73,11 +75,12 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	}
 	m.expiry.add(h)
 	m.cooldowns.beginTrial(h)
+	h.beside = uint16(min(p.open.Len(), math.MaxUint16))
 	p.open.Put(h)
 	rule := m.rules.of(r.Target)
-	m.usage.count(h, rule)
-	m.charge(p, r.Target, rule, now)
-	h.paced = m.isPaced(p, r.Target)
+	limits := m.charge(p, r.Target, rule, now)
+	m.usage.count(h, rule, limits.learned.AtOnce)
+	h.paced, h.pacing = limits.needsTurns(rule), limits.pacing(rule)
 	rule.stats.Grants++
 	m.grants++
 	m.uses++

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/pace"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // restMemory is how long a series of rests lasts at least without a request.
@@ -16,18 +17,53 @@ const restMemory = time.Minute
 type limits struct {
 	interval time.Duration
 	rate     float64
+	learned  pace.Limits
 }
 
 // limitsFor combines a rule with the learned pace.
 func (m *Memory) limitsFor(p *member, target string, r *rule) limits {
 	if !m.paces.Refuses(p.candidate.paceTarget(target)) || p.candidate.Endpoint.Rotating {
-		return limits{r.Interval, r.Rate}
+		return limits{interval: r.Interval, rate: r.Rate}
 	}
-	learned := m.paces.Limits(p.candidate.at(target), max(1, m.index.Healthy()))
+	v := pace.Visit{Pair: p.candidate.at(target), Now: m.now, Proxies: max(1, m.index.Healthy())}
+	v.UnderWay, v.Session = p.underWay(target)
+	learned := m.paces.Limits(v)
 	if p.candidate.Fallback || m.gates.isOpen(target) { // a target has one rate, and neither level may slow the other
 		learned.Spacing = 0
 	}
-	return limits{max(r.Interval, learned.Interval), r.rateWith(learned)}
+	learned.Interval = min(learned.Interval, r.MaxCooldown)
+	return limits{max(r.Interval, learned.Interval), r.rateWith(learned), learned}
+}
+
+// needsTurns reports whether the requests within a lease need Admit.
+func (l limits) needsTurns(r *rule) bool {
+	return !r.CountLeases && (l.interval > 0 || l.rate > 0 || l.learned.Counted)
+}
+
+// pacing describes the limits to the holder of a lease.
+func (l limits) pacing(r *rule) Pacing {
+	p := Pacing{Interval: l.interval, Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed}
+	if l.learned.Counted { // a quota counts requests, however close they come
+		p.Interval = r.Interval
+	}
+	if r.MaxCooldown != defaultMaxCooldown {
+		p.MaxCooldown = r.MaxCooldown
+	}
+	return p
+}
+
+// maxUnderWay bounds the leases that underWay visits.
+const maxUnderWay = 256
+
+// underWay counts the leases for a target that await an answer, and reports whether a session uses the proxy.
+func (p *member) underWay(target string) (n int, session bool) {
+	for _, h := range p.open.Items()[:min(p.open.Len(), maxUnderWay)] {
+		if h.target == target && !h.answered {
+			n++
+		}
+		session = session || h.session != nil
+	}
+	return n, session
 }
 
 // rateWith returns the rate that both the rule and the learned pace allow, or 0 for any.
@@ -65,8 +101,12 @@ func (t *slot) at(p *member, target string) pace.Pair {
 // visit describes the request that a report is about. p is nil if the proxy is gone.
 func (m *Memory) visit(p *member, by *slot, r Report, now time.Time) pace.Visit {
 	v := pace.Visit{Pair: by.at(p, r.Target), Now: now, Configured: m.rules.of(r.Target).Interval, Proxies: max(1, m.index.Healthy())}
+	v.Beside = int(by.beside)
 	if v.Sent = m.sent(by, r, now); by.open != nil {
 		by.open.answered = true
+	}
+	if p != nil && (r.Outcome != OK || r.Quota.Limit > 0 || m.paces.Refuses(v.Target)) {
+		v.UnderWay, v.Session = p.underWay(r.Target)
 	}
 	return v
 }
@@ -78,9 +118,17 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	}
 	v := m.visit(p, by, r, now)
 	v.Presumed = !by.reported
-	page := m.paces.Served(v, r.Took)
+	rule := m.rules.of(r.Target)
+	if rule.Pace == PaceFixed {
+		r.Quota = Quota{}
+	}
+	r.Quota.Reset = min(r.Quota.Reset, rule.MaxCooldown)
+	page := m.paces.Served(v, r.Took, pace.Stated(r.Quota))
 	if page.Reopened && !p.candidate.Fallback {
-		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, m.rules.of(r.Target)).rate, now)
+		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, rule).rate, now)
+	}
+	if page.Counted { // the answer tells more than the grant knew
+		m.usage.startInterval(p, r.Target, rule, timeline.Later(now, m.usage.began(p, r.Target, v.Sent).Add(m.limitsFor(p, r.Target, rule).interval)))
 	}
 	if r.Took > 0 {
 		m.lags.set(p, r.Target, page.Lag, now)
@@ -117,10 +165,11 @@ func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool 
 // learnFromRefusal passes a refusal to the pace of its target. It returns the rest, or 0 if the last cooldown covers the request.
 func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown, now time.Time) time.Duration {
 	rule, v := m.rules.of(r.Target), m.visit(p, by, r, now)
-	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown}
+	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown, Confirmed: r.Confirmed}
 	switch {
 	case last == nil:
 	case v.Sent.Before(last.until):
+		m.paces.Extend(v, refusal.RetryAfter)
 		return refusal.RetryAfter
 	case !last.opened && (last.rest || last.outcome == RateLimited):
 		refusal.LastRest = last.retryAfter
@@ -163,11 +212,15 @@ func (m *Memory) Paces() []LearnedPace {
 	var all []LearnedPace
 	m.mu.Lock()
 	m.advance()
-	for _, s := range m.paces.Summaries() {
+	for _, s := range m.paces.Summaries(m.now) {
 		if strings.HasSuffix(s.Target, fallbackPace) {
 			continue
 		}
-		all = append(all, LearnedPace{Target: s.Target, Interval: max(m.rules.of(s.Target).Interval, s.Interval), RefusedAt: s.RefusedAt, Slowed: s.Slowed})
+		p := LearnedPace{Target: s.Target, RefusedAt: s.RefusedAt, Slowed: s.Slowed, Confirmed: s.Confirmed, AtOnce: s.AtOnce, Quota: Quota(s.Quota)}
+		if s.Interval > 0 {
+			p.Interval = max(m.rules.of(s.Target).Interval, s.Interval)
+		}
+		all = append(all, p)
 	}
 	m.unlock()
 	slices.SortFunc(all, func(a, b LearnedPace) int { return cmp.Compare(a.Target, b.Target) })

@@ -86,7 +86,7 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 		h.ttl, h.expires = r.TTL, r.Expires
 		m.expiry.add(h)
 		h.proxy.open.Put(h)
-		m.usage.count(h, m.rules.of(h.target))
+		m.usage.count(h, m.rules.of(h.target), 0)
 		m.restoreRequest(h, r)
 	}
 	m.leases.ready()

@@ -114,6 +114,10 @@ type Request struct {
 	// Fallback asks for a fallback proxy, because the ordinary ones that the caller has tried were refused. Set it only after a lease
 	// with HasFallback. Defaults to false.
 	Fallback bool
+	// Follows is the ID of an earlier lease, whose proxy and exit a request for one lease should get again, as for a redirect. The
+	// request waits for the pace of that proxy, and takes another after any other obstacle. A session takes precedence. A store may
+	// ignore it. Defaults to none.
+	Follows string
 }
 
 // Grant is the result of a successful request.

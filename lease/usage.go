@@ -15,7 +15,9 @@ type usage struct {
 	proxy  *member
 	target string
 	rule   *rule
+	atOnce int // the learned limit as of the last grant, or 0
 	open   timeline.Timeline[counted]
+	began  time.Time // of the interval
 	next   time.Time // end of the interval; zero once it has passed
 	timeline.Position
 }
@@ -32,30 +34,31 @@ func withJitter(interval time.Duration) time.Duration { return interval + rand.N
 
 // blockedUntil returns until when the rule forbids another lease, or the zero time if it allows one.
 func (u *usage) blockedUntil() time.Time {
-	if limit := u.rule.MaxPerProxy; limit > 0 && u.open.Len() >= limit {
+	if limit := u.rule.MaxPerProxy; limit > 0 && u.open.Len() >= limit || u.atOnce > 0 && u.open.Len() >= u.atOnce {
 		return timeline.Later(u.next, u.open.Next())
 	}
 	return u.next
 }
 
-// charge counts one request against the interval and the rate of its target.
-func (m *Memory) charge(p *member, target string, r *rule, now time.Time) {
+// charge counts one request against the interval and the rate of its target, and returns those.
+func (m *Memory) charge(p *member, target string, r *rule, now time.Time) limits {
 	l := m.limitsFor(p, target, r)
 	if l.interval > 0 {
-		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval)))
+		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval))).began = now
 	}
 	m.rates.charge(target, l.rate, now)
 	m.demand.paced.countRequest(target)
+	return l
 }
 
 // adjustLimits applies changed rules and paces to the open leases, and shortens the running delays that exceed them.
 func (m *Memory) adjustLimits(now time.Time) {
 	m.rates.adjust(func(target string) float64 {
-		return m.rules.of(target).rateWith(m.paces.Limits(pace.Pair{Target: target}, max(1, m.index.Healthy())))
+		return m.rules.of(target).rateWith(m.paces.Limits(pace.Visit{Pair: pace.Pair{Target: target}, Now: now, Proxies: max(1, m.index.Healthy())}))
 	}, now)
 	for _, p := range m.members {
 		for _, h := range p.open.Items() {
-			m.usage.count(h, m.rules.of(h.target))
+			m.usage.count(h, m.rules.of(h.target), 0)
 		}
 		for target, u := range p.usage {
 			r := m.rules.of(target)
@@ -86,11 +89,12 @@ func (t *usageTable) ensure(p *member, target string, r *rule) *usage {
 	return u
 }
 
-// count adds an open lease to the usage of its pair, if the rule needs one.
-func (t *usageTable) count(h *held, r *rule) {
-	if r.limitsProxies() {
+// count adds an open lease to the usage of its pair, if the rule or a learned limit on requests at once needs one.
+func (t *usageTable) count(h *held, r *rule, atOnce int) {
+	if r.limitsProxies() || atOnce > 0 {
 		h.usage = t.ensure(h.proxy, h.target, r)
 		h.usage.open.Put(counted{h})
+		h.usage.atOnce = atOnce
 	}
 }
 
@@ -103,10 +107,19 @@ func (t *usageTable) uncount(h *held) {
 	}
 }
 
-func (t *usageTable) startInterval(p *member, target string, r *rule, end time.Time) {
+func (t *usageTable) startInterval(p *member, target string, r *rule, end time.Time) *usage {
 	u := t.ensure(p, target, r)
 	u.next = end
 	t.order.Put(u)
+	return u
+}
+
+// began returns when the latest request of a pair was allowed, given that of another one.
+func (t *usageTable) began(p *member, target string, other time.Time) time.Time {
+	if u := p.usage[target]; u != nil {
+		return timeline.Later(u.began, other)
+	}
+	return other
 }
 
 // extendInterval lets the interval of a pair run until a time at least.

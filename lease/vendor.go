@@ -66,10 +66,16 @@ func (m *Memory) excludesExit(r *Request, v *vendorSession) bool {
 	})
 }
 
-// chooseExit gives a new lease its vendor session, if it has a session and a rotating proxy.
+// chooseExit gives a new lease its vendor session, if it has a rotating proxy, and a session or an earlier lease.
 func (m *Memory) chooseExit(h *held, r *Request, now time.Time) {
 	s := h.session
-	if s == nil || !h.granted.Endpoint.Rotating {
+	if !h.granted.Endpoint.Rotating {
+		return
+	}
+	if s == nil {
+		if earlier := m.leases.find(r.Follows); earlier != nil && earlier.granted.Key == h.granted.Key {
+			h.vendor = cmp.Or(earlier.vendor, &vendorSession{name: earlier.id})
+		}
 		return
 	}
 	switch v := s.vendorIn(h.country); {

@@ -45,6 +45,14 @@ func (m *Map[K, V]) Set(key K, value V, life time.Duration, replaces func(V) boo
 	return true
 }
 
+// Take deletes a key, and returns its value, or zero.
+func (m *Map[K, V]) Take(key K) V {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer delete(m.entries, key)
+	return m.get(key)
+}
+
 // Update changes the value of a key, which may be zero, and keeps it for some time.
 func (m *Map[K, V]) Update(key K, life time.Duration, change func(V) V) {
 	m.mu.Lock()

@@ -1,16 +1,22 @@
-// Package blame decides which proxies are at fault for the failed attempts of a request.
+// Package blame finds the cause of failed attempts by comparing them.
 //
-// One failure rarely shows its cause: a 403 may be a ban or a private page, and a refused tunnel a bad proxy or a dead host.
-// [Judge] therefore compares the attempts with each other, and with what a [History] recalls of earlier requests. When a site
-// refuses all addresses at once there is nothing to compare with, and the caller may be the cause as well: refusal.go decides that.
+// One failure rarely shows its cause: a 403 may be a ban, a private page or chance, and a failed tunnel a bad proxy or a dead host.
 //
-// docs/crawling.md has the rules as tables. testdata/cases.json has the cases that every implementation must pass. The rules
-// on callers, signs and times are tested through package leasehttp.
+// [Judge] compares the attempts of one request. It finds proxies that fail or do not get through, and the refusals that a fixed pace,
+// a classifier or a rotating proxy takes at their word. testdata/cases.json has the cases that every implementation of it must pass.
+//
+// [Visit.Weigh] compares all other refusals across requests, and confirms only those that nothing but the address explains:
+//
+//	is it chance?       refusals must come closer together than they have before     tally.go
+//	is it the URL?      the URL must be served at another address, or later          compare.go
+//	is it the client?   other clients, hosts and paths must be refused too           compare.go
+//	is it the site?     after a series, requests wait, and a known page is fetched   hold.go
+//
+// A [History] remembers what these comparisons need, as digests and in bounded memory.
 package blame
 
 import (
 	"slices"
-	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -31,8 +37,8 @@ const (
 	Forbidden Evidence = "forbidden"
 	// Challenged means that the site has answered with a block page that has a sign.
 	Challenged Evidence = "challenged"
-	// Refused means that the proxy was told the destination, and did not get through to it.
-	Refused Evidence = "refused"
+	// Unanswered means that the proxy was told the destination, and has brought no answer from it.
+	Unanswered Evidence = "refused"
 	// Unusable means that the proxy has failed, whatever the destination.
 	Unusable Evidence = "unusable"
 	// Limited means that the site has asked for fewer requests.
@@ -47,20 +53,22 @@ const (
 func (e Evidence) Succeeded() bool { return e == Served || e == Redirected }
 
 // Ambiguous reports whether the attempt has failed in a way that the URL may have caused.
-func (e Evidence) Ambiguous() bool { return e.blocks() || e == Refused || e == SiteError }
+func (e Evidence) Ambiguous() bool {
+	return e.blocks() || e == Unanswered || e == SiteError || e == Limited
+}
 
 // blocks reports whether the site has denied the request.
 func (e Evidence) blocks() bool { return e == Forbidden || e == Challenged }
 
-// marked reports whether the answer says by itself that it is a refusal.
-func (e Evidence) marked() bool { return e == Limited || e == Challenged }
+// Refuses reports whether the site has answered with a refusal that says so.
+func (e Evidence) Refuses() bool { return e == Limited || e.blocks() }
 
 // The lengths of the series that are evidence by themselves.
 const (
 	bannedAfter      = 5  // forbidden URLs of one target
-	unreachableAfter = 3  // refusals for a target that the proxy has served, so that an unsteady site keeps its proxies
-	outdoneAfter     = 5  // refusals for any URLs of a target that other proxies serve
-	failedAfter      = 3  // refused targets that other proxies reach
+	unreachableAfter = 3  // unanswered attempts at a target that the proxy has served, so that an unsteady site keeps its proxies
+	outdoneAfter     = 5  // the same for any URLs of a target that other proxies serve
+	failedAfter      = 3  // unanswered targets that other proxies reach
 	exitsFailedAfter = 10 // the same for a rotating proxy, some of whose exits are always dead
 )
 
@@ -71,17 +79,9 @@ type Attempt struct {
 	Evidence Evidence
 	// Shed reports whether it has failed in a way by which sites shed load: with status 503, a reset or silence.
 	Shed bool
-	// Late reports whether the answer did not come within the patience of [Visit.Begin].
-	Late bool
-	// Body reports whether the request has a body.
-	Body bool
-	// Sent orders the attempt among the events of the history.
-	Sent uint64
-	// Took is the time from having a connection to the header of the response.
-	Took time.Duration
-	// RetryAfter is the time that the site has asked to wait, or 0.
-	RetryAfter time.Duration
-	Past       Past
+	// Compared reports whether [Visit.Weigh] decides on it, and not [Judge].
+	Compared bool
+	Past     Past
 }
 
 // Past is what earlier requests have shown about the proxy of an attempt. Its counts exclude the attempt.
@@ -89,23 +89,16 @@ type Past struct {
 	// Fetched reports whether the proxy has fetched this URL a moment ago.
 	Fetched bool
 	// Outdone reports whether the last attempt of the proxy at the target failed on this URL, which another one has fetched since.
-	// After a long series of refusals, any URL of the target counts.
+	// After a long series of failures, any URL of the target counts.
 	Outdone bool
 	// ServedTarget reports whether the proxy has served the target lately.
 	ServedTarget bool
-	// Refusals counts its refusals for the target in a row, without URLs that failed everywhere.
-	Refusals int
+	// Unanswered counts its unanswered attempts at the target in a row, without URLs that failed everywhere.
+	Unanswered int
 	// ForbiddenURLs counts the other URLs of the target that it was forbidden in a row.
 	ForbiddenURLs int
-	// RefusedTargets counts the other targets for which it was at fault since it last served any.
-	RefusedTargets int
-	// Convincing reports whether the refusal is about the address, so that it needs no comparison.
-	Convincing bool
-	// Excused reports whether the success of another proxy proves nothing: the site refuses the caller at several addresses while it
-	// serves other callers, or the caller was held back in between.
-	Excused bool
-	// Isolated reports whether the attempt was shed amid successes, as happens at every site now and then.
-	Isolated bool
+	// UnreachedTargets counts the other targets for which it was at fault since it last served any.
+	UnreachedTargets int
 }
 
 // Judge returns the fault to report for each attempt of one request, or "" where there is none. A caller may judge after every
@@ -123,32 +116,33 @@ func Judge(attempts []Attempt) []lease.Outcome {
 
 // fault judges one attempt, given whether another proxy has succeeded with the same URL.
 func (a Attempt) fault(outdone bool) lease.Outcome {
-	proven := outdone && !a.Past.Excused || a.Past.Convincing
 	switch e := a.Evidence; {
+	case a.Compared:
 	case e == Unusable:
 		return lease.Failed
 	case e == Unreachable:
 		return lease.Unreachable
-	case e == Limited && (proven || a.Rotating):
+	case e == Limited:
 		return lease.RateLimited
-	case e == Banned, e.blocks() && (proven || a.Rotating): // on a rotating proxy a ban only changes the exit
+	case e == Banned, e.blocks() && a.isBanned(outdone):
 		return lease.Banned
-	case proven:
-		return a.failureFault()
+	case e == Unanswered && outdone:
+		return a.unansweredFault()
 	}
 	return ""
 }
 
-// failureFault judges an attempt that has failed because of its proxy, without a word of the site about it.
-func (a Attempt) failureFault() lease.Outcome {
+// isBanned reports whether a block is about the address. On a rotating proxy a ban only changes the exit.
+func (a Attempt) isBanned(outdone bool) bool {
+	return outdone || a.Rotating || a.Past.Fetched || a.Past.ForbiddenURLs+1 >= bannedAfter
+}
+
+// unansweredFault judges an attempt that has not got through, although another proxy has.
+func (a Attempt) unansweredFault() lease.Outcome {
 	switch {
-	case a.showsLimit():
-		return lease.RateLimited
-	case a.Evidence != Refused:
-		return ""
-	case a.Past.RefusedTargets+1 >= a.failedAfter():
+	case a.Past.UnreachedTargets+1 >= a.failedAfter():
 		return lease.Failed
-	case a.Past.ServedTarget && a.Past.Refusals+1 < unreachableAfter:
+	case a.Past.ServedTarget && a.Past.Unanswered+1 < unreachableAfter:
 		return ""
 	}
 	return lease.Unreachable
@@ -159,10 +153,4 @@ func (a Attempt) failedAfter() int {
 		return exitsFailedAfter
 	}
 	return failedAfter
-}
-
-// showsLimit reports whether the site has shed the attempt to limit its address. Without an answer, that takes an address that gets
-// through at other times.
-func (a Attempt) showsLimit() bool {
-	return a.Shed && !a.Rotating && (a.Past.Convincing || !a.Past.Isolated && (a.Past.ServedTarget || a.Evidence == SiteError))
 }

@@ -13,35 +13,42 @@ const (
 	urlMemory    = time.Minute      // how long the result of a URL counts
 	seriesMemory = 10 * time.Minute // the longest pause within a series
 	maxSuspects  = 32               // for each target
+	maxSites     = 1 << 12          // in each generation; a site may hold many refusals
 )
 
 // History remembers the evidence of recent requests, in bounded memory. It is safe for concurrent use.
 type History struct {
 	seed maphash.Seed
 
-	mu       sync.Mutex
-	requests uint64 // numbers the recorded requests, which the clock cannot order
-	urls     recent[digest, urlState]
-	targets  recent[digest, targetState]
-	pairs    recent[through, pairState] // by target
-	fetched  recent[through, bool]      // by URL
-	refusing recent[string, []digest]   // targets by proxy
+	mu        sync.Mutex
+	requests  uint64 // numbers the recorded requests, which the clock cannot order
+	urls      recent[digest, urlState]
+	targets   recent[digest, targetState]
+	pairs     recent[through, pairState] // by target
+	fetched   recent[through, bool]      // by URL
+	unreached recent[string, []digest]   // targets by proxy
 
-	ticks     uint64 // orders the beginnings and ends of attempts
-	sites     recent[digest, *siteState]
-	addresses recent[through, addressState]
-	callers   recent[digest, *callerState]
-	accounts  recent[digest, int]  // by how many its new callers outnumber its known ones
-	hosts     recent[digest, bool] // that have served
-}
-
-func (h *History) tick() uint64 {
-	h.ticks++
-	return h.ticks
+	sites     recent[digest, *site]
+	addresses recent[through, *address]
+	callers   recent[digest, *caller]
+	clients   recent[digest, *client]
+	hosts     recent[digest, bool]   // that have served
+	bars      recent[digest, []Bar]  // by URL
+	redirects recent[digest, string] // the IDs of leases, by client and destination
 }
 
 // digest stands for a target or a URL, which may be long or hold secrets.
 type digest uint64
+
+func (h *History) digest(parts ...string) digest {
+	var hash maphash.Hash
+	hash.SetSeed(h.seed)
+	for _, part := range parts {
+		_, _ = hash.WriteString(part)
+		_ = hash.WriteByte(0)
+	}
+	return digest(hash.Sum64())
+}
 
 type through struct {
 	proxy string
@@ -60,10 +67,10 @@ type targetState struct {
 }
 
 type pairState struct {
-	served    bool
-	refusals  int
-	last      failure // zero after a success
-	forbidden []failure
+	served     bool
+	unanswered int
+	last       failure // zero after a success
+	forbidden  []failure
 }
 
 type failure struct {
@@ -76,8 +83,9 @@ type failure struct {
 func NewHistory() *History {
 	h := &History{seed: maphash.MakeSeed()}
 	h.urls.ttl, h.fetched.ttl = urlMemory, urlMemory
-	h.targets.ttl, h.pairs.ttl, h.refusing.ttl = seriesMemory, seriesMemory, seriesMemory
-	h.sites.ttl, h.addresses.ttl, h.callers.ttl, h.accounts.ttl, h.hosts.ttl = seriesMemory, seriesMemory, seriesMemory, seriesMemory, seriesMemory
+	h.targets.ttl, h.pairs.ttl, h.unreached.ttl = seriesMemory, seriesMemory, seriesMemory
+	h.sites.ttl, h.addresses.ttl, h.callers.ttl, h.clients.ttl, h.hosts.ttl = seriesMemory, seriesMemory, seriesMemory, seriesMemory, seriesMemory
+	h.bars.ttl, h.redirects.ttl, h.sites.size = seriesMemory, followTime, maxSites
 	return h
 }
 
@@ -94,7 +102,7 @@ func (h *History) Page(target, url string) Page {
 
 // Advice is how to spend the attempts of a request.
 type Advice struct {
-	// Once means that the URL or the caller has just failed everywhere, so that the first failure without a fault is final.
+	// Once means that the URL has just failed everywhere, so that the first failure without a fault is final.
 	Once bool
 	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if no other is free. They must
 	// not be changed.
@@ -123,14 +131,14 @@ func (p Page) Recall(proxy string) Past {
 	pair := h.pairs.get(through{proxy, p.target}, now)
 	url, t := h.urls.get(p.url, now), h.targets.get(p.target, now)
 	sameURL := pair.last.url == p.url && url.served > pair.last.request
-	anyURL := pair.refusals+1 >= outdoneAfter && t.served > pair.last.request
+	anyURL := pair.unanswered+1 >= outdoneAfter && t.served > pair.last.request
 	return Past{
-		Fetched:        h.fetched.get(through{proxy, p.url}, now),
-		Outdone:        (sameURL || anyURL) && !url.broken,
-		ServedTarget:   pair.served,
-		Refusals:       pair.refusals,
-		ForbiddenURLs:  len(p.otherForbidden(pair, t)),
-		RefusedTargets: len(without(h.refusing.get(proxy, now), p.target)),
+		Fetched:          h.fetched.get(through{proxy, p.url}, now),
+		Outdone:          (sameURL || anyURL) && !url.broken,
+		ServedTarget:     pair.served,
+		Unanswered:       pair.unanswered,
+		ForbiddenURLs:    len(p.otherForbidden(pair, t)),
+		UnreachedTargets: len(without(h.unreached.get(proxy, now), p.target)),
 	}
 }
 
@@ -165,7 +173,7 @@ func (p Page) Record(attempts []Attempt) {
 		switch a := attempts[i]; a.Evidence {
 		case Served:
 			p.recordSuccess(a.Proxy, &t, now)
-		case Forbidden, Challenged, Refused:
+		case Forbidden, Challenged, Unanswered, Limited:
 			p.recordFailure(a, fault, failure{p.url, h.requests, url.broken}, &t, now)
 		}
 	}
@@ -178,7 +186,7 @@ func (p Page) Record(attempts []Attempt) {
 func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 	p.h.pairs.put(through{proxy, p.target}, pairState{served: true}, now)
 	p.h.fetched.put(through{proxy, p.url}, true, now)
-	p.h.refusing.delete(proxy)
+	p.h.unreached.delete(proxy)
 	t.suspects = without(t.suspects, proxy)
 }
 
@@ -187,15 +195,15 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 	pair := h.pairs.get(key, now)
 	if pair.last = f; a.Evidence.blocks() {
 		pair.forbidden = withLast(p.otherForbidden(pair, *t), f, bannedAfter)
-	} else if !f.shared {
-		pair.refusals++
+	} else if !f.shared && a.Evidence == Unanswered {
+		pair.unanswered++
 	}
 	h.pairs.put(key, pair, now)
 	switch fault {
 	case "":
 		t.suspects = withLast(t.suspects, a.Proxy, maxSuspects)
 	case lease.Unreachable, lease.Failed:
-		h.refusing.put(a.Proxy, withLast(h.refusing.get(a.Proxy, now), p.target, a.failedAfter()), now)
+		h.unreached.put(a.Proxy, withLast(h.unreached.get(a.Proxy, now), p.target, a.failedAfter()), now)
 	}
 }
 

@@ -1,6 +1,9 @@
 package blame
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // generationSize is half of the entries that a recent holds at most.
 const generationSize = 1 << 14
@@ -8,6 +11,7 @@ const generationSize = 1 << 14
 // recent is a bounded map whose entries expire. It drops its older generation when the newer one is full.
 type recent[K comparable, V any] struct {
 	ttl          time.Duration
+	size         int // of a generation, unless it is 0
 	newer, older map[K]entry[V]
 }
 
@@ -29,7 +33,7 @@ func (r *recent[K, V]) get(key K, now time.Time) (value V) {
 }
 
 func (r *recent[K, V]) put(key K, value V, now time.Time) {
-	if r.newer == nil || len(r.newer) >= generationSize {
+	if r.newer == nil || len(r.newer) >= cmp.Or(r.size, generationSize) {
 		r.older, r.newer = r.newer, map[K]entry[V]{}
 	}
 	r.newer[key] = entry[V]{value, now.Add(r.ttl)}
@@ -38,4 +42,14 @@ func (r *recent[K, V]) put(key K, value V, now time.Time) {
 func (r *recent[K, V]) delete(key K) {
 	delete(r.newer, key)
 	delete(r.older, key)
+}
+
+// fetch returns the value of a key, which it adds or renews.
+func fetch[K comparable, V any](r *recent[K, *V], key K, now time.Time) *V {
+	value := r.get(key, now)
+	if value == nil {
+		value = new(V)
+	}
+	r.put(key, value, now)
+	return value
 }

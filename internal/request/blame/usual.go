@@ -16,8 +16,6 @@ const (
 	exitPatience = 3 * time.Second
 	// The usual time is known after minSamples answers, and follows the last maxSamples.
 	minSamples, maxSamples = 8, 128
-	// A target that has given only late answers for so long has become slower.
-	relearnAfter = time.Minute
 )
 
 // usual is the time that a target takes to answer.
@@ -25,7 +23,6 @@ type usual struct {
 	millis       []uint16 // a ring
 	count        int
 	median, tail time.Duration // 0 while unknown
-	promptAt     time.Time     // of the last answer that was not late
 }
 
 func (u *usual) add(took time.Duration) {
@@ -38,16 +35,6 @@ func (u *usual) add(took time.Duration) {
 		slices.Sort(sorted)
 		n := len(sorted)
 		u.median, u.tail = time.Duration(sorted[n/2])*time.Millisecond, time.Duration(sorted[n-1-n/50])*time.Millisecond
-	}
-}
-
-// addLate adds an answer that was late. That of a site which holds back its answers on purpose must not become usual at once.
-func (u *usual) addLate(took time.Duration, onPurpose bool, now time.Time) {
-	switch {
-	case now.Sub(u.promptAt) > relearnAfter:
-		*u = usual{promptAt: now}
-	case !onPurpose:
-		u.add(took)
 	}
 }
 

@@ -2,212 +2,307 @@ package blame
 
 import (
 	"cmp"
-	"hash/maphash"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// siteState is what a target has answered lately, attempt by attempt.
-type siteState struct {
-	audience audience
-	usual    usual
-	shedding shedding
+// site is what a target has answered lately.
+type site struct {
+	holder
+	pages       []page // the latest
+	confirmed   int    // the value of attempts when a cluster of the whole site was last confirmed
+	claimFrom   int    // the number at which that cluster begins, until it is known whether slowing down has helped
+	helped      bool   // it has, at least once
+	paced       bool   // the last refusal came at a pace that a confirmed one has caused
+	badURLs     bool   // it has refused a URL at several addresses while it served others
+	confirmedAt time.Time
+	reopened    int           // the same when its last hold has ended
+	asked       time.Duration // the last Retry-After that was not that of a URL
+
+	known            *Known // or nil
+	knownBy          digest // the client that has fetched it
+	knownAt, checked time.Time
+	checkRefused     bool // at that time
+
+	usual   usual
+	debts   debts
+	shunned shunned
 }
 
-// addressState is the same for one proxy.
-type addressState struct {
-	usual    time.Duration // 0 while unknown
-	last     outcomes
-	reported uint64 // the tick of a reported refusal after which it has served nothing, or 0
-	banned   bool   // that was a block
+// address is the same for one proxy.
+type address struct {
+	tally
+	reported   bool          // a refusal was confirmed, and no later attempt was served
+	usual      time.Duration // 0 while unknown
+	blockPages int           // suspected ones in a row
+}
+
+// caller is the same for one caller.
+type caller struct {
+	holder
+	name     digest
+	servedBy *address // the last one
+	quota    callerQuota
+}
+
+// Caller is what a site can tell clients apart by. Its texts are kept only as digests.
+type Caller struct {
+	// Client is the name under which the fleet knows it.
+	Client string
+	// Keys are what it keeps for all its requests, and Details what it may change with each: cookies, User-Agent and session.
+	Keys, Details string
+	// Credentials reports whether the request has a key or a cookie.
+	Credentials bool
+}
+
+// Place is what a request asks for.
+type Place struct {
+	Target, Host string
+	// Section is the first segment of its path, if more follows.
+	Section string
+	// URL includes the method.
+	URL string
 }
 
 // Visit is the part of a history that concerns one HTTP request. Unlike a tunnel, it has a caller, and shows how the site answers.
+// One goroutine uses it at a time.
 type Visit struct {
 	Page
 	Caller
-	host, account, who digest
+	scope
+	client digest
+	site   *site
+	who    *caller
 }
 
-// Visit returns the history of a caller's request for a URL. What one caller gets for a URL says nothing about another.
-func (h *History) Visit(target, host, url string, c Caller) Visit {
-	v := Visit{Caller: c, host: h.digest(target, host), account: h.digest(target, c.Account), who: h.digest(target, c.Account, c.Details)}
-	v.Page = Page{h, h.digest(target), h.digest(url) ^ v.who}
+// Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
+func (h *History) Visit(p Place, c Caller) *Visit {
+	v := &Visit{Caller: c, client: h.digest(c.Client)}
+	v.scope = scope{h.digest(p.Target, c.Client, c.Keys, c.Details), h.digest(p.Target, p.Host), h.digest(p.Host, p.Section)}
+	v.Page = Page{h, h.digest(p.Target), h.digest(p.URL) ^ v.caller}
+	now := h.lock()
+	defer h.mu.Unlock()
+	v.site, v.who = fetch(&h.sites, v.target, now), fetch(&h.callers, v.caller, now)
+	v.who.name = v.caller
 	return v
 }
 
-func (h *History) digest(parts ...string) digest {
-	var hash maphash.Hash
-	hash.SetSeed(h.seed)
-	for _, part := range parts {
-		_, _ = hash.WriteString(part)
-		_ = hash.WriteByte(0)
+func (h *History) lock() (now time.Time) {
+	h.mu.Lock()
+	return time.Now()
+}
+
+func (v *Visit) address(proxy string, now time.Time) *address {
+	return fetch(&v.h.addresses, through{proxy, v.target}, now)
+}
+
+// Begin numbers an attempt, and returns the time after which it is late, or 0 if that is unknown.
+func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Duration) {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	a := v.address(proxy, now)
+	if !rotating { // its next exit is another one, so there is nothing to compare
+		v.site.attempts++
+		a.attempts++
+		v.who.attempts++
+		n = Number{v.site.attempts, a.attempts, v.who.attempts}
+		if s := v.site; now.Sub(s.confirmedAt) < firstHold { // the new pace holds only from an address's next request on
+			s.settled, s.confirmed = s.attempts, s.attempts
+		}
 	}
-	return digest(hash.Sum64())
+	return n, v.site.usual.patience(a.usual, rotating)
+}
+
+// Answer is an attempt that has ended.
+type Answer struct {
+	Attempt
+	Number Number
+	Lease  string
+	Pacing lease.Pacing
+	// Took is the time from having a connection to the header of the response.
+	Took time.Duration
+	// RetryAfter is the time that the site has asked to wait, or 0. Hard reports whether it is not that of a 503.
+	RetryAfter time.Duration
+	Hard       bool
+	// Body reports whether the request has a body, which the site may have judged.
+	Body bool
+	// Final reports whether the request cannot be repeated, so that no retry can clear its URL.
+	Final bool
+	// Fallback and HasFallback are as in [lease.Lease].
+	Fallback, HasFallback bool
+}
+
+// maxWait bounds what the headers of an answer may ask for.
+func (a Answer) maxWait() time.Duration { return cmp.Or(a.Pacing.MaxCooldown, 6*time.Hour) }
+
+// Verdict is what follows from an answer.
+type Verdict struct {
+	// Compared is for [Attempt].
+	Compared bool
+	// Confirmed are the refusals to report now. They may be those of other requests.
+	Confirmed []Refusal
+	// Held reports whether the request will wait before another attempt, until the site may serve again.
+	Held bool
+	// Check is a page to fetch through the same proxy at once, or nil. The caller must pass the result to [Visit.Checked].
+	Check *Known
+}
+
+// Weigh notes an answer. It does so at once, because the other requests under way meet the same limit.
+func (v *Visit) Weigh(a Answer) Verdict {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	switch {
+	case a.Evidence.Succeeded():
+		return Verdict{Confirmed: v.notePage(a, now)}
+	case a.Rotating, !a.Shed && !a.Evidence.Refuses():
+		return Verdict{}
+	}
+	r := v.addRefusal(a, now)
+	verdict := v.noteRefusal(r, a, now)
+	// Judge takes a refusal at its word under a fixed pace, and finds the proxies that never get through.
+	atItsWord := a.Pacing.Fixed && a.Evidence.Refuses() && !(v.Credentials && countAddresses(v.who.series(ofCaller)) > 2)
+	verdict.Compared = !atItsWord && !(r.Stranger && a.Evidence == Unanswered)
+	return verdict
+}
+
+func (v *Visit) notePage(a Answer, now time.Time) (confirmed []Refusal) {
+	s, at := v.site, v.address(a.Proxy, now)
+	if !a.Body {
+		s.usual.add(a.Took)
+		at.usual = (3*cmp.Or(at.usual, a.Took)+a.Took)/4 + 1
+	}
+	v.h.hosts.put(v.host, true, now)
+	if fetch(&v.h.clients, v.client, now).serve(v.target, now); a.Rotating {
+		return nil
+	}
+	cleared := s.clear(v.url)
+	for _, r := range cleared {
+		if r.reported && r.hard && r.RetryAfter > max(2*s.asked, firstHold) && now.Sub(r.at) < r.RetryAfter/2 && s.hold == nil && v.who.hold == nil {
+			confirmed, s.asked = append(confirmed, r.Refusal), r.RetryAfter // it was reported without
+		}
+	}
+	confirmed = append(confirmed, v.release(a, len(cleared) > 0)...)
+	at.reported = at.reported && a.Number[ofAddress] <= at.settled
+	s.served, at.served, v.who.served = max(s.served, a.Number[ofSite]), max(at.served, a.Number[ofAddress]), max(v.who.served, a.Number[ofCaller])
+	v.who.servedBy = at
+	s.pages = append(s.pages[max(0, len(s.pages)+1-maxPages):], page{v.scope, a.Number[ofSite]})
+	s.review()
+	for _, r := range cleared {
+		confirmed = append(confirmed, s.compare(r, v.who)...)
+	}
+	return confirmed
+}
+
+func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
+	s, at := v.site, v.address(a.Proxy, now)
+	r := &refusal{
+		Refusal: Refusal{a.Proxy, a.Lease, a.Evidence, a.RetryAfter, at.served == 0},
+		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, hard: a.Hard, cleared: a.Final && a.Evidence == Limited,
+	}
+	for _, earlier := range s.refusals {
+		if earlier.url == v.url && !earlier.cleared && !a.Body {
+			other := earlier.address != at
+			r.repeated, r.shared, earlier.shared = true, r.shared || other, earlier.shared || other
+			s.badURLs = s.badURLs || other && s.served-earlier.number[ofSite] > maxPages/4 && !earlier.reported
+		}
+	}
+	s.paced = a.Pacing.Interval > 0 && s.confirmed > 0
+	s.add(r, ofSite)
+	at.add(r, ofAddress)
+	v.who.add(r, ofCaller)
+	v.bar(a, now)
+	v.who.quota.refused(v.who.attempts, now)
+	return r
+}
+
+func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
+	s := v.site
+	if h, l := v.holding(); h != nil && a.Number[ofSite] > h.hold.since {
+		return v.notePassed(h, l, a, now)
+	}
+	excused := now.Before(s.excused) || now.Before(v.who.excused)
+	if a.Pacing.Scout || r.address.reported && !excused || a.Number[ofSite] <= s.confirmed && !r.isForeign() {
+		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0
+		verdict.Confirmed = s.confirm([]*refusal{r})
+	} else {
+		verdict.Confirmed = s.compare(r, v.who)
+	}
+	resorts := a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) // waiting would keep the request from a fallback proxy
+	if v.h.hosts.get(v.host, now) && !excused && !resorts {
+		v.suspect(now)
+	}
+	h, _ := v.holding()
+	verdict.Held = h != nil
+	return verdict
+}
+
+// notePassed applies the refusal of a request that has passed a hold.
+func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict {
+	s := v.site
+	switch {
+	case h.hold.checking:
+	case !v.mayCheck(h.hold, a):
+		return v.settle(h, l, a, None, now)
+	case now.Sub(s.checked) >= checkTime:
+		s.checked, h.hold.checking = now, true
+		return Verdict{Held: true, Check: s.known}
+	case h.hold.cause != causeUnknown, s.checkRefused:
+		h.hold.cause = cmp.Or(h.hold.cause, causeSite)
+		return v.settle(h, l, a, None, now)
+	}
+	return Verdict{Held: true}
+}
+
+// Checked takes the answer to Verdict.Check, which is None if the page could not be asked for.
+func (v *Visit) Checked(a Answer, known Evidence) Verdict {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	h, l := v.holding()
+	if h == nil {
+		return Verdict{}
+	}
+	if v.Credentials && known == Forbidden { // the site is up, and wants the login
+		known = Served
+	}
+	h.hold.checking, v.site.checkRefused = false, known != None && !known.Succeeded()
+	return v.settle(h, l, a, known, now)
+}
+
+// WantsKnown reports whether the site's known page should be renewed.
+func (v *Visit) WantsKnown() bool {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	return now.Sub(v.site.knownAt) > checkTime/2
+}
+
+// Know makes a page the known one.
+func (v *Visit) Know(k *Known) {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	v.site.known, v.site.knownBy, v.site.knownAt = k, v.client, now
 }
 
 // Advise returns the advice for a new request.
-func (v Visit) Advise() Advice {
+func (v *Visit) Advise() Advice {
 	a := v.Page.Advise()
-	v.h.mu.Lock()
+	now := v.h.lock()
 	defer v.h.mu.Unlock()
-	if c := v.h.callers.get(v.who, time.Now()); c != nil && c.final {
-		a.Once = true
+	if shunned := v.site.shunned.list(now); len(shunned) > 0 {
+		a.AvoidFirst, a.AvoidLater = slices.Concat(a.AvoidFirst, shunned), slices.Concat(a.AvoidLater, shunned)
 	}
 	return a
 }
 
-// Hold returns how long the caller should wait before it asks again for an attempt, and how much of that the site has demanded.
-// A result of 0 takes the turn of a caller that is held back.
-func (v Visit) Hold() (wait, demanded time.Duration) {
-	h, now := v.h, time.Now()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	c := h.callers.get(v.who, now)
-	if c == nil || c.next.IsZero() {
-		return 0, 0
+// Recall is that of the page. A login or a body may be the cause of any number of blocks.
+func (v *Visit) Recall(proxy string, body bool) Past {
+	p := v.Page.Recall(proxy)
+	if body {
+		p.Fetched, p.Outdone = false, false
 	}
-	demanded = max(0, c.retryAfter.Sub(now))
-	if wait = max(demanded, c.next.Sub(now)); wait == 0 {
-		c.next = now.Add(c.pause(now))
+	if v.Credentials {
+		p.Fetched, p.ForbiddenURLs = false, 0
 	}
-	return wait, demanded
-}
-
-// Begin returns Attempt.Sent for an attempt that begins, and the time after which it is late, or 0 if that is unknown.
-func (v Visit) Begin(proxy string, rotating bool) (sent uint64, patience time.Duration) {
-	h, now := v.h, time.Now()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if site := h.sites.get(v.target, now); site != nil {
-		patience = site.usual.patience(h.addresses.get(through{proxy, v.target}, now).usual, rotating)
-	}
-	return h.tick(), patience
-}
-
-// Reported notes that a refusal was reported, so that the next attempt through its proxy is a trial.
-func (v Visit) Reported(proxy string, fault lease.Outcome) {
-	if fault != lease.Banned && fault != lease.RateLimited {
-		return
-	}
-	h, now, key := v.h, time.Now(), through{proxy, v.target}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	address := h.addresses.get(key, now)
-	address.reported, address.banned = h.tick(), fault == lease.Banned
-	h.addresses.put(key, address, now)
-}
-
-// Weigh notes the last of the attempts so far, and returns its past. It does so at once, because the other requests under way meet
-// the same limit.
-func (v Visit) Weigh(attempts []Attempt) Past {
-	h, now, a := v.h, time.Now(), attempts[len(attempts)-1]
-	if a.Evidence.Ambiguous() || a.Evidence == Limited {
-		a.Past = v.Recall(a.Proxy)
-	}
-	if a.Body && a.Evidence.blocks() { // the site may have judged the body
-		a.Past.Fetched, a.Past.Outdone = false, false
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case a.Evidence.Succeeded():
-		if v.noteSuccess(a, now); count(attempts, Challenged) > 0 {
-			fetch(&h.sites, v.target, now).audience.passedAt = now
-		}
-	case a.Shed, a.Evidence.blocks(), a.Evidence == Limited:
-		return v.noteRefusal(a, count(attempts, Challenged), now)
-	}
-	return a.Past
-}
-
-func (v Visit) noteSuccess(a Attempt, now time.Time) {
-	h, key := v.h, through{a.Proxy, v.target}
-	site, c, address := fetch(&h.sites, v.target, now), fetch(&h.callers, v.who, now), h.addresses.get(key, now)
-	if a.Late {
-		site.usual.addLate(a.Took, site.audience.manyURLs() || address.reported != 0, now)
-		return
-	}
-	if !a.Body {
-		site.usual.add(a.Took)
-		site.usual.promptAt, address.usual = now, (3*cmp.Or(address.usual, a.Took)+a.Took)/4+1
-	}
-	if site.shedding.serve(&address.last); a.Sent > address.reported {
-		address.reported = 0
-	}
-	h.addresses.put(key, address, now)
-	h.hosts.put(v.host, true, now)
-	if novel := h.accounts.get(v.account, now); c.served {
-		h.accounts.put(v.account, max(novel-1, 0), now)
-	} else {
-		h.accounts.put(v.account, min(novel+1, 2*changingAfter), now)
-	}
-	c.serve(a)
-	site.audience.serve(v.who, v.url, a.Sent, h.tick(), now)
-}
-
-// noteRefusal takes the number of challenges that the request has got.
-func (v Visit) noteRefusal(a Attempt, challenges int, now time.Time) Past {
-	h := v.h
-	site, c := fetch(&h.sites, v.target, now), fetch(&h.callers, v.who, now)
-	r := refusal{Attempt: a, Caller: v.Caller, caller: c, now: now, alone: site.audience.alone(v.who, now)}
-	r.changing = h.accounts.get(v.account, now) >= changingAfter
-	if r.known = c.served || r.changing; a.Rotating && (r.known || a.Shed) || a.Shed && !h.hosts.get(v.host, now) {
-		return a.Past // its next exit is another one, or the host may be dead
-	}
-	if c.refuse(a, v.url, h.tick(), now); r.known {
-		site.audience.refuse(a, v.url)
-	}
-	r.many, r.othersServed = site.audience.manyURLs(), site.audience.sent > c.since
-	r.trial, r.Past.Isolated = v.noteAddress(a, site, now)
-	r.clear = v.clearsURL(r, challenges, site.audience.guards(v.url, challenges, now))
-	if r.clear && !c.clear && c.served && r.telling() {
-		c.shared = site.audience.trouble(v.who, now)
-	}
-	return r.settle()
-}
-
-// noteAddress reports whether a refusal is that of a trial, and whether it was shed amid successes.
-func (v Visit) noteAddress(a Attempt, site *siteState, now time.Time) (trial, isolated bool) {
-	key := through{a.Proxy, v.target}
-	address := v.h.addresses.get(key, now)
-	if a.Shed && address.reported == 0 { // the failures of a trial are neither chance nor news
-		isolated = a.Past.ServedTarget && site.shedding.shed(&address.last)
-		v.h.addresses.put(key, address, now)
-	}
-	return address.reported != 0 && (a.Past.ServedTarget || address.banned == a.Evidence.blocks()), isolated
-}
-
-// clearsURL reports whether a refusal has another cause than its URL.
-func (v Visit) clearsURL(r refusal, challenges int, guarded bool) bool {
-	broken := v.h.urls.get(v.url, r.now).broken
-	switch {
-	case r.many, r.Evidence == Limited:
-		return true
-	case r.Evidence == Challenged:
-		return (r.Session || !guarded) && (challenges == 1 && !broken || len(r.caller.urls) > 1)
-	case r.Evidence == Forbidden:
-		return r.Past.Fetched || r.Past.ForbiddenURLs+1 >= bannedAfter
-	}
-	return r.Session && !r.Past.Isolated && !broken
-}
-
-func count(attempts []Attempt, e Evidence) (n int) {
-	for _, a := range attempts {
-		if a.Evidence == e {
-			n++
-		}
-	}
-	return n
-}
-
-// fetch returns the value of a key, which it adds or renews.
-func fetch[K comparable, V any](r *recent[K, *V], key K, now time.Time) *V {
-	value := r.get(key, now)
-	if value == nil {
-		value = new(V)
-	}
-	r.put(key, value, now)
-	return value
+	return p
 }

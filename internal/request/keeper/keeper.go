@@ -60,6 +60,11 @@ func (k *Keeper) Keep(ctx context.Context, granted lease.Lease) *Lease {
 	return l
 }
 
+// Report reports on a lease that another user has had, and may have released.
+func (k *Keeper) Report(on lease.Lease, r lease.Report) {
+	_ = (&Lease{Lease: on, keeper: k, values: context.Background()}).Report(r) // Failed gets an error
+}
+
 func (l *Lease) interval() time.Duration { return max(l.TTL/3, minInterval) }
 
 // Share adds a user if the lease is open and its proxy is not draining, and reports whether it did.
@@ -107,6 +112,9 @@ func (l *Lease) SetIdle(idle bool) {
 
 // Report reports an outcome, also after the release.
 func (l *Lease) Report(r lease.Report) error {
+	if r.Quota.Limit > 0 { // the store counts further requests from now on
+		l.notePacing(r.Target, true)
+	}
 	return l.call("report", func(ctx context.Context) error {
 		err := l.keeper.Store.Report(ctx, l.ID, r)
 		if r.Outcome == lease.Unreachable && errors.Is(err, lease.ErrInvalidResult) { // a short ban is the nearest that older stores know

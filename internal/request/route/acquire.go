@@ -25,6 +25,8 @@ const (
 	startWait = 5 * time.Minute
 	// storePause is the time between two calls when the store names none.
 	storePause = time.Second
+	// maxExcluded is how many names remote stores accept.
+	maxExcluded = 100
 )
 
 var errOnlyExcluded = errors.New("the store grants only proxies that were tried")
@@ -45,7 +47,7 @@ func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
 // avoided returns the proxies that the next attempt uses only if no other is free.
 func (r *Route) avoided() []string {
 	switch first, sticky := len(r.attempts) == 0, r.request.Session != ""; {
-	case sticky && len(r.excluded) == 0: // a suspicion moves no session
+	case sticky && len(r.excluded) == 0, first && r.follows != "": // a suspicion moves no session, and no redirect
 		return nil
 	case first && r.resort.drops.count > 0:
 		return r.resort.drops.proxies
@@ -78,11 +80,14 @@ type search struct {
 func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay time.Duration) (*keeper.Lease, error) {
 	cfg := &r.rt.cfg
 	s := search{
-		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid) > 0 || stay > 0,
+		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid)+len(r.bars) > 0 || stay > 0,
 		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1, Spread: true, Stay: stay},
 	}
 	if cfg.Gateway {
 		s.request.TTL, s.request.Transient = gatewayTTL, true
+	}
+	if len(r.attempts) == 0 {
+		s.request.Follows = r.follows
 	}
 	s.beginResort()
 	defer func() {
@@ -121,10 +126,20 @@ func (s *search) nextWait() time.Duration {
 	return wait
 }
 
+// excluded returns the proxies that the next call excludes.
+func (s *search) excluded() []string {
+	var barred []string
+	if s.request.Session == "" {
+		barred, _ = s.route.barred()
+	}
+	all := slices.Concat(s.route.excluded, barred, s.avoid)
+	return all[:min(len(all), maxExcluded)]
+}
+
 // call calls the store once.
 func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	rt := s.route.rt
-	s.request.Exclude = slices.Concat(s.route.excluded, s.avoid)
+	s.request.Exclude = s.excluded()
 	if !s.moveAt.IsZero() && !time.Now().Before(s.moveAt) {
 		s.request.Stay = 0
 	}
@@ -189,7 +204,8 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		s.paused = true
 		return none.RetryAfter, true
 	}
-	if s.probing = false; waited {
+	s.probing = false
+	if waited {
 		return 0, true
 	}
 	return cmp.Or(none.RetryAfter, storePause), true
@@ -231,7 +247,7 @@ func (s *search) worthWaiting(none *lease.NoMatch) bool {
 	answered := slices.ContainsFunc(r.attempts, func(a *attempt) bool { return a.Evidence != blame.Unusable })
 	switch {
 	case none.Considered < s.request.Count:
-		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway)
+		return len(r.attempts) == 0 && (none.Starting || !r.rt.cfg.Gateway && none.Excluded == 0)
 	case s.staysClosed(none): // or the client may give up before it hears why
 		return none.Starting
 	case !answered, none.AtCapacity+none.Eligible >= s.request.Count:

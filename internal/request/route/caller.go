@@ -2,35 +2,41 @@ package route
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 )
 
-// holdCheck is how soon a request that is held back notices that the site serves its caller again.
-const holdCheck = 250 * time.Millisecond
-
-// HeldError means that a request was not sent, because the target has asked its caller to wait for longer than the request may.
-type HeldError struct{ RetryAfter time.Duration }
-
-// Error names the cause and the time.
-func (e *HeldError) Error() string {
-	return fmt.Sprintf("the target limits this client through every proxy that was tried, and has asked it to wait: %v are left", e.RetryAfter.Round(time.Second))
+// visitOf returns the history of a request.
+func (r *Route) visitOf(req *http.Request, address string) *blame.Visit {
+	keys, cookies := keysOf(req), strings.Join(req.Header["Cookie"], "; ")
+	return r.rt.history.Visit(
+		blame.Place{Target: r.request.Target, Host: req.URL.Host, Section: sectionOf(req.URL), URL: cmp.Or(req.Method, http.MethodGet) + " " + address},
+		blame.Caller{
+			Client: r.request.Client, Keys: keys, Details: cookies + "\n" + req.Header.Get("User-Agent") + "\n" + r.request.Session,
+			Credentials: keys != "" || cookies != "",
+		})
 }
 
-// visitOf returns the history of a request.
-func (r *Route) visitOf(req *http.Request) blame.Visit {
-	keys, cookies := keysOf(req), strings.Join(req.Header["Cookie"], "; ")
-	return r.rt.history.Visit(r.request.Target, req.URL.Host, cmp.Or(req.Method, http.MethodGet)+" "+req.URL.String(), blame.Caller{
-		Account: r.request.Client + "\n" + keys, Details: cookies + "\n" + req.Header.Get("User-Agent"),
-		Credentials: keys != "" || cookies != "", Session: r.request.Session != "",
-	})
+// sectionOf returns the first segment of a path, if more of the path or a query follows. Sites limit such parts, as with /search.
+func sectionOf(u *url.URL) string {
+	first, _, more := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
+	if more || u.RawQuery != "" {
+		return first
+	}
+	return ""
+}
+
+// addressOf returns a URL in the form in which a client asks for it after a redirect.
+func addressOf(u *url.URL) string {
+	port := ":80"
+	if u.Scheme == "https" {
+		port = ":443"
+	}
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), port) + u.RequestURI()
 }
 
 // keysOf returns the headers and parameters of a request that hold a key, judging by their names.
@@ -56,28 +62,4 @@ func namesKey(name string) bool {
 	return name == "authorization" || slices.ContainsFunc([]string{
 		"apikey", "api-key", "api-token", "access-key", "access-token", "auth-key", "auth-token", "app-key", "private-token", "subscription-key",
 	}, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
-}
-
-// holdBack waits for the turn of a caller that the target refuses everywhere. That may be about the caller, so the proxies stay free for
-// others. It leaves half of the wait for the lease, unless the site has named a time.
-func (r *Route) holdBack(ctx context.Context) error {
-	if r.visit == nil || r.rt.cfg.Classify != nil {
-		return nil
-	}
-	for spare := r.request.Wait / 2; ; {
-		wait, demanded := r.visit.Hold()
-		switch {
-		case demanded > r.request.Wait:
-			return &HeldError{demanded}
-		case wait == 0, demanded == 0 && r.request.Wait <= spare:
-			return nil
-		}
-		for _, a := range r.attempts { // a success after the pause shows only that time has passed
-			a.Past.Excused = true
-		}
-		wait = min(wait, holdCheck, r.request.Wait)
-		if r.request.Wait -= wait; !pause.For(ctx, wait) {
-			return ctx.Err()
-		}
-	}
 }

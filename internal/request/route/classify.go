@@ -1,14 +1,13 @@
 package route
 
 import (
-	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/internal/request/quota"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -31,9 +30,9 @@ func VerdictOnResponse(resp *http.Response) Verdict {
 	switch code := resp.StatusCode; {
 	case blockpage.IsChallenge(resp.Header):
 		return Verdict{lease.Banned, true}
-	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable && RetryAfter(resp.Header) > 0:
+	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable && quota.RetryAfter(resp.Header, time.Now()) > 0:
 		return Verdict{lease.RateLimited, true}
-	case code == http.StatusForbidden:
+	case code == http.StatusForbidden, code == http.StatusUnavailableForLegalReasons:
 		return Verdict{lease.Banned, true}
 	case code >= http.StatusInternalServerError:
 		return Verdict{Retry: code >= http.StatusBadGateway && code <= http.StatusGatewayTimeout}
@@ -56,7 +55,7 @@ func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
 		return usual, e.evidence
 	}
 	own := cfg.Classify(nil, nil, cfg.Export(e))
-	if own.Outcome == usual.Outcome || own.Outcome == lease.Failed && e.evidence == blame.Refused && e.Status != 0 {
+	if own.Outcome == usual.Outcome || own.Outcome == lease.Failed && e.evidence == blame.Unanswered && e.Status != 0 {
 		return own, e.evidence
 	}
 	return own, declared(own.Outcome)
@@ -104,7 +103,7 @@ func (x *exchange) evidenceOf(v Verdict) blame.Evidence {
 	case v.Outcome != "":
 		return declared(v.Outcome)
 	case x.relayed() && isVendorStatus(x.resp.StatusCode):
-		return blame.Refused
+		return blame.Unanswered
 	}
 	return blame.SiteError
 }
@@ -140,21 +139,4 @@ func isProxyError(resp *http.Response) bool {
 
 func redirects(resp *http.Response) bool {
 	return resp.StatusCode/100 == 3 && resp.Header.Get("Location") != ""
-}
-
-// RetryAfter returns the time in the Retry-After header, at least a second, or 0 if there is no valid one.
-func RetryAfter(h http.Header) time.Duration {
-	value := h.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil || errors.Is(err, strconv.ErrRange) {
-		return time.Duration(max(seconds, 1)) * time.Second
-	}
-	until, err := http.ParseTime(value)
-	if err != nil {
-		return 0
-	}
-	now, err := http.ParseTime(h.Get("Date")) // the target's clock may differ from ours
-	if err != nil {
-		now = time.Now()
-	}
-	return max(until.Sub(now), time.Second)
 }

@@ -81,12 +81,11 @@ func (r *Route) countUnleased(ctx context.Context) {
 	}
 }
 
-func (rt *Router) countReport(client, proxy string, r lease.Report) {
-	key := traffic.Key{Proxy: proxy, Client: client, Target: r.Target}
-	if r.Outcome == lease.Banned {
+func (rt *Router) countRefusal(key traffic.Key, outcome lease.Outcome) {
+	if outcome == lease.Banned {
 		rt.meter.count(key, traffic.Counts{Bans: 1})
 	}
-	if r.Outcome == lease.RateLimited {
+	if outcome == lease.RateLimited {
 		rt.meter.count(key, traffic.Counts{RateLimits: 1})
 	}
 }
@@ -102,6 +101,8 @@ func (x *exchange) resultAfter(how ending) traffic.Result {
 	switch {
 	case how != broken && x.mark != "":
 		return traffic.Forbidden
+	case how == closedEarly && x.route.rt.cfg.Gateway && x.attempt.Evidence == blame.Served && x.resp.StatusCode != http.StatusSwitchingProtocols:
+		return traffic.Canceled // the client has not had the whole page
 	case how != broken, x.failure != nil, x.resp.StatusCode == http.StatusSwitchingProtocols:
 		return resultFor(x.attempt.Evidence)
 	case x.request.Context().Err() != nil:
@@ -120,7 +121,7 @@ func resultFor(e blame.Evidence) traffic.Result {
 		return traffic.RateLimited
 	case blame.SiteError:
 		return traffic.SiteError
-	case blame.Refused, blame.Unusable:
+	case blame.Unanswered, blame.Unusable:
 		return traffic.Failed
 	case blame.None:
 	}

@@ -55,7 +55,7 @@ func (r *Route) noteDrops(a *attempt) {
 		case a.Evidence.Succeeded():
 			return drops{answered: now}
 		case a.exitSuspect && len(r.attempts) <= fewDrops: // a few dead exits in a row are chance
-		case a.Evidence == blame.Refused && !a.unclear && a.fault != lease.RateLimited && !d.answered.After(r.began):
+		case a.Evidence == blame.Unanswered && !a.unclear && a.fault != lease.RateLimited && !d.answered.After(r.began):
 			if d.count++; d.count == 1 {
 				d.began = now
 			}

@@ -65,7 +65,7 @@ func (a *attempt) dialFailure(err error) Error {
 
 // refusalFailure describes the refusal of a proxy. With a status from 500 on, it says that it could not reach the target.
 func refusalFailure(status int) Error {
-	e := Error{By: Proxy, Doing: "asking the proxy for the target", Status: status, evidence: blame.Refused}
+	e := Error{By: Proxy, Doing: "asking the proxy for the target", Status: status, evidence: blame.Unanswered}
 	if status >= http.StatusInternalServerError {
 		e.By, e.shed = Target, true
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/internal/request/quota"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -56,6 +57,9 @@ type arrival struct {
 	took time.Duration
 }
 
+// maxDrained is the size of the largest error page that is read before it is judged.
+const maxDrained = 16 << 10
+
 // The stages of an exchange. It returns to connecting if a reused connection turns out to be closed.
 const (
 	preparing  int32 = iota
@@ -74,12 +78,14 @@ func (s silenceError) Timeout() bool { return true }
 
 func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *exchange {
 	x := &exchange{route: r, attempt: a, began: time.Now(), arrived: make(chan struct{})}
-	a.Body = hasBody(req)
 	x.request = req.WithContext(context.WithValue(ctx, exchangeKey{}, x))
 	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
 		GotConn: func(c httptrace.GotConnInfo) {
 			x.connected.Store(int64(time.Since(x.began)))
 			x.reused.Store(c.Reused)
+			if !x.sent.Load() {
+				x.awaitInterval()
+			}
 			x.stage.Store(waiting)
 			x.sent.Store(true)
 		},
@@ -137,6 +143,7 @@ func (x *exchange) send(req *http.Request) {
 // classify classifies what has arrived.
 func (x *exchange) classify() {
 	a := x.attempt
+	a.pending = false
 	if x.failure = x.receive(); x.failure != nil {
 		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
 		x.route.weighSign(a, x.failure)
@@ -147,15 +154,26 @@ func (x *exchange) classify() {
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
 	x.takeSample()
-	a.status, a.unclear, a.Took = x.resp.StatusCode, x.resp.StatusCode/100 != 4, x.arrival.took
+	a.status, a.unclear, a.took = x.resp.StatusCode, x.resp.StatusCode/100 != 4, x.arrival.took
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
-	a.exitSuspect = a.Rotating && a.Evidence == blame.Refused && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
+	a.exitSuspect = a.Rotating && a.Evidence == blame.Unanswered && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
 	if x.verdict.refuses() {
-		a.RetryAfter = RetryAfter(x.resp.Header)
+		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
+	}
+	if a.Evidence.Succeeded() {
+		x.noteQuota()
 	}
 	if x.mayQuote() {
 		x.censor()
+	}
+}
+
+// noteQuota reads the quota that a page states.
+func (x *exchange) noteQuota() {
+	r, a := x.route, x.attempt
+	if a.quota = quota.Parse(x.resp.Header, time.Now()); a.quota.Limit > 0 && r.compares() && !a.Rotating {
+		a.quota.Shared = r.visit.Quota(r.answer(a), a.quota)
 	}
 }
 
@@ -208,6 +226,9 @@ func (x *exchange) readAhead() *Error {
 	}
 	if x.mayQuote() {
 		size = max(size, peekSize)
+	}
+	if n := resp.ContentLength; resp.StatusCode >= http.StatusBadRequest && 0 < n && n < maxDrained { // a retry then leaves the connection usable
+		size = max(size, maxDrained)
 	}
 	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
 		return x.peek()
@@ -275,7 +296,10 @@ func (x *exchange) end(how ending) {
 		if x.last {
 			x.route.count(x.resultAfter(how))
 		}
-		if how == complete && a.Evidence.Succeeded() && !x.resp.Close && x.resp.StatusCode != http.StatusSwitchingProtocols {
+		if x.last && how == complete && x.route.compares() && a.Evidence == blame.Served {
+			x.noteKnown()
+		}
+		if x.leavesConnection(how) {
 			x.route.rt.pool.put(x.link)
 		} else {
 			x.link.close()
@@ -285,6 +309,19 @@ func (x *exchange) end(how ending) {
 		}
 		a.release()
 	})
+}
+
+// leavesConnection reports whether the connection may serve further requests. After a fault it may not, because a proxy may choose
+// another exit for a new one.
+func (x *exchange) leavesConnection(how ending) bool {
+	a := x.attempt
+	if a.pending || x.failure != nil || x.resp == nil || x.resp.Close || x.resp.StatusCode == http.StatusSwitchingProtocols {
+		return false
+	}
+	if a.Evidence.Succeeded() {
+		return how == complete
+	}
+	return (how == complete || x.resp.Body == nil) && a.Evidence != blame.Unanswered && (a.fault == "" || a.fault == lease.RateLimited) && x.route.rt.cfg.Reuse != "all"
 }
 
 // failed describes an error of net/http.
@@ -320,9 +357,9 @@ func (x *exchange) stageFailure(err error) Error {
 		e.shed = TimedOut(err)
 		return e
 	case securing:
-		return Error{By: Target, Doing: "securing the connection", evidence: blame.Refused, shed: cutOff(err)}
+		return Error{By: Target, Doing: "securing the connection", evidence: blame.Unanswered, shed: cutOff(err)}
 	case waiting:
-		e := Error{By: Target, Doing: "waiting for the response", evidence: blame.Refused, shed: cutOff(err)}
+		e := Error{By: Target, Doing: "waiting for the response", evidence: blame.Unanswered, shed: cutOff(err)}
 		if x.relayed() && !TimedOut(err) {
 			e.By, e.shed = Proxy, false // it would answer for a target that hangs up
 		}

@@ -31,8 +31,7 @@ func (r *Route) tiedTo(a *attempt) bool {
 		return false
 	}
 	known, p := r.rt.exits.Get(r.exitKey(a)), &a.lease.Proxy
-	return known != nil && known.User.Equal(p.User) && known.Password.Equal(p.Password) &&
-		r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}).length < maxUnanswered-1
+	return known != nil && known.User.Equal(p.User) && known.Password.Equal(p.Password) && !r.doubts(a)
 }
 
 // tie records that a site has answered through the exit of an attempt.
@@ -43,19 +42,12 @@ func (r *Route) tie(a *attempt, host string) {
 	}
 }
 
-// leaveExit makes the next attempt of a session use another exit, if this one may be dead and is not worth another try. Without a
-// session each lease has another.
-func (r *Route) leaveExit(a *attempt) {
-	if !a.exitSuspect || r.request.Session == "" {
-		return
-	}
-	exposing := a.unclear && r.visit.Credentials // the site would see the cookies of the session from two addresses
+// keepsExit reports whether a session stays at an exit that may be dead: it is worth another try, or the site would see the cookies
+// of the session from two addresses.
+func (r *Route) keepsExit(a *attempt) bool {
+	exposing := a.unclear && r.visit != nil && r.visit.Credentials
 	again := len(r.attempts) == 1 && time.Since(a.began) < tiedPatience
-	if r.tiedTo(a) && (exposing || again) {
-		a.exitSuspect = false
-		return
-	}
-	r.excluded = append(r.excluded, a.lease.ID)
+	return a.exitSuspect && (exposing || again) && r.tiedTo(a)
 }
 
 // vacateExits takes the session off the exits that the route has left. On a full proxy there is no room to try another beside them.
@@ -82,12 +74,9 @@ func (r *Route) excludeDoubted(host string) {
 	if r.request.Session == "" {
 		return
 	}
-	r.rt.doubted.Set(sessionHost{sessionKey(r.request), host}, "", 0, func(id string) bool {
-		if id != "" {
-			r.excluded = append(r.excluded, id)
-		}
-		return id != ""
-	})
+	if id := r.rt.doubted.Take(sessionHost{sessionKey(r.request), host}); id != "" {
+		r.excluded = append(r.excluded, id)
+	}
 }
 
 // stalled reports whether the client has tired of waiting for an exit.
@@ -98,7 +87,7 @@ func (a *attempt) stalled() bool {
 // exitPatience returns how long a new attempt waits for a sign of life before the route tries another exit, or 0 for no limit. It
 // grows with each attempt, because the destination may be slow.
 func (r *Route) exitPatience(a *attempt) time.Duration {
-	if !a.Rotating || r.advice.Once || r.spentRetries(a) {
+	if !a.Rotating || r.advice.Once || r.retriesLeft(a) <= 0 {
 		return 0
 	}
 	patience := max(minExitPatience, 3*r.rt.dialTimes.Get(a.Proxy))
@@ -130,9 +119,9 @@ func (a *attempt) hangsAtLogin(e *dial.Error) bool {
 	return a.Rotating && e.Stage == dial.LoggingIn && e.Timeout()
 }
 
-// spentRetries reports whether no attempt may follow the last, which may be new. One at an exit that may be dead counts half, while
+// retriesLeft returns how many attempts may follow the last, which may be new. One at an exit that may be dead counts half, while
 // the client is likely to wait: with a third of the exits dead, four attempts would lose one page in 80.
-func (r *Route) spentRetries(fresh *attempt) bool {
+func (r *Route) retriesLeft(fresh *attempt) int {
 	halves := 2 * len(r.attempts)
 	if time.Since(slices.MinFunc(r.attempts, func(a, b *attempt) int { return a.began.Compare(b.began) }).began) < lastCall {
 		for _, a := range r.attempts {
@@ -141,5 +130,5 @@ func (r *Route) spentRetries(fresh *attempt) bool {
 			}
 		}
 	}
-	return halves > 2*r.rt.cfg.Retries
+	return r.rt.cfg.Retries + 1 - (halves+1)/2
 }

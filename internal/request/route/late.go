@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/blame"
 )
 
-// lastCall is for how long a route that has a failure to show still waits for a late answer. Many clients give up at 30 seconds.
+// lastCall is for how long a client is likely to wait. Many give up at 30 seconds.
 const lastCall = 25 * time.Second
 
 // stragglers are the exchanges of a route that are late. They go on beside its further attempts, because only the first answer
@@ -37,10 +38,6 @@ func (s *stragglers) add(x *exchange) {
 	}()
 }
 
-func (s *stragglers) has(a *attempt) bool {
-	return slices.ContainsFunc(s.all, func(x *exchange) bool { return x.attempt == a })
-}
-
 // done returns a channel that is closed at the first response.
 func (s *stragglers) done() <-chan struct{} {
 	if len(s.all) == 0 {
@@ -59,8 +56,8 @@ func (s *stragglers) until(ctx context.Context) (context.Context, context.Cancel
 	return ctx, func() { stop(); cancel() }
 }
 
-// wait returns the first exchange with a response, or nil if all have failed or the time has come.
-func (s *stragglers) wait(end <-chan time.Time) *exchange {
+// wait returns the first exchange with a response, or nil if all have failed.
+func (s *stragglers) wait() *exchange {
 	for _, x := range s.all {
 		select {
 		case <-x.arrived:
@@ -68,8 +65,6 @@ func (s *stragglers) wait(end <-chan time.Time) *exchange {
 				return x
 			}
 		case <-s.done():
-			return s.first.Load()
-		case <-end:
 			return s.first.Load()
 		}
 	}
@@ -79,7 +74,7 @@ func (s *stragglers) wait(end <-chan time.Time) *exchange {
 // drop ends all exchanges but one.
 func (s *stragglers) drop(except *exchange) {
 	for _, x := range s.all {
-		if x != except {
+		if x.attempt.pending = false; x != except {
 			x.abort()
 		}
 	}
@@ -92,7 +87,7 @@ func (s *stragglers) drop(except *exchange) {
 // patienceWith returns the time after which an exchange is late, or 0 for none. usual is what its target suggests, or 0.
 func (r *Route) patienceWith(x *exchange, usual time.Duration) time.Duration {
 	switch a := x.attempt; {
-	case r.rt.cfg.Classify != nil, !mayOverlap(x.request):
+	case r.rt.cfg.Classify != nil, !mayOverlap(x.request), r.follows != "" && !a.Rotating:
 		return 0
 	case !a.Rotating:
 		return usual << len(r.late.all)
@@ -123,21 +118,46 @@ func (r *Route) await(x *exchange, patience time.Duration) *exchange {
 	}
 }
 
-// overtaken judges an exchange that is late as one that has met silence, and reports whether another attempt begins beside it.
+// overtaken reports whether another attempt begins beside an exchange that is late. That is no refusal yet.
 func (r *Route) overtaken(x *exchange) bool {
 	a := x.attempt
-	a.Evidence, a.Late, a.Shed, a.unclear = blame.Refused, true, x.stage.Load() >= asking, true
+	a.Evidence, a.late, a.pending, a.Shed, a.unclear = blame.Unanswered, true, true, x.stage.Load() >= asking, true
 	a.exitSuspect = a.Rotating
-	r.judge()
 	staying := r.request.Session != "" && x.sent.Load()
 	if a.Rotating {
 		staying = r.tiedTo(a)
 	}
-	if staying && a.fault == "" || !r.planRetry(a) {
+	if staying || !r.plan(a) {
 		return false
 	}
 	r.late.add(x)
 	return true
+}
+
+// noteSilence applies the end of an exchange to the stragglers. They count as refused only if it has got the page in the usual time.
+// If the client has tired of waiting for it, it is compared like a refusal itself.
+func (r *Route) noteSilence(x *exchange, patience time.Duration) {
+	a := x.attempt
+	switch {
+	case x.failure != nil && x.failure.By == Client && ended(x.request.Context()) && time.Since(x.began) >= max(min(patience, givenUpAfter), promptEnd):
+		if r.compares() && !a.Rotating && len(r.late.all) == 0 {
+			silent := r.answer(a)
+			silent.Evidence, silent.Shed = blame.Unanswered, true
+			r.compare(x.request.Context(), a, silent)
+		}
+	case a.Evidence.Succeeded() && a.status < http.StatusBadRequest:
+		if a.took >= patience {
+			r.excuseStragglers()
+		}
+		r.late.drop(nil)
+	}
+}
+
+// excuseStragglers notes that they were no slower than the page is.
+func (r *Route) excuseStragglers() {
+	for _, x := range r.late.all {
+		x.attempt.Evidence, x.attempt.Shed = blame.None, false
+	}
 }
 
 // leaveBehind ends the stragglers of a session that goes on at another address, because the answer must come from there.
@@ -152,10 +172,8 @@ func (r *Route) leaveBehind(next *attempt) {
 
 // prefer makes a straggler the last exchange in place of another. Those that were no faster have shown nothing.
 func (r *Route) prefer(x, last *exchange) {
-	for _, other := range append(r.late.all, last) {
-		if other.attempt.Late {
-			other.attempt.Evidence, other.attempt.Shed = blame.None, false
-		}
+	if r.excuseStragglers(); last.attempt.pending {
+		last.attempt.Evidence, last.attempt.pending = blame.None, false
 	}
 	if last != x {
 		last.abort()
@@ -167,26 +185,21 @@ func (r *Route) prefer(x, last *exchange) {
 	r.attempts = append(slices.DeleteFunc(r.attempts, func(a *attempt) bool { return a == x.attempt }), x.attempt)
 }
 
-// awaitStragglers ends the stragglers when no further attempt has begun. It returns the one whose result replaces that of the last
-// exchange, or nil.
-func (r *Route) awaitStragglers(last *exchange) (x *exchange) {
+// awaitStragglers ends the stragglers when no further attempt has begun, and the last one has got no page. It returns the one whose
+// result replaces that of the last exchange, or nil. The client thus gets no worse an answer than it would have without the last.
+func (r *Route) awaitStragglers(ctx context.Context, last *exchange) *exchange {
 	if len(r.late.all) == 0 {
 		return nil
 	}
-	switch {
-	case r.late.has(last.attempt):
-		x = r.late.wait(nil)
-	case !last.attempt.Evidence.Succeeded():
-		x = r.late.wait(time.After(lastCall - time.Since(r.began)))
-	}
+	x := r.late.wait()
 	if x != nil {
 		r.prefer(x, last)
-	} else if r.late.has(last.attempt) { // all have failed
+	} else if last.attempt.pending { // all have failed
 		x = last
 	}
 	if r.late.drop(x); x != nil {
 		x.classify()
-		r.judge()
 	}
+	r.judge(ctx)
 	return x
 }

@@ -2,7 +2,6 @@ package route
 
 import (
 	"crypto/sha256"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/blame"
-	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -26,7 +24,6 @@ const (
 // observer collects what the diagnosis needs to know about attempts. Nothing in it changes the way of a request. The zero
 // value is ready.
 type observer struct {
-	pages  blockpage.Watch
 	logins recent.Map[[sha256.Size]byte, home] // by the digest of a cookie or an Authorization
 
 	mu      sync.Mutex
@@ -74,7 +71,7 @@ func (r *Route) observeUnanswered(a *attempt, result traffic.Result) {
 
 // observeFailure notes an attempt that has not got through, unless the client is the cause.
 func (r *Route) observeFailure(a *attempt, e *Error, took time.Duration) {
-	if e.evidence == blame.Refused || e.evidence == blame.Unusable || e.By == Client && e.evidence == blame.None && took >= givenUpAfter {
+	if e.evidence == blame.Unanswered || e.evidence == blame.Unusable || e.By == Client && e.evidence == blame.None && took >= givenUpAfter {
 		r.observeUnanswered(a, traffic.Failed)
 	}
 }
@@ -82,30 +79,31 @@ func (r *Route) observeFailure(a *attempt, e *Error, took time.Duration) {
 // observe notes an exchange that has ended.
 func (x *exchange) observe(how ending) {
 	r, a, connecting := x.route, x.attempt, x.stage.Load() < waiting
+	var suspect traffic.Suspect
+	if x.resp != nil && how == complete && x.observedResult() == traffic.OK {
+		suspect = x.suspect()
+	}
 	switch o := r.rt.observer; {
 	case o == nil:
 	case x.resp != nil:
-		o.addResponse(x, how)
+		o.addResponse(x, suspect)
 	case x.failure != nil && (x.failure.By != Client || connecting):
 		r.observeFailure(a, x.failure, time.Since(x.began))
-	case a.Late && connecting:
+	case a.late && connecting:
 		r.observeUnanswered(a, traffic.Failed)
-	case a.Late && !x.last:
+	case a.late && !x.last:
 		r.observeUnanswered(a, traffic.Canceled)
 	}
 }
 
-func (o *observer) addResponse(x *exchange, how ending) {
+func (o *observer) addResponse(x *exchange, suspect traffic.Suspect) {
 	r := x.route
 	seen := traffic.Observation{
-		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode,
+		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode, Suspect: suspect,
 		Inspected: r.rt.cfg.Gateway && x.request.URL.Scheme == "https", Credentials: r.visit.Credentials, Session: r.request.Session != "",
 	}
 	if x.mark == "" {
 		seen.Moved = o.moved(x)
-	}
-	if seen.Result == traffic.OK && how == complete {
-		seen.Suspect = o.suspect(x)
 	}
 	o.add(seen)
 }
@@ -172,65 +170,3 @@ func credentialsOf(h http.Header) (all []string) {
 }
 
 func firstCookies(all []string) []string { return all[:min(len(all), maxCookies)] }
-
-// suspect describes the response if it may be a block page.
-func (o *observer) suspect(x *exchange) traffic.Suspect {
-	var look blockpage.Look
-	switch to, err := x.resp.Location(); {
-	case x.sample != nil:
-		if body := x.sample.bytes(); !blockpage.IsLarge(x.resp.Header, body) || o.pages.MayReadLarge() {
-			look = blockpage.LookAtPage(x.resp, body)
-		}
-	case err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && o.pages.MayLook():
-		look = blockpage.LookAtRedirect(x.resp.StatusCode, to)
-	case isPage(x.resp) && !isHTML(x.resp) && o.pages.MayLook(): // an ordinary answer
-	default:
-		return traffic.Suspect{}
-	}
-	r := &x.route.request
-	return o.pages.Add(blockpage.Request{Target: r.Target, Proxy: x.attempt.Proxy, URL: x.request.URL, Session: r.Session != ""}, look)
-}
-
-// isPage reports whether a response is a success with content of its own.
-func isPage(resp *http.Response) bool { return resp.StatusCode/100 == 2 }
-
-func isHTML(resp *http.Response) bool {
-	return strings.Contains(strings.ToLower(resp.Header.Get("Content-Type")), "html")
-}
-
-// takeSample begins to keep the start of a page while the caller reads it, so that looking at it delays nothing.
-func (x *exchange) takeSample() {
-	o, method := x.route.rt.observer, x.request.Method
-	if o == nil || method != "" && method != http.MethodGet || !isPage(x.resp) || !isHTML(x.resp) || !o.pages.MayLook() {
-		return
-	}
-	x.sample = &sample{ReadCloser: x.resp.Body}
-	if x.sample.keep(x.head); x.resp.Body != nil {
-		x.resp.Body = x.sample
-	}
-}
-
-// sample is a body that keeps its first bytes.
-type sample struct {
-	io.ReadCloser
-	mu    sync.Mutex // the exchange may end during a read
-	start []byte
-}
-
-func (s *sample) Read(b []byte) (int, error) {
-	n, err := s.ReadCloser.Read(b)
-	s.keep(b[:n])
-	return n, err
-}
-
-func (s *sample) keep(b []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.start = append(s.start, b[:min(len(b), blockpage.SmallPage-len(s.start))]...)
-}
-
-func (s *sample) bytes() []byte {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.start
-}

@@ -15,7 +15,7 @@ import (
 const (
 	maxIdle         = 512
 	maxIdlePerProxy = 64
-	maxIdleTime     = 30 * time.Second
+	maxIdleTime     = 90 * time.Second
 )
 
 // Reuse says through which proxies a connection may serve several requests. Package leasehttp documents its values.

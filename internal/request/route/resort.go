@@ -42,24 +42,6 @@ const (
 	askingOnly
 )
 
-// turnToFallback reports whether an attempt follows one for which no retry is planned, and prepares it.
-func (r *Route) turnToFallback(a *attempt) bool {
-	if !r.mayResort() {
-		return false
-	}
-	known, insists := r.rt.resorting.Get(r.request.Target), r.mayRetry(a) // only a session forgoes a retry that it may have
-	if insists && !known && len(r.attempts) == 1 {
-		return false
-	}
-	if !a.lease.Fallback {
-		r.excluded = append(r.excluded, a.Proxy)
-	}
-	if !insists || known { // otherwise the session is moving anyway, and further ordinary proxies come first
-		r.resort.ask = askingOnly
-	}
-	return true
-}
-
 // mayResort reports whether ordinary proxies have failed all attempts of the route, and not because of a pace.
 func (r *Route) mayResort() bool {
 	if len(r.attempts) == 0 || !r.last().lease.HasFallback || r.resort.denied || len(r.late.all) > 0 {

@@ -41,8 +41,8 @@ func (r *Route) blameRedirect(page *exchange) {
 	if x == nil || x.mark != "" {
 		return
 	}
-	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease}
-	switch a.RetryAfter = page.attempt.RetryAfter; {
+	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease, number: x.attempt.number}
+	switch a.retryAfter = page.attempt.retryAfter; {
 	case page.mark != "":
 		a.Evidence = blame.Challenged
 	case r.rt.cfg.Classify != nil:
@@ -51,7 +51,7 @@ func (r *Route) blameRedirect(page *exchange) {
 		a.Evidence = blame.Forbidden
 	}
 	refused := Route{rt: x.route.rt, request: x.route.request, page: x.route.page, visit: x.route.visit, attempts: []*attempt{a}}
-	refused.judge()
+	refused.judge(page.request.Context())
 	refused.conclude()
 }
 

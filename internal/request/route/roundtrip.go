@@ -4,18 +4,30 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
-	ctx, visit := req.Context(), r.visitOf(req)
-	r.visit, r.page, r.advice = &visit, visit.Page, visit.Advise()
+	ctx, address := req.Context(), addressOf(req.URL)
+	r.visit, r.agent, r.body = r.visitOf(req, address), req.Header["User-Agent"], hasBody(req)
+	r.page, r.advice, r.final = r.visit.Page, r.visit.Advise(), r.rt.cfg.Retries == 0 || !idempotent(req)
+	if r.compares() {
+		r.bars = r.visit.Bars()
+	}
+	if r.request.Session == "" {
+		r.follows = r.visit.Follows(address)
+	}
 	r.excludeDoubted(req.URL.Host)
 	r.recallDrops(req.URL.Host)
 	x, err := r.exchanges(ctx, req)
+	if ended(ctx) {
+		r.visit.GaveUp(time.Since(r.began))
+	}
 	if x == nil {
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
 	}
@@ -30,18 +42,18 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, err error) {
 	unsent := req.Body
 	try := func(ctx context.Context, a *attempt) (retry bool) {
-		if x != nil && !r.late.has(x.attempt) {
+		if x != nil && !x.attempt.pending {
 			x.abort()
 		}
 		r.signs = r.rt.signs(ctx, r.request.Target)
 		x = r.exchange(newExchange(ctx, r, a, req), unsent)
-		if unsent = nil; r.late.has(x.attempt) || x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
+		if unsent = nil; x.attempt.pending || x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
 			unsent, retry = bodyAgain(req)
 		}
 		return retry
 	}
 	err = r.run(ctx, try)
-	for first := r.awaitStragglers(x); first != nil; first = r.awaitStragglers(x) {
+	for first := r.awaitStragglers(ctx, x); first != nil; first = r.awaitStragglers(ctx, x) {
 		if x = first; x.verdict.Retry && r.goesOn(ctx, x.attempt) {
 			err = r.run(ctx, try)
 		}
@@ -55,7 +67,7 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 // exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
 func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
 	var usual time.Duration
-	x.attempt.Sent, usual = r.visit.Begin(x.attempt.Proxy, x.attempt.Rotating)
+	x.attempt.number, usual = r.visit.Begin(x.attempt.Proxy, x.attempt.Rotating)
 	patience := r.patienceWith(x, usual)
 	r.leaveBehind(x.attempt)
 	x.start(body, patience > 0 || len(r.late.all) > 0)
@@ -70,16 +82,29 @@ func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
 		r.prefer(first, x)
 	}
 	first.classify()
+	r.noteSilence(first, usual)
 	return first
 }
 
 func (r *Route) concludeHTTP(x *exchange) {
 	r.end, x.last = x.abort, true
 	r.conclude()
+	r.noteRetries()
+	if to, err := x.location(); err == nil && r.request.Session == "" {
+		r.visit.Redirected(addressOf(to), x.attempt.lease.ID)
+	}
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x)
 	}
 	r.settleRequest(x.request.URL.Host, x.failure == nil)
+}
+
+// location returns where a redirect leads that the site has not marked as a refusal.
+func (x *exchange) location() (*url.URL, error) {
+	if x.failure != nil || x.attempt.Evidence != blame.Redirected {
+		return nil, http.ErrNoLocation
+	}
+	return x.resp.Location()
 }
 
 // mayOverlap reports whether a site may work on a request twice at the same time, and is expected to answer it at once.

@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -45,6 +44,14 @@ type Route struct {
 	advice   blame.Advice
 	attempts []*attempt
 	excluded []string      // proxies that further attempts do not use, and leases whose exits they do not
+	bars     []blame.Bar   // proxies that they do not use for a while
+	pause    time.Duration // before the next attempt
+	paused   time.Duration // for all retries so far
+	held     bool          // it has waited for its turn in a series of refusals
+	follows  string        // the lease that has redirected the client here, if any
+	agent    []string      // the User-Agent of the request
+	body     bool          // the request has one
+	final    bool          // the request cannot be repeated
 	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
 	detour   bool          // the store has not moved the session to the proxy of the last grant
 	end      func()        // ends the last attempt, or nil
@@ -53,15 +60,23 @@ type Route struct {
 // attempt is one try through one proxy.
 type attempt struct {
 	blame.Attempt
-	lease    *keeper.Lease
-	unclear  bool           // the request has left, and neither site nor proxy has turned it down
-	status   int            // of the response, or 0
-	busy     bool           // the response has status 503, by which sites limit a rate
-	weighed  blame.Evidence // that the history knows
-	noted    blame.Evidence // that noteResort has seen
-	fault    lease.Outcome  // that was reported, if any
-	released atomic.Bool
-	flow     flow
+	lease      *keeper.Lease
+	number     blame.Number
+	took       time.Duration // from having a connection to the header of the response
+	retryAfter time.Duration
+	quota      lease.Quota
+	late       bool           // its answer did not come within the usual time
+	pending    bool           // it is late, and goes on beside further attempts
+	held       bool           // see blame.Verdict
+	suspected  bool           // its page may be a block page
+	unclear    bool           // the request has left, and neither site nor proxy has turned it down
+	status     int            // of the response, or 0
+	busy       bool           // the response has status 503, by which sites limit a rate
+	weighed    blame.Evidence // that the history knows
+	noted      blame.Evidence // that noteResort has seen
+	fault      lease.Outcome  // that was reported, if any
+	released   atomic.Bool
+	flow       flow
 
 	began       time.Time
 	patience    time.Duration // see exitPatience
@@ -69,9 +84,8 @@ type attempt struct {
 	exitSuspect bool          // the exit of a rotating proxy may be the cause of its failure, and the next attempt has another
 }
 
-// provesPace reports whether the site has served the attempt as it serves an address that is within its limit. A late page may
-// come from a tarpit.
-func (a *attempt) provesPace() bool { return a.Evidence == blame.Served && a.fault == "" && !a.Late }
+// provesPace reports whether the site has served the attempt as it serves an address that is within its limit.
+func (a *attempt) provesPace() bool { return a.Evidence.Succeeded() && a.fault == "" }
 
 func (a *attempt) release() {
 	if !a.released.Swap(true) {
@@ -119,7 +133,7 @@ func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (re
 		retry := try(trying, a)
 		a = r.last() // an earlier one may have got the answer
 		end(a.Evidence != blame.None && !a.Evidence.Succeeded())
-		if r.judge(); !retry || !r.goesOn(ctx, a) {
+		if r.judge(ctx); !retry || !r.goesOn(ctx, a) {
 			return nil
 		}
 	}
@@ -127,10 +141,10 @@ func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (re
 
 // goesOn reports whether another attempt follows a failed one, and prepares it.
 func (r *Route) goesOn(ctx context.Context, a *attempt) bool {
-	if ctx.Err() != nil || !r.planRetry(a) && !r.turnToFallback(a) {
+	if ctx.Err() != nil || !r.plan(a) {
 		return false
 	}
-	if !r.late.has(a) {
+	if !a.pending {
 		a.release() // retries that kept their leases could wait for each other
 	}
 	r.rt.cfg.Logger.Debug("a request is tried again", "target", r.request.Target, "proxy", a.Proxy, "evidence", a.Evidence)
@@ -143,11 +157,7 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	leasing, end := r.rt.span(ctx, "lease", "")
 	leasing, stop := r.late.until(leasing)
 	defer stop()
-	var l *keeper.Lease
-	err := r.holdBack(leasing)
-	if err == nil {
-		l, err = r.nextLease(leasing)
-	}
+	l, err := r.awaitLease(leasing)
 	end(err != nil)
 	r.resort.ask = notAsking
 	r.waited += time.Since(began)
@@ -164,79 +174,6 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	r.attempts = append(r.attempts, a)
 	a.flow.key, a.patience = r.key(), r.exitPatience(a)
 	return a, nil
-}
-
-// mayRetry reports whether another attempt may do better. [Route.planRetry] decides.
-func (r *Route) mayRetry(a *attempt) bool {
-	switch {
-	case r.spentRetries(nil):
-		return false
-	case !a.Evidence.Ambiguous() && a.Evidence != blame.Limited, a.fault != "" && !a.Rotating:
-		return true
-	}
-	return !r.advice.Once
-}
-
-// judge sends the reports that follow from the evidence of the last attempt.
-func (r *Route) judge() {
-	r.weigh(r.last())
-	for i, fault := range blame.Judge(r.evidence()) {
-		if a := r.attempts[i]; fault != "" && a.fault == "" {
-			if a.fault = fault; r.visit != nil {
-				r.visit.Reported(a.Proxy, fault)
-			}
-			r.report(a, fault)
-		}
-	}
-	r.noteResort(r.last())
-}
-
-// weigh looks up the past of the last attempt, once for each evidence.
-func (r *Route) weigh(a *attempt) {
-	switch {
-	case a.weighed == a.Evidence:
-	case r.visit != nil:
-		a.Past = r.visit.Weigh(r.evidence())
-		a.Past.Convincing = a.Past.Convincing || a.Evidence == blame.Limited && r.rt.cfg.Classify != nil
-	case a.Evidence.Ambiguous():
-		a.Past = r.page.Recall(a.Proxy)
-	}
-	a.weighed = a.Evidence
-}
-
-// conclude records the evidence for later requests.
-func (r *Route) conclude() { r.page.Record(r.evidence()) }
-
-func (r *Route) evidence() []blame.Attempt {
-	all := make([]blame.Attempt, len(r.attempts))
-	for i, a := range r.attempts {
-		all[i] = a.Attempt
-	}
-	return all
-}
-
-// report names the target, because the lease of a session may be for another one.
-func (r *Route) report(a *attempt, outcome lease.Outcome) {
-	report := lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.RetryAfter}
-	switch outcome {
-	case lease.OK:
-		if a.status < http.StatusBadRequest { // a broken proxy may send such errors itself, so they must not spare its probes
-			report.Took = a.Took
-		}
-	case lease.RateLimited:
-		if report.Detected = true; a.Evidence != blame.Limited {
-			report.Outcome = lease.Unreachable // without a word of the site, it is too little for the cooldown of a fixed pace
-		}
-		if a.busy {
-			report.Took = max(a.Took, 1)
-		}
-	case lease.Banned:
-		report.Detected = r.rt.cfg.Classify == nil || a.Evidence == blame.Challenged
-	case lease.Failed:
-		report.Detected = a.Rotating // the fault is not that of one exit
-	case lease.Unreachable:
-	}
-	_ = r.rt.report(r.request.Client, a.lease, r.session, report)
 }
 
 func (r *Route) excludes(l lease.Lease) bool {

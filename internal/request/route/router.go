@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
@@ -67,6 +68,7 @@ type Router struct {
 	tunnels  forward.Tunnels
 	workers  *workers.Pool // nil without Gateway
 	known    signCache
+	pages    blockpage.Watch
 	unpaced  warned // targets with tunnels of HTTP/2
 
 	unanswered recent.Map[sessionProxy, streak]
@@ -81,6 +83,7 @@ type Router struct {
 	resorting     recent.Map[string, bool]                  // targets whose last page came through a fallback proxy
 	drops         recent.Map[string, drops]                 // by host
 
+	sent      recent.Map[proxyTarget, sending]
 	http1Only recent.Map[string, bool] // by the host of a URL
 }
 
@@ -131,17 +134,16 @@ func (rt *Router) callFailed(l lease.Lease, call string, err error) {
 }
 
 // report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
-func (rt *Router) report(client string, l *keeper.Lease, s *Session, r lease.Report) error {
+func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
 	err := l.Report(r)
 	if r.Outcome == lease.Unreachable && r.Detected { // as in the store
 		r.Outcome = lease.RateLimited
 	}
-	if r.Outcome != lease.OK {
-		rt.countReport(client, l.Proxy.FullName(), r)
+	if r.Outcome != lease.OK && r.Outcome != lease.RateLimited { // new connections would only make the next requests irregular
 		rt.pool.drop(l.Proxy.FullName())
-		if s != nil {
-			s.leaveAfter(l, r)
-		}
+	}
+	if r.Outcome != lease.OK && s != nil {
+		s.leaveAfter(l, r)
 	}
 	return err
 }

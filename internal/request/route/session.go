@@ -11,6 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // ErrNoLease means that a session has no lease to report on.
@@ -74,7 +75,8 @@ func (s *Session) Report(client string, r lease.Report) error {
 	if r.Target = cmp.Or(r.Target, l.Target); r.Detected {
 		s.rt.reporters.Set(clientTarget{client, r.Target}, true, settleMemory, always)
 	}
-	return s.rt.report(client, l, s, r)
+	s.rt.countRefusal(traffic.Key{Proxy: l.Proxy.FullName(), Client: client, Target: r.Target}, r.Outcome)
+	return s.rt.report(l, s, r)
 }
 
 // NoteFailure records why the route has failed: a word for its summary, and a text for its session, if any.

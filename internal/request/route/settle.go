@@ -33,7 +33,7 @@ type streak struct {
 func (r *Route) settleRequest(host string, responded bool) {
 	switch a := r.last(); {
 	case a.Evidence == blame.None && !a.stalled(), a.fault != "", a.refusedByVendor(), a.sign == dial.Busy:
-	case responded && a.Evidence != blame.Refused:
+	case responded && a.Evidence != blame.Unanswered:
 		r.follow(host)
 	case r.request.Session != "":
 		r.countUnanswered(r.attempts[0], host)
@@ -45,12 +45,17 @@ func (r *Route) settleTunnel(to string, opened bool) {
 	switch a := r.last(); {
 	case a.Evidence == blame.Served:
 		r.follow(to)
-	case r.session == nil, a.Evidence != blame.Refused && !a.stalled(), a.refusedByVendor(), a.sign == dial.Busy:
+	case r.session == nil, a.Evidence != blame.Unanswered && !a.stalled(), a.refusedByVendor(), a.sign == dial.Busy:
 	case a.Rotating:
 		r.countUnanswered(r.attempts[0], to)
 	case opened:
 		r.session.countDeadTunnel(a.lease, to)
 	}
+}
+
+// doubts reports whether an unanswered attempt completes a series of its session.
+func (r *Route) doubts(a *attempt) bool {
+	return r.request.Session != "" && r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}).length >= maxUnanswered-1
 }
 
 // countUnanswered counts a request that has not reached its host. After a whole series the next request begins another.
@@ -83,7 +88,7 @@ func (r *Route) follow(host string) {
 	if r.request.Session == "" {
 		return
 	}
-	r.rt.unanswered.Set(sessionProxy{r.request.Session, a.Proxy}, streak{}, 0, func(s streak) bool { return s.length > 0 })
+	r.rt.unanswered.Take(sessionProxy{r.request.Session, a.Proxy})
 	if a.lease.Fallback && !a.Evidence.Succeeded() { // it is worth its price only with a page, so the store decides anew
 		if r.session != nil {
 			r.session.giveUp(a.lease)

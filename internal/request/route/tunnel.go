@@ -120,7 +120,7 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	case t.unanswered(time.Since(began)):
 		r.observeUnanswered(r.last(), traffic.Failed)
 		r.count(traffic.Broken)
-		t.conclude(blame.Refused)
+		t.conclude(blame.Unanswered)
 	case sent+received == 0:
 		r.result = traffic.Unused
 	case received > 0 && t.relay.WasReset():
@@ -156,7 +156,7 @@ func (t *Tunnel) conclude(e blame.Evidence) {
 	if r.last().Evidence = e; r.session != nil && e == blame.Served {
 		r.session.adopt(r) // before a report takes the session off its lease
 	}
-	r.judge()
+	r.judge(context.Background()) // a tunnel has no page to fetch again
 	r.conclude()
 	r.settleTunnel(t.to, true)
 }

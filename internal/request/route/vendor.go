@@ -20,7 +20,7 @@ func unset(known bool) bool { return !known }
 // way, and a site can forge the sign. The store suspends a proxy after several failures, and the first has it probed.
 func (r *Route) weighSign(a *attempt, e *Error) {
 	a.sign = e.sign
-	a.exitSuspect = a.Rotating && e.evidence == blame.Refused && (a.sign == "" || a.sign == dial.NoExit)
+	a.exitSuspect = a.Rotating && e.evidence == blame.Unanswered && (a.sign == "" || a.sign == dial.NoExit)
 	if !a.sign.OfAccount() {
 		return
 	}

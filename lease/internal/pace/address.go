@@ -3,72 +3,77 @@ package pace
 import (
 	"cmp"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 const (
 	// meanJitter is the factor by which the store lengthens an interval on average.
 	meanJitter = 1.05
-	// margin keeps an address a little slower than the target has accepted.
-	margin = 1.04
-	// The accepted interval is averaged over twice the pages of a burst, which the target evidently remembers, within these bounds.
-	minMemory, maxMemory = 4, 24
-	// A gap is a pause of the crawl if it is longer than minPause, and than pauseFactor usual ones.
-	minPause, pauseFactor = 2 * time.Second, 4
+	// firstPages is the burst that a site is assumed to allow, and the number of pages in which the first approach ends.
+	firstPages = 10
+	// A gap is a pause of the crawl if it is longer than firstRest, and than pauseFactor usual ones.
+	pauseFactor = 4
+	// By default, fail2ban bans an address for so many refusals within so long.
+	banStrikes, banMemory = 5, 10 * time.Minute
 )
 
 // address is what one target has done with one proxy.
 type address struct {
 	proxy, exit string
 	learner     learner
+	quota       limit.Quota
+	derived     bool      // the quota follows from a Retry-After, and takes the place of the learner
 	rate        float64   // its part of site.rate
-	zeal        float64   // the share of time that counts as progress; it differs, so that addresses reach the edge one by one
 	lesson      int       // the number of the last one that it has seen
 	credit      int       // how many more lessons it may follow
 	served      bool      // it has had a page
-	recovered   bool      // from a refusal
+	strikes     int       // its refusals, each within banMemory of the last
+	blocks      int       // how many it has had
 	saved       time.Time // when it was last saved, if ever
 
-	sent     time.Time     // of its latest request
-	rested   time.Time     // the end of its last rest
-	allowed  time.Duration // its interval at its latest page, before any lesson since
-	gap      time.Duration // the interval that its recent requests have had, without jitter
-	cycle    cycle
-	burst    int    // the pages before the first refusal that has slowed it, or 0
-	block    *block // nil unless its last answer was a refusal
-	doubt    doubt
-	standing standing
+	sent   time.Time     // of its latest request
+	rested time.Time     // the end of its last rest
+	gap    time.Duration // the interval that its recent requests have had, without jitter
+	cycle  cycle
+	mean   mean
+	burst  int    // the pages of its first cycle, or 0
+	block  *block // nil unless its last answer was a refusal
+	speed  speed
 }
 
-// cycle is the time since an address was last refused.
+// cycle is the pages of an address since its last block, or the last outage.
 type cycle struct {
-	pages  int
+	began time.Time
+	pages int
+}
+
+// mean is the interval of the latest pages of an address, with the short rests between them.
+type mean struct {
 	length time.Duration // of the last weight pages
-	weight float64       // how many pages the length stands for; older ones fade
-	rest   time.Duration // the part of length that may have been the end of a quota's window
+	weight float64       // older pages fade
 }
 
-// mean returns the interval of the pages before a refusal.
-func (c cycle) mean() time.Duration {
-	if float64(c.pages) > c.weight { // the length has one gap for each page, and that of the refusal
-		return scale(c.length, 1/(c.weight+1))
+// addPage counts a page. The mean is over twice the pages of a burst, which the target evidently remembers.
+func (a *address) addPage(sent time.Time) {
+	if a.cycle.pages++; a.cycle.pages == 1 {
+		a.cycle.began = sent
 	}
-	return scale(c.length, 1/max(c.weight, 1))
-}
-
-func (a *address) addPage() {
-	c, memory := &a.cycle, float64(maxMemory)
-	if a.burst > 0 {
-		memory = min(max(2*float64(a.burst), minMemory), maxMemory)
-	}
-	if c.pages++; c.pages >= min(a.burst, maxMemory) && c.pages >= lonePages { // a bucket would not have filled so far
-		c.length, c.rest = c.length-c.rest, 0
-	}
-	if c.weight++; c.weight > memory {
-		c.length, c.weight = scale(c.length, memory/c.weight), memory
+	m, memory := &a.mean, float64(2*max(a.burst, firstPages/2))
+	if m.weight++; m.weight > memory {
+		m.length, m.weight = scale(m.length, memory/m.weight), memory
 	}
 }
 
-// interval returns the interval in force.
+// adopt gives the address another learner. The pages before its first one came from a burst, and say nothing about the mean.
+func (a *address) adopt(l learner) {
+	if a.learner.start == 0 {
+		a.mean = mean{}
+	}
+	a.learner = l
+}
+
+// interval returns the learned interval.
 func (a *address) interval() time.Duration {
 	if a.block != nil {
 		return a.block.next.interval()
@@ -76,87 +81,80 @@ func (a *address) interval() time.Duration {
 	return a.learner.interval()
 }
 
-// actual returns the interval at which the address is used. It is longer than the one in force if the crawl is slower.
-func (a *address) actual() time.Duration { return cmp.Or(a.gap, a.allowed) }
-
 // note records the time of a request, and returns that since the previous one. expected is the gap in an even rotation.
 func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	previous := a.sent
-	if sent.After(previous) {
-		a.sent = sent
-	}
-	if previous.IsZero() {
+	if !sent.After(previous) {
 		return 0
 	}
-	if a.gap > 0 {
-		expected = a.gap
+	if a.sent = sent; previous.IsZero() {
+		return 0
 	}
 	gap := max(a.sent.Sub(previous), 1)
-	if longest := max(pauseFactor*max(expected, a.learner.interval()), minPause); gap > longest {
-		a.cycle = cycle{pages: a.cycle.pages} // the target has had time to forget
+	if longest := max(pauseFactor*max(cmp.Or(a.gap, expected), a.learner.interval()), firstRest); gap > longest {
+		a.mean = mean{} // the target has had time to forget
 		return longest
 	}
 	interval := scale(gap, 1/meanJitter) + 1 // that gives this gap
-	if a.allowed <= gap && gap < scale(a.allowed, alike) {
-		interval = a.allowed
-	}
-	a.cycle.length += interval
-	a.gap = average(a.gap, interval, 3)
+	a.mean.length += interval
+	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 	return gap
 }
 
-// estimate returns the learner after a refusal. blocked is how long the address is known to have been refused, and usual the
-// length of the target's blocks.
-func (a *address) estimate(blocked, usual, configured time.Duration) learner {
-	e := evidence{at: max(a.actual(), configured), pages: a.cycle.pages, block: max(blocked, usual), emptied: a.recovered && blocked == 0}
-	e.sustained = scale(a.cycle.mean(), margin)
-	if a.cycle.weight >= lonePages { // it may have been slowed too late
-		e.at = max(min(e.at, a.cycle.mean()), configured)
+// estimate returns the learner after a refusal whose rest is short.
+func (a *address) estimate(rest, configured time.Duration) learner {
+	edge, pages := max(a.gap, configured), float64(max(a.cycle.pages, 1))
+	if a.learner.start == 0 { // the pages so far may have come from a burst
+		if a.cycle.pages > 1 {
+			edge = max(min(edge, scale(a.sent.Sub(a.cycle.began), 1/pages)), configured)
+		}
+		whole := scale(a.sent.Sub(a.cycle.began)+rest, float64(min(a.cycle.pages, 1))/pages)
+		// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
+		step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
+		return a.learner.slowed(max(whole, edge+step, scale(edge, minSlowdown)), edge, 0)
 	}
-	if !a.served { // it may have been refused for another reason
-		blocked = min(blocked, time.Minute)
+	start := scale(edge, max(1+1/(pages+1), minSlowdown))
+	if m := a.mean; m.weight > 1 {
+		// A bucket allows exactly the pages from one refusal to the next, but for the part of a token at each end.
+		accepted, doubt := scale(m.length, 1/m.weight), 1/(m.weight+1)
+		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, scale(accepted, 1-doubt))
 	}
-	// After a long cycle the pace was nearly right, and the block is only a penalty.
-	if e.whole = blocked > 0 && a.wasBurst(); e.whole {
-		e.sustained += blocked / time.Duration(max(a.cycle.pages, 1))
-	}
-	previous := a.learner
-	if !a.hasTried() {
-		previous = learner{}
-	}
-	if next := previous.refused(e); e.whole || next.start >= a.learner.interval() {
-		return next
-	}
-	return a.learner
+	return a.learner.slowed(max(start, a.learner.interval()), edge, 0)
 }
 
-// wasBurst reports whether the target has refused the address as early as it refuses a burst.
-func (a *address) wasBurst() bool { return !a.hasTried() || a.cycle.pages <= a.burst }
-
-// hasTried reports whether the address has a pace of its own, or has kept that of a lesson.
-func (a *address) hasTried() bool {
-	return a.learner.start > 0 && (a.recovered || a.learner.progress >= 3*a.learner.interval() || scale(a.gap, alike) >= a.learner.interval())
+// estimateAfter returns the learner after a long block. If the cycle has had about the pages of a burst, the block belongs to them,
+// as with a quota. After a longer one the pace was nearly right, and the block is only a penalty.
+func (a *address) estimateAfter(blocked time.Duration) learner {
+	c, next := a.cycle, a.block.next
+	if c.pages > 0 && (a.burst == 0 || isAlike(c.pages, a.burst)) {
+		next.start = max(next.start, scale(a.block.began.Sub(c.began)+blocked, 1/float64(c.pages)/meanJitter))
+	}
+	return a.learner.slowed(next.start, next.edge, blocked)
 }
 
-// restart begins a cycle with the first page after a block. A short rest belongs to it, because a token bucket has filled meanwhile.
+// restart begins a cycle with the first page after a block. A short rest belongs to the mean, because a bucket has filled meanwhile.
 func (a *address) restart(sent time.Time, blocked time.Duration) {
-	if a.burst == 0 {
-		a.burst = max(a.cycle.pages, 1)
+	a.burst, a.cycle = cmp.Or(a.burst, max(a.cycle.pages, 1)), cycle{}
+	if a.mean.length += scale(min(sent.Sub(a.sent), pauseFactor*a.learner.start), 1/meanJitter); blocked > 0 {
+		a.mean = mean{}
 	}
-	a.cycle = cycle{pages: 1, weight: 1}
-	if blocked == 0 {
-		a.cycle.length = min(scale(sent.Sub(a.sent), 1/meanJitter), time.Duration(min(a.burst, maxMemory))*a.learner.start)
-	}
-	if a.block.step > firstRest {
-		a.cycle.rest = a.cycle.length
-	}
-	a.sent, a.gap, a.block, a.credit, a.recovered = sent, 0, nil, lessonsPerRefusal, true
+	a.addPage(sent)
+	a.sent, a.block, a.credit = sent, nil, lessonsPerRefusal
 }
 
-// average returns a moving average after one more sample, in which each has a weight of 1/n. Zero is no average yet.
-func average(mean, sample, n time.Duration) time.Duration {
-	if mean == 0 {
-		return sample
+func isAlike(a, b int) bool { return float64(max(a, b)) <= alike*float64(min(a, b))+1 }
+
+// zeal returns the share of time that counts as progress. Sites ban for repeated refusals, so the addresses with the fewest reach the
+// edge first, and those that one more might ban stay away from it.
+func (a *address) zeal(now time.Time) float64 {
+	if now.Sub(a.rested) > banMemory || a.strikes >= banStrikes {
+		return 1
 	}
-	return mean + (sample-mean)/n
+	return float64(banStrikes-1-a.strikes) / (banStrikes - 1)
+}
+
+func (a *address) strike(now time.Time) {
+	if a.strikes++; now.Sub(a.rested) > banMemory {
+		a.strikes = 1
+	}
 }

@@ -5,99 +5,123 @@ import "time"
 const (
 	// firstRest follows a refusal without Retry-After. It doubles with each one in a row.
 	firstRest = 2 * time.Second
-
-	// After outageAfter refusals without a page between them, addresses take turns to find the end of the block. The time between two
-	// turns is a share of the time so far, and less than clients wait.
-	outageAfter, outageShare, maxOutageSpacing = 3, 3, 15 * time.Second
-
 	// A block below minBlock may be only the wait for the next token of a bucket.
-	minBlock = 10 * time.Second
-	// The end of a block lies this far beyond its last refusal, on average.
-	overhang = 1.12
-	// The remembered length is a little short, so that it shrinks until a request finds the target still closed.
-	shrink = 0.95
+	minBlock = 5 * time.Second
+	// After outageAfter refusals without a page between them, one request looks for the end after each quarter of the outage's age.
+	outageAfter, outageShare, maxOutageSpacing = 3, 4, 30 * time.Second
 )
 
 // block is a series of refusals of one address.
 type block struct {
 	began, last time.Time     // of the first and the latest refusal
-	step        time.Duration // the latest rest by doubling or by Retry-After; the usual length of blocks may have extended it
+	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
-	ignored     bool          // the first refusal was taken for noise
+	explained   bool          // it says nothing about the pace
 	next        learner       // if the block ends now
 }
 
 // outage is a series of refusals of all addresses that were tried.
 type outage struct {
 	began, last time.Time
+	sent        time.Time // of the latest refused request
 	refusals    int
+	held        bool // the clients hold back their requests themselves
 }
 
+// lasts reports whether the target has refused for longer than a limit on the rate explains.
+func (o outage) lasts() bool { return o.refusals >= outageAfter && o.last.Sub(o.began) >= firstRest/2 }
+
+// spacing returns the time between two requests of all addresses together.
 func (o outage) spacing() time.Duration {
-	return min(o.last.Sub(o.began)/outageShare, maxOutageSpacing)
-}
-
-// blocks is what a target has shown about the length of its blocks.
-type blocks struct {
-	usual time.Duration // the length of the last one, or 0
-	// penalty means that the last one came after a pace that was nearly right. A quota would have been renewed soon at that pace,
-	// so the target punishes, and the next block will last as long.
-	penalty       bool
-	current, past outage
-}
-
-// refused extends a block, and returns the rest. The first rest is always short, because a refusal may be no block.
-func (t *blocks) refused(a *address, r Refusal, now time.Time) time.Duration {
-	if t.current.refusals == 0 {
-		t.current.began = now
+	if o.held || !o.lasts() {
+		return 0
 	}
-	t.current.last = now
-	t.current.refusals++
-	b := a.block
+	return min(max(o.last.Sub(o.began)/outageShare, time.Second), maxOutageSpacing)
+}
+
+// rest extends the block of an address, and returns its rest. In an outage that stays short, so that all return at its end.
+func (s *site) rest(a *address, r Refusal, now time.Time) time.Duration {
+	o, b := &s.outage, a.block
+	if o.refusals == 0 {
+		o.began = now
+	}
+	o.last, o.refusals, o.held = now, o.refusals+1, r.Confirmed
 	if b.step == 0 {
 		b.step = r.LastRest // of another proxy with that exit, or of an earlier process
 	}
-	b.step = min(max(2*b.step, firstRest), r.MaxRest)
+	if b.step = max(2*b.step, firstRest); r.Confirmed && b.last.IsZero() && r.LastRest == 0 { // the client has made its own pause, and finds an outage itself
+		b.step = min(b.step, max(2*b.next.interval(), firstRest/pauseFactor/2))
+	}
 	rest := b.step
 	switch b.asked = r.RetryAfter > 0; {
 	case b.asked:
-		rest, b.step = r.RetryAfter, r.RetryAfter
-	case a.served && !b.last.IsZero() && (t.penalty || a.wasBurst() || b.step > 2*firstRest):
-		rest = min(max(rest, t.usual-now.Sub(b.began)), r.MaxRest)
+		rest = r.RetryAfter
+	case o.lasts() && (o.held || len(s.addresses) > 1):
+		rest, b.step = firstRest, firstRest
+	case a.served && !b.last.IsZero():
+		rest = max(rest, s.usualBlock-now.Sub(b.began))
 	}
+	rest, b.step = min(rest, r.MaxRest), min(b.step, r.MaxRest)
 	b.last, a.rested = now, now.Add(rest)
 	return rest
 }
 
-// served ends the outage, and reports whether addresses were taking turns.
-func (t *blocks) served(sent time.Time, closed bool) (reopened bool) {
-	if t.current.refusals == 0 || sent.Before(t.current.began) {
-		return false
+// length returns how long a block has lasted that a page has ended. The end lies between the last refusal and that page.
+func (b *block) length(rested, sent time.Time) time.Duration {
+	if b.asked {
+		return rested.Sub(b.began)
 	}
-	if closed {
-		t.past = t.current
-	}
-	t.current = outage{}
-	return closed
+	refused := b.last.Sub(b.began)
+	return min(sent.Sub(b.began), max(scale(refused, alike), rested.Sub(b.began)))
 }
 
-// ended learns from a block that a page has ended. It returns the length of the block, or 0 if it was short.
-func (t *blocks) ended(a *address, sent time.Time) time.Duration {
-	b := a.block
-	age, refused := sent.Sub(b.began), b.last.Sub(b.began)
-	if !t.past.began.After(a.rested.Add(firstRest)) { // others have tried in its place
-		refused = max(refused, t.past.last.Sub(b.began))
+// reopen ends an outage, and reports whether it has lasted. All addresses may be refused together because the site is down, or
+// because an even rotation has used up their quotas at the same time. Only a quota comes again after as many pages. Its mean
+// interval is then the lesson, and any other outage teaches nothing.
+func (s *site) reopen(v Visit) (lasted bool) {
+	o := s.outage
+	if s.outage = (outage{}); !o.lasts() {
+		return false
 	}
-	switch rested := a.rested.Sub(b.began); {
-	case b.asked && rested > firstRest:
-		return rested
-	case refused < firstRest:
-		if age < t.usual/2 {
-			t.usual /= 2
+	last, before := s.period, s.periodPages
+	s.period, s.periodPages = cycle{began: v.Sent}, last.pages
+	l := &s.lesson
+	switch blocked := o.last.Sub(o.began); {
+	case l.final:
+	case before > 0 && isAlike(last.pages, before):
+		whole := scale(v.Sent.Sub(last.began), float64(s.inUse(last.began))/float64(last.pages)/meanJitter)
+		l.learner, l.forAll = s.fresh.slowed(whole, l.at, blocked), true
+	case before > 0 && s.fresh.start > 0: // a penalty at the edge
+		l.learner, l.forAll = s.fresh.slowed(l.learner.start, l.learner.edge, blocked), true
+	default:
+		l.void, s.atOnce = true, atOnce{}
+	}
+	for _, a := range s.addresses {
+		if b := a.block; b == nil {
+			a.cycle, a.mean = cycle{}, mean{}
+		} else if !b.last.Before(o.began) && !b.asked {
+			if b.next, b.explained, a.rested = a.learner, true, minTime(a.rested, v.Sent); l.forAll && !l.final {
+				b.next = l.learner
+			}
+			s.count(a)
 		}
-		return 0
-	case a.served && !b.asked:
-		t.usual, t.penalty = scale(min(age, max(rested, 2*refused)), shrink), !a.wasBurst()
 	}
-	return min(age, scale(refused, overhang))
+	return true
+}
+
+// inUse counts the addresses that have had a request since a time.
+func (s *site) inUse(since time.Time) (n int) {
+	for _, a := range s.addresses {
+		if !a.sent.Before(since) {
+			n++
+		}
+	}
+	return n
+}
+
+func minTime(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
 }

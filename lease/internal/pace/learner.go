@@ -8,25 +8,13 @@ import (
 const (
 	// The bounds of an interval. A shorter one is none.
 	minInterval, maxInterval = time.Millisecond, 10 * time.Minute
-
-	// The first refusal usually ends a burst, so it says little about the limit. It lengthens the interval as if burstPages had been
-	// beyond the limit, by firstSlowdown at most.
-	burstPages, firstSlowdown, firstInterval = 10, 2.5, time.Second
-	// A later one lengthens the interval by a factor between these; the fewer pages came before it, the more.
-	minSlowdown, maxSlowdown = 1.1, 2
-	// widest bounds the ratio of start and edge. The mean over a block is sure to be allowed, but may be far below a limit with a penalty.
-	widest, widestAfterBlock = 4, 256
-
-	// A first block after fewer than fewPages shows no edge: the requests that have caused it may have come at once, and gone unreported.
-	fewPages = 3
-
-	// A horizon has room for pagesPerHorizon pages or lasts amplePages, and for blocksPerHorizon of the target's blocks.
-	minHorizon, maxHorizon      = 20 * time.Second, time.Hour
-	pagesPerHorizon, amplePages = 24, 150 * time.Second
-	blocksPerHorizon            = 8
-	// patience is how many times longer than the last approach the next one takes, if start and edge are within narrow.
-	patience, narrow = 3, 1.2
-	// alike is the ratio within which two intervals count as the same pace.
+	// The bounds of the factor by which a refusal lengthens an interval.
+	minSlowdown, maxSlowdown = 1.1, 2.5
+	// The bounds of a horizon.
+	minHorizon, maxHorizon = 4 * time.Second, time.Hour
+	// patience is how many times longer than the last approach the next one takes, if start and edge are close.
+	patience = 3
+	// alike is the ratio within which two intervals, or two numbers of pages, count as the same.
 	alike = 1.3
 )
 
@@ -59,54 +47,23 @@ func (l learner) served(progress, configured time.Duration) learner {
 	return l
 }
 
-// evidence is what a refusal has shown about an address.
-type evidence struct {
-	at        time.Duration // the interval of its last requests
-	sustained time.Duration // the mean interval that the target has accepted
-	pages     int           // since the previous refusal
-	block     time.Duration // what a refusal costs
-	emptied   bool          // the mean is from one refusal to the next: a token bucket allows exactly that
-	whole     bool          // the mean includes a block: a quota allows exactly that
-}
-
-// refused returns the learner after a refusal.
-func (l learner) refused(e evidence) learner {
-	slowdown := min(max(1+1.5/float64(max(e.pages, 1)), minSlowdown), maxSlowdown)
-	start := max(e.sustained, scale(e.at, slowdown), 2*minInterval)
-	if l.start == 0 && !e.whole {
-		start = max(start, scale(e.at, min(1+burstPages/float64(max(e.pages, 1)), firstSlowdown)), firstInterval)
-	}
-	edge := e.at
-	if e.emptied {
-		least := scale(e.sustained, float64(e.pages)/float64(e.pages+1)/margin) // the refusal has left a part of a token
-		edge = max(edge, min(least, time.Duration(math.Sqrt(float64(e.at)*float64(e.sustained)))))
-	}
-	next := learner{start: min(start, maxInterval)}
-	lowest := next.start / widest
-	if e.whole {
-		lowest = next.start / widestAfterBlock
-		if l.start == 0 && e.pages < fewPages {
-			edge = lowest
-		}
-	}
-	next.edge = min(max(edge, lowest), scale(next.start, 1/minSlowdown))
-	next.horizon = min(max(l.horizonFor(next), blocksPerHorizon*e.block), maxHorizon)
+// slowed returns the learner after a refusal at the interval edge, if start is taken for safe. cost is what a refusal costs.
+func (l learner) slowed(start, edge, cost time.Duration) learner {
+	next := learner{start: min(max(start, 2*minInterval), maxInterval)}
+	next.edge = min(max(edge, minInterval), scale(next.start, 1/minSlowdown))
+	// A wide range is left quickly, because most of it is slower than the target allows.
+	narrow := min(1, math.Log(alike)/math.Log(ratio(next.start, next.edge)))
+	careful := max(patience*l.progress, l.horizon, patience*patience*cost)
+	next.horizon = min(max(scale(careful, narrow*narrow), min(firstPages*next.start, time.Minute), minHorizon), maxHorizon)
 	return next
 }
 
-// horizonFor returns the time that the next approach should take. A wide range is left quickly.
-func (l learner) horizonFor(next learner) time.Duration {
-	weight := min(1, math.Log(narrow)/math.Log(ratio(next.start, next.edge)))
-	last := max(patience*l.progress, l.horizon/2)
-	if next.start < scale(l.start, alike) && l.start < scale(next.start, alike) {
-		last = max(last, min(patience*l.horizon, 3*l.horizon/2+patience*l.progress))
-	}
-	return max(scale(last, weight*weight), min(pagesPerHorizon*next.start, amplePages), minHorizon)
-}
+// isNarrow reports whether the limit is known well.
+func (l learner) isNarrow() bool { return l.start < scale(l.edge, alike*alike) }
 
-// hurried returns a learner that leaves its interval behind within a minute.
+// hurried returns a learner that leaves its interval behind within seconds.
 func (l learner) hurried() learner {
-	return learner{start: l.interval(), edge: l.interval() / widest, horizon: minHorizon}
+	return learner{start: l.interval(), edge: scale(l.interval(), 1/maxSlowdown), horizon: minHorizon}
 }
 
 func scale(d time.Duration, by float64) time.Duration { return time.Duration(float64(d) * by) }

@@ -5,14 +5,8 @@ import (
 	"time"
 )
 
-const (
-	// An address follows one lesson, and lessonsPerRefusal more after each refusal of its own.
-	lessonsPerRefusal = 2
-	// Once it has evidence of its own, it follows no lesson that slows it by more than maxFollowed.
-	maxFollowed = 1.5
-	// A target may refuse an address that it has never served at any pace. Only many of them, and a share of all requests, teach.
-	manyStrangers, strangerShare = 8, 4
-)
+// An address follows lessonsPerRefusal lessons at first, and as many after each refusal of its own.
+const lessonsPerRefusal = 2
 
 // lesson is the latest slowdown that other addresses may follow.
 type lesson struct {
@@ -22,51 +16,79 @@ type lesson struct {
 	at      time.Duration // the interval that was refused
 	time    time.Time
 	proxy   string
+	// It holds only for the moment until a page shows that there is no outage. It is then final, or else void.
+	final, void bool
+	forAll      bool // all addresses were refused
 }
 
-// isNews reports whether the slowdown of an address should be a lesson. Refusals that were under way together make one.
-func (s *site) isNews(a *address, l learner, now time.Time) bool {
-	if !a.served {
-		return s.lesson.number == 0 && s.strangers >= manyStrangers && (strangerShare-1)*s.strangers >= s.noise.pages
-	}
-	return l.start > scale(s.lesson.learner.start, minSlowdown) || now.Sub(s.lesson.time) > 3*l.start
-}
-
-// teach makes the slowdown of an address the lesson.
-func (s *site) teach(a *address, l learner, now time.Time) {
-	s.lesson = lesson{learner: l, number: s.lesson.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.actual(), time: now, proxy: a.proxy}
-	a.lesson = s.lesson.number
-	if fresh := s.fresh.interval(); fresh == 0 || scale(fresh, alike) > s.lesson.at && fresh < l.start {
-		s.fresh = l
-	}
-}
-
-// follow gives an address the learner of the latest lesson, if that concerns it. An address that the target has never refused, although it
-// refuses slower ones, speeds up again.
-func (s *site) follow(a *address) {
-	l := &s.lesson
-	if a.lesson == l.number || a.block != nil {
+// teach makes the slowdown of an address the lesson. Refusals that were under way together make one.
+func (s *site) teach(a *address, l learner, v Visit) {
+	last := s.lesson
+	if !last.void && (v.Sent.Before(last.time.Add(firstRest)) || !last.final && last.number > 0) {
 		return
 	}
-	switch a.lesson = l.number; {
-	case a.credit > 0 && l.concerns(a):
-		a.learner, a.credit, a.burst = l.learner, a.credit-1, cmp.Or(a.burst, l.burst)
-	case !a.recovered && a.learner.horizon > minHorizon && l.at > scale(a.learner.interval(), alike):
-		a.learner = a.learner.hurried()
-	}
-	s.count(a)
+	s.lesson = lesson{learner: l, number: last.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.gap, time: v.Now, proxy: a.proxy}
+	a.lesson, s.scout.address = s.lesson.number, nil
 }
 
-// concerns reports whether an address is likely to share the limit of a lesson.
+// settle makes the lesson final.
+func (s *site) settle(now time.Time) {
+	l := &s.lesson
+	if l.final = true; l.void {
+		return
+	}
+	if fresh := s.fresh.interval(); fresh == 0 || l.forAll || scale(fresh, alike) > l.at && fresh < l.learner.start {
+		s.fresh = l.learner
+	}
+	s.refusedAt, s.slowed = l.at, l.time
+	s.slowdowns++
+	s.scout.postpone(now)
+	s.saveFresh(now)
+}
+
+// follow gives an address the learner of a final lesson, if that concerns it.
+func (s *site) follow(a *address) {
+	l := &s.lesson
+	if a.lesson == l.number || a.block != nil || !l.final {
+		return
+	}
+	if a.lesson = l.number; l.concerns(a) {
+		a.adopt(l.learner)
+		a.credit, a.burst = max(a.credit-1, 0), cmp.Or(a.burst, l.burst)
+		s.count(a)
+	}
+}
+
+// concerns reports whether an address is likely to share the limit of a lesson. One that the target keeps serving stops following,
+// and so leaves the others behind.
 func (l *lesson) concerns(a *address) bool {
-	actual, interval := a.actual(), a.learner.interval()
-	switch {
-	case interval >= l.learner.start:
-		return false
-	case interval == 0:
-		return actual == 0 || 2*actual >= l.at
-	case a.recovered && l.learner.start > scale(interval, maxFollowed):
+	interval := a.learner.interval()
+	if l.forAll {
+		return !a.derived
+	}
+	if l.void || a.credit <= 0 || a.derived || interval >= l.learner.start {
 		return false
 	}
-	return scale(actual, alike) >= l.at
+	return interval == 0 || a.gap == 0 || scale(a.gap, alike*alike) >= l.at
+}
+
+// Hasten gives the addresses of a target a mean time between requests, unless they are faster, because others have left. If the
+// target counts all addresses together, the remaining ones could otherwise take an hour to find the rate that it has accepted. If it
+// does not, it refuses them, and they slow down again.
+func (t *Table) Hasten(target string, gap time.Duration) {
+	s, start := t.sites[target], scale(gap, 1/meanJitter)
+	if s == nil || !s.limits || start < 2*minInterval {
+		return
+	}
+	for _, a := range s.addresses {
+		if s.follow(a); a.interval() <= start {
+			continue
+		}
+		l := learner{start: start, edge: scale(start, 1/minSlowdown), horizon: max(a.learner.horizon, minHorizon)}
+		if a.block != nil {
+			a.block.next = l
+		}
+		a.learner, a.gap, a.mean.length = l, start, scale(start, a.mean.weight)
+		s.count(a)
+	}
 }

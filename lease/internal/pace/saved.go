@@ -27,18 +27,19 @@ type Saved struct {
 func (t *Table) Restore(saved Saved) {
 	s := t.site(saved.Target, saved.At)
 	defer t.recount(s, len(s.addresses))
-	t.markRefusing(s)
+	t.markLimiting(s)
 	var l learner
 	if saved.Interval >= minInterval && saved.Edge > 0 && saved.Edge <= saved.Interval && saved.Horizon > 0 {
 		l = learner{start: min(saved.Interval, maxInterval), edge: min(saved.Edge, maxInterval), horizon: min(saved.Horizon, maxHorizon)}
 	}
-	s.blocks.usual, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
+	s.usualBlock, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
 	if saved.Proxy == "" {
 		s.fresh, s.saved = l, saved.At
+		s.scout.postpone(saved.At)
 		return
 	}
 	a := s.address(Visit{Pair: saved.Pair, Now: saved.At})
-	a.learner, a.served, a.recovered, a.sent, a.saved = l, true, true, saved.At, saved.At
+	a.learner, a.served, a.blocks, a.sent, a.saved = l, true, 1, saved.At, saved.At
 	s.count(a)
 }
 
@@ -55,12 +56,8 @@ func (s *site) save(a *address, now time.Time) {
 	if s.saveFresh(now); !a.served {
 		return
 	}
-	l := a.learner
-	if a.block != nil {
-		l = a.block.next
-	}
 	a.saved = now
-	s.write(Pair{s.target, a.proxy, a.exit}, l, now)
+	s.write(Pair{s.target, a.proxy, a.exit}, a.learner, now)
 }
 
 func (s *site) saveFresh(now time.Time) {
@@ -72,7 +69,7 @@ func (s *site) write(p Pair, l learner, now time.Time) {
 	if s.table.Save == nil {
 		return
 	}
-	saved := Saved{Pair: p, Interval: l.interval(), Block: s.blocks.usual, Slowed: s.slowed, At: now}
+	saved := Saved{Pair: p, Interval: l.interval(), Block: s.usualBlock, Slowed: s.slowed, At: now}
 	if saved.Interval > 0 {
 		saved.Edge, saved.Horizon = min(l.edge, scale(saved.Interval, 1/minSlowdown)), max(l.horizon-l.progress, l.horizon/2)
 	}

@@ -1,17 +1,11 @@
 package pace
 
 import (
+	"cmp"
 	"container/list"
-	"math"
 	"time"
-)
 
-const (
-	// slack lets the spacing of all requests exceed the sum of the addresses' rates, so that it evens them out and limits nothing.
-	slack = 1.3
-	// After a refusal that is not lone, no refused address that is as slow speeds up until each has had a page, or the target has
-	// served calmPages. Many addresses that share a limit would otherwise all try it.
-	calmPages = 150
+	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 // site is what is known about one target.
@@ -20,29 +14,39 @@ type site struct {
 	target   string
 	element  *list.Element
 	reported time.Time // of its latest visit
-	refused  bool      // it is in Table.refusing
+	limits   bool      // it has refused a request or stated a quota, and is in Table.limiting
 	hasPages bool      // that are not presumed
 	saved    time.Time // when fresh was last saved
 
 	addresses map[string]*address // by proxy
 	swept     time.Time
-	blocked   int     // addresses with a block
 	paced     int     // addresses with an interval
 	rate      float64 // their requests per second
 
-	sent      time.Time     // of the latest request
-	gap       time.Duration // between recent requests
-	gaps      int           // how many of them
-	strangers int           // refusals of addresses that it has never served
+	sent     time.Time     // of the latest request
+	gap      time.Duration // between recent requests
+	pages    int
+	refusals int // those in doubted
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
-	refusedAt time.Duration // the interval of the latest slowdown
-	slowed    time.Time     // its time
-	calmUntil int           // the value of noise.pages at which addresses speed up again; see calmPages
-	blocks    blocks
-	noise     noise
-	standings standings
+	slowdowns int
+	refusedAt time.Duration  // the interval of the latest one
+	slowed    time.Time      // its time
+	doubted   limit.Refusals // of clients that do not compare
+	scout     scout
+	atOnce    atOnce
+
+	outage      outage
+	period      cycle         // since the last one
+	periodPages int           // between the last two
+	usualBlock  time.Duration // the length of the last long block, or 0
+
+	stated     Stated
+	statedAt   time.Time
+	quotasFrom time.Time // when quotas count again that the site has not enforced
+
+	speeds speeds
 }
 
 // find returns the address of a pair, or nil. s may be nil.
@@ -66,11 +70,7 @@ func (s *site) address(v Visit) *address {
 	if former := s.addresses[v.Proxy]; former != nil {
 		s.drop(former)
 	}
-	_, spread := math.Modf(float64(len(s.addresses)) * math.Phi) // evenly between 0 and 1
-	a := &address{proxy: v.Proxy, exit: v.Exit, learner: s.fresh, burst: s.lesson.burst, lesson: s.lesson.number, zeal: 1.2 - spread/2}
-	if s.fresh.start == 0 {
-		a.credit = 1
-	}
+	a := &address{proxy: v.Proxy, exit: v.Exit, learner: s.fresh, burst: s.lesson.burst, lesson: s.lesson.number, credit: lessonsPerRefusal}
 	s.addresses[v.Proxy] = a
 	return a
 }
@@ -89,12 +89,12 @@ func (s *site) sweep(now time.Time) {
 }
 
 func (s *site) drop(a *address) {
-	if a.block != nil {
-		s.blocked--
+	if s.scout.address == a {
+		s.scout.address = nil
 	}
 	a.learner, a.block = learner{}, nil
 	s.count(a)
-	s.standings.clear(&a.standing)
+	s.speeds.clear(&a.speed)
 	s.unsave(a.proxy, a.saved)
 	delete(s.addresses, a.proxy)
 }
@@ -124,38 +124,47 @@ func (s *site) meanInterval() time.Duration {
 	return scale(time.Second, float64(s.paced)/s.rate).Round(time.Microsecond)
 }
 
-// limits returns the interval of an address, and spaces the requests of all addresses evenly: the target may count them together,
+// limitsOf returns the interval of an address, and spaces the requests of all addresses evenly: the target may count them together,
 // and one refusal then arrives before the other addresses earn theirs.
-func (s *site) limits(p Pair, proxies int) Limits {
+func (s *site) limitsOf(v Visit) Limits {
 	fresh := s.fresh.interval()
-	l := Limits{Interval: fresh}
-	if s.isClosed() {
-		l.Spacing = s.blocks.current.spacing()
-	}
-	if a := s.find(p); a != nil {
+	l := Limits{Interval: fresh, Spacing: s.outage.spacing(), AtOnce: s.atOnce.most}
+	if a := s.find(v.Pair); a != nil {
 		s.follow(a)
-		l.Interval = a.interval()
+		l.Interval, l.Counted, l.Scout = s.intervalOf(a, v), a.quota.Limit > 0, a == s.scout.address
+		if l.Scout {
+			l.AtOnce *= 2
+		}
+		if l.Counted {
+			return l
+		}
 	}
 	if fresh > 0 && l.Interval > 0 {
-		rate := s.rate + float64(max(proxies-s.paced, 0))/fresh.Seconds()
+		rate := s.rate + float64(max(v.Proxies-s.paced, 0)+2)/fresh.Seconds()
 		// Long rests lower the rate, but a proxy that joins must not wait for them.
-		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(slack*rate)), max(fresh, maxOutageSpacing)))
+		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(minSlowdown*rate)), max(fresh, maxOutageSpacing)))
 	}
 	return l
 }
 
-// isClosed reports whether the target refuses all addresses: each has a block, or has had the time for a page.
-func (s *site) isClosed() bool {
-	o := s.blocks.current
-	return o.refusals >= outageAfter && (s.blocked == len(s.addresses) || o.last.Sub(o.began) > max(scale(s.fresh.interval(), alike), firstRest))
+func (s *site) intervalOf(a *address, v Visit) time.Duration {
+	switch l := &s.lesson; {
+	case a == s.scout.address:
+		return s.scoutInterval(a, v)
+	case a.derived:
+		return a.quota.Interval(v.UnderWay, v.Now)
+	case !l.final && a.block == nil && l.concerns(a):
+		return l.learner.start
+	}
+	caution := 1 - a.zeal(v.Now)
+	return max(scale(a.interval(), 1+caution*caution*(minSlowdown-1)), a.quota.Interval(v.UnderWay, v.Now))
 }
 
 // note records the time of a request, and returns that since the previous one, without a pause of the crawl.
 func (s *site) note(sent time.Time) (gap time.Duration) {
 	if !s.sent.IsZero() {
-		gap = min(max(sent.Sub(s.sent), 0), max(pauseFactor*s.gap, minPause))
-		s.gaps = min(s.gaps+1, 64)
-		s.gap += (gap - s.gap) / time.Duration(s.gaps)
+		gap = min(max(sent.Sub(s.sent), 0), max(pauseFactor*s.gap, firstRest))
+		s.gap += (gap - s.gap) / time.Duration(min(max(s.pages, 1), 64))
 	}
 	if sent.After(s.sent) {
 		s.sent = sent
@@ -163,108 +172,139 @@ func (s *site) note(sent time.Time) (gap time.Duration) {
 	return gap
 }
 
-// rotation returns the time in which all proxies get a request.
-func (s *site) rotation(proxies int) time.Duration {
-	return min(s.gap*time.Duration(proxies), maxInterval)
+// rotation returns the time in which all proxies that the crawl uses get a request.
+func (s *site) rotation(v Visit) time.Duration {
+	if v.Session {
+		v.Proxies = len(s.addresses)
+	}
+	return min(s.gap*time.Duration(v.Proxies), maxInterval)
 }
 
 // serve records a page, and reports whether it has ended an outage.
-func (s *site) serve(a *address, v Visit) (reopened bool) {
-	reopened = s.blocks.served(v.Sent, s.isClosed())
-	s.noise.pages++
+func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
+	if s.outage.refusals > 0 && !v.Sent.Before(s.outage.sent) {
+		reopened = s.reopen(v)
+	}
+	if !s.lesson.final && s.outage.refusals == 0 && s.lesson.number > 0 {
+		s.settle(v.Now)
+	}
 	if gap := s.note(v.Sent); !a.served { // in a large fleet, addresses may never get a second page
 		s.fresh = s.fresh.served(gap, v.Configured)
+	}
+	if s.pages, s.period.pages = s.pages+1, s.period.pages+1; s.pages == 1 {
+		s.period.began = v.Sent
 	}
 	switch {
 	case a.block == nil:
 		s.speedUp(a, v)
 	case v.Sent.Before(a.rested): // it was under way
-		a.addPage()
+		a.addPage(v.Sent)
 	default:
 		s.recover(a, v)
 	}
-	a.served, a.allowed = true, a.learner.interval()
-	if s.refused {
+	if a.served = true; s.limits {
+		s.noteQuota(a, v, q)
+		s.explore(a, v)
 		s.count(a)
 		s.saveIfDue(a, v.Now)
 	}
 	return reopened
 }
 
-// speedUp shortens the interval of an address after a page.
+// speedUp shortens the interval of an address after a page, unless a quota has held it back instead.
 func (s *site) speedUp(a *address, v Visit) {
-	paced, progress := a.learner.start > 0, scale(a.note(v.Sent, s.rotation(v.Proxies)), a.zeal)
-	if a.addPage(); a.recovered && s.noise.pages < s.calmUntil && scale(a.actual(), alike) > s.refusedAt {
-		progress = 0
+	progress := a.note(v.Sent, s.rotation(v))
+	if a.learner.isNarrow() { // a wide range would cost too many pages
+		progress = scale(progress, a.zeal(v.Now))
 	}
-	if a.learner.horizon > minHorizon && s.noise.hurries(a) {
-		a.learner = a.learner.hurried()
+	if a.addPage(v.Sent); a.learner.start == 0 || a.derived || a.quota.Interval(0, v.Now) > 0 {
+		return
 	}
-	if a.learner = a.learner.served(progress, v.Configured); paced && a.learner.interval() < s.fresh.interval() {
+	if a.learner = a.learner.served(progress, v.Configured); a.learner.interval() < s.fresh.interval() {
 		s.fresh = a.learner
 	}
 }
 
 // recover ends the block of an address. Only now is its length known, and thereby the mean interval that the target accepts.
 func (s *site) recover(a *address, v Visit) {
-	blocked := s.blocks.ended(a, v.Sent)
-	if blocked < minBlock {
-		blocked = 0
+	b := a.block
+	length := b.length(a.rested, v.Sent)
+	if length < minBlock {
+		length = 0
 	}
-	if b := a.block; b.ignored && blocked == 0 {
-		a.learner = b.next
-	} else {
-		a.learner = a.estimate(blocked, s.blocks.usual, v.Configured)
+	switch {
+	case b.explained:
+		a.adopt(b.next)
+	case s.derive(a, v.Now):
+		s.slowdowns++
+	case length == 0 || !a.served:
+		a.adopt(b.next)
+		a.derived = false
+	default:
+		a.learner, a.derived = a.estimateAfter(length), false
+		s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
+		if s.lesson.proxy == a.proxy {
+			s.teach(a, a.learner, v)
+			s.settle(v.Now)
+		}
 	}
-	if blocked > 0 && s.lesson.proxy == a.proxy {
-		s.teach(a, a.learner, v.Now)
-	}
-	s.blocked--
-	a.restart(v.Sent, blocked)
+	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
 
 // refuse records a refusal, and returns the rest.
 func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
-	s.noise.count(v.Sent)
-	if a.block == nil && v.Sent.Before(a.rested) {
+	if v.Sent.Before(a.rested) { // it was under way
+		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
 	}
-	if a.block == nil {
-		s.slowDown(a, v)
+	if a.strike(v.Now); a.block == nil {
+		s.slowDown(a, v, r)
 	}
-	a.sent = v.Sent
-	rest := s.blocks.refused(a, r, v.Now)
+	if s.outage.refusals == 0 || v.Sent.After(s.outage.sent) {
+		s.outage.sent = v.Sent
+	}
+	rest := s.rest(a, r, v.Now)
 	s.count(a)
-	s.save(a, v.Now)
 	return rest
 }
 
 // slowDown begins the block of an address.
-func (s *site) slowDown(a *address, v Visit) {
-	began := v.Now
-	if s.note(v.Sent); s.isClosed() {
-		began = s.blocks.current.began // the address has only waited for its turn since
-	} else {
-		a.note(v.Sent, s.rotation(v.Proxies))
+func (s *site) slowDown(a *address, v Visit, r Refusal) {
+	if s.note(v.Sent); !s.outage.lasts() { // or else the address has only waited for its turn
+		a.note(v.Sent, s.rotation(v))
 	}
-	if !a.served {
-		s.strangers++
-		a.gap = max(a.gap, s.rotation(v.Proxies), 1)
+	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
+		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
 	}
-	s.blocked++
-	s.noise.weigh(a, v.Sent)
-	a.block = &block{began: began, ignored: s.noise.excuses(a)}
-	if a.block.ignored {
-		a.block.next = a.learner.hurried()
+	a.block = &block{began: v.Now, next: a.learner, explained: s.explains(a, v, r)}
+	if a.blocks++; a.block.explained {
 		return
 	}
-	next := a.estimate(0, s.blocks.usual, v.Configured)
-	a.block.next, s.refusedAt, s.slowed = next, max(a.actual(), v.Configured), v.Now
-	if a.cycle.pages < lonePages {
-		s.calmUntil = s.noise.pages + min(len(s.addresses), calmPages)
+	s.atOnce.refuse(a, v, r, s.slowdowns == 0)
+	a.block.next = a.estimate(min(max(r.RetryAfter, firstRest/2), firstRest), v.Configured)
+	s.teach(a, a.block.next, v)
+}
+
+// explains reports whether a refusal says nothing new about the pace: it is that of a scout, of a stated quota, or chance.
+func (s *site) explains(a *address, v Visit, r Refusal) bool {
+	spent := !a.derived && a.quota.Limit > 0 && a.quota.Left(v.Now) <= v.UnderWay
+	switch {
+	case a == s.scout.address:
+		s.scout.refused = true
+		if s.scout.postpone(v.Now); spent {
+			s.scout.due = v.Now.Add(TTL)
+		}
+		return true
+	case spent, r.Confirmed, a.blocks == 0:
+		return spent
 	}
-	if s.isNews(a, next, v.Now) {
-		s.teach(a, next, v.Now)
+	const kept = 64
+	d := &s.doubted
+	if len(d.Numbers) == kept {
+		d.Forgotten, d.Numbers = d.Numbers[0], d.Numbers[1:]
 	}
+	s.refusals++
+	d.Numbers = append(d.Numbers, s.pages+s.refusals)
+	return d.Cluster(0, limit.Strong) == 0
 }

@@ -2,14 +2,15 @@
 //
 // One loop serves every kind of refusal:
 //
-//   - The address rests, twice as long after each refusal in a row, or for as long as the target's last block (block.go).
+//   - The address rests, twice as long after each refusal in a row. An outage teaches nothing (block.go).
 //   - The address slows down to the mean interval that the target has accepted from it (address.go). Pages then shorten the
 //     interval again, more slowly each time that the target refuses at the same one (learner.go).
-//   - The other addresses at that pace follow once, which spares them the refusal. An address that is never refused thus leaves
-//     the others behind, whether the target counts by address, by network or over all (lesson.go).
-//   - Refusals that come at any pace stop changing it (noise.go).
+//   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
+//     behind, whether the target counts by address, by network or over all (lesson.go).
+//   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
+//   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
-// The times of answers give the standing of an address (standing.go).
+// The times of answers give the speed of an address (speed.go).
 //
 // These words recur:
 //
@@ -21,7 +22,7 @@
 //	start    the interval after a refusal, which is taken for safe
 //	edge     the interval at which the target has refused; pages move the interval from the start to there
 //	lesson   the slowdown of one address, as offered to the others
-//	outage   refusals without a page for any address; if it lasts, the target is closed
+//	outage   refusals without a page for any address
 //	spacing  the time between two requests of all addresses together
 //
 // The package only computes: it has no clock, no lock and no random numbers. The lease store enforces the results.
@@ -37,7 +38,7 @@ const (
 	TTL = time.Hour
 
 	// Beyond these numbers the target with the oldest report is forgotten, one without refusals first.
-	maxRefusing  = 1 << 12
+	maxLimiting  = 1 << 12
 	maxServing   = 1 << 14
 	maxAddresses = 1 << 18 // of all targets; one takes 360 to 480 bytes
 )
@@ -60,6 +61,12 @@ type Visit struct {
 	Proxies int
 	// Presumed marks a page that no client has reported.
 	Presumed bool
+	// Session reports whether the request stays with its proxy.
+	Session bool
+	// UnderWay counts the requests through the proxy that have no answer yet.
+	UnderWay int
+	// Beside counts the other leases that the proxy had when the request was allowed.
+	Beside int
 }
 
 // Table holds what is known about targets. The zero value is ready.
@@ -68,7 +75,7 @@ type Table struct {
 	Save func(Saved)
 
 	sites             map[string]*site
-	serving, refusing list.List // of the sites without and with refusals, oldest report first
+	serving, limiting list.List // of the sites without and with a limit, oldest report first
 	addresses         int
 }
 
@@ -76,26 +83,32 @@ type Table struct {
 type Limits struct {
 	// Interval holds for the proxy, and Spacing for all proxies together.
 	Interval, Spacing time.Duration
+	// AtOnce is how many requests the proxy may have under way.
+	AtOnce int
+	// Counted reports whether a quota counts the request, so that the interval changes with each.
+	Counted bool
+	// Scout reports whether the proxy runs ahead of its pace.
+	Scout bool
 }
 
-// Limits returns the limits of a request, given the number of healthy proxies.
-func (t *Table) Limits(p Pair, proxies int) Limits {
-	if s := t.sites[p.Target]; s != nil && s.refused {
-		return s.limits(p, proxies)
+// Limits returns the limits of a request.
+func (t *Table) Limits(v Visit) Limits {
+	if s := t.sites[v.Target]; s != nil && s.limits {
+		return s.limitsOf(v)
 	}
 	return Limits{}
 }
 
-// Refuses reports whether a target has refused a request that the table remembers.
+// Refuses reports whether a target has refused a request or stated a quota, as far as the table remembers.
 func (t *Table) Refuses(target string) bool {
 	s := t.sites[target]
-	return s != nil && s.refused
+	return s != nil && s.limits
 }
 
 // LacksPages reports whether a target has refused a request, and all its pages so far are presumed.
 func (t *Table) LacksPages(target string) bool {
 	s := t.sites[target]
-	return s != nil && s.refused && !s.hasPages
+	return s != nil && s.limits && !s.hasPages
 }
 
 // HasServed reports whether a target has served a page to an address.
@@ -108,17 +121,23 @@ func (t *Table) HasServed(p Pair) bool {
 type Page struct {
 	// Reopened reports whether the target has refused all addresses until now. The last Spacing is then void.
 	Reopened bool
+	// Counted is as in [Limits].
+	Counted bool
 	// Lag is how long the proxy should be offered last, because it is slow. It is 0 if it is not, or if took is unknown.
 	Lag time.Duration
 }
 
 // Served records a page that took a time to begin, or 0 if that is unknown.
-func (t *Table) Served(v Visit, took time.Duration) Page {
+func (t *Table) Served(v Visit, took time.Duration, q Stated) Page {
 	s := t.site(v.Target, v.Now)
 	defer t.recount(s, len(s.addresses))
 	a := s.address(v)
 	s.hasPages = s.hasPages || !v.Presumed
-	return Page{Reopened: s.serve(a, v), Lag: s.standings.judge(&a.standing, took, len(s.addresses))}
+	if q.Limit > 0 {
+		t.markLimiting(s)
+	}
+	reopened := s.serve(a, v, q)
+	return Page{Reopened: reopened, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, len(s.addresses))}
 }
 
 // Refusal is what the store knows about a refusal.
@@ -129,6 +148,8 @@ type Refusal struct {
 	LastRest time.Duration
 	// MaxRest bounds the rest. It must be positive.
 	MaxRest time.Duration
+	// Confirmed reports whether the client has shown that it is not chance.
+	Confirmed bool
 }
 
 // Refused records a refusal, and returns how long the address should rest. That is only RetryAfter if the request is older than
@@ -136,8 +157,20 @@ type Refusal struct {
 func (t *Table) Refused(v Visit, r Refusal) (rest time.Duration) {
 	s := t.site(v.Target, v.Now)
 	defer t.recount(s, len(s.addresses))
-	t.markRefusing(s)
+	t.markLimiting(s)
 	return s.refuse(s.address(v), v, r)
+}
+
+// Extend records the Retry-After, or 0, of a request that is older than the end of the last rest.
+func (t *Table) Extend(v Visit, retryAfter time.Duration) {
+	a := t.sites[v.Target].find(v.Pair)
+	if a == nil {
+		return
+	}
+	t.sites[v.Target].atOnce.lower(v)
+	if a.strike(v.Now); a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.rested) {
+		a.block.asked, a.rested = true, v.Now.Add(retryAfter)
+	}
 }
 
 // Unblock forgets the refusals in a row of an address, but keeps its pace. It reports whether there were any.
@@ -148,7 +181,7 @@ func (t *Table) Unblock(p Pair) bool {
 		return false
 	}
 	a.learner, a.block, a.rested, a.cycle = a.block.next, nil, time.Time{}, cycle{}
-	s.blocked, s.blocks.current = s.blocked-1, outage{}
+	s.outage = outage{}
 	s.count(a)
 	return true
 }
@@ -169,16 +202,16 @@ func (t *Table) site(target string, now time.Time) *site {
 }
 
 func (t *Table) listOf(s *site) *list.List {
-	if s.refused {
-		return &t.refusing
+	if s.limits {
+		return &t.limiting
 	}
 	return &t.serving
 }
 
-func (t *Table) markRefusing(s *site) {
-	if !s.refused {
+func (t *Table) markLimiting(s *site) {
+	if !s.limits {
 		t.serving.Remove(s.element)
-		s.refused, s.element = true, t.refusing.PushBack(s)
+		s.limits, s.element = true, t.limiting.PushBack(s)
 	}
 }
 
@@ -187,7 +220,7 @@ func (t *Table) recount(s *site, before int) { t.addresses += len(s.addresses) -
 // Trim forgets the targets that have expired or exceed the bounds.
 func (t *Table) Trim(now time.Time) {
 	t.trim(&t.serving, maxServing, now)
-	t.trim(&t.refusing, maxRefusing, now)
+	t.trim(&t.limiting, maxLimiting, now)
 }
 
 func (t *Table) trim(sites *list.List, most int, now time.Time) {
@@ -196,7 +229,7 @@ func (t *Table) trim(sites *list.List, most int, now time.Time) {
 		switch kept := sites.Len() <= most && now.Sub(s.reported) < TTL; {
 		case kept && t.addresses <= maxAddresses:
 			return
-		case kept && s.refused && len(s.addresses) > 0:
+		case kept && s.limits && len(s.addresses) > 0:
 			t.shed(s)
 		default:
 			t.remove(s)
@@ -211,13 +244,13 @@ func (t *Table) shed(s *site) {
 		s.drop(a)
 	}
 	s.addresses = map[string]*address{} // a map never shrinks
-	t.refusing.MoveToBack(s.element)
+	t.limiting.MoveToBack(s.element)
 }
 
 // Forget forgets the selected targets that have refused, and returns them.
 func (t *Table) Forget(selected func(target string) bool) (targets []string) {
 	for target, s := range t.sites {
-		if s.refused && selected(target) {
+		if s.limits && selected(target) {
 			t.remove(s)
 			targets = append(targets, target)
 		}
@@ -243,13 +276,17 @@ type Summary struct {
 	// RefusedAt is the interval of the latest slowdown, and Slowed its time.
 	RefusedAt time.Duration
 	Slowed    time.Time
+	// Confirmed reports whether refusals have ended with a slowdown, and come back with the speed.
+	Confirmed bool
+	AtOnce    int
+	Quota     Stated
 }
 
-// Summaries describes the targets that have a pace, in any order.
-func (t *Table) Summaries() (all []Summary) {
-	for e := t.refusing.Front(); e != nil; e = e.Next() {
-		if s := e.Value.(*site); s.meanInterval() > 0 {
-			all = append(all, Summary{s.target, s.meanInterval(), s.refusedAt, s.slowed})
+// Summaries describes the targets that have a pace or a quota, in any order.
+func (t *Table) Summaries(now time.Time) (all []Summary) {
+	for e := t.limiting.Front(); e != nil; e = e.Next() {
+		if s := e.Value.(*site); s.meanInterval() > 0 || s.stated.Limit > 0 || s.atOnce.most > 0 {
+			all = append(all, Summary{s.target, s.meanInterval(), s.refusedAt, s.slowed, s.slowdowns > 1 || s.atOnce.most > 0 && s.scout.refused, s.atOnce.most, s.quota(now)})
 		}
 	}
 	return all

@@ -13,20 +13,20 @@ const (
 	fewestLeft = 3
 )
 
-// standings compares the times of a target's answers.
-type standings struct {
+// speeds compares the times of a target's answers.
+type speeds struct {
 	usual   time.Duration
 	lagging int
 }
 
-// standing is how fast a target answers one address.
-type standing struct {
+// speed is how fast a target answers one address.
+type speed struct {
 	slow bool          // its last answer
 	lag  time.Duration // the last one, if it has been slow since
 }
 
 // judge records the time of an answer, and returns for how long the address lags. One slow answer may be due to its page.
-func (t *standings) judge(s *standing, took time.Duration, addresses int) time.Duration {
+func (t *speeds) judge(s *speed, took time.Duration, addresses int) time.Duration {
 	if took <= 0 {
 		return 0
 	}
@@ -51,7 +51,7 @@ func (t *standings) judge(s *standing, took time.Duration, addresses int) time.D
 	return s.lag
 }
 
-func (t *standings) clear(s *standing) {
+func (t *speeds) clear(s *speed) {
 	if s.lag > 0 {
 		s.lag = 0
 		t.lagging--

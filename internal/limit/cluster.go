@@ -1,0 +1,92 @@
+// Package limit has the arithmetic about the limits of sites that the request path and the lease store share: whether refusals are
+// chance, and how to spend a quota. It has no clock and no lock.
+package limit
+
+import "slices"
+
+const (
+	// rare is the probability below which refusals are never taken for chance.
+	rare = 2e-5
+	// memory is the number of earlier attempts that show how often a site refuses by chance.
+	memory = 256
+	// leastAttempts keeps the first few attempts at a site from showing anything.
+	leastAttempts = 24
+	// mostChance is the largest share of refusals that is taken for chance.
+	mostChance = 0.25
+)
+
+// Sample counts the refusals among some attempts.
+type Sample struct{ Refusals, Attempts int }
+
+// Doubt is how readily refusals are taken for more than chance: about the share of wrong results at a site's first refusals.
+type Doubt float64
+
+const (
+	// Slight suits a site that is not known to have a limit.
+	Slight Doubt = 0.02
+	// Strong suits one that is. A single refusal is then enough, unless others have come by chance.
+	Strong Doubt = 1.5
+)
+
+// Excess returns how many times less likely a sample is than chance allows. A result above 1 shows a cause. The more refusals the site
+// has had before, the more it takes, because it has then had more occasions for a coincidence.
+func (d Doubt) Excess(s, before Sample) float64 {
+	if s.Refusals == 0 {
+		return 0
+	}
+	occasions := float64(before.Refusals + 1)
+	return max(float64(d)/float64(max(before.Attempts, leastAttempts))/occasions/occasions, rare) / byChance(s, before)
+}
+
+// byChance returns how likely so many refusals come within so few attempts, from a refusal on, if the site refuses at random.
+func byChance(s, before Sample) float64 {
+	// The share of refusals is known only roughly. Without earlier attempts it is taken for mostChance, and it is never above that.
+	a, b := float64(before.Refusals)+1, float64(before.Attempts-before.Refusals)+1/mostChance-1
+	const certain = 1e6
+	return min(within(s, a, b), within(s, certain*mostChance, certain*(1-mostChance)))
+}
+
+// within sums the beta negative binomial distribution: the share of refusals is like that among a refusals and b pages.
+func within(s Sample, a, b float64) (sum float64) {
+	n, p := float64(s.Refusals), 1.0
+	for i := range s.Refusals {
+		p *= (a + float64(i)) / (a + b + float64(i))
+	}
+	for pages := range s.Attempts - s.Refusals + 1 {
+		k := float64(pages)
+		sum += p
+		p *= (n - 1 + k) / (k + 1) * (b + k) / (a + b + n + k)
+	}
+	return sum
+}
+
+// Refusals are the numbers of the refused attempts among all attempts at a site, which count from 1.
+type Refusals struct {
+	// Numbers is sorted.
+	Numbers []int
+	// Forgotten is the number of the last attempt whose result is unknown.
+	Forgotten int
+}
+
+// Before returns the sample of the attempts before one.
+func (r Refusals) Before(number int) Sample {
+	first := max(r.Forgotten+1, number-memory)
+	from, _ := slices.BinarySearch(r.Numbers, first)
+	to, _ := slices.BinarySearch(r.Numbers, number)
+	return Sample{max(to-from, 0), max(number-first, 0)}
+}
+
+// Cluster returns the number from which on the latest refusals are too many for chance, or 0. It is greater than after.
+func (r Refusals) Cluster(after int, d Doubt) (first int) {
+	most := 1.0
+	for i, number := range r.Numbers {
+		if number <= after {
+			continue
+		}
+		s := Sample{len(r.Numbers) - i, r.Numbers[len(r.Numbers)-1] - number + 1}
+		if excess := d.Excess(s, r.Before(number)); excess > most {
+			first, most = number, excess
+		}
+	}
+	return first
+}

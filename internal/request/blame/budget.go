@@ -1,0 +1,66 @@
+package blame
+
+import "time"
+
+const (
+	// maxDebt is how many retries of one kind may be in vain before the kind gets fewer. A second of waiting counts as one.
+	maxDebt = 8
+	// A retry that gets the page repays so many, and each other attempt at the site a little.
+	repaidByCure, repaidByAttempt = 4, 0.02
+)
+
+// Late is the kind of failure of an attempt that another one has begun beside.
+const Late Evidence = "late"
+
+// debts are the retries that have not cured a kind of failure.
+type debts map[Evidence]debt
+
+type debt struct {
+	amount   float64
+	attempts int // of the site, when the amount was set
+}
+
+func (s *site) debt(kind Evidence) float64 {
+	d := s.debts[kind]
+	return max(d.amount-repaidByAttempt*float64(s.attempts-d.attempts), 0)
+}
+
+// Budget is how well retries have cured a kind of failure.
+type Budget int
+
+const (
+	// Ample allows a retry to wait.
+	Ample Budget = iota
+	// Short allows the retries, but no waiting for them.
+	Short
+	// Spent allows few retries.
+	Spent
+)
+
+// Budget returns the budget of the site for retries after a kind of failure.
+func (v *Visit) Budget(kind Evidence) Budget {
+	v.h.lock()
+	defer v.h.mu.Unlock()
+	switch debt := v.site.debt(kind); {
+	case debt >= maxDebt:
+		return Spent
+	case debt >= 1:
+		return Short
+	}
+	return Ample
+}
+
+// Retried notes what the retries after a kind of failure have cost, and whether they have got the page.
+func (v *Visit) Retried(kind Evidence, retries int, waited time.Duration, cured bool) {
+	v.h.lock()
+	defer v.h.mu.Unlock()
+	s := v.site
+	if s.debts == nil {
+		s.debts = debts{}
+	}
+	amount := max(s.debt(kind)-repaidByCure, 0)
+	if !cured {
+		amount = max(s.debt(kind), min(s.debt(kind)+float64(retries), maxDebt+1)) + waited.Seconds()
+	}
+	s.debts[kind] = debt{amount, s.attempts}
+}

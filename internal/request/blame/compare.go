@@ -1,0 +1,180 @@
+package blame
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+)
+
+const (
+	// maxPages is how many of a site's latest pages the comparisons know.
+	maxPages = 32
+)
+
+// scope is what a site may limit instead of an address.
+type scope struct{ caller, host, path digest }
+
+// page is an attempt that was served.
+type page struct {
+	scope
+	number int
+}
+
+// compare returns the refusals that are confirmed by news about one of them.
+func (s *site) compare(r *refusal, c *caller) []Refusal {
+	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfCaller(cluster) && !s.isOfSection(cluster) {
+		return s.confirmAll(cluster)
+	}
+	own := s.ownCluster(r.address, c)
+	if len(own) == 0 || s.isOfSection(own) {
+		return nil
+	}
+	r.address.settled = r.address.attempts
+	return s.confirm(own)
+}
+
+// doubt returns how readily refusals are taken for a limit.
+func (s *site) doubt() limit.Doubt {
+	if s.paced && s.helped {
+		return limit.Strong
+	}
+	return limit.Slight
+}
+
+// cluster returns the latest refusals of the site, if those that meet a condition are too many for chance.
+func (s *site) cluster(counts func(*refusal) bool) []*refusal {
+	first := s.numbers(func(r *refusal) bool { return counts(r) && r.isChance() }).Cluster(s.settled, s.doubt())
+	if first == 0 {
+		return nil
+	}
+	// The attempts at one URL may fail together, unless the site is believed anyway.
+	cluster := s.since(first-1, ofSite)
+	if s.doubt() == limit.Slight && !slices.ContainsFunc(cluster, func(r *refusal) bool { return r.url != cluster[0].url }) {
+		return nil
+	}
+	return cluster
+}
+
+// isCleared reports whether the URL is not the cause of a refusal. A site with a pace and without bad URLs is believed.
+func (s *site) isCleared(r *refusal) bool { return r.cleared || s.paced && s.helped && !s.badURLs }
+
+// ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance.
+func (s *site) ownCluster(a *address, c *caller) []*refusal {
+	before := s.numbers(func(r *refusal) bool { return r.address != a && r.isChance() }).Before(s.served + 1)
+	open, doubt := a.since(a.settled, ofAddress), s.doubt()
+	if a.served == 0 {
+		doubt = limit.Strong // the fleet loses little if that is wrong
+	}
+	for i, first := range open {
+		// A request that was not repeated is compared with the caller's later ones. A session on a new address has none.
+		compared := first.caller == c.name &&
+			(c.served > first.number[ofCaller] && c.servedBy != a || a.served == 0 && first.Evidence.blocks() && countAddresses(c.series(ofCaller)) <= 2)
+		counts := func(r *refusal) bool { return r.cleared || compared && !r.repeated && !r.shared }
+		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Excess(sample, before) > 1 && sample.Refusals > 1 {
+			return open[i:]
+		}
+	}
+	return nil
+}
+
+// isOfCaller reports whether one caller is refused at several addresses while others are served.
+func (s *site) isOfCaller(cluster []*refusal) bool {
+	return countAddresses(cluster) > 1 && s.singlesOut(cluster, 0, func(x scope) digest { return x.caller })
+}
+
+// isOfSection reports whether one host or path is refused while others are served. These must be a third of the pages or more,
+// because a pace costs the rest of a crawl little if that is small.
+func (s *site) isOfSection(cluster []*refusal) bool {
+	return s.singlesOut(cluster, len(s.pages)/3, func(x scope) digest { return x.host }) ||
+		s.singlesOut(cluster, len(s.pages)/3, func(x scope) digest { return x.path })
+}
+
+// singlesOut reports whether the refusals of a cluster have one key, but for chance, while attempts with other keys are served.
+// least is how many of the latest pages must have other keys.
+func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest) bool {
+	if len(s.pages) == 0 {
+		return false
+	}
+	since := max(cluster[0].number[ofSite], s.pages[0].number)
+	return slices.ContainsFunc(cluster, func(suspect *refusal) bool {
+		others, served, refused := 0, 0, 0
+		for _, p := range s.pages {
+			if key(p.scope) != key(suspect.scope) {
+				others++
+				served += min(max(p.number-since+1, 0), 1)
+			}
+		}
+		for _, r := range cluster {
+			if key(r.scope) != key(suspect.scope) && r.number[ofSite] >= since && !r.repeated {
+				refused++
+			}
+		}
+		return others >= least && served > 4*refused
+	})
+}
+
+// confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it.
+func (s *site) confirmAll(cluster []*refusal) []Refusal {
+	cluster = slices.DeleteFunc(slices.Clone(cluster), (*refusal).isForeign)
+	for _, r := range cluster {
+		r.claimed = r.claimed || !r.reported
+	}
+	if len(cluster) > 0 {
+		s.claimFrom = cluster[0].number[ofSite]
+	}
+	s.settled, s.confirmed, s.confirmedAt = s.attempts, s.attempts, time.Now()
+	return s.confirm(cluster)
+}
+
+// review compares the last confirmed cluster with the attempts since. Its refusals count as chance until slowing down has helped, so
+// a wrong confirmation makes the next one harder.
+func (s *site) review() {
+	claim := s.since(s.claimFrom-1, ofSite)
+	if s.claimFrom == 0 || len(claim) == 0 {
+		return
+	}
+	after := limit.Sample{Refusals: len(s.since(s.confirmed, ofSite)), Attempts: s.served - s.confirmed}
+	isClaimed := func(r *refusal) bool { return r.claimed && (r.cleared || !r.repeated) }
+	if after.Refusals == 0 && (after.Attempts <= 0 || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= 1) {
+		return
+	}
+	if s.claimFrom = 0; after.Refusals == 0 {
+		s.helped = true
+		for _, r := range claim {
+			r.claimed = false
+		}
+	}
+}
+
+// confirm returns the refusals that are not reported yet, and makes the next attempt of each address a trial.
+func (s *site) confirm(refusals []*refusal) (all []Refusal) {
+	for _, r := range refusals {
+		if r.cleared && r.RetryAfter > 0 {
+			s.asked = r.RetryAfter
+		}
+	}
+	for _, r := range refusals {
+		if r.reported {
+			continue
+		}
+		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
+		confirmed := r.Refusal
+		if !r.cleared && r.RetryAfter > max(2*s.asked, firstHold) { // it may be that of the URL
+			confirmed.RetryAfter = 0
+		}
+		all = append(all, confirmed)
+	}
+	return all
+}
+
+// clear notes that a URL was served. It returns the refusals that it was not the cause of.
+func (s *site) clear(url digest) (cleared []*refusal) {
+	for _, r := range s.refusals {
+		if r.url == url && !r.cleared {
+			r.cleared, cleared = true, append(cleared, r)
+			s.badURLs = s.badURLs && slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
+		}
+	}
+	return cleared
+}

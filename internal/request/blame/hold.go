@@ -1,0 +1,237 @@
+package blame
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+)
+
+const (
+	// One request passes a hold after each quarter of its age, within these bounds.
+	firstHold, maxHold, holdShare = time.Second, 30 * time.Second, 4
+	// confirmedSeries is how many confirmed refusals in a row begin a hold.
+	confirmedSeries = 4
+	// checkTime is the least time between two fetches of a known page, and how long a series stays excused.
+	checkTime = 10 * time.Second
+)
+
+// Known is a page that a site has served a moment ago, and that is harmless to fetch again without cookie or key.
+type Known struct {
+	URL    *url.URL
+	Header http.Header
+	// Address is the host and port that proxies were asked for, if that is not the host of the URL.
+	Address string
+}
+
+// hold keeps back the requests of a caller, or of all, after a series of refusals. The requests that pass it find the cause.
+type hold struct {
+	host     digest // or 0 for all
+	first    int    // the number of its first refusal at the site
+	since    int    // the number of the last attempt at the site before it
+	began    time.Time
+	next     time.Time // when a request may pass
+	asked    time.Time // until when the site has asked the caller to wait
+	cause    cause
+	checking bool // a known page is being fetched
+	crowding bool // waiting requests have taken the workers of other sites
+}
+
+// holder is a site or a caller.
+type holder struct {
+	tally
+	hold    *hold // or nil
+	excused time.Time
+}
+
+// cause is what a series of refusals is due to.
+type cause int
+
+const (
+	causeUnknown cause = iota
+	causeURLs          // or the client's login: the answers are returned without waiting
+	causeAddress       // the address rests
+	causeCaller        // only the caller waits
+	causeSite          // all requests wait
+)
+
+// check is what is known when a request that has passed a hold is refused.
+type check struct {
+	Evidence Evidence
+	// Addresses counts those of the series.
+	Addresses int
+	// OthersServed reports whether other callers are served meanwhile.
+	OthersServed bool
+	// Known is the answer to a known page through the same address, or None.
+	Known Evidence
+}
+
+// cause decides what the series is due to.
+func (c check) cause() cause {
+	switch {
+	case c.Known.Succeeded():
+		return causeURLs
+	case c.Addresses == 1 && (c.OthersServed || c.Evidence == Forbidden):
+		return causeAddress
+	case c.OthersServed && c.Evidence == Limited:
+		return causeCaller
+	case c.OthersServed, c.Known == None && c.Evidence == Forbidden:
+		return causeURLs
+	}
+	return causeSite
+}
+
+// suspect starts a hold if refusals are too many for chance, before their URLs are cleared: a series of the site or of the caller, or
+// a cluster that is not yet known to be a limit.
+func (v *Visit) suspect(now time.Time) {
+	s, c := v.site, v.who
+	if c.hold != nil && c.hold.since < s.reopened {
+		c.hold = nil
+	}
+	if s.hold != nil || c.hold != nil {
+		return
+	}
+	refusals := s.longSeries(s.series(ofSite), ofSite)
+	if len(refusals) == 0 {
+		refusals = s.longSeries(c.series(ofCaller), ofCaller)
+	}
+	if len(refusals) == 0 && !(s.paced && s.helped) && !s.badURLs {
+		if refusals = s.cluster(func(*refusal) bool { return true }); len(refusals) > 0 && (s.isOfCaller(refusals) || s.isOfSection(refusals)) {
+			return
+		}
+	}
+	if len(refusals) == 0 {
+		return
+	}
+	first := refusals[0]
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: first.at, next: now.Add(firstHold)}
+	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
+		h.host = 0
+	}
+	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.caller != c.name }) {
+		s.hold = h
+	} else {
+		c.hold = h
+	}
+}
+
+// longSeries returns a series if it has too many different URLs for chance, or enough refusals that are confirmed already.
+func (s *site) longSeries(series []*refusal, l level) []*refusal {
+	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isForeign() })
+	if confirmed := sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isForeign() }); confirmed.Refusals >= confirmedSeries {
+		return series
+	}
+	if sample.Refusals < 2 || limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite])) <= 1 {
+		return nil
+	}
+	return series
+}
+
+// suspected returns the refusals of a hold.
+func (h *holder) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }
+
+// covers reports whether a hold, which may be nil, keeps back the requests for a host.
+func (h *hold) covers(host digest) bool { return h != nil && (h.host == 0 || h.host == host) }
+
+// turn returns how long a request must wait. A result of 0 lets it pass. While the cause is unknown, one that has been refused goes
+// first, because only its page shows that the pause has helped.
+func (h *hold) turn(refused bool, now time.Time) time.Duration {
+	wait := max(h.next.Sub(now), h.asked.Sub(now))
+	if h.cause == causeUnknown && !refused {
+		wait += firstHold / holdShare
+	}
+	if wait > 0 {
+		return wait
+	}
+	h.next = now.Add(min(max(now.Sub(h.began)/holdShare, firstHold), maxHold))
+	return 0
+}
+
+// holding returns the holder that keeps back a visit, and its level. The holder is nil if there is none.
+func (v *Visit) holding() (*holder, level) {
+	switch {
+	case v.site.hold.covers(v.host):
+		return &v.site.holder, ofSite
+	case v.who.hold.covers(v.host) && v.who.hold.since >= v.site.reopened:
+		return &v.who.holder, ofCaller
+	}
+	return nil, 0
+}
+
+// mayCheck reports whether the known page can show that the site serves the visit's caller.
+func (v *Visit) mayCheck(h *hold, a Answer) bool {
+	s := v.site
+	anonymous := !v.Credentials || a.Evidence != Limited && a.Evidence != Forbidden // or else the answer may depend on the login
+	return s.known != nil && s.knownBy == v.client && anonymous && !a.Fallback && h.began.Sub(s.knownAt) < urlMemory
+}
+
+// settle applies the refusal of a request that has passed a hold. known is as in check.
+func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Time) Verdict {
+	s, series := v.site, h.suspected()
+	if len(series) == 0 {
+		return Verdict{Compared: true}
+	}
+	c := check{a.Evidence, countAddresses(series), l == ofCaller && s.served > h.hold.since, known}
+	if known == None && h.hold.cause == causeSite {
+		c.Known = a.Evidence // as the known page was, or would be
+	}
+	switch cause := c.cause(); cause {
+	case causeURLs:
+		if h.hold.cause == causeSite { // the outage is over, and a new series needs a new check
+			h.served = h.attempts
+		} else {
+			h.excused, s.badURLs = now.Add(checkTime), true
+		}
+		h.hold = nil
+	case causeAddress:
+		h.hold = nil
+		return Verdict{Compared: true, Confirmed: s.confirm(series)}
+	default:
+		h.hold.cause = cause
+		return Verdict{Compared: true, Held: true, Confirmed: v.outage(h.hold, series, c, a, now)}
+	}
+	return Verdict{Compared: true}
+}
+
+// outage returns the reports for a series that goes on. The Retry-After of a 429 is obeyed by the caller if a key may have earned
+// it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
+func (v *Visit) outage(h *hold, series []*refusal, c check, a Answer, now time.Time) (all []Refusal) {
+	own := h.cause == causeCaller || v.Credentials && c.Addresses > 1
+	if a.RetryAfter > 0 && (own && a.Hard || a.Pacing.Fixed && !a.Hard) {
+		h.asked = now.Add(min(a.RetryAfter, a.maxWait()))
+	}
+	if h.cause == causeCaller || own && a.Pacing.Fixed {
+		return nil
+	}
+	for _, r := range series {
+		if r.reported || r.isForeign() {
+			continue
+		}
+		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
+		confirmed := r.Refusal
+		if own || !r.hard {
+			confirmed.RetryAfter = 0
+		}
+		all = append(all, confirmed)
+	}
+	v.site.settled = v.site.attempts
+	return all
+}
+
+// release ends the hold that a page has passed. If the page was refused before, the pause has helped, which confirms the series.
+func (v *Visit) release(a Answer, cleared bool) []Refusal {
+	h, l := v.holding()
+	if h == nil || a.Number[ofSite] <= h.hold.since {
+		return nil
+	}
+	s, series, ended := v.site, h.suspected(), h.hold
+	if h.hold = nil; l == ofSite {
+		s.reopened = s.attempts
+	}
+	if !cleared || ended.cause != causeUnknown || len(series) == 0 || s.isOfCaller(series) || s.isOfSection(series) {
+		return nil
+	}
+	return s.confirmAll(series)
+}

@@ -1,0 +1,85 @@
+package blame
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+const (
+	// sharedAfter is how often in a row a quota must fall across addresses to be the caller's.
+	sharedAfter = 6
+	// quotaTrust is how long the result of asking beyond a quota counts.
+	quotaTrust = time.Hour
+)
+
+// callerQuota finds out whether a stated quota belongs to a caller, and then keeps the caller within it.
+type callerQuota struct {
+	// The last answer that was compared: what it has stated, its proxy, its number, and the caller's attempts at its arrival.
+	remaining, number, arrived int
+	proxy                      string
+	falls                      int
+
+	count            limit.Quota // zero unless it is the caller's
+	answered         int         // the number of the latest answer
+	next             time.Time
+	tested, disabled time.Time // until when the caller does not ask beyond it, and until when it is ignored
+}
+
+// Quota notes what a page says about a quota, and reports whether that belongs to the caller.
+func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	c, number := &v.who.quota, a.Number[ofCaller]
+	if number > c.arrived && a.Proxy != c.proxy {
+		c.compare(q, number)
+		c.remaining, c.proxy, c.number, c.arrived = q.Remaining, a.Proxy, number, v.who.attempts
+	}
+	c.answered, shared = max(c.answered, number), c.falls >= sharedAfter
+	if !shared || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {
+		c.count = limit.Quota{}
+		return shared
+	}
+	if c.count.Note(q.Limit, q.Remaining, min(q.Reset, a.maxWait()), v.who.attempts-number, now); c.count.Left(now) < 0 {
+		c.count, c.next, c.disabled = limit.Quota{}, time.Time{}, now.Add(quotaTrust)
+	}
+	return true
+}
+
+// compare takes an answer through another proxy, whose request was sent after the last compared answer had arrived. A quota of the
+// caller has then fallen by about the attempts in between, unless it was renewed.
+func (c *callerQuota) compare(q lease.Quota, number int) {
+	between := number - c.number
+	switch fall := c.remaining - q.Remaining; {
+	case c.number > 0 && 4*fall >= 3*between:
+		c.falls = min(c.falls+1, 2*sharedAfter)
+	case c.falls > sharedAfter:
+		c.falls = max(c.falls-sharedAfter/2, sharedAfter)
+	default:
+		c.falls = 0
+	}
+}
+
+// turn returns how long a request must wait for the quota. Until the site has enforced that, the caller asks for one request more.
+func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
+	if c.count.Limit == 0 {
+		return 0
+	}
+	if now.Before(c.next) {
+		return c.next.Sub(now)
+	}
+	underWay := attempts - c.answered
+	if now.Before(c.tested) {
+		underWay++
+	}
+	c.next = now.Add(c.count.Interval(underWay, now))
+	return 0
+}
+
+// refused notes a refusal.
+func (c *callerQuota) refused(attempts int, now time.Time) {
+	if c.count.Limit > 0 && c.count.Left(now) < attempts-c.answered {
+		c.tested, c.next = now.Add(quotaTrust), c.count.Reset
+	}
+}

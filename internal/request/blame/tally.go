@@ -1,0 +1,132 @@
+package blame
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+)
+
+// level is a way to group the attempts at a target.
+type level int
+
+const (
+	ofSite level = iota
+	ofAddress
+	ofCaller
+	levels
+)
+
+// maxRefusals is how many refusals a site keeps. An address and a caller keep a quarter.
+const maxRefusals = 64
+
+// Number is the place of an attempt at each level. Refusals arrive sooner than pages, so only the order of sending shows how close
+// together they are.
+type Number [levels]int
+
+// Refusal is a refused attempt, as far as a report needs it.
+type Refusal struct {
+	Proxy, Lease string
+	Evidence     Evidence
+	// RetryAfter is the time that the site has asked to wait, or 0.
+	RetryAfter time.Duration
+	// Stranger reports whether the site has never served the proxy.
+	Stranger bool
+}
+
+// refusal is a Refusal with all that comparisons need.
+type refusal struct {
+	Refusal
+	scope
+	url     digest
+	number  Number
+	at      time.Time
+	address *address
+	hard    bool // its Retry-After is that of a 429
+
+	repeated bool // the URL was refused before, so that this refusal may show nothing new
+	shared   bool // another address has been refused the URL too
+	cleared  bool // the URL is not the cause
+	reported bool
+	claimed  bool // it is reported as part of a cluster, and slowing down has not helped yet
+}
+
+// isForeign reports whether it is a block of an address that was never served. That says nothing about any other address.
+func (r *refusal) isForeign() bool { return r.address.served == 0 && r.Evidence.blocks() }
+
+// isChance reports whether it counts towards the refusals that the site has at any pace.
+func (r *refusal) isChance() bool {
+	return (!r.repeated || r.cleared) && (!r.reported || r.claimed) && !r.isForeign()
+}
+
+// tally is the attempts at one level.
+type tally struct {
+	attempts  int
+	served    int        // the number of the latest one that was served
+	settled   int        // the value of attempts at the last confirmation
+	forgotten int        // the number of the last refusal that was dropped
+	refusals  []*refusal // sorted by number
+}
+
+func (t *tally) add(r *refusal, l level) {
+	i := len(t.refusals)
+	for i > 0 && t.refusals[i-1].number[l] > r.number[l] {
+		i--
+	}
+	t.refusals = slices.Insert(t.refusals, i, r)
+	if n := len(t.refusals); n > maxRefusals || l != ofSite && n > maxRefusals/4 {
+		t.forgotten = t.refusals[0].number[l]
+		t.refusals = slices.Delete(t.refusals, 0, 1)
+	}
+}
+
+// since returns the refusals after an attempt.
+func (t *tally) since(number int, l level) []*refusal {
+	i := slices.IndexFunc(t.refusals, func(r *refusal) bool { return r.number[l] > number })
+	if i < 0 {
+		return nil
+	}
+	return t.refusals[i:]
+}
+
+// series returns the refusals that no page has followed.
+func (t *tally) series(l level) []*refusal { return t.since(t.served, l) }
+
+// numbers returns those of the site's refusals that meet a condition.
+func (s *site) numbers(counts func(*refusal) bool) limit.Refusals {
+	all := limit.Refusals{Forgotten: s.forgotten}
+	for _, r := range s.refusals {
+		if counts(r) {
+			all.Numbers = append(all.Numbers, r.number[ofSite])
+		}
+	}
+	return all
+}
+
+// sampleOf counts the refusals that meet a condition, and the attempts from the first to the last of them. The other refusals count
+// as neither.
+func sampleOf(refusals []*refusal, l level, counts func(*refusal) bool) (s limit.Sample) {
+	first, skipped := 0, 0
+	for _, r := range refusals {
+		switch {
+		case counts(r):
+			if s.Refusals++; first == 0 {
+				first = r.number[l]
+			}
+			s.Attempts = r.number[l] - first + 1 - skipped
+		case first != 0:
+			skipped++
+		}
+	}
+	return s
+}
+
+func countAddresses(refusals []*refusal) int {
+	var seen []*address
+	for _, r := range refusals {
+		if !slices.Contains(seen, r.address) {
+			seen = append(seen, r.address)
+		}
+	}
+	return len(seen)
+}

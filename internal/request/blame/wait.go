@@ -1,0 +1,102 @@
+package blame
+
+import (
+	"slices"
+	"time"
+)
+
+// Wait is how long a request should wait before it asks again for an attempt.
+type Wait struct {
+	For time.Duration
+	// Asked is the part of it that the site has demanded.
+	Asked time.Duration
+	// Crowding reports whether waiting requests keep the client from its other sites.
+	Crowding bool
+}
+
+// Hold returns the wait of a request. A zero result may take the turn of a hold or of a quota.
+func (v *Visit) Hold() Wait {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	h, _ := v.holding()
+	if h == nil {
+		wait := v.who.quota.turn(v.who.attempts, now)
+		return Wait{For: wait, Asked: wait}
+	}
+	// The other sites have had no page for a while, or have had pages since the requests stopped waiting.
+	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target))
+	h.hold.crowding = h.hold.cause != causeUnknown && idle < checkTime/2 && (h.hold.crowding || idle > minPatience)
+	return Wait{h.hold.turn(slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url }), now), max(h.hold.asked.Sub(now), 0), h.hold.crowding}
+}
+
+// client is what a client has got from all targets.
+type client struct {
+	target         digest    // of its last page
+	served, before time.Time // the times of that, and of the last page of another target
+
+	patience time.Duration // after which it has last given up
+	steady   bool          // it has done so after about the same time before
+}
+
+func (c *client) serve(target digest, now time.Time) {
+	if c.target != target {
+		c.target, c.before = target, c.served
+	}
+	c.served = now
+}
+
+func (c *client) servedBesides(target digest) time.Time {
+	if c.target == target {
+		return c.before
+	}
+	return c.served
+}
+
+// GaveUp notes that the client has left after some time.
+func (v *Visit) GaveUp(after time.Duration) {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	if c := fetch(&v.h.clients, v.client, now); after >= minPatience {
+		c.patience, c.steady = after, (after-c.patience).Abs() < after/10
+	}
+}
+
+// LastStart returns the age of a request after which its answer would come too late for the client, and for how long that holds.
+// Both are 0 unless the client keeps giving up after the same time.
+func (v *Visit) LastStart() (age, doubt time.Duration) {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	c := v.h.clients.get(v.client, now)
+	if c == nil || !c.steady || v.site.usual.median == 0 {
+		return 0, 0
+	}
+	margin := min(2*v.site.usual.median, c.patience/4)
+	return c.patience - margin, margin + c.patience/10
+}
+
+// Bar keeps one URL from one proxy, because the site has answered with a rate limit.
+type Bar struct {
+	Proxy string
+	Until time.Time
+}
+
+func (v *Visit) bar(a Answer, now time.Time) {
+	if a.Evidence == Limited && a.Hard && a.RetryAfter > 0 {
+		bars := slices.DeleteFunc(slices.Clone(v.h.bars.get(v.url, now)), func(b Bar) bool { return b.Proxy == a.Proxy })
+		v.h.bars.put(v.url, withLast(bars, Bar{a.Proxy, now.Add(min(a.RetryAfter, a.maxWait()))}, maxSuspects/2), now)
+	}
+}
+
+// Bars returns the bars of the URL. They must not be changed, and may have ended.
+func (v *Visit) Bars() []Bar {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	return v.h.bars.get(v.url, now)
+}
+
+// HasServed reports whether the host has served a page lately.
+func (v *Visit) HasServed() bool {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	return v.h.hosts.get(v.host, now)
+}

@@ -1,0 +1,100 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
+)
+
+// holdCheck is how soon a request that is held back notices that the site serves again.
+const holdCheck = 100 * time.Millisecond
+
+// HeldError means that a request was not sent, because the target refuses it for longer than it may wait.
+type HeldError struct{ RetryAfter time.Duration }
+
+// Error names the cause and the time.
+func (e *HeldError) Error() string {
+	return fmt.Sprintf("the target has refused this client or this URL through every proxy that was tried: ask again in %v", max(e.RetryAfter.Round(time.Second), time.Second))
+}
+
+// awaitLease waits until the site may be asked, and leases a proxy.
+func (r *Route) awaitLease(ctx context.Context) (*keeper.Lease, error) {
+	delay := r.pause
+	r.pause = 0
+	if err := r.sleep(ctx, delay); err != nil {
+		return nil, err
+	}
+	if !r.compares() {
+		return r.nextLease(ctx)
+	}
+	for {
+		err := r.holdBack(ctx)
+		if err == nil && r.request.Session != "" { // it has only its own proxy
+			err = r.awaitBar(ctx, nil)
+		}
+		if err != nil {
+			return nil, err
+		}
+		l, err := r.leaseInTime(ctx)
+		if err == nil {
+			return l, nil
+		}
+		if err = r.awaitBar(ctx, err); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// holdBack waits for the request's turn during a series of refusals, or within the quota of its caller. When little of the wait is
+// left, the request is sent all the same, unless the site has named a time.
+func (r *Route) holdBack(ctx context.Context) error {
+	for spare := r.request.Wait / 8; ; {
+		wait := r.visit.Hold()
+		switch {
+		case wait.For == 0:
+			return nil
+		case wait.Asked > r.request.Wait, wait.Crowding:
+			return &HeldError{wait.For}
+		case wait.Asked == 0 && r.request.Wait <= spare:
+			return nil
+		}
+		r.forgetRefusals()
+		d := min(wait.For, holdCheck, r.request.Wait)
+		if r.request.Wait -= d; !pause.For(ctx, d) {
+			return ctx.Err()
+		}
+	}
+}
+
+// forgetRefusals lets a request that has waited use the proxies again that have refused it.
+func (r *Route) forgetRefusals() {
+	r.held, r.bars = true, r.visit.Bars()
+	for _, a := range r.attempts {
+		if a.Compared && !a.pending {
+			r.excluded = slices.DeleteFunc(r.excluded, func(name string) bool { return name == a.Proxy })
+		}
+	}
+}
+
+// leaseInTime is nextLease, but leaves its place to others while the client is about to give up. A page would come too late for it.
+func (r *Route) leaseInTime(ctx context.Context) (*keeper.Lease, error) {
+	age, doubt := r.visit.LastStart()
+	if age == 0 || time.Since(r.began) >= age {
+		return r.nextLease(ctx)
+	}
+	useful, cancel := context.WithDeadline(ctx, r.began.Add(age))
+	defer cancel()
+	l, err := r.nextLease(useful)
+	if !errors.Is(err, context.DeadlineExceeded) || useful.Err() == nil {
+		return l, err
+	}
+	if !pause.For(ctx, doubt) {
+		return nil, ctx.Err()
+	}
+	return r.nextLease(ctx)
+}

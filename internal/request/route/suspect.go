@@ -1,0 +1,78 @@
+package route
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// suspect describes the response if it may be a block page, and tells the rotation.
+func (x *exchange) suspect() traffic.Suspect {
+	r, a, pages := x.route, x.attempt, &x.route.rt.pages
+	var look blockpage.Look
+	switch to, err := x.resp.Location(); {
+	case x.sample != nil:
+		if body := x.sample.bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
+			look = blockpage.LookAtPage(x.resp, body)
+		}
+	case err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && pages.MayLook():
+		look = blockpage.LookAtRedirect(x.resp.StatusCode, to)
+	case isPage(x.resp) && !isHTML(x.resp) && pages.MayLook(): // an ordinary answer
+	default:
+		return traffic.Suspect{}
+	}
+	suspect := pages.Add(blockpage.Request{Target: r.request.Target, Proxy: a.Proxy, URL: x.request.URL, Session: r.request.Session != ""}, look)
+	a.suspected = suspect != traffic.Suspect{}
+	if r.compares() && !a.Rotating && (a.suspected || r.follows == "") { // the page behind a suspected redirect is no good one
+		r.visit.Looked(a.Proxy, a.suspected)
+	}
+	return suspect
+}
+
+// isPage reports whether a response is a success with content of its own.
+func isPage(resp *http.Response) bool { return resp.StatusCode/100 == 2 }
+
+func isHTML(resp *http.Response) bool {
+	return strings.Contains(strings.ToLower(resp.Header.Get("Content-Type")), "html")
+}
+
+// takeSample begins to keep the start of a page while the caller reads it, so that looking at it delays nothing.
+func (x *exchange) takeSample() {
+	method := x.request.Method
+	if method != "" && method != http.MethodGet || !isPage(x.resp) || !isHTML(x.resp) || !x.route.rt.pages.MayLook() {
+		return
+	}
+	x.sample = &sample{ReadCloser: x.resp.Body}
+	if x.sample.keep(x.head); x.resp.Body != nil {
+		x.resp.Body = x.sample
+	}
+}
+
+// sample is a body that keeps its first bytes.
+type sample struct {
+	io.ReadCloser
+	mu    sync.Mutex // the exchange may end during a read
+	start []byte
+}
+
+func (s *sample) Read(b []byte) (int, error) {
+	n, err := s.ReadCloser.Read(b)
+	s.keep(b[:n])
+	return n, err
+}
+
+func (s *sample) keep(b []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.start = append(s.start, b[:min(len(b), blockpage.SmallPage-len(s.start))]...)
+}
+
+func (s *sample) bytes() []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.start
+}

@@ -1,0 +1,30 @@
+package pace
+
+import "time"
+
+// atOnce is a limit on the requests that an address has under way. It shows in refusals that come as soon as requests overlap, and
+// never without. The opening burst at a rate limit looks the same, so the address gets an interval too: if the limit on requests at
+// once is right, no refusal stops that from falling away, and if it is wrong, the next one ends it.
+type atOnce struct {
+	most  int // or 0 for any
+	since time.Time
+}
+
+// refuse applies the first refusal of a block. first reports whether the target has not slowed any address yet.
+func (c *atOnce) refuse(a *address, v Visit, r Refusal, first bool) {
+	switch {
+	case c.since.IsZero() && first && r.Confirmed && a.cycle.pages <= pauseFactor*(v.Beside+1):
+		c.most, c.since = v.Beside, v.Now
+	case v.Sent.After(c.since):
+		c.most = 0
+	default:
+		c.lower(v)
+	}
+}
+
+// lower applies a refusal that is older than the limit.
+func (c *atOnce) lower(v Visit) {
+	if !v.Sent.After(c.since) {
+		c.most = min(c.most, v.Beside)
+	}
+}
