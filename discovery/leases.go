@@ -31,6 +31,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Spread:   body.Spread,
 		Fallback: body.Fallback,
 		Stay:     wire.Duration(body.StaySeconds),
+		Follows:  body.Follows,
 	}
 	var grant lease.Grant
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
@@ -86,7 +87,7 @@ const (
 
 // checkLeaseRequest enforces the API's limits. The lease store checks the rest.
 func checkLeaseRequest(r wire.LeaseRequest) error {
-	for _, field := range []struct{ name, value string }{{"target", r.Target}, {"requestID", r.RequestID}, {"session", r.Session}} {
+	for _, field := range []struct{ name, value string }{{"target", r.Target}, {"requestID", r.RequestID}, {"session", r.Session}, {"follows", r.Follows}} {
 		if err := checkText(field.name, field.value); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ const recheckFields = time.Minute
 // dialect remembers the fields that an older server does not know, so that not every call is sent twice.
 type dialect struct {
 	exclude                    field // and spread
-	stay                       field
+	stay, follows              field
 	observations               field // and pageless
 	quota                      field // and confirmed
 	took, detected, retryAfter field

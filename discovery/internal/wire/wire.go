@@ -92,6 +92,8 @@ type LeaseRequest struct {
 	StaySeconds int64 `json:"staySeconds,omitempty"`
 	// Fallback is known to the servers whose leases have HasFallback.
 	Fallback bool `json:"fallback,omitempty"`
+	// Follows is unknown to servers up to 0.4.0.
+	Follows string `json:"follows,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)
