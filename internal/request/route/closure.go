@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -60,10 +61,10 @@ func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 			defer left.Release()
 		}
 	}
-	rt.meter.endFlows(func(f *flow) bool {
-		c, ok := closed[f.key.Proxy]
+	rt.meter.EndFlows(func(f *meter.Flow) bool {
+		c, ok := closed[f.Key.Proxy]
 		if ok {
-			f.usage.Limit(spent{lease.Closure{Reason: c.Reason, Until: c.Until}.Refusal()})
+			f.Usage.Limit(spent{lease.Closure{Reason: c.Reason, Until: c.Until}.Refusal()})
 		}
 		return ok
 	})

@@ -29,7 +29,7 @@ type record struct {
 }
 
 // Flush delivers the counts so far, if the store is a [traffic.Sink].
-func (rt *Router) Flush(ctx context.Context) error { return rt.meter.flush(ctx) }
+func (rt *Router) Flush(ctx context.Context) error { return rt.meter.Flush(ctx) }
 
 // Summary describes a route that is closed.
 func (r *Route) Summary() traffic.Request {
@@ -38,7 +38,7 @@ func (r *Route) Summary() traffic.Request {
 		Waited: r.waited, FirstByte: r.firstByte, Duration: time.Since(r.began),
 	}
 	for _, a := range r.attempts {
-		s.Sent, s.Received = s.Sent+a.flow.sent, s.Received+a.flow.received
+		s.Sent, s.Received = s.Sent+a.flow.Sent, s.Received+a.flow.Received
 	}
 	return s
 }
@@ -69,7 +69,7 @@ func (r *Route) count(result traffic.Result) {
 	case result == traffic.NoProxy:
 		c.Unserved = 1
 	}
-	r.rt.meter.count(r.key(), c)
+	r.rt.meter.Count(r.key(), c)
 }
 
 // countUnleased counts a request without an attempt. A client that tires of waiting has had no proxy, too.
@@ -83,10 +83,10 @@ func (r *Route) countUnleased(ctx context.Context) {
 
 func (rt *Router) countRefusal(key traffic.Key, outcome lease.Outcome) {
 	if outcome == lease.Banned {
-		rt.meter.count(key, traffic.Counts{Bans: 1})
+		rt.meter.Count(key, traffic.Counts{Bans: 1})
 	}
 	if outcome == lease.RateLimited {
-		rt.meter.count(key, traffic.Counts{RateLimits: 1})
+		rt.meter.Count(key, traffic.Counts{RateLimits: 1})
 	}
 }
 

@@ -26,7 +26,7 @@ func (l *link) sendDirect(req *http.Request) (*http.Response, error) {
 	if l.line != nil && l.line.Reusable() {
 		return l.line.RoundTrip(req)
 	}
-	l.hangUp()
+	l.HangUp()
 	t := l.transport
 	conn, err := l.secure(req.Context(), t, net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "443")))
 	if err != nil {

@@ -92,9 +92,9 @@ func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *
 	}))
 	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
 	x.link = r.rt.linkFor(x)
-	a.flow.usage, a.flow.link = &x.link.usage, x.link
-	a.flow.usage.Limit(r.rt.allowance(a.Proxy))
-	r.rt.meter.open(&a.flow)
+	a.flow.Usage, a.flow.Conn = &x.link.usage, x.link
+	a.flow.Usage.Limit(r.rt.allowance(a.Proxy))
+	r.rt.meter.Open(&a.flow)
 	r.firstByte, r.status = 0, 0
 	return x
 }
@@ -292,7 +292,7 @@ func (x *exchange) end(how ending) {
 		x.clock.Stop()
 		x.cancel(net.ErrClosed)
 		x.observe(how)
-		x.route.rt.meter.close(&a.flow) // before another exchange can have the link
+		x.route.rt.meter.Close(&a.flow) // before another exchange can have the link
 		if x.last {
 			x.route.count(x.resultAfter(how))
 		}

@@ -18,7 +18,7 @@ const maxKnown = 512 << 10
 func (x *exchange) noteKnown() {
 	r, req := x.route, x.request
 	plain := (req.Method == "" || req.Method == http.MethodGet) && mayOverlap(req) && req.URL.RawQuery == "" && req.URL.User == nil
-	if plain && x.resp.StatusCode == http.StatusOK && x.attempt.flow.received <= maxKnown && !x.attempt.suspected &&
+	if plain && x.resp.StatusCode == http.StatusOK && x.attempt.flow.Received <= maxKnown && !x.attempt.suspected &&
 		r.follows == "" && r.visit.WantsKnown() {
 		to, header := *req.URL, http.Header{}
 		for _, name := range [...]string{"Accept", "Accept-Encoding", "Accept-Language"} {
@@ -36,7 +36,7 @@ func (r *Route) fetchKnown(ctx context.Context, refused *attempt, known *blame.K
 	check := &Route{rt: r.rt, request: r.request, visit: r.visit, signs: r.signs, record: record{began: r.began}}
 	check.request.Address, check.request.Unfit = known.Address, nil
 	a := &attempt{Attempt: blame.Attempt{Proxy: refused.Proxy}, lease: refused.lease, began: refused.began}
-	check.attempts, a.flow.key = []*attempt{a}, refused.flow.key
+	check.attempts, a.flow.Key = []*attempt{a}, refused.flow.Key
 	a.released.Store(true) // the lease is that of the refused attempt
 	req := &http.Request{Method: http.MethodGet, URL: known.URL, Host: known.URL.Host, Header: known.Header.Clone()}
 	req.Header["User-Agent"] = r.agent
@@ -48,7 +48,7 @@ func (r *Route) fetchKnown(ctx context.Context, refused *attempt, known *blame.K
 		_, _ = io.CopyN(io.Discard, timedReader{x, x.resp.Body}, maxKnown)
 		_ = x.resp.Body.Close()
 	}
-	r.rt.meter.count(a.flow.key, traffic.Counts{Retries: 1})
+	r.rt.meter.Count(a.flow.Key, traffic.Counts{Retries: 1})
 	check.countRefusal(a)
 	return a.Evidence
 }

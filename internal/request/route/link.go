@@ -86,13 +86,14 @@ func (x *exchange) newTransport() *http.Transport {
 
 // replace gives the link another transport, and closes the connection of the previous one.
 func (l *link) replace(t *http.Transport) {
-	l.hangUp()
+	l.HangUp()
 	l.mu.Lock() // an exchange that is overtaken closes the link from another goroutine
 	defer l.mu.Unlock()
 	l.transport, t.DialContext = t, l.dial
 }
 
-func (l *link) hangUp() {
+// HangUp closes the connection without blocking. The next request dials again.
+func (l *link) HangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {

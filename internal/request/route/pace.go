@@ -54,8 +54,8 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 		r.presumeServed(l)
 		began := time.Now()
 		err := l.Admit(ctx, target, forward.IdleTimeout)
-		if r.last().flow.held.Add(time.Since(began).Milliseconds()); err == nil {
-			r.last().flow.further.Add(1)
+		if r.last().flow.Held.Add(time.Since(began).Milliseconds()); err == nil {
+			r.last().flow.Further.Add(1)
 		}
 		return err
 	}

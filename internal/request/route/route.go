@@ -9,6 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -76,7 +77,7 @@ type attempt struct {
 	noted      blame.Evidence // that noteResort has seen
 	fault      lease.Outcome  // that was reported, if any
 	released   atomic.Bool
-	flow       flow
+	flow       meter.Flow
 
 	began       time.Time
 	patience    time.Duration // see exitPatience
@@ -168,11 +169,11 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	case err != nil:
 		return nil, err
 	case !first:
-		r.rt.meter.count(r.key(), traffic.Counts{Retries: 1})
+		r.rt.meter.Count(r.key(), traffic.Counts{Retries: 1})
 	}
 	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l, began: time.Now()}
 	r.attempts = append(r.attempts, a)
-	a.flow.key, a.patience = r.key(), r.exitPatience(a)
+	a.flow.Key, a.patience = r.key(), r.exitPatience(a)
 	return a, nil
 }
 

@@ -15,9 +15,14 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
+
+// lastFlush is how long a shutdown waits for the delivery of counts.
+const lastFlush = time.Second
 
 // Config configures a [Router]. The fronts validate it, and supply the defaults.
 type Config struct {
@@ -62,9 +67,9 @@ type Router struct {
 	sessions sessionTable
 	room     *room
 	idle     *idleWatch
-	meter    *meter
+	meter    *meter.Meter
 	limits   limitingStore // or nil
-	observer *observer     // or nil
+	logins   meter.Logins
 	tunnels  forward.Tunnels
 	workers  *workers.Pool // nil without Gateway
 	known    signCache
@@ -93,9 +98,12 @@ func New(c Config) *Router {
 		c.Export = func(e *Error) error { return e }
 	}
 	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c)}
-	if rt.meter = newMeter(c, rt.leaveClosed); rt.meter.outbox != nil {
-		rt.observer = &rt.meter.outbox.observer
+	metering := meter.Config{Closed: rt.leaveClosed, Logger: c.Logger}
+	metering.Sink, _ = c.Store.(traffic.Sink)
+	if c.Recorder != nil {
+		metering.Transferred = c.Recorder.Transferred
 	}
+	rt.meter = meter.New(metering)
 	rt.limits, _ = c.Store.(limitingStore)
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	if c.Gateway {
@@ -116,7 +124,7 @@ func (rt *Router) Run(ctx context.Context) {
 	rt.workers.Close()
 	rt.sessions.close()
 	rt.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), meterInterval)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastFlush)
 	defer cancel()
 	_ = rt.Flush(ctx) // counts must not delay a shutdown
 }

@@ -49,14 +49,14 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 		r.advice.Once = false // the last tunnel has met only dead exits
 	}
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
-		a.flow.usage, a.flow.tunnel = &t.usage, t
+		a.flow.Usage = &t.usage
 		t.usage.Limit(r.rt.allowance(a.Proxy))
 		began := time.Now()
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			r.weighSign(a, failure)
 			a.Evidence = failure.evidence
 			r.observeFailure(a, failure, time.Since(began))
-			r.rt.meter.close(&a.flow)
+			r.rt.meter.Close(&a.flow)
 		}
 		return a.Evidence != blame.None
 	})
@@ -145,9 +145,10 @@ func (t *Tunnel) connect(client forward.End) {
 	rt, f := t.route.rt, &t.route.last().flow
 	conn, bare := dial.Uncounted(t.far.Conn)
 	if t.relay = rt.tunnels.New(client, forward.End{Conn: conn, Ahead: t.far.Ahead}); bare {
-		f.relay, f.relayReceived = t.relay, int64(len(t.far.Ahead))
+		f.Bypass(t.relay, len(t.far.Ahead))
 	}
-	rt.meter.open(f)
+	f.Conn = t.relay
+	rt.meter.Open(f)
 }
 
 // conclude reports no success as a rule, because the answer inside may be a ban.
@@ -166,7 +167,7 @@ func (t *Tunnel) close() {
 		_ = t.far.Conn.Close()
 	}
 	r := t.route
-	r.rt.meter.close(&r.last().flow)
+	r.rt.meter.Close(&r.last().flow)
 	r.count(resultFor(r.last().Evidence))
 	r.last().release()
 }

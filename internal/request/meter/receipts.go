@@ -1,4 +1,4 @@
-package route
+package meter
 
 import (
 	"maps"
@@ -48,7 +48,7 @@ func (r *receipts) timing() (interval, timeout time.Duration) {
 	if r.current() != nil {
 		return limitedInterval, limitedTimeout
 	}
-	return meterInterval, keeper.CallTimeout
+	return usualInterval, keeper.CallTimeout
 }
 
 // note applies the receipt for a batch.
@@ -63,7 +63,7 @@ func (r *receipts) note(b traffic.Batch, receipt traffic.Receipt) {
 		return
 	}
 	for _, e := range b.Entries {
-		r.exempt.Set(e.Proxy, !slices.Contains(receipt.Limited, e.Proxy), receiptMemory, always)
+		r.exempt.Set(e.Proxy, !slices.Contains(receipt.Limited, e.Proxy), receiptMemory, func(bool) bool { return true })
 	}
 }
 

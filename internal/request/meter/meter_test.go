@@ -1,4 +1,4 @@
-package route
+package meter
 
 import (
 	"context"
@@ -11,13 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
 // lossySink takes batches, but loses its answers until a time.
 type lossySink struct {
-	lease.Store
 	t      *testing.T
 	ledger *traffic.Ledger
 	until  time.Time
@@ -36,11 +34,11 @@ func (s lossySink) AddTraffic(ctx context.Context, b traffic.Batch) error {
 func TestCountsSurviveAnOutageInBoundedMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sink := lossySink{t: t, ledger: traffic.NewLedger(), until: time.Now().Add(time.Minute)}
-		m := newMeter(Config{Store: sink, Logger: slog.New(slog.DiscardHandler)}, nil)
-		m.count(traffic.Key{Proxy: "a", Target: strings.Repeat("x", 1<<17)}, traffic.Counts{Requests: 1})
+		m := New(Config{Sink: sink, Logger: slog.New(slog.DiscardHandler)})
+		m.Count(traffic.Key{Proxy: "a", Target: strings.Repeat("x", 1<<17)}, traffic.Counts{Requests: 1})
 		const n = 2 * maxPending
 		for i := range n {
-			if m.count(traffic.Key{Proxy: "a", Target: "<" + strconv.Itoa(i)}, traffic.Counts{Requests: 1}); i%2000 == 0 {
+			if m.Count(traffic.Key{Proxy: "a", Target: "<" + strconv.Itoa(i)}, traffic.Counts{Requests: 1}); i%2000 == 0 {
 				time.Sleep(time.Second)
 			}
 		}

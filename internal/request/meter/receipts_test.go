@@ -1,4 +1,4 @@
-package route
+package meter
 
 import (
 	"context"
@@ -10,13 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
 // receiptSink counts deliveries, and answers each with a receipt unless it is away.
 type receiptSink struct {
-	lease.Store
 	traffic.Sink
 	receipt    traffic.Receipt
 	deliveries atomic.Int32
@@ -31,10 +29,10 @@ func (s *receiptSink) DeliverTraffic(context.Context, traffic.Batch) (traffic.Re
 }
 
 // carry counts a byte through two proxies in each millisecond.
-func carry(m *meter, milliseconds int) {
+func carry(m *Meter, milliseconds int) {
 	for range milliseconds {
 		for _, proxy := range []string{"paid", "free"} {
-			m.count(traffic.Key{Proxy: proxy}, traffic.Counts{Received: 1})
+			m.Count(traffic.Key{Proxy: proxy}, traffic.Counts{Received: 1})
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -44,7 +42,7 @@ func TestByteLimitMakesDeliveriesMoreFrequent(t *testing.T) {
 	for want, limited := range map[int32][]string{3: nil, 21: {"paid"}} {
 		synctest.Test(t, func(t *testing.T) {
 			sink := &receiptSink{receipt: traffic.Receipt{Limited: limited}}
-			carry(newMeter(Config{Store: sink}, nil), 2950)
+			carry(New(Config{Sink: sink}), 2950)
 			time.Sleep(time.Minute)
 			if got := sink.deliveries.Load(); got != want {
 				t.Errorf("with limits on %q: %d deliveries, want %d", limited, got, want)
@@ -57,7 +55,7 @@ func TestLimitedProxiesOutlastTheServerOnlyByTheGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var closed atomic.Pointer[[]string]
 		sink := &receiptSink{receipt: traffic.Receipt{Limited: []string{"paid"}, GraceBytes: 5000}}
-		m := newMeter(Config{Store: sink}, func(c map[string]traffic.Closure) { closed.Store(new(slices.Collect(maps.Keys(c)))) })
+		m := New(Config{Sink: sink, Closed: func(c map[string]traffic.Closure) { closed.Store(new(slices.Collect(maps.Keys(c)))) }})
 		carry(m, 2050)
 		sink.away.Store(true)
 		if carry(m, 4800); closed.Load() != nil {

@@ -1,4 +1,4 @@
-package route
+package meter
 
 import (
 	"context"

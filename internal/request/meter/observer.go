@@ -1,0 +1,49 @@
+package meter
+
+import (
+	"sync"
+
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// observer collects what the diagnosis needs to know about attempts. The zero value is ready.
+type observer struct {
+	mu      sync.Mutex
+	pending map[traffic.Observation]int64
+}
+
+// Observes reports whether observations have a sink.
+func (m *Meter) Observes() bool { return m.outbox != nil }
+
+// Observe counts an attempt for the diagnosis.
+func (m *Meter) Observe(seen traffic.Observation) {
+	if m.Observes() {
+		m.outbox.observer.add(seen)
+	}
+}
+
+func (o *observer) add(seen traffic.Observation) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pending == nil {
+		o.pending = map[traffic.Observation]int64{}
+	}
+	if len(seen.Target) <= maxTarget && (len(o.pending) < maxPending || o.pending[seen] > 0) {
+		o.pending[seen]++
+	}
+}
+
+// batches takes the pending observations.
+func (o *observer) batches() (all []traffic.Batch) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	room := 0
+	for seen, count := range o.pending {
+		s := seen.Suspect
+		last := withRoom(&all, &room, len(seen.Target)+len(seen.Proxy)+len(s.Title)+len(s.Text)+len(s.Redirect))
+		seen.Count = count
+		last.Observations = append(last.Observations, seen)
+	}
+	o.pending = nil
+	return all
+}
