@@ -30,6 +30,9 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if len(own) == 0 || s.isOfSection(own) {
 		return nil
 	}
+	if r.address.served == 0 && c.isStuck() { // no page will clear its URLs, and a session moves only for a long rest
+		s.asked = max(s.asked, r.RetryAfter)
+	}
 	r.address.settled = r.address.attempts
 	return s.confirm(own)
 }
@@ -67,15 +70,30 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 		doubt = limit.Strong // the fleet loses little if that is wrong
 	}
 	for i, first := range open {
-		// A request that was not repeated is compared with the caller's later ones. A session on a new address has none.
-		compared := first.caller == c.name &&
-			(c.served > first.number[ofCaller] && c.servedBy != a || a.served == 0 && first.Evidence.blocks() && countAddresses(c.series(ofCaller)) <= 2)
+		// A request that was not repeated is compared with the caller's later ones.
+		compared := first.caller == c.name && (c.served > first.number[ofCaller] && c.servedBy != a || a.served == 0 && c.isStuck())
 		counts := func(r *refusal) bool { return r.cleared || compared && !r.repeated && !r.shared }
 		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Excess(sample, before) > 1 && sample.Refusals > 1 {
 			return open[i:]
 		}
 	}
 	return nil
+}
+
+// isStuck reports whether a caller keeps being refused, and has too few addresses to compare, as a session has.
+func (c *caller) isStuck() bool {
+	series := c.series(ofCaller)
+	if sampleOf(series, ofCaller, func(r *refusal) bool { return r.Evidence.Refuses() && !r.repeated }).Refusals < bannedAfter {
+		return false
+	}
+	return countAddresses(series) == 1 || countAddresses(series) == 2 && series[0].Evidence.blocks()
+}
+
+// isShutOut reports whether a caller is refused several URLs at several addresses while the site serves others.
+func (c *caller) isShutOut(s *site) bool {
+	series := c.series(ofCaller)
+	return len(series) > bannedAfter && s.served > series[0].number[ofSite] && countAddresses(series) > 2 &&
+		slices.ContainsFunc(series, func(r *refusal) bool { return r.url != series[0].url })
 }
 
 // isOfCaller reports whether one caller is refused at several addresses while others are served.

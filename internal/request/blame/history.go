@@ -102,7 +102,7 @@ func (h *History) Page(target, url string) Page {
 
 // Advice is how to spend the attempts of a request.
 type Advice struct {
-	// Once means that the URL has just failed everywhere, so that the first failure without a fault is final.
+	// Once means that the URL or the caller has just failed everywhere, so that the first failure without a fault is final.
 	Once bool
 	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if no other is free. They must
 	// not be changed.

@@ -32,6 +32,8 @@ type Refusal struct {
 	RetryAfter time.Duration
 	// Stranger reports whether the site has never served the proxy.
 	Stranger bool
+	// Busy reports whether it has status 503, which a proxy may have sent too.
+	Busy bool
 }
 
 // refusal is a Refusal with all that comparisons need.

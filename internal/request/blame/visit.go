@@ -198,7 +198,7 @@ func (v *Visit) notePage(a Answer, now time.Time) (confirmed []Refusal) {
 func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
-		Refusal: Refusal{a.Proxy, a.Lease, a.Evidence, a.RetryAfter, at.served == 0},
+		Refusal: Refusal{a.Proxy, a.Lease, a.Evidence, a.RetryAfter, at.served == 0, !a.Hard},
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, hard: a.Hard, cleared: a.Final && a.Evidence == Limited,
 	}
 	for _, earlier := range s.refusals {
@@ -229,7 +229,8 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	} else {
 		verdict.Confirmed = s.compare(r, v.who)
 	}
-	resorts := a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) // waiting would keep the request from a fallback proxy
+	// Waiting would keep the request from a fallback proxy, which it gets once several addresses have failed it.
+	resorts := a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
 	if v.h.hosts.get(v.host, now) && !excused && !resorts {
 		v.suspect(now)
 	}
@@ -289,6 +290,7 @@ func (v *Visit) Advise() Advice {
 	a := v.Page.Advise()
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
+	a.Once = a.Once || v.who.isShutOut(v.site)
 	if shunned := v.site.shunned.list(now); len(shunned) > 0 {
 		a.AvoidFirst, a.AvoidLater = slices.Concat(a.AvoidFirst, shunned), slices.Concat(a.AvoidLater, shunned)
 	}
