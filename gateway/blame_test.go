@@ -38,7 +38,8 @@ func TestForbiddenPagesBanNoProxy(t *testing.T) {
 			f.equal("open page", f.ask("", get).resp.StatusCode, 200)
 		}
 		f.equal("reports", &f.store.reports, "")
-		f.equal("requests to the site", strings.Count(f.seen.String(), "GET"), 20*4+20+40)
+		// Three URLs use up the budget for retries. Each further one gets two attempts, and one when it comes again.
+		f.equal("requests to the site", strings.Count(f.seen.String(), "GET"), 3*4+17*2+20+40)
 	})
 }
 

@@ -28,9 +28,11 @@ func TestBlockPageIsRetried(t *testing.T) {
 		f.signs(lease.Signs{Text: "you human"})
 		f.behind(compressedCaptcha, "a")
 		f.working("b")
-		c := f.ask("", get)
-		f.equal("page", c.body, "b")
-		f.equal("Proxy-Status", c.resp.Header.Get("Proxy-Status"), `proxyfleet; next-hop="default/b"`)
+		for range 3 { // one refusal may be chance
+			c := f.ask("", get)
+			f.equal("page", c.body, "b")
+			f.equal("Proxy-Status", c.resp.Header.Get("Proxy-Status"), `proxyfleet; next-hop="default/b"`)
+		}
 		f.equal("reports", &f.store.reports, "a banned shop.test")
 	})
 }

@@ -100,6 +100,7 @@ func TestInspectedRequestsRotateOverReusedConnections(t *testing.T) {
 
 func TestInspectionSeesRefusals(t *testing.T) {
 	eachVersion(t, "", func(v visitor) {
+		v.fixPace()
 		v.proxy("a", v.relayTo(status(http.StatusForbidden)))
 		v.proxy("b", v.relayTo(status(http.StatusTooManyRequests)))
 		v.working("c")

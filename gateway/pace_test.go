@@ -165,7 +165,7 @@ func TestSessionIsPacedForEachTarget(t *testing.T) {
 
 func TestCooldownsAfterRateLimits(t *testing.T) {
 	for want, limited := range map[string]func(*fixture){
-		"2s":    func(f *fixture) { f.ask("session=s,wait=0s", get) },
+		"2s":    func(f *fixture) { f.ask("session=s", report+"rate_limited") },
 		"10m0s": func(f *fixture) { f.ask("session=s", report+"banned") },
 		"30s":   func(f *fixture) { f.ask("session=s", report+"rate_limited", "Retry-After: 30") },
 	} {
@@ -174,7 +174,17 @@ func TestCooldownsAfterRateLimits(t *testing.T) {
 			f.ask("session=s", connect)
 			f.equal("a wrong header", f.ask("session=s", report+"rate_limited", "Retry-After: soon"), 400)
 			limited(f)
-			f.equal("cooldown", time.Until(f.store.ListCooldowns(lease.CooldownFilter{})[0].Until), want)
+			f.ask("session=t,wait=0s,target=other.test", get) // one refusal starts none
+			cooldowns := f.store.ListCooldowns(lease.CooldownFilter{})
+			if len(cooldowns) != 1 {
+				f.Fatalf("the cooldowns are %v, want one of %s", cooldowns, want)
+			}
+			f.equal("cooldown", time.Until(cooldowns[0].Until), want)
 		})
 	}
+}
+
+// fixPace makes each refusal of shop.test count at once.
+func (f *fixture) fixPace() {
+	testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Pace: lease.PaceFixed}}))
 }

@@ -36,6 +36,7 @@ func TestKeepAliveSharesNoLease(t *testing.T) {
 
 func TestPlainBans(t *testing.T) {
 	virtual(t, func(f *fixture) {
+		f.fixPace()
 		f.proxy("a", raw("HTTP/1.1 429 Later\r\nRetry-After: 3600\r\nContent-Length: 0\r\n\r\n"))
 		f.proxy("b", status(403))
 		f.equal("time", took(func() { f.equal("the last response", f.ask("", get), "403 b") }), "0s")
@@ -46,12 +47,13 @@ func TestPlainBans(t *testing.T) {
 func TestPlainRetryAfter(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		until := time.Now().Add(3 * time.Second)
-		f.proxy("a", func(w http.ResponseWriter, _ *http.Request) {
-			if time.Now().Before(until) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+			if time.Now().Before(until) && r.URL.Path == "/" {
 				w.Header().Set("Retry-After", "3")
 				http.Error(w, "later", http.StatusTooManyRequests)
 			}
 		}, oneLease)
+		f.equal("first page", f.ask("", get+"open"), "200 a") // a request waits only for a site that has served
 		f.equal("time", took(func() { f.equal("answer", f.ask("", get), "200 a") }), "3s")
 	})
 }

@@ -25,7 +25,7 @@ type Verdict struct {
 	Retry bool
 }
 
-// Signs identify a site's block pages, in addition to status 403.
+// Signs identify a site's block pages, in addition to the statuses 403 and 451.
 type Signs struct {
 	// Statuses are those that mean a ban.
 	Statuses []int
@@ -37,7 +37,7 @@ type Signs struct {
 //
 //   - a failure of the proxy is [lease.Failed], a failure of the target is not reported, and both are worth another proxy;
 //     a failure of the client is neither;
-//   - status 429 is [lease.RateLimited]; 403, the signs, and the challenge headers of Cloudflare, AWS WAF and Vercel are
+//   - status 429 is [lease.RateLimited]; 403, 451, the signs, and the challenge headers of Cloudflare, AWS WAF and Vercel are
 //     [lease.Banned]; 503 with Retry-After is [lease.RateLimited]; and all are worth another proxy;
 //   - 502, 504 and any other 503 are not reported, because they may come from the proxy, and are worth another one; nor are others from
 //     500 on, which are not;

@@ -26,8 +26,8 @@ type Config struct {
 	Session func(*http.Request) string
 	// TTL is the lifetime of each lease. Longer requests renew it. Defaults to the store's default.
 	TTL time.Duration
-	// Wait is how long a request may wait for proxies, over all its attempts. Defaults to 1 minute, or to 5 minutes
-	// while a pool starts; below zero it does not wait.
+	// Wait is how long a request may wait for proxies and for a site that refuses, over all its attempts. Defaults to 1
+	// minute, or to 5 minutes while a pool starts; below zero it does not wait.
 	Wait time.Duration
 	// Retries is how often a request may be sent again, each time through another proxy. Defaults to 3; below zero never.
 	Retries int

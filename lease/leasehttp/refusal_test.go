@@ -214,11 +214,16 @@ func TestRefusalOfOneAddress(t *testing.T) {
 	} {
 		inShop(t, name, func(s *shop) {
 			s.mustCrawl(16)
-			s.refuse(test.answer, at("3"))
-			began := time.Now()
-			s.mustCrawl(16)
-			if s.wantReports(test.want); s.faulted.Sub(began) > 10*time.Second {
-				s.Errorf("the first report took %v", s.faulted.Sub(began))
+			refusals := 0 // before the first report
+			s.refuse(test.answer, func(proxy string, _ *http.Request) bool {
+				if proxy == "3" && len(s.faults) == 0 {
+					refusals++
+				}
+				return proxy == "3"
+			})
+			s.mustCrawl(40)
+			if s.wantReports(test.want); refusals < 2 || refusals > 3 {
+				s.Errorf("the first report took %d refusals, want 2 or 3", refusals)
 			}
 		}, lease.Rule{Name: "shop.test", Blocked: test.signs})
 	}
@@ -296,15 +301,12 @@ func TestRefusalOfAllAddresses(t *testing.T) {
 					workers.Wait()
 				}
 				crawl(0, 5)
-				if kind == "403" && strings.Contains(crawler, "jar") { // the login may have expired, until it is served again
-					s.refuse(answer, during(20*time.Second))
-					crawl(100, 120)
-					s.faults = nil
-				}
 				began := time.Now()
 				s.refuse(answer, during(20*time.Second))
 				crawl(5, 15)
-				if len(s.reported()) == 0 || s.faulted.Sub(began) > 10*time.Second {
+				if kind == "tarpit" || kind == "403" && strings.HasPrefix(cookie(0, 0), "Cookie") { // a late page is a page, and a login may expire
+					s.wantReports()
+				} else if len(s.reported()) == 0 || s.faulted.Sub(began) > 10*time.Second {
 					s.Errorf("the reports %q began after %v", s.reported(), s.faulted.Sub(began))
 				}
 			})
@@ -316,7 +318,8 @@ func TestTrialNeedsNoComparison(t *testing.T) {
 	inShop(t, "503", func(s *shop) {
 		s.mustCrawl(16)
 		s.refuse(reply(503), at("3"))
-		s.mustCrawl(16)
+		s.mustCrawl(40)
+		s.wantReports("3 unreachable true")
 		for i := range shopProxies {
 			if i != 3 {
 				s.Remove(fmt.Sprint(i))
@@ -335,15 +338,16 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 		header string
 		served bool // before
 		answer http.HandlerFunc
+		waits  bool // for the end of its limit, for which one request looks now and then
 	}{
-		"User-Agent, challenge": {"User-Agent: bot", false, challenge()},
-		"User-Agent, 403":       {"User-Agent: bot", false, reply(403)},
-		"User-Agent, 429":       {"User-Agent: bot", false, reply(429)},
-		"bad key":               {"Authorization: Bearer x", false, reply(403)},
-		"expired cookie":        {"Cookie: id=1", true, reply(403)},
-		"expired clearance":     {"Cookie: id=1", true, challenge()},
-		"spent key, 403":        {"X-Api-Key: 1", true, reply(403)},
-		"spent key, 429":        {"X-Api-Key: 1", true, reply(429)},
+		"User-Agent, challenge": {"User-Agent: bot", false, challenge(), false},
+		"User-Agent, 403":       {"User-Agent: bot", false, reply(403), false},
+		"User-Agent, 429":       {"User-Agent: bot", false, reply(429), true},
+		"bad key":               {"Authorization: Bearer x", false, reply(403), false},
+		"expired cookie":        {"Cookie: id=1", true, reply(403), false},
+		"expired clearance":     {"Cookie: id=1", true, challenge(), false},
+		"spent key, 403":        {"X-Api-Key: 1", true, reply(403), false},
+		"spent key, 429":        {"X-Api-Key: 1", true, reply(429), true},
 	} {
 		inShop(t, name, func(s *shop) {
 			var other sync.WaitGroup
@@ -352,9 +356,12 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 				s.mustCrawl(16, test.header)
 			}
 			s.refuse(test.answer, with(test.header))
-			s.crawl(30, test.header)
+			began, extra := time.Now(), int32(10)
+			if s.crawl(30, test.header); test.waits { // 16 looks take two minutes, and each further one 30 s
+				extra += 16 + int32(time.Since(began)/(30*time.Second))
+			}
 			other.Wait()
-			if s.wantReports(); s.requests.Load()-s.pages.Load() > 10 {
+			if s.wantReports(); s.requests.Load()-s.pages.Load() > extra {
 				s.Errorf("%d pages took %d requests", s.pages.Load(), s.requests.Load())
 			}
 		})
@@ -363,7 +370,8 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 				s.mustCrawl(16, test.header)
 			}
 			s.refuse(test.answer, with(test.header))
-			if s.crawl(60, test.header); len(s.reported()) > 2 {
+			s.learns.Store(true)
+			if s.crawl(60, test.header); len(s.reported()) > 2 && !test.waits { // alone, its limit looks like an outage
 				s.Errorf("the reports are %q", s.reported())
 			}
 			began := time.Now()
@@ -376,14 +384,19 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 
 func TestOutageCostsLittle(t *testing.T) {
 	inShop(t, "503", func(s *shop) {
+		s.learns.Store(true)
 		s.mustCrawl(16)
 		s.refuse(reply(503), during(time.Minute))
-		before := s.requests.Load()
+		before, end := s.requests.Load(), time.Now().Add(time.Minute)
 		for s.crawl(1) == 0 {
 			continue
 		}
-		if s.mustCrawl(16); len(s.reported()) > 1 || s.requests.Load()-before > 60 {
-			s.Errorf("%d requests, and the reports %q", s.requests.Load()-before, s.reported())
+		back := time.Now()
+		if back.Sub(end) > time.Minute/4+time.Second {
+			s.Errorf("the first page came %v after the end", back.Sub(end))
+		}
+		if s.mustCrawl(16); s.requests.Load()-before > 60 || time.Since(back) > 16*shopLatency+2*time.Second {
+			s.Errorf("%d requests, and 16 pages afterwards took %v", s.requests.Load()-before, time.Since(back))
 		}
 	})
 }
@@ -393,7 +406,7 @@ func TestClientIsHeldBackForRetryAfter(t *testing.T) {
 		const key = "X-Api-Key: 1"
 		s.mustCrawl(16, key)
 		s.refuse(reply(429, "Retry-After: 3600"), with(key))
-		s.crawl(1, key)
+		s.crawl(3, key) // the first URLs may be the cause
 		before := s.requests.Load()
 		_, err := s.fetch("/", key)
 		if e, ok := errors.AsType[*leasehttp.Error](err); !ok || e.By != leasehttp.Fleet || s.requests.Load() != before {
@@ -467,23 +480,16 @@ func TestGuardedPagesStopBeingReported(t *testing.T) {
 	})
 }
 
-func TestChallengeThatARetryPassesShowsNoGuardedPage(t *testing.T) {
-	inShop(t, "three addresses in a row", func(s *shop) {
-		challenges := func(n int) {
-			s.refuse(challenge(), func(string, *http.Request) bool { n--; return n >= 0 })
-		}
-		s.mustCrawl(16)
-		challenges(3)
-		s.mustCrawl(16)
-		time.Sleep(10 * time.Second)
-		s.mustCrawl(16)
-		s.faults = nil
-		challenges(1)
-		began := time.Now()
-		if s.mustCrawl(1); s.faulted.Sub(began) != shopLatency {
-			s.Errorf("the next challenge was reported after %v, want at once", s.faulted.Sub(began))
-		}
-	})
+func TestSingleRefusalThatARetryPassesIsNotReported(t *testing.T) {
+	for name, answer := range map[string]http.HandlerFunc{"challenge": challenge(), "403": reply(403), "451": reply(451), "429": reply(429, "Retry-After: 60")} {
+		inShop(t, name, func(s *shop) {
+			s.mustCrawl(16)
+			once := true
+			s.refuse(answer, func(string, *http.Request) (refused bool) { refused, once = once, false; return refused })
+			s.mustCrawl(16)
+			s.wantReports()
+		})
+	}
 }
 
 func TestUnsteadySiteIsNotTakenForALimit(t *testing.T) {

@@ -87,13 +87,14 @@ func TestWhichRequestsShareAConnection(t *testing.T) {
 func TestIdleConnectionsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var n connections
-		rt := newTransport(t, leasehttp.Config{Store: single(t), Base: n.over(newPipes(t, func(w http.ResponseWriter, r *http.Request) {
-			if r.Host == "limit.test" {
-				w.WriteHeader(http.StatusTooManyRequests)
+		store := single(t)
+		rt := newTransport(t, leasehttp.Config{Store: store, Classify: leasehttp.Signs{}.Classify, Base: n.over(newPipes(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "guard.test" {
+				w.WriteHeader(http.StatusForbidden)
 			}
 		}))})
 		for name, end := range map[string]func(){
-			"a cooldown": func() { get(t, rt, "http://limit.test/") }, "30 s": func() { time.Sleep(30 * time.Second) }, "a call": rt.CloseIdleConnections,
+			"a ban": func() { get(t, rt, "http://guard.test/") }, "90 s": func() { time.Sleep(90 * time.Second) }, "a call": rt.CloseIdleConnections,
 		} {
 			for i := range 100 {
 				get(t, rt, fmt.Sprintf("http://host%d.test/", i))
@@ -105,6 +106,26 @@ func TestIdleConnectionsEnd(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestConnectionSurvivesRefusal(t *testing.T) {
+	for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests} {
+		synctest.Test(t, func(t *testing.T) {
+			var n connections
+			rt := newTransport(t, leasehttp.Config{Store: single(t), Base: n.over(newPipes(t, func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/refused" {
+					http.Error(w, "no", status)
+				}
+			}))})
+			for _, path := range []string{"/", "/refused", "/"} {
+				get(t, rt, "http://shop.test"+path)
+				time.Sleep(89 * time.Second)
+			}
+			if got := n.dialled.Load(); got != 1 {
+				t.Errorf("%d connections around a %d, want 1", got, status)
+			}
+		})
+	}
 }
 
 // The proxy closes each connection when the second request arrives.

@@ -177,7 +177,7 @@ func TestRetryAfterHeader(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := single(t)
-			_, _, _ = get(t, newTransport(t, leasehttp.Config{Store: store, Base: newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
+			_, _, _ = get(t, newTransport(t, leasehttp.Config{Store: store, Classify: leasehttp.Signs{}.Classify, Base: newPipes(t, func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Date", "Mon, 02 Jan 2006 15:04:00 GMT")
 				w.Header().Set("Retry-After", header)
 				w.WriteHeader(http.StatusTooManyRequests)

@@ -82,3 +82,11 @@ func (s *watched) empty(t *testing.T) {
 		t.Errorf("leases are left open: %v", open)
 	}
 }
+
+// fixPace makes the store and its clients take each refusal at its word.
+func (s *watched) fixPace(t *testing.T) {
+	t.Helper()
+	if err := s.SetTargets([]lease.Rule{{Name: "*", Pace: lease.PaceFixed}}); err != nil {
+		t.Fatal(err)
+	}
+}

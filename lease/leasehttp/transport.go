@@ -16,24 +16,28 @@ import (
 // Transport is an [http.RoundTripper] that leases a proxy for each request. It is safe for concurrent use. Read each body
 // to its end or close it.
 //
-// Requests for one host, through one proxy and in one session may [Reuse] a connection, for 30 seconds.
-// The lease lasts until the whole
-// response has arrived or the body is closed, and is renewed while the body is read. Each redirect is a request of its own.
+// Requests for one host, through one proxy and in one session may [Reuse] a connection, which stays open for 90 seconds
+// without one. The lease lasts until the whole response has arrived or the body is closed, and is renewed while the body is read.
+// Each redirect is a request of its own, which gets the same proxy and exit if it comes within 10 seconds and the proxy does not rest.
 //
 // The transport retries through another proxy, at most [Config.Retries] times, if
 // the request was never sent or is idempotent (GET, HEAD, OPTIONS, TRACE, PUT, DELETE, or any method with the header
 // Idempotency-Key). Resending a body requires GetBody, which [http.NewRequest] sets for bodies in memory. If the attempts are
-// used up or no other proxy comes free, the caller gets the last result.
+// used up or no other proxy comes free, the caller gets the last result. A kind of failure that retries have not cured gets fewer.
 //
 // A rotating proxy may be tried again, and so may one whose cooldown ends within [Config.Wait]. A session waits out a rate limit on
 // its proxy. A request of it that has reached the site is not sent through another proxy merely to compare.
 //
-// A GET or HEAD whose answer takes many times longer than usual is retried while it goes on, and the first answer counts.
+// A GET or HEAD whose answer takes many times longer than usual is retried while it goes on, and the first page counts. A late
+// page is no refusal.
 //
-// A proxy that cannot be reached is always reported. A refusal of the site is a 429, 403 or 503, a challenge, a page with a sign of
-// the target's [lease.Rule], a reset or a late answer. It may be the fault of the URL or of the client, so it is reported only with
-// evidence, such as another proxy that gets the page. A client that is refused everywhere is held back instead. docs/crawling.md has the
-// rules. Each transport gathers its own evidence. [Config.Classify] can decide instead.
+// A proxy that cannot be reached is always reported. A refusal of the site is a 429, 403, 451 or 503, a challenge, a page with a sign of
+// the target's [lease.Rule], a reset or silence. It is reported only with others that come too close together for chance, and that
+// neither URL, path nor client explains. After a series of refusals, requests wait while one at a time looks for the end. To tell
+// an outage from bad URLs, the transport may then repeat a small GET without a query that has just been served: at most every 10
+// seconds, and without cookies or keys. Requests stay within a quota that the site states. docs/crawling.md has the rules.
+//
+// Each transport gathers its own evidence, so share one. [lease.PaceFixed] and [Config.Classify] take refusals at their word.
 //
 // The errors are of type [*Error] and say who failed.
 type Transport struct {

@@ -129,7 +129,7 @@ func fleetOf(t *testing.T, n int) (proxies []*forward, endpoints map[string]leas
 	return proxies, endpoints
 }
 
-// TestVerdicts checks that a target's refusal is reported, and that the request is retried through another proxy.
+// TestVerdicts checks that under a fixed pace a target's refusal is reported, and that the request is retried through another proxy.
 func TestVerdicts(t *testing.T) {
 	packed := func(text string) string {
 		var b bytes.Buffer
@@ -182,6 +182,7 @@ func TestVerdicts(t *testing.T) {
 			})
 			_, endpoints := fleetOf(t, 2)
 			store := newStore(t, endpoints)
+			store.fixPace(t)
 			rt := newTransport(t, leasehttp.Config{Store: store, Classify: test.classify, Retries: 1})
 			r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, target.URL, nil)
 			r.Header.Set("Accept-Encoding", "gzip") // the transport then leaves a body packed
@@ -254,6 +255,7 @@ func TestAnotherProxy(t *testing.T) {
 		}
 	})
 	store := newStore(t, endpoints)
+	store.fixPace(t)
 	rt := newTransport(t, leasehttp.Config{Store: store})
 	resp, _, err := get(t, rt, target.URL)
 	if err != nil {

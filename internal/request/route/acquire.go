@@ -115,6 +115,9 @@ func (s *search) left() time.Duration { return max(0, time.Until(s.end)) }
 // nextWait returns the wait of the next call.
 func (s *search) nextWait() time.Duration {
 	wait := s.left()
+	if _, first := s.route.barred(); first > 0 { // the next call excludes one proxy less
+		wait = min(wait, first)
+	}
 	switch {
 	case s.probing:
 		return 0
@@ -128,10 +131,7 @@ func (s *search) nextWait() time.Duration {
 
 // excluded returns the proxies that the next call excludes.
 func (s *search) excluded() []string {
-	var barred []string
-	if s.request.Session == "" {
-		barred, _ = s.route.barred()
-	}
+	barred, _ := s.route.barred()
 	all := slices.Concat(s.route.excluded, barred, s.avoid)
 	return all[:min(len(all), maxExcluded)]
 }

@@ -3,11 +3,19 @@
 //
 //	lease → dial, or reuse → attempt → blame → report, count → release
 //
-// route.go has that loop, and retry.go decides whether it goes round again. acquire.go leases, with the help of session.go and
-// room.go. tunnel.go and exchange.go are the two kinds of attempts; late.go lets a slow exchange go on beside the next one. classify.go
-// turns an answer into evidence, and caller.go holds back a client that is refused everywhere. count.go counts each request, meter.go
-// its bytes, and outbox.go delivers both. idle.go tells the store which leases of pool members carry no request. closure.go ends
-// the use of proxies at a byte limit, and receipts.go has what a remote store says about those.
+// route.go has that loop, and next.go decides whether it goes round again.
+//
+//	wait      hold.go during a series of refusals, retry.go for a pause or the Retry-After of a URL, pace.go within a lease,
+//	          and spacing.go just before a request is sent
+//	lease     acquire.go, with the help of session.go and room.go
+//	attempt   tunnel.go, or roundtrip.go and exchange.go over a link.go of pool.go; late.go lets a slow exchange go on beside
+//	          the next one
+//	evidence  classify.go names it, and suspect.go looks for block pages without a sign
+//	report    judge.go has package blame compare it, for the caller of caller.go; known.go fetches a page to compare with
+//	next      next.go, a pure function of the facts that retry.go gathers
+//	count     count.go and observe.go, into package meter
+//
+// idle.go tells the store which leases of pool members carry no request. closure.go ends the use of proxies at a byte limit.
 //
 // resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
 // For bought proxies, exit.go deals with the dead exits of a rotating proxy, vendor.go with a vendor's own errors, and quote.go keeps
@@ -19,7 +27,7 @@
 //
 //	which proxy it has, and whether a request waits for that one or moves   the store (lease/session.go)
 //	for how long a request is willing to wait for it (Request.Stay)         acquire.go
-//	whether a request is repeated, and whether through another proxy        retry.go
+//	whether a request is repeated, and whether through another proxy        next.go
 //	what the end of a request or tunnel says about the proxy                settle.go
 //	when the lease that the connections of a gateway share is given up      session.go
 //
@@ -33,6 +41,7 @@
 //	unleased   a route takes the turn, and the store grants     leased
 //	leased     a route finds the lease lost or draining         unleased
 //	           a fault is reported, by a route or the client    unleased; a ban or rate limit closes the tunnels
+//	           the site refuses a request                       unleased, unless it has tunnels
 //	           a cooldown outlasts a request's wait for a turn  unleased
 //	           three requests in a row get no answer            unleased, unless it has tunnels
 //	           it is idle, and another request needs room       unleased; the tunnels are closed
@@ -50,8 +59,9 @@
 //	Session.turn → Session.mu → room.mu, idleWatch.mu, or the lock of a keeper.Lease
 //	sessionTable.mu → idleWatch.mu
 //	streamedBody.mu → pool.mu → link.mu
-//	streamedBody.mu, outbox.turn → meter.mu → link.mu
+//	streamedBody.mu → the lock of the meter → link.mu, or the lock of a store in this process
 //
-// The end of a body reports its attempt, so streamedBody.mu also precedes Session.mu. All other locks are leaves. The room copies
-// its holders before it calls them. The store is called with no lock held but the two turns and streamedBody.mu.
+// The end of a body reports its attempt, so streamedBody.mu also precedes Session.mu. All other locks are leaves, also that of the
+// [blame.History]. The room copies its holders before it calls them. The meter may take the store's lock when it asks for the
+// allowance of a proxy. Otherwise the store is called with no lock held but Session.turn and streamedBody.mu.
 package route

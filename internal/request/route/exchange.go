@@ -304,7 +304,7 @@ func (x *exchange) end(how ending) {
 		} else {
 			x.link.close()
 		}
-		if how != broken && a.provesPace() {
+		if how != broken && x.route.provesPace(a) {
 			x.route.report(a, lease.OK)
 		}
 		a.release()

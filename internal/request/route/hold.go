@@ -33,25 +33,25 @@ func (r *Route) awaitLease(ctx context.Context) (*keeper.Lease, error) {
 		return r.nextLease(ctx)
 	}
 	for {
-		err := r.holdBack(ctx)
-		if err == nil && r.request.Session != "" { // it has only its own proxy
-			err = r.awaitBar(ctx, nil)
-		}
-		if err != nil {
+		if err := r.holdBack(ctx); err != nil {
 			return nil, err
 		}
 		l, err := r.leaseInTime(ctx)
-		if err == nil {
-			return l, nil
+		wait := r.barWait(l, err)
+		if wait == 0 {
+			return l, err
 		}
-		if err = r.awaitBar(ctx, err); err != nil {
+		if err == nil {
+			l.Release()
+		}
+		if err := r.awaitBar(ctx, wait); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // holdBack waits for the request's turn during a series of refusals, or within the quota of its caller. When little of the wait is
-// left, the request is sent all the same, unless the site has named a time.
+// left, a request that has no answer yet is sent all the same, unless the site has named a time.
 func (r *Route) holdBack(ctx context.Context) error {
 	for spare := r.request.Wait / 8; ; {
 		wait := r.visit.Hold()
@@ -60,7 +60,10 @@ func (r *Route) holdBack(ctx context.Context) error {
 			return nil
 		case wait.Asked > r.request.Wait, wait.Crowding:
 			return &HeldError{wait.For}
-		case wait.Asked == 0 && r.request.Wait <= spare:
+		case wait.Asked > 0, r.request.Wait > spare:
+		case len(r.attempts) > 0:
+			return &HeldError{wait.For}
+		default:
 			return nil
 		}
 		r.forgetRefusals()

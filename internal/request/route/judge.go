@@ -57,8 +57,11 @@ func (r *Route) compare(ctx context.Context, a *attempt, answer blame.Answer) {
 		verdict.Compared = compared
 	}
 	a.Compared, a.held = verdict.Compared, verdict.Held
-	for _, refusal := range verdict.Confirmed {
-		r.confirm(refusal)
+	for i, refusal := range verdict.Confirmed {
+		again := slices.ContainsFunc(verdict.Confirmed[i+1:], func(later blame.Refusal) bool { return later.Proxy == refusal.Proxy })
+		if !again || !refusal.Stranger || refusal.Evidence == blame.Limited { // a cooldown needs one report, and only a pace learns from more
+			r.confirm(refusal)
+		}
 	}
 	if a.Compared && a.fault == "" && r.session != nil { // so that its next lease heeds the rest that other requests may cause
 		r.session.giveUp(a.lease)
@@ -75,26 +78,40 @@ func (r *Route) answer(a *attempt) blame.Answer {
 
 // confirm reports a refusal of this request, or of another one.
 func (r *Route) confirm(refusal blame.Refusal) {
-	report := lease.Report{Outcome: lease.Banned, Target: r.request.Target, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
-	switch refusal.Evidence { // a limit without a word of the site travels as Unreachable, which is too little for the cooldown of a fixed pace
-	case blame.Limited:
-		report.Outcome = lease.RateLimited
-	case blame.SiteError:
-		report.Outcome, report.Took = lease.Unreachable, 1
-	case blame.Unanswered:
-		report.Outcome, report.Detected, report.Confirmed = lease.Unreachable, !refusal.Stranger, !refusal.Stranger
-	default:
-	}
+	report := reportOf(refusal, r.request.Target)
 	for _, a := range slices.Backward(r.attempts) {
 		if a.lease.ID == refusal.Lease && !a.Evidence.Succeeded() {
-			if a.fault = report.Outcome; a.fault == lease.Unreachable && report.Detected {
-				a.fault = lease.RateLimited
-			}
+			a.fault = faultOf(report)
 			_ = r.rt.report(a.lease, r.session, report) // the keeper logs an error
 			return
 		}
 	}
 	r.rt.keeper.Report(lease.Lease{ID: refusal.Lease, Target: report.Target, Proxy: lease.Endpoint{Name: refusal.Proxy}}, report)
+}
+
+// reportOf returns the report of a confirmed refusal. A limit without a word of the site travels as Unreachable, which is too little
+// for the cooldown of a fixed pace.
+func reportOf(refusal blame.Refusal, target string) lease.Report {
+	report := lease.Report{Outcome: lease.Unreachable, Target: target, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
+	switch e := refusal.Evidence; {
+	case e == blame.Limited:
+		report.Outcome = lease.RateLimited
+	case e.Refuses():
+		report.Outcome = lease.Banned
+	case e == blame.Unanswered && refusal.Stranger:
+		report.Detected, report.Confirmed = false, false
+	case e == blame.SiteError, refusal.Busy:
+		report.Took = 1 // or it would count as silence, which opens a fallback
+	}
+	return report
+}
+
+// faultOf returns the outcome that the store takes a report for.
+func faultOf(r lease.Report) lease.Outcome {
+	if r.Outcome == lease.Unreachable && r.Detected {
+		return lease.RateLimited
+	}
+	return r.Outcome
 }
 
 // report sends a success, or what Judge has found. It names the target, because the lease of a session may be for another one.

@@ -20,7 +20,7 @@ func (x *exchange) noteKnown() {
 	plain := (req.Method == "" || req.Method == http.MethodGet) && mayOverlap(req) && req.URL.RawQuery == "" && req.URL.User == nil
 	if plain && x.resp.StatusCode == http.StatusOK && x.attempt.flow.Received <= maxKnown && !x.attempt.suspected &&
 		r.follows == "" && r.visit.WantsKnown() {
-		to, header := *req.URL, http.Header{}
+		to, header := *req.URL, http.Header{"Host": {req.Host}}
 		for _, name := range [...]string{"Accept", "Accept-Encoding", "Accept-Language"} {
 			header[name] = slices.Clone(req.Header[name])
 		}
@@ -30,7 +30,7 @@ func (x *exchange) noteKnown() {
 
 // fetchKnown asks for a known page through the proxy of a refused attempt. No client has asked for it, so it counts as a retry.
 func (r *Route) fetchKnown(ctx context.Context, refused *attempt, known *blame.Known) blame.Evidence {
-	if refused.released.Load() || refused.lease.Admit(ctx, r.request.Target, r.request.Wait) != nil {
+	if ended(ctx) || refused.released.Load() || r.admit(ctx, refused.lease) != nil {
 		return blame.None
 	}
 	check := &Route{rt: r.rt, request: r.request, visit: r.visit, signs: r.signs, record: record{began: r.began}}
@@ -38,8 +38,11 @@ func (r *Route) fetchKnown(ctx context.Context, refused *attempt, known *blame.K
 	a := &attempt{Attempt: blame.Attempt{Proxy: refused.Proxy}, lease: refused.lease, began: refused.began}
 	check.attempts, a.flow.Key = []*attempt{a}, refused.flow.Key
 	a.released.Store(true) // the lease is that of the refused attempt
-	req := &http.Request{Method: http.MethodGet, URL: known.URL, Host: known.URL.Host, Header: known.Header.Clone()}
-	req.Header["User-Agent"] = r.agent
+	req := &http.Request{Method: http.MethodGet, URL: known.URL, Host: known.Header.Get("Host"), Header: known.Header.Clone()}
+	req.Header.Del("Host")
+	if r.agent != nil { // or else it has that of net/http, like the refused request
+		req.Header["User-Agent"] = r.agent
+	}
 
 	x := newExchange(ctx, check, a, req)
 	defer x.abort()

@@ -1,8 +1,10 @@
 package route_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -70,7 +72,7 @@ func TestLateRequestOfSessionIsNotRepeatedWithoutCause(t *testing.T) {
 	}
 }
 
-func TestLateAnswerComesFromTheNextProxyOfItsSession(t *testing.T) {
+func TestLatePagesMoveNoSession(t *testing.T) {
 	for _, pace := range []lease.Pace{lease.PaceAuto, lease.PaceFixed} {
 		eachFront(t, func(f *rig) {
 			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Pace: pace}}))
@@ -78,9 +80,9 @@ func TestLateAnswerComesFromTheNextProxyOfItsSession(t *testing.T) {
 			f.site("b", slowSite(new(atomic.Int32)))
 			f.accustom(shop("s"))
 			f.send(shop("s"), http.MethodGet, "/slow1")
-			answer := f.send(shop("s"), http.MethodGet, "/slow2")
-			f.equal("the next answer", f.get(shop("s")), answer)
-			f.equal("the session has stayed", answer == "200 a", pace == lease.PaceAuto)
+			f.equal("answer", f.send(shop("s"), http.MethodGet, "/slow2"), "200 a")
+			f.equal("the next answer", f.get(shop("s")), "200 a")
+			f.equal("faults", &f.store.faults, "")
 		})
 	}
 }
@@ -101,7 +103,62 @@ func TestLateRefusalIsRetried(t *testing.T) {
 				defer f.occupy("b")()
 			}
 			refusals.Store(1)
-			f.equal("answer", f.get(shop("")), "200 a")
+			f.equal("wait", took(func() { f.equal("answer", f.get(shop("")), "200 a") }), "7s")
 		})
 	}
+}
+
+func TestLatePageIsNoRefusal(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		for _, name := range []string{"a", "b", "c"} {
+			f.site(name, slowSite(new(atomic.Int32)))
+		}
+		f.accustom(shop(""))
+		for i := range 30 {
+			f.equal("wait", took(func() { f.equal("status", f.page(shop(""), "/slow", i)[:3], "200") }), "15s")
+		}
+		f.equal("faults", &f.store.faults, "")
+		f.equal("learned paces", len(f.store.Paces()), 0)
+	})
+}
+
+func TestSecondAttemptGivesNoWorseResult(t *testing.T) {
+	abort := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	for _, second := range []http.HandlerFunc{status(403), status(404), status(429), status(500), status(503), abort, silent} {
+		eachFront(t, func(f *rig) {
+			var requests atomic.Int32
+			site := func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case r.URL.Path == "/":
+				case requests.Add(1) == 1:
+					pause.For(r.Context(), 28*time.Second)
+				default:
+					second(w, r)
+				}
+			}
+			f.site("a", site)
+			f.site("b", site)
+			f.accustom(shop(""))
+			f.equal("wait", took(func() { f.equal("answer", f.page(shop(""), "/report"), "200 a") }), "28s")
+			f.equal("there was a second attempt", requests.Load() > 1, true)
+		})
+	}
+}
+
+func TestSilentProxyLeavesRotationWhenClientsGiveUp(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.proxy("a", silent)
+		f.site("b", slowSite(new(atomic.Int32)))
+		f.site("c", slowSite(new(atomic.Int32)))
+		lost := 0
+		for i := range 60 {
+			ctx, cancel := context.WithTimeout(f.Context(), 5*time.Second)
+			if f.do(shop(""), httptest.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("http://shop.test/", i), nil)) == "client a" {
+				lost++
+			}
+			cancel()
+		}
+		f.equal(fmt.Sprint(lost, " lost pages are few"), lost <= 3, true)
+		f.equal("faults", &f.store.faults, "a unreachable shop.test")
+	})
 }

@@ -55,23 +55,37 @@ const (
 
 // step is what a request does next. The zero value finishes it.
 type step struct {
-	again        bool
-	pause        time.Duration
-	exclude      exclusion
-	onlyFallback bool
+	again    bool
+	pause    time.Duration
+	exclude  exclusion
+	fallback urgency
 }
 
 // next decides what follows a failed attempt.
 func next(f facts) step {
 	s := f.retry()
-	if s.again || !f.mayResort || f.late {
+	switch {
+	case !f.mayResort || f.late:
+		return s
+	case s.again:
+		if f.resorting && !f.fallback { // further ordinary proxies would only delay the page
+			s.fallback = askingFirst
+		}
 		return s
 	}
+	return f.resort()
+}
+
+// resort is the step of a request that gets no further ordinary attempt, and may ask for a fallback proxy.
+func (f facts) resort() step {
 	insists := f.mayRetry() // only a session forgoes a retry that it may have
 	if insists && !f.resorting && f.attempts == 1 {
 		return step{}
 	}
-	s = step{again: true, onlyFallback: !insists || f.resorting} // a session that is moving anyway tries further ordinary proxies first
+	s := step{again: true}
+	if !insists || f.resorting { // a session that is moving anyway tries further ordinary proxies first
+		s.fallback = askingOnly
+	}
 	if !f.fallback {
 		s.exclude = excludeProxy
 	}

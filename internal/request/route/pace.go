@@ -24,9 +24,7 @@ func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, e
 		if s.takeUnjudged(l, target) {
 			r.presumeServed(l)
 		}
-		end := time.Now().Add(r.request.Wait)
-		err = l.Admit(ctx, target, r.request.Wait)
-		if r.request.Wait = max(0, time.Until(end)); err == nil {
+		if err = r.admit(ctx, l); err == nil {
 			return l, nil
 		}
 		if l.Release(); !keeper.NeedsAnother(err) || moves == r.rt.cfg.Retries {
@@ -38,6 +36,14 @@ func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, e
 			}
 		})
 	}
+}
+
+// admit spends a part of the wait on the turn of a further request within a lease.
+func (r *Route) admit(ctx context.Context, l *keeper.Lease) error {
+	end := time.Now().Add(r.request.Wait)
+	err := l.Admit(ctx, r.request.Target, r.request.Wait)
+	r.request.Wait = max(0, time.Until(end))
+	return err
 }
 
 // hold returns when a message of the client may pass. An error ends the tunnel, so that the client opens one with a new lease.

@@ -122,7 +122,7 @@ func (r *Route) noteResort(a *attempt) {
 	switch {
 	case !a.lease.Fallback:
 		r.noteDrops(a)
-	case a.Evidence.Succeeded() && (r.visit == nil || !a.provesPace()): // the store waits for a page, and gets no other report
+	case a.Evidence.Succeeded() && (r.visit == nil || !r.provesPace(a)): // the store waits for a page, and gets no other report
 		r.report(a, lease.OK)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -17,8 +18,9 @@ func (r *Route) plan(a *attempt) bool {
 	f := r.facts(a)
 	s := next(f)
 	a.exitSuspect = a.exitSuspect && (!s.again || !f.keepsExit)
-	if r.pause = s.pause; s.onlyFallback {
-		r.resort.ask = askingOnly
+	r.pause, r.resort.ask = s.pause, s.fallback
+	if a.retryAfter > 0 && r.compares() { // a report may have left it out, because it may be only that of the URL
+		r.bars = slices.Concat(r.bars, r.visit.Bars())
 	}
 	switch s.exclude {
 	case excludeExit:
@@ -63,8 +65,12 @@ func (r *Route) noteRetries() {
 	}
 }
 
-// barred returns the proxies that have rate-limited the URL, and the time until the first of them may be asked again.
+// barred returns the proxies that a search excludes because they have rate-limited the URL, and the time until the first of them may
+// be asked again. A session does not move for one URL.
 func (r *Route) barred() (proxies []string, first time.Duration) {
+	if r.request.Session != "" {
+		return nil, 0
+	}
 	for _, b := range r.bars {
 		if left := time.Until(b.Until); left > 0 {
 			proxies, first = append(proxies, b.Proxy), min(cmp.Or(first, left), left)
@@ -73,14 +79,25 @@ func (r *Route) barred() (proxies []string, first time.Duration) {
 	return proxies, first
 }
 
-// awaitBar waits for the first bar to end, if bars are why there is no proxy. It returns nil to ask again, or else the error.
-func (r *Route) awaitBar(ctx context.Context, err error) error {
-	none, refused := errors.AsType[*lease.NoMatch](err)
-	_, wait := r.barred()
-	switch {
-	case wait == 0 || refused && (none.Considered > 0 || none.Excluded == 0) || !refused && err != nil:
-		return err
-	case wait > r.request.Wait, r.visit.Budget(blame.Limited) != blame.Ample && !r.held:
+// barWait returns for how long a bar keeps the request from the result of a search, or 0. A session is granted its proxy in spite
+// of a bar, because only the store knows which that is.
+func (r *Route) barWait(l *keeper.Lease, err error) time.Duration {
+	if err == nil {
+		if i := slices.IndexFunc(r.bars, func(b blame.Bar) bool { return b.Proxy == l.Proxy.FullName() && time.Now().Before(b.Until) }); i >= 0 {
+			return time.Until(r.bars[i].Until)
+		}
+		return 0
+	}
+	if none, refused := errors.AsType[*lease.NoMatch](err); !refused || none.Considered > 0 || none.Excluded == 0 {
+		return 0
+	}
+	_, first := r.barred()
+	return first
+}
+
+// awaitBar waits for a bar to end, if that is likely to help.
+func (r *Route) awaitBar(ctx context.Context, wait time.Duration) error {
+	if wait > r.request.Wait || r.visit.Budget(blame.Limited) != blame.Ample && !r.held {
 		return &HeldError{wait}
 	}
 	return r.sleep(ctx, wait)

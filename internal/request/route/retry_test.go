@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,11 +12,11 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// limited is a site that refuses for some time from now. retryAfter may be empty.
+// limited is a site that refuses all paths but /open for some time from now. retryAfter may be empty.
 func limited(d time.Duration, retryAfter string) http.HandlerFunc {
 	end := time.Now().Add(d)
-	return func(w http.ResponseWriter, _ *http.Request) {
-		if time.Now().Before(end) {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if time.Now().Before(end) && r.URL.Path != "/open" {
 			w.Header().Set("Retry-After", retryAfter)
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
@@ -33,6 +34,8 @@ func TestRetryWaitsForTheFirstShortCooldown(t *testing.T) {
 	eachFront(t, func(f *rig) {
 		f.site("a", limited(time.Hour, "3600"))
 		f.site("b", limited(2*time.Second, ""))
+		f.page(via("b", shop("")), "/open")
+		f.seen.take()
 		f.equal("wait", took(func() { f.equal("answer", f.get(shop("")), "200 b") }), "2s")
 		f.equal("requests", &f.seen, "a, b, b")
 	})
@@ -44,6 +47,7 @@ func TestRetryDoesNotWaitForLongCooldowns(t *testing.T) {
 			for name := range strings.FieldsSeq(names) {
 				f.site(name, limited(time.Hour, "3600"))
 			}
+			f.page(via(names[len(names)-1:], shop("")), "/open")
 			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}})) // which hides the cooldowns for a second
 			waited := took(func() { f.equal("answer", f.get(shop("")), "429 "+names[len(names)-1:]) })
 			f.equal(fmt.Sprint("a wait of ", waited, " is short"), waited <= 2*time.Second, true)
@@ -59,18 +63,80 @@ func TestSessionWaitsOutRateLimit(t *testing.T) {
 		{time.Second, "1", "200 a"},
 		{time.Second, "", "200 a"},
 		{45 * time.Second, "45", "200 a"}, // longer than one call of the store
-		{61 * time.Second, "61", "200 b"},
-		{time.Hour, "25", "429 a"}, // the third one is beyond the rest of the wait
+		{time.Hour, "25", "429 a"},        // the third one is beyond the rest of the wait
 	} {
 		eachFront(t, func(f *rig) {
 			f.site("a", limited(test.lasts, test.retryAfter), oneLease)
 			f.working("b")
 			f.equal("answer", f.get(shop("s")), test.want)
-			f.equal("the site has seen another proxy", strings.Contains(f.seen.String(), "b"), test.want == "200 b")
+			f.equal("the site has seen another proxy", strings.Contains(f.seen.String(), "b"), false)
 			advance(2 * time.Minute)
 			f.equal("the next answer", f.get(shop("s")), test.want)
 		})
 	}
+}
+
+// One refusal may be that of its URL, so it moves no session.
+func TestSessionLeavesLongRateLimit(t *testing.T) {
+	for _, pagesBefore := range []int{0, 16} {
+		eachFront(t, func(f *rig) {
+			var requests atomic.Int32
+			f.site("a", func(w http.ResponseWriter, r *http.Request) {
+				if int(requests.Add(1)) > pagesBefore {
+					limited(time.Hour, "3600")(w, r)
+				}
+			})
+			f.working("b")
+			for range pagesBefore {
+				f.get(shop("s"))
+			}
+			f.equal("the first answer", f.page(shop("s"), "/first"), "429 a")
+			for i := range 4 {
+				f.page(shop("s"), "/", i)
+			}
+			f.equal("a later answer", f.get(shop("s")), "200 b")
+			f.equal("the first URL", f.page(shop("s"), "/first"), "200 b")
+		})
+	}
+}
+
+func TestRateLimitMovesSessionUnderFixedPace(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.fixPace()
+		f.site("a", limited(time.Hour, "3600"))
+		f.working("b")
+		f.equal("answer", f.get(shop("s")), "200 b")
+		f.equal("the next answer", f.get(shop("s")), "200 b")
+		f.equal("faults", &f.store.faults, "a rate_limited shop.test")
+	})
+}
+
+func TestRetryAfterIsNotRepeatedBeforeFirstPage(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", limited(time.Hour, "30"))
+		f.site("b", limited(time.Hour, "30"))
+		f.equal("answer", f.get(shop("")), "429 a")
+		f.equal("requests", &f.seen, "a")
+	})
+}
+
+func TestRetryAfterHoldsForItsURLOnly(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", limited(time.Hour, "300"))
+		f.site("b", limited(time.Hour, "300"))
+		f.page(shop(""), "/open")
+		f.equal("answer", f.get(shop("")), "429 a")
+		f.seen.take()
+		f.equal("wait", took(func() {
+			f.equal("the same URL", f.get(shop("")), "fleet")
+			f.page(shop(""), "/open")
+			f.page(shop(""), "/open")
+		}), "0s")
+		f.equal("requests", len(f.seen.take()), 2)
+		f.equal("faults", &f.store.faults, "")
+		advance(300 * time.Second)
+		f.equal("after that time", f.get(shop(""))[:3], "429")
+	})
 }
 
 func TestRequestThatIsNotRepeatedLeavesSessionInPlace(t *testing.T) {
@@ -96,11 +162,14 @@ func TestSessionWaitsOutRateLimitOfAnotherClient(t *testing.T) {
 
 func TestSessionDoesNotWaitForAnotherTrial(t *testing.T) {
 	eachFront(t, func(f *rig) {
-		f.site("a", limited(time.Second, "5"))
-		f.working("b")
-		f.send(shop("s"), http.MethodPost, "/")
+		f.working("a", "b")
+		f.get(shop("s"))
+		f.reportOn("a", lease.Report{Outcome: lease.RateLimited, Detected: true, RetryAfter: 5 * time.Second})
+		advance(10 * time.Second) // a kept lease learns of the pace when it is renewed
 		defer f.occupy("a")()
-		f.equal("wait", took(func() { f.equal("answer", f.get(shop("s")), "200 a") }), "1s")
+		interval := f.store.Paces()[0].Interval
+		waited := took(func() { f.equal("answer", f.get(shop("s")), "200 a") })
+		f.equal(fmt.Sprint("a wait of ", waited, " is that of the pace, ", interval), (waited-interval).Abs() < time.Second, true)
 	})
 }
 

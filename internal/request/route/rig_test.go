@@ -44,6 +44,15 @@ func (e *events) add(words ...string) {
 	e.list = append(e.list, strings.Join(words, " "))
 }
 
+// take returns the events, and forgets them.
+func (e *events) take() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	list := e.list
+	e.list = nil
+	return list
+}
+
 func (e *events) String() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -83,9 +92,9 @@ func (s *store) Report(ctx context.Context, id string, r lease.Report) error {
 func asGateway(t *testing.T, test func(*rig)) { run(t, true, test) }
 
 // eachFront runs a test with the routers of a gateway and of leasehttp.
-func eachFront(t *testing.T, test func(*rig)) {
-	t.Run("gateway", func(t *testing.T) { run(t, true, test) })
-	t.Run("leasehttp", func(t *testing.T) { run(t, false, test) })
+func eachFront(t *testing.T, test func(*rig), options ...func(*route.Config)) {
+	t.Run("gateway", func(t *testing.T) { run(t, true, test, options...) })
+	t.Run("leasehttp", func(t *testing.T) { run(t, false, test, options...) })
 }
 
 // eachKind runs a test in a gateway, with a function that fetches a page by a request, and one that does so in a tunnel.
@@ -94,15 +103,19 @@ func eachKind(t *testing.T, test func(f *rig, fetch func(route.Request) string))
 	t.Run("tunnel", func(t *testing.T) { asGateway(t, func(f *rig) { test(f, f.tunnelOnce) }) })
 }
 
-func run(t *testing.T, gateway bool, test func(*rig)) {
+func run(t *testing.T, gateway bool, test func(*rig), options ...func(*route.Config)) {
 	synctest.Test(t, func(t *testing.T) {
 		m, err := lease.NewMemory(lease.Config{})
 		testenv.Check(t, err)
 		f := &rig{T: t, store: &store{Memory: m}, network: mocknet.InMemory(t)}
-		f.Router = route.New(route.Config{
+		c := route.Config{
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
 			Base: &http.Transport{DialContext: f.network.DialOwn}, Logger: slog.New(slog.DiscardHandler),
-		})
+		}
+		for _, option := range options {
+			option(&c)
+		}
+		f.Router = route.New(c)
 		ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 		var running sync.WaitGroup
 		running.Go(func() { f.Router.Run(ctx) })
@@ -210,12 +223,25 @@ func failure(err error) string {
 
 func (f *rig) get(r route.Request) string { return f.send(r, http.MethodGet, "/") }
 
-// send returns the status and the proxy of the answer, such as "200 a", or the failure.
-func (f *rig) send(r route.Request, method, path string) string {
-	way := f.begin(r)
-	defer way.Close()
+// page gets the path that its parts make up.
+func (f *rig) page(r route.Request, path ...any) string {
+	return f.send(r, http.MethodGet, fmt.Sprint(path...))
+}
+
+// send returns the status and the proxy of the answer, such as "200 a", or the failure. Each header is "Name: value".
+func (f *rig) send(r route.Request, method, path string, headers ...string) string {
 	req, err := http.NewRequestWithContext(f.Context(), method, "http://"+r.Target+path, nil)
 	testenv.Check(f, err)
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		req.Header.Set(name, value)
+	}
+	return f.do(r, req)
+}
+
+func (f *rig) do(r route.Request, req *http.Request) string {
+	way := f.begin(r)
+	defer way.Close()
 	resp, err := way.RoundTrip(req)
 	if err != nil {
 		return failure(err)
@@ -223,6 +249,11 @@ func (f *rig) send(r route.Request, method, path string) string {
 	defer resp.Body.Close()
 	io.Copy(io.Discard, resp.Body)
 	return fmt.Sprint(resp.StatusCode, " ", way.Lease().Proxy.Name)
+}
+
+// fixPace makes each refusal of the shop count at once.
+func (f *rig) fixPace() {
+	testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Pace: lease.PaceFixed}}))
 }
 
 // tunnel is the client's end of a tunnel.

@@ -85,8 +85,12 @@ type attempt struct {
 	exitSuspect bool          // the exit of a rotating proxy may be the cause of its failure, and the next attempt has another
 }
 
-// provesPace reports whether the site has served the attempt as it serves an address that is within its limit.
-func (a *attempt) provesPace() bool { return a.Evidence.Succeeded() && a.fault == "" }
+// provesPace reports whether the site has served the attempt as it serves an address that is within its limit. A redirect may lead
+// to a block page. It does not count where that is taken at its word, because a success would end the series of bans.
+func (r *Route) provesPace(a *attempt) bool {
+	compared := r.compares() && !a.Rotating && !a.lease.Pacing.Fixed
+	return a.fault == "" && (a.Evidence == blame.Served || a.Evidence == blame.Redirected && compared)
+}
 
 func (a *attempt) release() {
 	if !a.released.Swap(true) {

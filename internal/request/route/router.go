@@ -144,9 +144,7 @@ func (rt *Router) callFailed(l lease.Lease, call string, err error) {
 // report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
 func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
 	err := l.Report(r)
-	if r.Outcome == lease.Unreachable && r.Detected { // as in the store
-		r.Outcome = lease.RateLimited
-	}
+	r.Outcome = faultOf(r)
 	if r.Outcome != lease.OK && r.Outcome != lease.RateLimited { // new connections would only make the next requests irregular
 		rt.pool.drop(l.Proxy.FullName())
 	}

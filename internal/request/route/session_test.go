@@ -146,8 +146,9 @@ func TestRequestsLeaveBrokenProxy(t *testing.T) {
 	}
 }
 
+// Silence counts against the proxy once another one has got an answer for the same URL.
 func TestRequestsLeaveUnhealthyProxy(t *testing.T) {
-	for _, broken := range []http.HandlerFunc{status(502), silent} {
+	for faults, broken := range map[string]http.HandlerFunc{"": status(502), "b unreachable shop.test": silent} {
 		asGateway(t, func(f *rig) {
 			f.proxy("b", broken)
 			f.get(shop("s"))
@@ -161,7 +162,7 @@ func TestRequestsLeaveUnhealthyProxy(t *testing.T) {
 				f.send(shop("s"), http.MethodPost, "/")
 			}
 			f.equal("answer", f.get(shop("s")), "200 a")
-			f.equal("faults", &f.store.faults, "")
+			f.equal("faults", &f.store.faults, faults)
 		})
 	}
 }

@@ -1,0 +1,239 @@
+package route_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// fleet adds the proxies a to d, behind which a site answers after 100 ms.
+func (f *rig) fleet(site http.HandlerFunc, options ...func(*lease.Candidate)) {
+	for name := range strings.FieldsSeq("a b c d") {
+		f.site(name, func(w http.ResponseWriter, r *http.Request) {
+			pause.For(r.Context(), 100*time.Millisecond)
+			site(w, r)
+		}, options...)
+	}
+}
+
+// crawl asks the shop for new pages, one after the other, for some time.
+func (f *rig) crawl(d time.Duration, headers ...string) {
+	for end := time.Now().Add(d); time.Now().Before(end); advance(time.Millisecond) {
+		f.send(shop(""), http.MethodGet, fmt.Sprint("/new?at=", time.Now().UnixNano()), headers...)
+	}
+}
+
+// failing is a site that answers with a status once it is down. It notes the requests for /known from then on.
+type failing struct {
+	status int
+	down   atomic.Bool
+
+	mu     sync.Mutex
+	checks []*http.Request
+	times  []time.Time
+}
+
+func (s *failing) serve(w http.ResponseWriter, r *http.Request) {
+	if !s.down.Load() {
+		return
+	}
+	if r.URL.Path == "/known" {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.checks, s.times = append(s.checks, r), append(s.times, time.Now())
+	}
+	w.WriteHeader(s.status)
+}
+
+func TestKnownPageIsFetchedRarelyAndWithoutLogin(t *testing.T) {
+	headers := []string{"Cookie: id=1", "Authorization: Bearer x", "X-Api-Key: 1", "X-Own-Secret: 1"}
+	eachFront(t, func(f *rig) {
+		site := &failing{status: http.StatusServiceUnavailable}
+		f.fleet(site.serve)
+		f.send(shop(""), http.MethodGet, "/known", headers...)
+		f.crawl(4*time.Second, headers...)
+		site.down.Store(true)
+		f.crawl(2*time.Minute, headers...)
+		f.equal("it was fetched several times", len(site.checks) > 1, true)
+		for i, check := range site.checks {
+			for _, header := range headers {
+				name, _, _ := strings.Cut(header, ":")
+				f.equal(name, check.Header.Get(name), "")
+			}
+			f.equal("User-Agent", check.UserAgent(), "Go-http-client/1.1")
+			f.equal("10 s have passed since the last fetch", i == 0 || site.times[i].Sub(site.times[i-1]) >= 10*time.Second, true)
+		}
+	})
+}
+
+func TestWhatIsNoKnownPage(t *testing.T) {
+	for _, request := range []string{"GET /known?id=1", "POST /known", "DELETE /known"} {
+		eachFront(t, func(f *rig) {
+			site := &failing{status: http.StatusServiceUnavailable}
+			f.fleet(site.serve)
+			method, path, _ := strings.Cut(request, " ")
+			f.send(shop(""), method, path)
+			f.crawl(4 * time.Second)
+			site.down.Store(true)
+			f.crawl(time.Minute)
+			f.equal("repetitions of "+request, len(site.checks), 0)
+		})
+	}
+}
+
+func TestKnownPageIsNotFetchedThroughFallback(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		site := &failing{status: http.StatusServiceUnavailable}
+		f.fleet(site.serve, func(c *lease.Candidate) { c.Fallback = true })
+		f.page(shop(""), "/known")
+		f.crawl(4 * time.Second)
+		site.down.Store(true)
+		f.crawl(time.Minute)
+		f.equal("fetches", len(site.checks), 0)
+	})
+}
+
+func TestKnownPageTellsBadURLsFromOutage(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.fleet(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/bad") {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+		f.accustom(shop(""))
+		waited := took(func() {
+			for i := range 20 {
+				f.equal("status", f.page(shop(""), "/bad", i)[:3], "503")
+			}
+		})
+		f.equal(fmt.Sprint(waited, " is short"), waited < 15*time.Second, true)
+		f.equal("faults", &f.store.faults, "")
+	})
+}
+
+func TestRetryAfterHoldsForKey(t *testing.T) {
+	const spent, other = "X-Api-Key: 1", "X-Api-Key: 2"
+	eachFront(t, func(f *rig) {
+		var until atomic.Int64
+		f.fleet(func(w http.ResponseWriter, r *http.Request) {
+			if left := until.Load() - time.Now().Unix(); left > 0 && r.Header.Get("X-Api-Key") == "1" {
+				w.Header().Set("Retry-After", fmt.Sprint(left))
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		})
+		f.crawl(2*time.Second, spent)
+		until.Store(time.Now().Unix() + 300)
+		for i := range 3 {
+			f.send(shop(""), http.MethodGet, fmt.Sprint("/", i), spent)
+		}
+		f.seen.take()
+		advance(time.Minute)
+		f.equal("a new URL", f.send(shop(""), http.MethodGet, "/later", spent), "fleet")
+		f.equal("requests", &f.seen, "")
+		f.equal("wait of another key", took(func() { f.equal("its status", f.send(shop(""), http.MethodGet, "/", other)[:3], "200") }), "0s")
+		advance(4 * time.Minute)
+		f.equal("after that time", f.send(shop(""), http.MethodGet, "/later", spent)[:3], "200")
+	})
+}
+
+func TestQuotaOfKeyIsKeptAndSlowsNoOther(t *testing.T) {
+	const limit, window = 60, time.Minute
+	eachFront(t, func(f *rig) {
+		var served, refused, used atomic.Int32
+		reset := time.Now().Add(window) // the client has one request at a time
+		f.fleet(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("X-Api-Key") == "" {
+				return
+			}
+			if !time.Now().Before(reset) {
+				reset = reset.Add(window)
+				used.Store(0)
+			}
+			left := limit - int(used.Add(1))
+			w.Header().Set("X-Ratelimit-Limit", strconv.Itoa(limit))
+			w.Header().Set("X-Ratelimit-Remaining", strconv.Itoa(max(left, 0)))
+			w.Header().Set("X-Ratelimit-Reset", strconv.Itoa(int(time.Until(reset).Seconds())+1))
+			if left < 0 {
+				refused.Add(1)
+				w.WriteHeader(http.StatusTooManyRequests)
+			} else {
+				served.Add(1)
+			}
+		})
+		f.crawl(5*window-20*time.Second, "X-Api-Key: 1")
+		f.equal(fmt.Sprint(served.Load(), " pages use the quota"), served.Load() >= 9*limit/2, true)
+		f.equal(fmt.Sprint(refused.Load(), " refusals are few"), refused.Load() <= 2, true)
+		f.equal("time for 16 pages without the key", took(func() { f.accustom(shop("")) }), "2s")
+	})
+}
+
+func TestOutageTakesNoWorkersFromOtherSites(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		var down atomic.Bool
+		var pages, urls atomic.Int32
+		f.fleet(func(w http.ResponseWriter, r *http.Request) {
+			if r.Host != "shop.test" {
+				pages.Add(1)
+			} else if down.Load() {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+		crawl := func() int32 {
+			var workers sync.WaitGroup
+			end := time.Now().Add(30 * time.Second)
+			for range 4 {
+				workers.Go(func() {
+					for time.Now().Before(end) {
+						f.page(shop(""), "/", urls.Add(1))
+						f.page(to("news.test", ""), "/", urls.Add(1))
+					}
+				})
+			}
+			workers.Wait()
+			return pages.Swap(0)
+		}
+		before := crawl()
+		down.Store(true)
+		during := crawl()
+		f.equal(fmt.Sprint(during, " pages of the other site are about the ", before, " before"), during >= before*8/10, true)
+	})
+}
+
+func TestIntervalCountsFromSending(t *testing.T) {
+	const interval = 220 * time.Millisecond
+	var dials atomic.Int32
+	slowAtFirst := func(c *route.Config) {
+		dial := c.Base.DialContext
+		c.Base.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			pause.For(ctx, time.Duration(5-dials.Add(1))*interval)
+			return dial(ctx, network, address)
+		}
+	}
+	eachFront(t, func(f *rig) {
+		dials.Store(0)
+		testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Interval: interval}}))
+		var last atomic.Pointer[time.Time]
+		f.site("a", func(http.ResponseWriter, *http.Request) {
+			if before := last.Swap(new(time.Now())); before != nil && time.Since(*before) < interval {
+				f.Errorf("a request has arrived %v after the last one", time.Since(*before))
+			}
+		})
+		var clients sync.WaitGroup
+		for i := range 8 {
+			clients.Go(func() { f.equal("answer", f.page(shop(""), "/", i), "200 a") })
+		}
+		clients.Wait()
+	}, slowAtFirst)
+}
