@@ -42,7 +42,7 @@ func (m *Memory) Admit(ctx context.Context, id, target string, wait time.Duratio
 // isPaced reports whether the requests through a proxy to a target need Admit.
 func (m *Memory) isPaced(p *member, target string) bool {
 	r := m.rules.of(target)
-	return m.limitsFor(p, target, r).needsTurns(r)
+	return m.limitsFor(p, target, r, m.now).needsTurns(r)
 }
 
 // queueTurn returns the waiter for the turn of a request, which may have its answer already, or nil if the target is not paced.

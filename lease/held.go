@@ -189,6 +189,9 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	m.expiry.drop(h)
 	p.open.Drop(h)
 	m.usage.uncount(h)
+	if sent := timeline.Later(h.since, h.admitted); !h.answered && h.session == nil && !sent.IsZero() {
+		h.lasted = uint32(min(at.Sub(sent), time.Minute).Milliseconds())
+	}
 	p.ended, p.used, p.drawn = at, m.uses, false
 	if !h.idle {
 		p.worked = at

@@ -37,6 +37,7 @@ type slot struct {
 	reported  bool       // the lease has reported any outcome
 	failed    bool       // the lease has reported Failed
 	transient bool       // the log does not have it
+	lasted    uint32     // milliseconds from its last request to its end, if that had no answer
 	beside    uint16     // the other leases of its proxy at the grant
 	target    string
 	open      *held     // nil once it has ended

@@ -44,7 +44,7 @@ func (m *Memory) observeWait(r *Request, why NoMatch) {
 func (m *Memory) sent(by *slot, r Report, now time.Time) time.Time {
 	switch h := by.open; {
 	case h == nil:
-		return by.forget.Add(-m.config.CooldownWindow) // when the lease has ended
+		return by.forget.Add(-m.config.CooldownWindow - time.Duration(by.lasted)*time.Millisecond)
 	case h.answered: // a further request, which has not needed a turn
 		return now.Add(-max(r.Took, 0))
 	default:

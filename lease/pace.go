@@ -20,12 +20,12 @@ type limits struct {
 	learned  pace.Limits
 }
 
-// limitsFor combines a rule with the learned pace.
-func (m *Memory) limitsFor(p *member, target string, r *rule) limits {
+// limitsFor combines a rule with the learned pace, for the time after a request.
+func (m *Memory) limitsFor(p *member, target string, r *rule, sent time.Time) limits {
 	if !m.paces.Refuses(p.candidate.paceTarget(target)) || p.candidate.Endpoint.Rotating {
 		return limits{interval: r.Interval, rate: r.Rate}
 	}
-	v := pace.Visit{Pair: p.candidate.at(target), Now: m.now, Proxies: max(1, m.index.Healthy())}
+	v := pace.Visit{Pair: p.candidate.at(target), Now: sent, Proxies: max(1, m.index.Healthy())}
 	v.UnderWay, v.Session = p.underWay(target)
 	learned := m.paces.Limits(v)
 	if p.candidate.Fallback || m.gates.isOpen(target) { // a target has one rate, and neither level may slow the other
@@ -125,10 +125,11 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	r.Quota.Reset = min(r.Quota.Reset, rule.MaxCooldown)
 	page := m.paces.Served(v, r.Took, pace.Stated(r.Quota))
 	if page.Reopened && !p.candidate.Fallback {
-		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, rule).rate, now)
+		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, rule, now).rate, now)
 	}
 	if page.Counted { // the answer tells more than the grant knew
-		m.usage.startInterval(p, r.Target, rule, timeline.Later(now, m.usage.began(p, r.Target, v.Sent).Add(m.limitsFor(p, r.Target, rule).interval)))
+		sent := m.usage.began(p, r.Target, v.Sent)
+		m.usage.startInterval(p, r.Target, rule, timeline.Later(now, sent.Add(m.limitsFor(p, r.Target, rule, sent).interval))).began = sent
 	}
 	if r.Took > 0 {
 		m.lags.set(p, r.Target, page.Lag, now)
@@ -176,7 +177,7 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 	}
 	rest := m.paces.Refused(v, refusal)
 	if p != nil { // the refused request counts, too
-		m.usage.extendInterval(p, r.Target, rule, v.Sent.Add(m.limitsFor(p, r.Target, rule).interval))
+		m.usage.extendInterval(p, r.Target, rule, v.Sent.Add(m.limitsFor(p, r.Target, rule, v.Sent).interval))
 	}
 	return rest
 }

@@ -42,7 +42,7 @@ func (u *usage) blockedUntil() time.Time {
 
 // charge counts one request against the interval and the rate of its target, and returns those.
 func (m *Memory) charge(p *member, target string, r *rule, now time.Time) limits {
-	l := m.limitsFor(p, target, r)
+	l := m.limitsFor(p, target, r, now)
 	if l.interval > 0 {
 		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval))).began = now
 	}
@@ -62,7 +62,7 @@ func (m *Memory) adjustLimits(now time.Time) {
 		}
 		for target, u := range p.usage {
 			r := m.rules.of(target)
-			m.usage.adjust(u, r, m.limitsFor(p, target, r).interval, now)
+			m.usage.adjust(u, r, m.limitsFor(p, target, r, now).interval, now)
 		}
 	}
 }

@@ -135,14 +135,30 @@ func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest)
 // confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it.
 func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	cluster = slices.DeleteFunc(slices.Clone(cluster), (*refusal).isForeign)
-	for _, r := range cluster {
-		r.claimed = r.claimed || !r.reported
+	for i, r := range cluster { // a site with a limit gets the benefit of the doubt for all but one
+		r.claimed = r.claimed || !r.reported && (i == 0 || !s.helped)
 	}
 	if len(cluster) > 0 {
 		s.claimFrom = cluster[0].number[ofSite]
 	}
 	s.settled, s.confirmed, s.confirmedAt = s.attempts, s.attempts, time.Now()
 	return s.confirm(cluster)
+}
+
+// isNoisy reports whether the site refuses so often by chance that a scout would not get far.
+func (s *site) isNoisy() bool {
+	return s.numbers(func(r *refusal) bool { return !r.reported && r.isChance() }).Before(s.attempts).Refusals > confirmedSeries
+}
+
+// countsDown reports whether a refusal names the time until a confirmed limit allows the next page. Such a time varies, unlike that
+// of a bad URL or of chance.
+func (s *site) countsDown(r *refusal) bool {
+	if !r.hard || r.repeated || r.RetryAfter == 0 || r.RetryAfter > 2*s.asked {
+		return false
+	}
+	return slices.ContainsFunc(s.refusals, func(other *refusal) bool {
+		return other.reported && other.cleared && other.RetryAfter > 0 && other.RetryAfter != r.RetryAfter
+	})
 }
 
 // review compares the last confirmed cluster with the attempts since. Its refusals count as chance until slowing down has helped, so
@@ -168,8 +184,8 @@ func (s *site) review() {
 // confirm returns the refusals that are not reported yet, and makes the next attempt of each address a trial.
 func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 	for _, r := range refusals {
-		if r.cleared && r.RetryAfter > 0 {
-			s.asked = r.RetryAfter
+		if r.cleared {
+			s.asked = max(s.asked, r.RetryAfter)
 		}
 	}
 	for _, r := range refusals {
@@ -177,7 +193,7 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 			continue
 		}
 		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
-		confirmed := r.Refusal
+		confirmed := r.report()
 		if !r.cleared && r.RetryAfter > max(2*s.asked, firstHold) { // it may be that of the URL
 			confirmed.RetryAfter = 0
 		}

@@ -179,6 +179,7 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 	}
 	switch cause := c.cause(); cause {
 	case causeURLs:
+		v.address(a.Proxy, now).reported = false
 		if h.hold.cause == causeSite { // the outage is over, and a new series needs a new check
 			h.served = h.attempts
 		} else {
@@ -199,8 +200,14 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 // it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
 func (v *Visit) outage(h *hold, series []*refusal, c check, a Answer, now time.Time) (all []Refusal) {
 	own := h.cause == causeCaller || v.Credentials && c.Addresses > 1
-	if a.RetryAfter > 0 && (own && a.Hard || a.Pacing.Fixed && !a.Hard) {
+	urls := sampleOf(series, ofSite, func(r *refusal) bool { return !r.repeated }).Refusals
+	if a.RetryAfter > 0 && urls > 1 && (own && a.Hard || a.Pacing.Fixed && !a.Hard) {
 		h.asked = now.Add(min(a.RetryAfter, a.maxWait()))
+		for _, r := range series { // a longer time may be that of a URL
+			if until := r.at.Add(r.RetryAfter); r.Evidence == a.Evidence && until.Before(h.asked) && now.Sub(r.at) < checkTime {
+				h.asked = until
+			}
+		}
 	}
 	if h.cause == causeCaller || own && a.Pacing.Fixed {
 		return nil
@@ -210,11 +217,11 @@ func (v *Visit) outage(h *hold, series []*refusal, c check, a Answer, now time.T
 			continue
 		}
 		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
-		confirmed := r.Refusal
+		confirmed := r.report()
 		if own || !r.hard {
 			confirmed.RetryAfter = 0
 		}
-		all = append(all, confirmed)
+		all, v.site.asked = append(all, confirmed), max(v.site.asked, confirmed.RetryAfter)
 	}
 	v.site.settled = v.site.attempts
 	return all

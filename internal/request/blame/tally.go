@@ -44,6 +44,7 @@ type refusal struct {
 	number  Number
 	at      time.Time
 	address *address
+	stays   bool // its session should keep the address
 	hard    bool // its Retry-After is that of a 429
 
 	repeated bool // the URL was refused before, so that this refusal may show nothing new
@@ -51,6 +52,15 @@ type refusal struct {
 	cleared  bool // the URL is not the cause
 	reported bool
 	claimed  bool // it is reported as part of a cluster, and slowing down has not helped yet
+}
+
+// report returns what the store is told. A session waits out a rate limit on its proxy.
+func (r *refusal) report() Refusal {
+	told := r.Refusal
+	if r.stays {
+		told.Evidence = Limited
+	}
+	return told
 }
 
 // isForeign reports whether it is a block of an address that was never served. That says nothing about any other address.

@@ -55,6 +55,8 @@ type Caller struct {
 	Keys, Details string
 	// Credentials reports whether the request has a key or a cookie.
 	Credentials bool
+	// Session reports whether the request stays with its proxy.
+	Session bool
 }
 
 // Place is what a request asks for.
@@ -201,6 +203,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		Refusal: Refusal{a.Proxy, a.Lease, a.Evidence, a.RetryAfter, at.served == 0, !a.Hard},
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, hard: a.Hard, cleared: a.Final && a.Evidence == Limited,
 	}
+	// A block may be over in seconds, and a login may not survive a move.
+	series := at.series(ofAddress)
+	r.stays = v.Session && v.Credentials && !r.Stranger && a.Evidence.blocks() && (len(series) == 0 || now.Sub(series[0].at) < maxHold)
 	for _, earlier := range s.refusals {
 		if earlier.url == v.url && !earlier.cleared && !a.Body {
 			other := earlier.address != at
@@ -223,8 +228,8 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		return v.notePassed(h, l, a, now)
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
-	if a.Pacing.Scout || r.address.reported && !excused || a.Number[ofSite] <= s.confirmed && !r.isForeign() {
-		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0
+	if a.Pacing.Scout && !s.isNoisy() || s.countsDown(r) || r.address.reported && !excused && !(r.repeated && s.badURLs) || a.Number[ofSite] <= s.confirmed && !r.isForeign() {
+		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0 && !s.helped
 		verdict.Confirmed = s.confirm([]*refusal{r})
 	} else {
 		verdict.Confirmed = s.compare(r, v.who)

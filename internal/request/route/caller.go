@@ -17,7 +17,7 @@ func (r *Route) visitOf(req *http.Request, address string) *blame.Visit {
 		blame.Place{Target: r.request.Target, Host: req.URL.Host, Section: sectionOf(req.URL), URL: cmp.Or(req.Method, http.MethodGet) + " " + address},
 		blame.Caller{
 			Client: r.request.Client, Keys: keys, Details: cookies + "\n" + req.Header.Get("User-Agent") + "\n" + r.request.Session,
-			Credentials: keys != "" || cookies != "",
+			Credentials: keys != "" || cookies != "", Session: r.request.Session != "",
 		})
 }
 

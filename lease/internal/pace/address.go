@@ -14,6 +14,8 @@ const (
 	firstPages = 10
 	// A gap is a pause of the crawl if it is longer than firstRest, and than pauseFactor usual ones.
 	pauseFactor = 4
+	// mostCaution is the share by which an address is slower than its pace if one more refusal might ban it.
+	mostCaution = 0.2
 	// By default, fail2ban bans an address for so many refusals within so long.
 	banStrikes, banMemory = 5, 10 * time.Minute
 )
@@ -44,8 +46,10 @@ type address struct {
 
 // cycle is the pages of an address since its last block, or the last outage.
 type cycle struct {
-	began time.Time
-	pages int
+	began      time.Time
+	pages      int
+	afterBlock bool
+	busy, last time.Duration // the sum of their times, and when the last one has arrived
 }
 
 // mean is the interval of the latest pages of an address, with the short rests between them.
@@ -59,7 +63,7 @@ func (a *address) addPage(sent time.Time) {
 	if a.cycle.pages++; a.cycle.pages == 1 {
 		a.cycle.began = sent
 	}
-	m, memory := &a.mean, float64(2*max(a.burst, firstPages/2))
+	m, memory := &a.mean, float64(2*max(a.burst, 2))
 	if m.weight++; m.weight > memory {
 		m.length, m.weight = scale(m.length, memory/m.weight), memory
 	}
@@ -101,25 +105,39 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	return gap
 }
 
-// estimate returns the learner after a refusal whose rest is short.
-func (a *address) estimate(rest, configured time.Duration) learner {
-	edge, pages := max(a.gap, configured), float64(max(a.cycle.pages, 1))
-	if a.learner.start == 0 { // the pages so far may have come from a burst
-		if a.cycle.pages > 1 {
-			edge = max(min(edge, scale(a.sent.Sub(a.cycle.began), 1/pages)), configured)
-		}
-		whole := scale(a.sent.Sub(a.cycle.began)+rest, float64(min(a.cycle.pages, 1))/pages)
-		// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
-		step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
-		return a.learner.slowed(max(whole, edge+step, scale(edge, minSlowdown)), edge, 0)
+// estimate returns the learner after a refusal whose rest is short. asked is its Retry-After, or 0, and cost the length of the
+// target's blocks.
+func (a *address) estimate(asked, cost, configured time.Duration) learner {
+	interval, pages := a.learner.interval(), float64(max(a.cycle.pages, 1))
+	if interval == 0 {
+		return a.firstEstimate(min(max(asked, firstRest/2), firstRest), cost, configured)
 	}
-	start := scale(edge, max(1+1/(pages+1), minSlowdown))
+	edge := max(min(a.gap, scale(interval, alike)), configured) // longer gaps come from a crawl that stalls
+	start := scale(edge, minSlowdown)
+	if a.cycle.afterBlock { // the sooner it is refused again, the further it is from its limit
+		start = max(start, scale(edge, 1+1/(pages+1)))
+	}
 	if m := a.mean; m.weight > 1 {
 		// A bucket allows exactly the pages from one refusal to the next, but for the part of a token at each end.
 		accepted, doubt := scale(m.length, 1/m.weight), 1/(m.weight+1)
-		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, scale(accepted, 1-doubt))
+		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
 	}
-	return a.learner.slowed(max(start, a.learner.interval()), edge, 0)
+	if asked > 0 { // the target has named the time of the next page
+		start = min(start, a.gap+asked)
+	}
+	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, cost)
+}
+
+// firstEstimate is estimate for an address without a pace, whose pages so far may have come from a burst.
+func (a *address) firstEstimate(rest, cost, configured time.Duration) learner {
+	edge, whole, pages := a.gap, time.Duration(0), float64(max(a.cycle.pages, 1))
+	if span := a.sent.Sub(a.cycle.began); a.cycle.pages > 0 {
+		edge, whole = min(edge, scale(span, 1/pages)), scale(span+rest, 1/pages)
+	}
+	// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
+	edge = max(edge, configured)
+	step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
+	return a.learner.slowed(max(whole, edge+step, scale(edge, minSlowdown)), edge, cost)
 }
 
 // estimateAfter returns the learner after a long block. If the cycle has had about the pages of a burst, the block belongs to them,
@@ -134,7 +152,7 @@ func (a *address) estimateAfter(blocked time.Duration) learner {
 
 // restart begins a cycle with the first page after a block. A short rest belongs to the mean, because a bucket has filled meanwhile.
 func (a *address) restart(sent time.Time, blocked time.Duration) {
-	a.burst, a.cycle = cmp.Or(a.burst, max(a.cycle.pages, 1)), cycle{}
+	a.burst, a.cycle = cmp.Or(a.burst, max(a.cycle.pages, 1)), cycle{afterBlock: blocked == 0}
 	if a.mean.length += scale(min(sent.Sub(a.sent), pauseFactor*a.learner.start), 1/meanJitter); blocked > 0 {
 		a.mean = mean{}
 	}
@@ -146,11 +164,11 @@ func isAlike(a, b int) bool { return float64(max(a, b)) <= alike*float64(min(a, 
 
 // zeal returns the share of time that counts as progress. Sites ban for repeated refusals, so the addresses with the fewest reach the
 // edge first, and those that one more might ban stay away from it.
-func (a *address) zeal(now time.Time) float64 {
-	if now.Sub(a.rested) > banMemory || a.strikes >= banStrikes {
+func (s *site) zeal(a *address, now time.Time) float64 {
+	if s.tolerant || now.Sub(a.rested) > banMemory {
 		return 1
 	}
-	return float64(banStrikes-1-a.strikes) / (banStrikes - 1)
+	return float64(max(banStrikes-1-a.strikes, 0)) / (banStrikes - 1)
 }
 
 func (a *address) strike(now time.Time) {

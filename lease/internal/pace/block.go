@@ -76,8 +76,8 @@ func (b *block) length(rested, sent time.Time) time.Duration {
 }
 
 // reopen ends an outage, and reports whether it has lasted. All addresses may be refused together because the site is down, or
-// because an even rotation has used up their quotas at the same time. Only a quota comes again after as many pages. Its mean
-// interval is then the lesson, and any other outage teaches nothing.
+// because an even rotation has used up their quotas at the same time. A quota shows in the first seconds of a crawl, or
+// comes again after as many pages. Its mean interval is then the lesson, and any other outage teaches nothing.
 func (s *site) reopen(v Visit) (lasted bool) {
 	o := s.outage
 	if s.outage = (outage{}); !o.lasts() {
@@ -86,15 +86,21 @@ func (s *site) reopen(v Visit) (lasted bool) {
 	last, before := s.period, s.periodPages
 	s.period, s.periodPages = cycle{began: v.Sent}, last.pages
 	l := &s.lesson
+	if s.slowdowns == 0 { // the refusals that have suggested it were those of the outage
+		s.atOnce = atOnce{}
+	}
 	switch blocked := o.last.Sub(o.began); {
 	case l.final:
-	case before > 0 && isAlike(last.pages, before):
+	case before > 0 && isAlike(last.pages, before), before == 0 && o.began.Sub(last.began) < minBlock && last.pages > 0:
 		whole := scale(v.Sent.Sub(last.began), float64(s.inUse(last.began))/float64(last.pages)/meanJitter)
 		l.learner, l.forAll = s.fresh.slowed(whole, l.at, blocked), true
-	case before > 0 && s.fresh.start > 0: // a penalty at the edge
+	case s.usualBlock > 0 && s.fresh.start > 0: // a penalty at the edge, as before
 		l.learner, l.forAll = s.fresh.slowed(l.learner.start, l.learner.edge, blocked), true
 	default:
-		l.void, s.atOnce = true, atOnce{}
+		l.void = true
+	}
+	if blocked := o.last.Sub(o.began); l.forAll && !l.final && blocked >= minBlock {
+		s.usualBlock = blocked
 	}
 	for _, a := range s.addresses {
 		if b := a.block; b == nil {

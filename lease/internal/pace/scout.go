@@ -26,55 +26,64 @@ func (c *scout) postpone(now time.Time) {
 
 // explore applies a page to the scout, and chooses a new one when that is due.
 func (s *site) explore(a *address, v Visit) {
-	c := &s.scout
-	switch interval := a.learner.interval(); {
+	switch c := &s.scout; {
+	case c.address == a && a.quota.Left(v.Now) < 0:
+		s.dropQuotas(v.Now)
+		c.postpone(v.Now)
 	case c.address == a:
 		if c.pages++; s.hasPassed(a, v.Now) {
-			s.lift(a, v.Now)
+			s.lift(v.Now)
 		}
 	case c.address != nil && v.Now.Sub(c.address.sent) < TTL/4, v.Now.Before(c.due):
-	case a.quota.Interval(0, v.Now) > 0, !v.Session && interval == 0 && s.atOnce.most > 0,
-		!v.Session && interval > 0 && a.gap < scale(interval, alike) && a.learner.isNarrow() && a.zeal(v.Now) > 0.5:
+	case s.mayScout(a, v):
 		c.address, c.since, c.pages = a, v.Now, 0
 	}
 }
 
-// hasPassed reports whether the scout has had more pages than its limit would have allowed.
-func (s *site) hasPassed(a *address, now time.Time) bool {
-	if a.quota.Limit > 0 {
-		return a.quota.Left(now) < 0
+// mayScout reports whether something holds an address back that is worth a test, and whether the address can afford a refusal.
+func (s *site) mayScout(a *address, v Visit) bool {
+	switch interval := a.learner.interval(); {
+	case a.quota.Interval(0, v.Now) > interval, a.derived:
+		return !v.Now.Before(s.quotasTested)
+	case v.Session:
+		return false
+	case interval == 0:
+		return s.atOnce.most > 0
+	default:
+		return a.gap < scale(interval, alike) && a.learner.isNarrow() && s.zeal(a, v.Now) > 0.5
 	}
-	allowed := float64(firstPages * s.atOnce.most)
+}
+
+// hasPassed reports whether the scout has had more pages than its pace would have allowed, even with a burst.
+func (s *site) hasPassed(a *address, now time.Time) bool {
+	allowed := float64(pauseFactor * s.atOnce.most)
 	if interval := a.learner.interval(); interval > 0 {
 		allowed = ratio(now.Sub(s.scout.since), interval)
 	}
-	return float64(s.scout.pages) > allowed+alike*float64(max(a.burst, firstPages/2))
+	return allowed > 0 && !a.derived && float64(s.scout.pages) > allowed+alike*float64(max(a.burst, pauseFactor))
 }
 
-// lift follows a scout that has passed: a stated quota is ignored, and any other pace is left behind.
-func (s *site) lift(by *address, now time.Time) {
-	if by.quota.Limit > 0 {
-		s.dropQuotas(now)
-	} else {
-		s.fresh, s.atOnce.most = s.fresh.hurried(), 0
-		for _, a := range s.addresses {
-			s.follow(a)
-			a.learner = a.learner.hurried()
-		}
+// lift lets all addresses leave their pace behind.
+func (s *site) lift(now time.Time) {
+	s.fresh, s.atOnce.most = s.fresh.hurried(), s.atOnce.next()
+	for _, a := range s.addresses {
+		s.follow(a)
+		a.learner = a.learner.hurried()
 	}
 	s.scout.postpone(now)
 }
 
-// scoutInterval returns the interval of the scout. It asks for one request beyond its quota. It spends a stated one at once, unless
-// its client would then have to wait, so that a penalty for that request falls into the present window.
+// scoutInterval returns the interval of the scout. It asks for one request beyond a quota that is not tested yet. It spends a stated
+// one at once, unless its client would then have to wait, so that a penalty for that request falls into the present window.
 func (s *site) scoutInterval(a *address, v Visit) time.Duration {
+	interval := a.learner.interval()
 	switch {
-	case a.quota.Limit == 0:
-		return scale(a.learner.interval(), 1/maxSlowdown)
 	case a.derived:
 		return a.quota.Interval(v.UnderWay-1, v.Now)
+	case a.quota.Limit == 0, v.Now.Before(s.quotasTested):
+		return max(min(scale(interval, 1/maxSlowdown), firstRest), a.quota.Interval(v.UnderWay, v.Now))
 	case v.Session, len(s.addresses) == 1, a.quota.Left(v.Now) < v.UnderWay:
-		return max(a.learner.interval(), a.quota.Interval(v.UnderWay-1, v.Now))
+		return max(interval, a.quota.Interval(v.UnderWay-1, v.Now))
 	}
-	return a.learner.interval()
+	return interval
 }

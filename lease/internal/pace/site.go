@@ -30,6 +30,7 @@ type site struct {
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
+	tolerant  bool // it does not ban for a few refusals
 	slowdowns int
 	refusedAt time.Duration  // the interval of the latest one
 	slowed    time.Time      // its time
@@ -42,9 +43,10 @@ type site struct {
 	periodPages int           // between the last two
 	usualBlock  time.Duration // the length of the last long block, or 0
 
-	stated     Stated
-	statedAt   time.Time
-	quotasFrom time.Time // when quotas count again that the site has not enforced
+	stated       Stated
+	statedAt     time.Time
+	quotasTested time.Time // until when it is known to enforce them
+	quotasFrom   time.Time // when quotas count again that the site has not enforced
 
 	speeds speeds
 }
@@ -133,7 +135,7 @@ func (s *site) limitsOf(v Visit) Limits {
 		s.follow(a)
 		l.Interval, l.Counted, l.Scout = s.intervalOf(a, v), a.quota.Limit > 0, a == s.scout.address
 		if l.Scout {
-			l.AtOnce *= 2
+			l.AtOnce = s.atOnce.next()
 		}
 		if l.Counted {
 			return l
@@ -156,8 +158,8 @@ func (s *site) intervalOf(a *address, v Visit) time.Duration {
 	case !l.final && a.block == nil && l.concerns(a):
 		return l.learner.start
 	}
-	caution := 1 - a.zeal(v.Now)
-	return max(scale(a.interval(), 1+caution*caution*(minSlowdown-1)), a.quota.Interval(v.UnderWay, v.Now))
+	caution := 1 - s.zeal(a, v.Now)
+	return max(scale(a.interval(), 1+caution*caution*mostCaution), a.quota.Interval(v.UnderWay, v.Now))
 }
 
 // note records the time of a request, and returns that since the previous one, without a pause of the crawl.
@@ -202,6 +204,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	default:
 		s.recover(a, v)
 	}
+	a.cycle.busy, a.cycle.last = a.cycle.busy+v.Now.Sub(v.Sent), v.Now.Sub(a.cycle.began)
 	if a.served = true; s.limits {
 		s.noteQuota(a, v, q)
 		s.explore(a, v)
@@ -215,9 +218,9 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 func (s *site) speedUp(a *address, v Visit) {
 	progress := a.note(v.Sent, s.rotation(v))
 	if a.learner.isNarrow() { // a wide range would cost too many pages
-		progress = scale(progress, a.zeal(v.Now))
+		progress = scale(progress, s.zeal(a, v.Now))
 	}
-	if a.addPage(v.Sent); a.learner.start == 0 || a.derived || a.quota.Interval(0, v.Now) > 0 {
+	if a.addPage(v.Sent); a.learner.start == 0 || a.derived || a.quota.Interval(0, v.Now) > a.learner.interval() {
 		return
 	}
 	if a.learner = a.learner.served(progress, v.Configured); a.learner.interval() < s.fresh.interval() {
@@ -248,6 +251,7 @@ func (s *site) recover(a *address, v Visit) {
 			s.settle(v.Now)
 		}
 	}
+	s.tolerant = s.tolerant || a.strikes >= banStrikes && length < banMemory/2
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
@@ -282,8 +286,17 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 		return
 	}
 	s.atOnce.refuse(a, v, r, s.slowdowns == 0)
-	a.block.next = a.estimate(min(max(r.RetryAfter, firstRest/2), firstRest), v.Configured)
+	a.block.next = a.estimate(r.RetryAfter, s.usualBlock, v.Configured)
+	a.block.next = s.bounded(a.block.next)
 	s.teach(a, a.block.next, v)
+}
+
+// bounded shortens the horizon of a learner if refusals cost little: the target tolerates them, and has no long blocks.
+func (s *site) bounded(l learner) learner {
+	if n := len(s.addresses); s.usualBlock == 0 && s.tolerant {
+		l.horizon = min(l.horizon, max(scale(l.start, patience*firstPages*min(1, firstPages/float64(n))), minHorizon))
+	}
+	return l
 }
 
 // explains reports whether a refusal says nothing new about the pace: it is that of a scout, of a stated quota, or chance.
@@ -293,7 +306,7 @@ func (s *site) explains(a *address, v Visit, r Refusal) bool {
 	case a == s.scout.address:
 		s.scout.refused = true
 		if s.scout.postpone(v.Now); spent {
-			s.scout.due = v.Now.Add(TTL)
+			s.quotasTested = v.Now.Add(TTL)
 		}
 		return true
 	case spent, r.Confirmed, a.blocks == 0:

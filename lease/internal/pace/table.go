@@ -167,7 +167,7 @@ func (t *Table) Extend(v Visit, retryAfter time.Duration) {
 	if a == nil {
 		return
 	}
-	t.sites[v.Target].atOnce.lower(v)
+	t.sites[v.Target].atOnce.check(v)
 	if a.strike(v.Now); a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.rested) {
 		a.block.asked, a.rested = true, v.Now.Add(retryAfter)
 	}
