@@ -11,6 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/internal/request/room"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -69,11 +70,11 @@ type search struct {
 	request   lease.Request
 	avoid     []string
 	end       time.Time
-	moveAt    time.Time // when the session stops waiting for room on its proxy; zero until it has found none
-	resortEnd time.Time // when it stops waiting for a fallback proxy
-	probing   bool      // the next call does not wait: its answer shows whether waiting can help
-	paused    bool      // it has waited for the rate of the target outside of the store
-	waiter    *waiter   // or nil
+	moveAt    time.Time    // when the session stops waiting for room on its proxy; zero until it has found none
+	resortEnd time.Time    // when it stops waiting for a fallback proxy
+	probing   bool         // the next call does not wait: its answer shows whether waiting can help
+	paused    bool         // it has waited for the rate of the target outside of the store
+	waiter    *room.Waiter // or nil
 }
 
 // acquire leases a proxy that is not excluded, within the remaining wait. stay is as in [lease.Request].
@@ -92,7 +93,7 @@ func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay
 	s.beginResort()
 	defer func() {
 		r.request.Wait = s.left()
-		r.rt.room.leave(s.waiter)
+		r.rt.room.Leave(s.waiter)
 	}()
 	for {
 		began := time.Now()
@@ -232,11 +233,11 @@ func (s *search) seekRoom(none *lease.NoMatch) {
 	}
 	if crowded && s.request.Stay > 0 && s.moveAt.IsZero() {
 		s.moveAt = time.Now().Add(min(s.left()/2, maxCrowdedStay))
-		r.rt.room.leave(s.waiter) // it has entered for another obstacle
+		r.rt.room.Leave(s.waiter) // it has entered for another obstacle
 		s.waiter = nil
 	}
 	if r.rt.cfg.Gateway && none.Unhealthy < none.Considered && s.waiter == nil {
-		s.waiter = r.rt.room.enter(s.request, none, r.session)
+		s.waiter = r.rt.room.Enter(s.request, none, r.session.lastProxy())
 	}
 }
 

@@ -7,7 +7,7 @@
 //
 //	wait      hold.go during a series of refusals, retry.go for a pause or the Retry-After of a URL, pace.go within a lease,
 //	          and spacing.go just before a request is sent
-//	lease     acquire.go, with the help of session.go and room.go
+//	lease     acquire.go, with the help of session.go and package room
 //	attempt   tunnel.go, or roundtrip.go and exchange.go over a link.go of pool.go; late.go lets a slow exchange go on beside
 //	          the next one
 //	evidence  classify.go names it, and suspect.go looks for block pages without a sign
@@ -15,7 +15,7 @@
 //	next      next.go, a pure function of the facts that retry.go gathers
 //	count     count.go and observe.go, into package meter
 //
-// idle.go tells the store which leases of pool members carry no request. closure.go ends the use of proxies at a byte limit.
+// idle.go tells package room which sessions and tunnels carry no request. closure.go ends the use of proxies at a byte limit.
 //
 // resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
 // For bought proxies, exit.go deals with the dead exits of a rotating proxy, vendor.go with a vendor's own errors, and quote.go keeps
@@ -56,8 +56,8 @@
 //
 // A goroutine takes locks from left to right:
 //
-//	Session.turn → Session.mu → room.mu, idleWatch.mu, or the lock of a keeper.Lease
-//	sessionTable.mu → idleWatch.mu
+//	Session.turn → Session.mu → the lock of the room.Room, the room.Watch or a keeper.Lease
+//	sessionTable.mu → the lock of the room.Watch
 //	streamedBody.mu → pool.mu → link.mu
 //	streamedBody.mu → the lock of the meter → link.mu, or the lock of a store in this process
 //

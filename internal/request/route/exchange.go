@@ -43,8 +43,8 @@ type exchange struct {
 
 	resp    *http.Response // without a Body if head is all of it
 	head    []byte
-	sample  *sample // or nil
-	failure *Error  // instead of resp
+	sample  *blockpage.Sample // or nil
+	failure *Error            // instead of resp
 	verdict Verdict
 	mark    string // of a block page
 	last    bool   // of its route
@@ -225,7 +225,7 @@ func (x *exchange) readAhead() *Error {
 		return nil
 	}
 	if x.mayQuote() {
-		size = max(size, peekSize)
+		size = max(size, blockpage.PeekSize)
 	}
 	if n := resp.ContentLength; resp.StatusCode >= http.StatusBadRequest && 0 < n && n < maxDrained { // a retry then leaves the connection usable
 		size = max(size, maxDrained)
@@ -247,7 +247,7 @@ func (x *exchange) readAhead() *Error {
 }
 
 func (x *exchange) peek() *Error {
-	head, rest, err := peek(x.resp.Body)
+	head, rest, err := blockpage.Peek(x.resp.Body)
 	if err != nil {
 		return x.failed(err)
 	}

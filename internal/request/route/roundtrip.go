@@ -45,7 +45,7 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 		if x != nil && !x.attempt.pending {
 			x.abort()
 		}
-		r.signs = r.rt.signs(ctx, r.request.Target)
+		r.signs = r.rt.signs.Of(ctx, r.request.Target)
 		x = r.exchange(newExchange(ctx, r, a, req), unsent)
 		if unsent = nil; x.attempt.pending || x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
 			unsent, retry = bodyAgain(req)

@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/internal/request/meter"
+	"github.com/proxyfleet/fleet/internal/request/room"
 	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -65,14 +66,14 @@ type Router struct {
 	history  *blame.History
 	pool     pool
 	sessions sessionTable
-	room     *room
-	idle     *idleWatch
+	room     *room.Room
+	idle     *room.Watch
 	meter    *meter.Meter
 	limits   limitingStore // or nil
 	logins   meter.Logins
 	tunnels  forward.Tunnels
 	workers  *workers.Pool // nil without Gateway
-	known    signCache
+	signs    blockpage.SignCache
 	pages    blockpage.Watch
 	unpaced  warned // targets with tunnels of HTTP/2
 
@@ -97,7 +98,9 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: newRoom(), idle: newIdleWatch(c)}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: room.New()}
+	rt.signs.Logger = c.Logger
+	rt.signs.Store, _ = c.Store.(lease.SignStore)
 	metering := meter.Config{Closed: rt.leaveClosed, Logger: c.Logger}
 	metering.Sink, _ = c.Store.(traffic.Sink)
 	if c.Recorder != nil {
@@ -106,9 +109,12 @@ func New(c Config) *Router {
 	rt.meter = meter.New(metering)
 	rt.limits, _ = c.Store.(limitingStore)
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	var idler lease.Idler
 	if c.Gateway {
+		idler, _ = c.Store.(lease.Idler)
 		rt.workers = workers.New()
 	}
+	rt.idle = room.NewWatch(idler)
 	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
 	rt.sessions.byKey = map[string]*Session{}
 	return rt
@@ -118,8 +124,8 @@ func New(c Config) *Router {
 // releases the leases of the sessions.
 func (rt *Router) Run(ctx context.Context) {
 	var watching sync.WaitGroup
-	watching.Go(func() { rt.idle.run(ctx) })
-	rt.room.run(ctx)
+	watching.Go(func() { rt.idle.Run(ctx) })
+	rt.room.Run(ctx)
 	watching.Wait()
 	rt.workers.Close()
 	rt.sessions.close()

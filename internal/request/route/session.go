@@ -104,13 +104,13 @@ func (s *Session) apply(change func()) (previous *keeper.Lease) {
 	case previous:
 		return nil
 	case nil:
-		s.rt.room.remove(s)
+		s.rt.room.Remove(s)
 	default:
 		s.tenure = tenure{proxy: s.current.Proxy.FullName(), unconfirmed: s.unconfirmed}
 		s.target = cmp.Or(s.target, s.current.Target)
-		s.rt.room.add(s)
+		s.rt.room.Add(s)
 	}
-	s.rt.idle.hold(s, s.current)
+	s.rt.idle.Hold(s, s.current)
 	return previous
 }
 

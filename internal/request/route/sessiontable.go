@@ -61,8 +61,8 @@ func (t *sessionTable) leave(s *Session) {
 	defer t.mu.Unlock()
 	if s.routes.Add(-1) == 0 {
 		s.expiry = time.AfterFunc(sessionIdle, func() { t.remove(s) })
-		s.rt.room.notify()
-		s.rt.idle.ended(s)
+		s.rt.room.Notify()
+		s.rt.idle.Ended(s)
 	}
 }
 

@@ -1,10 +1,8 @@
 package route
 
 import (
-	"io"
 	"net/http"
 	"strings"
-	"sync"
 
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/traffic"
@@ -16,7 +14,7 @@ func (x *exchange) suspect() traffic.Suspect {
 	var look blockpage.Look
 	switch to, err := x.resp.Location(); {
 	case x.sample != nil:
-		if body := x.sample.bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
+		if body := x.sample.Bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
 			look = blockpage.LookAtPage(x.resp, body)
 		}
 	case err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && pages.MayLook():
@@ -46,33 +44,8 @@ func (x *exchange) takeSample() {
 	if method != "" && method != http.MethodGet || !isPage(x.resp) || !isHTML(x.resp) || !x.route.rt.pages.MayLook() {
 		return
 	}
-	x.sample = &sample{ReadCloser: x.resp.Body}
-	if x.sample.keep(x.head); x.resp.Body != nil {
+	x.sample = blockpage.NewSample(x.head, x.resp.Body)
+	if x.resp.Body != nil {
 		x.resp.Body = x.sample
 	}
-}
-
-// sample is a body that keeps its first bytes.
-type sample struct {
-	io.ReadCloser
-	mu    sync.Mutex // the exchange may end during a read
-	start []byte
-}
-
-func (s *sample) Read(b []byte) (int, error) {
-	n, err := s.ReadCloser.Read(b)
-	s.keep(b[:n])
-	return n, err
-}
-
-func (s *sample) keep(b []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.start = append(s.start, b[:min(len(b), blockpage.SmallPage-len(s.start))]...)
-}
-
-func (s *sample) bytes() []byte {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.start
 }

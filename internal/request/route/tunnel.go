@@ -9,7 +9,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/blame"
-	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -109,10 +108,10 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 		r.session.addTunnel(t)
 		defer r.session.removeTunnel(t)
 	} else {
-		r.rt.room.add(t)
-		defer r.rt.room.remove(t)
-		r.rt.idle.hold(t, r.last().lease)
-		defer r.rt.idle.hold(t, nil)
+		r.rt.room.Add(t)
+		defer r.rt.room.Remove(t)
+		r.rt.idle.Hold(t, r.last().lease)
+		defer r.rt.idle.Hold(t, nil)
 	}
 	t.relay.Relay()
 	t.notePause()
@@ -176,17 +175,4 @@ func (t *Tunnel) stop() {
 	t.stopped.Store(true)
 	t.relay.HangUp()
 	t.unhold()
-}
-
-func (t *Tunnel) idleness() (l *keeper.Lease, idle time.Duration, connected bool) {
-	if idle = t.relay.Idle(); idle < minIdle || t.stopped.Load() {
-		return nil, 0, true
-	}
-	return t.route.last().lease, idle, true
-}
-
-func (t *Tunnel) yield() {
-	if l, _, _ := t.idleness(); l != nil {
-		t.stop()
-	}
 }

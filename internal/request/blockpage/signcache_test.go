@@ -1,4 +1,4 @@
-package route
+package blockpage
 
 import (
 	"context"
@@ -16,8 +16,6 @@ import (
 
 // signSource is a remote store with one text for all targets.
 type signSource struct {
-	lease.Store
-
 	mu    sync.Mutex
 	text  string
 	err   error
@@ -104,13 +102,13 @@ func TestSignsOfRemoteStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store := &signSource{text: "old", delay: trip}
-				rt := New(Config{Store: store, Logger: slog.New(slog.DiscardHandler)})
+				cache := &SignCache{Store: store, Logger: slog.New(slog.DiscardHandler)}
 				sites := 0
 				test.run(store, func(text string, wait time.Duration) {
 					t.Helper()
 					sites++
 					began := time.Now()
-					if got := rt.signs(t.Context(), fmt.Sprint("site", sites)).Text; got != text || time.Since(began) != wait {
+					if got := cache.Of(t.Context(), fmt.Sprint("site", sites)).Text; got != text || time.Since(began) != wait {
 						t.Errorf("request %d got %q after %v, want %q after %v", sites, got, time.Since(began), text, wait)
 					}
 				})

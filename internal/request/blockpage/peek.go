@@ -1,4 +1,4 @@
-package route
+package blockpage
 
 import (
 	"bytes"
@@ -6,18 +6,19 @@ import (
 	"time"
 )
 
-// A front that buffers nothing looks for the text of a sign in so many bytes of a body, for so long. A stream is delayed only once.
 const (
-	peekSize = 256 << 10
+	// PeekSize is in how many bytes of a body a front that buffers nothing looks for the text of a sign.
+	PeekSize = 256 << 10
+	// peekTime is for how long. A stream is delayed only once.
 	peekTime = 2 * time.Second
 )
 
-// peek returns the beginning of a body, and the rest of it, which is nil if the body has ended.
-func peek(body io.ReadCloser) (head []byte, rest io.ReadCloser, err error) {
+// Peek returns the beginning of a body, and the rest of it, which is nil if the body has ended.
+func Peek(body io.ReadCloser) (head []byte, rest io.ReadCloser, err error) {
 	p := &peeked{ReadCloser: body, chunks: make(chan chunk, 1)}
 	timeout := time.NewTimer(peekTime)
 	defer timeout.Stop()
-	for len(head) < peekSize {
+	for len(head) < PeekSize {
 		go p.readChunk()
 		select {
 		case c := <-p.chunks:

@@ -1,8 +1,6 @@
 package route
 
 import (
-	"time"
-
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 )
@@ -43,39 +41,12 @@ func (s *Session) stopTunnels() {
 	}
 }
 
+// lastProxy returns "" for a nil session.
 func (s *Session) lastProxy() string {
+	if s == nil {
+		return ""
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.proxy
-}
-
-func (s *Session) idleness() (l *keeper.Lease, idle time.Duration, connected bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if idle, ok := s.idleFor(); ok {
-		return s.current, idle, len(s.tunnels) > 0
-	}
-	return nil, 0, true
-}
-
-func (s *Session) yield() {
-	s.update(func() {
-		if _, ok := s.idleFor(); ok {
-			s.current = nil
-			s.stopTunnels()
-		}
-	})
-}
-
-// idleFor reports whether all routes of the session are idle tunnels, and for how long. It is called with s.mu held.
-func (s *Session) idleFor() (time.Duration, bool) {
-	idle := time.Since(s.used)
-	for t := range s.tunnels {
-		d := t.relay.Idle()
-		if d < minIdle {
-			return 0, false
-		}
-		idle = min(idle, d)
-	}
-	return idle, int(s.routes.Load()) == len(s.tunnels)
 }

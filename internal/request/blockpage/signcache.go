@@ -1,8 +1,9 @@
-package route
+package blockpage
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -17,9 +18,13 @@ const (
 	signsPatience = 2 * time.Second
 )
 
-// signCache holds the signs of all targets, so that a crawl of many sites costs no more calls than one of a single site. The zero
-// value is ready.
-type signCache struct {
+// SignCache holds the signs of all targets, so that a crawl of many sites costs no more calls than one of a single site. It is safe
+// for concurrent use.
+type SignCache struct {
+	// Store may be nil.
+	Store  lease.SignStore
+	Logger *slog.Logger
+
 	mu      sync.Mutex
 	table   lease.SignTable
 	due     time.Time // of the next call
@@ -27,20 +32,18 @@ type signCache struct {
 	call    <-chan struct{} // nil unless a call is under way; closed at its end, or after signsPatience
 }
 
-// signs returns the operator's signs for a target. It waits for the store only at the start and after a time without requests.
-func (rt *Router) signs(ctx context.Context, target string) lease.Signs {
-	store, ok := rt.cfg.Store.(lease.SignStore)
-	if !ok {
+// Of returns the operator's signs for a target. It waits for the store only at the start and after a time without requests.
+func (c *SignCache) Of(ctx context.Context, target string) lease.Signs {
+	if c.Store == nil {
 		return lease.Signs{}
 	}
-	c := &rt.known
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	overdue := time.Since(c.due)
 	if overdue >= 0 && c.call == nil {
 		answered, cancel := context.WithTimeout(context.Background(), signsPatience)
 		c.call = answered.Done()
-		go rt.fetchSigns(store, cancel)
+		go c.fetch(cancel)
 	}
 	if call := c.call; overdue > signsInterval {
 		c.mu.Unlock()
@@ -53,14 +56,13 @@ func (rt *Router) signs(ctx context.Context, target string) lease.Signs {
 	return c.table.Of(target)
 }
 
-// fetchSigns calls the store once. After an error the earlier signs stay in force.
-func (rt *Router) fetchSigns(store lease.SignStore, done func()) {
+// fetch calls the store once. After an error the earlier signs stay in force.
+func (c *SignCache) fetch(done func()) {
 	defer done()
 	ctx, cancel := context.WithTimeout(context.Background(), keeper.CallTimeout)
 	defer cancel()
-	table, err := store.Signs(ctx)
+	table, err := c.Store.Signs(ctx)
 
-	c := &rt.known
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.call = nil
@@ -72,7 +74,7 @@ func (rt *Router) fetchSigns(store lease.SignStore, done func()) {
 	case errors.Is(err, lease.ErrNotReady) && c.due.IsZero(): // the first page after the start of the store needs the signs
 	default:
 		if !c.failing {
-			rt.cfg.Logger.Warn("a call of the lease store failed", "call", "signs", "err", err)
+			c.Logger.Warn("a call of the lease store failed", "call", "signs", "err", err)
 		}
 		c.due, c.failing = time.Now().Add(signsInterval), true
 	}
