@@ -222,6 +222,17 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+func TestLeasesWithoutTargetHaveNoName(t *testing.T) {
+	c := api(t)
+	c.Diagnoses = func() []traffic.Diagnosis { return []traffic.Diagnosis{{Target: "shop.test"}, {}} }
+	if got := calling(t, c, "get", "targets").stdout; !strings.Contains(got, "\n(none) ") {
+		t.Errorf("the table: %q", got)
+	}
+	if got := calling(t, c, "get", "targets", "-o", "name").stdout; got != "shop.test\n" {
+		t.Errorf("the names: %q", got)
+	}
+}
+
 func TestExplainTarget(t *testing.T) {
 	c := api(t)
 	c.Diagnoses = func() []traffic.Diagnosis {

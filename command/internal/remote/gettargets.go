@@ -29,7 +29,7 @@ proxy has under way.
 The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
 is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it. SIGNS are the
 marks of block pages in the rule. STATE and FINDING sum up the last minute; "explain target/NAME" has the evidence and
-the remedy.`,
+the remedy. The row "(none)" is about the leases without a target; -o name leaves it out.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -58,10 +58,18 @@ func targetListing(list client.TargetList) listing {
 			return slices.Concat(first, last, []string{quota, renewed, atOnce})
 		}
 		learned := formatInterval(pace.IntervalSeconds)
-		l.items = append(l.items, item{key: t.Name, name: t.Name, state: rule + learned + usable + row(last...) + quota + atOnce,
+		l.items = append(l.items, item{key: t.Name, name: targetName(t), state: rule + learned + usable + row(last...) + quota + atOnce,
 			rows: [][]string{cells(learned)}, gone: cells("ended")})
 	}
 	return l
+}
+
+// targetName returns the name by which other commands know a target. The row of the leases without a target has none.
+func targetName(t client.TargetInfo) string {
+	if t.Name == "(none)" {
+		return ""
+	}
+	return t.Name
 }
 
 func usableProxies(t client.TargetInfo) string {

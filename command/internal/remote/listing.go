@@ -32,7 +32,7 @@ type listing struct {
 // item is one proxy, provider or lease.
 type item struct {
 	key   string // identifies and orders it
-	name  string // for -o name
+	name  string // for -o name, which leaves out an item without one
 	state string // a watch prints the item again when this changes
 	rows  [][]string
 	gone  []string // the row that a watch prints when the item disappears
@@ -157,6 +157,9 @@ func (p *listPrinter) changes(items []item) []item {
 
 func (p *listPrinter) printNames(items []item) error {
 	for _, it := range items {
+		if it.name == "" {
+			continue
+		}
 		if _, err := fmt.Fprintln(p.stdout, cli.Printable(it.name)); err != nil {
 			return err
 		}
