@@ -53,7 +53,7 @@ func startFleet(t *testing.T) *fleet {
 	f.variables["SERVER"] = f.url
 	f.variables["FLEET"] = fmt.Sprintf("--server %s --token-file %s/token --ca-file %s/cert.pem", f.url, f.dir, f.dir)
 	poll.For(t, func() string {
-		want := map[string]string{"one": "Ready", "office": "Ready", "single": "Ready", "sick": "Unhealthy", "lost": "Failed", "keyless": "Pending"}
+		want := map[string]string{"one": "Ready", "office": "Ready", "single": "Ready", "reserve": "Ready", "sick": "Unhealthy", "lost": "Failed", "keyless": "Pending"}
 		if diff := cmp.Diff(want, f.phases(t)); diff != "" {
 			return "the proxies are not in the phases that they had in a release (-want +got):\n" + diff
 		}

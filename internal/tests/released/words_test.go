@@ -14,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // tryWords looks for each word in the answers of the fleet, or among the constants of the packages that programs import.
@@ -83,7 +84,8 @@ func constants() map[string][]string {
 		},
 		"probes.party": words(health.PartyConfig, health.PartyDial, health.PartyProxyTLS, health.PartyProxyRefusal,
 			health.PartyProxyProtocol, health.PartyTLS, health.PartyTarget, health.PartyStatus, health.PartyTimeout, health.PartyLocal,
-			health.PartyCanceled),
+			health.PartyCanceled, health.PartyProxyTraffic),
+		"diagnosis.state":  words(traffic.Working, traffic.Slowed, traffic.Failing, traffic.Unknown, traffic.Idle),
 		"instances.action": {client.SweepDelete, client.SweepHold},
 		"instances.reason": words(gc.Orphan, gc.Stray, gc.OtherFleet, gc.NoUID, gc.BeingDeleted, gc.NoInstanceYet, gc.Terminating,
 			gc.NoIncarnation, gc.UnknownAge, gc.TooYoung),

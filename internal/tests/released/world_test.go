@@ -49,6 +49,8 @@ func newWorld(t *testing.T) *world {
 		"NETWORK":   fmt.Sprintf("127.%d.%d.%d/28", 2+rand.IntN(250), rand.IntN(256), 16*rand.IntN(16)),
 	}
 	w.write(t, "token", apiToken)
+	w.write(t, "clients", "crawler lease token-of-a-released-client\n")
+	w.write(t, "office.txt", w.expand(t, "127.0.0.1:$PROXY\n"))
 	w.write(t, "secrets/default/login/username", "crawler")
 	w.write(t, "secrets/default/login/password", "open sesame")
 	for _, name := range []string{"fleet.yaml", "proxies.yaml", "list.txt", "list.csv"} {

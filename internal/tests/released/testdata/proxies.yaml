@@ -14,7 +14,7 @@ metadata: {name: office}
 spec:
   mode: External
   endpoint: {scheme: http, host: 127.0.0.1, port: $PROXY}
-  attributes: {region: eu, role: office}
+  attributes: {region: eu, role: office, tier: either}
   maxLeases: 100
 ---
 # One that may be leased once at a time.
@@ -48,6 +48,16 @@ metadata: {name: keyless}
 spec:
   provider: here
   credentials: {secretRef: {name: none}}
+---
+# A fallback proxy.
+apiVersion: crawl.example.com/v1alpha1
+kind: Proxy
+metadata: {name: reserve}
+spec:
+  mode: External
+  endpoint: {scheme: http, host: 127.0.0.1, port: $PROXY}
+  attributes: {role: reserve, tier: either}
+  fallback: true
 ---
 # A pool without members.
 apiVersion: crawl.example.com/v1alpha1

@@ -25,4 +25,10 @@ targets:
 - {name: "*", policy: fewest-active}
 # Added in 0.3.0.
 - {name: example.net, interval: 1s, count: leases, pace: fixed}
+# Added in 0.4.0.
+- {name: example.edu, blockedStatus: 999, blockedHeader: "X-Block: yes", blockedRedirect: /captcha, blockedText: Sorry}
+byteLimits:
+- {name: vendor, selector: {tier: bought}, bytes: 1.5GB, per: month}
+- {bytes: 2GiB, per: day}
+# Added in 0.3.0.
 exitURL: https://ip.example.com/

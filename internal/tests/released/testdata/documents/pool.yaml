@@ -15,6 +15,23 @@ spec:
   drainTimeout: 1m
   paused: true
 ---
+# Added in 0.4.0.
+apiVersion: crawl.example.com/v1alpha1
+kind: ProxyPool
+metadata: {name: reserve}
+spec:
+  template: {provider: here, fallback: true}
+  replicas: 1
+  maxInstances: 5
+---
+apiVersion: crawl.example.com/v1alpha1
+kind: ProxyPool
+metadata: {name: growing}
+spec:
+  template: {provider: here}
+  maxInstances: 5
+  demand: {growOnPace: true}
+---
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 providers:

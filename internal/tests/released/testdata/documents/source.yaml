@@ -26,3 +26,11 @@ apiVersion: crawl.example.com/v1alpha1
 kind: ProxySource
 metadata: {name: secret}
 spec: {secretRef: {name: vendor, key: list}}
+---
+# Added in 0.4.0.
+apiVersion: crawl.example.com/v1alpha1
+kind: ProxySource
+metadata: {name: reserve}
+spec:
+  file: $DIR/list.txt
+  template: {fallback: true, credentials: {secretRef: {name: vendor, usernameKey: user, passwordKey: key}}}
