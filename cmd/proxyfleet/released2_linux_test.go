@@ -37,6 +37,7 @@ type stored struct {
 		Request     lease.Request
 		ID, URL     string
 		Incarnation string // since 0.3.0
+		Fallback    bool   // since 0.4.0
 	}
 	Released  []string
 	Sessions  []struct{ Client, Name, Proxy string }
@@ -112,15 +113,15 @@ func (was stored) check(t *testing.T, flags ...string) {
 	was.checkLeases(t, func(string) *client.Client { return s.client })
 }
 
-// awaitGoneOn waits until the server is ready, and has found each proxy as it was declared.
-func (s *server) awaitGoneOn(count int) {
+// awaitGoneOn waits until the server is ready, and has found each proxy as it was declared. Unprobed ones may be in any phase.
+func (s *server) awaitGoneOn(count int, unprobed ...string) {
 	s.t.Helper()
 	poll.Until(s.t, "the server is ready", func() bool {
 		_, err := testworld.Get(s.t.Context(), http.DefaultClient, s.url+"/readyz")
 		return err == nil
 	})
 	began := time.Now()
-	poll.For(s.t, func() string { return s.notGoneOn(began, count) })
+	poll.For(s.t, func() string { return s.notGoneOn(began, count, unprobed...) })
 }
 
 func (was stored) checkProxies(t *testing.T, now map[string]client.Proxy) {
@@ -160,7 +161,7 @@ func (was stored) checkCooldowns(t *testing.T, api *client.Client) {
 func (was stored) checkLeases(t *testing.T, as func(name string) *client.Client) {
 	for _, want := range was.Leases {
 		api := as(want.Client)
-		if g, err := api.Acquire(t.Context(), want.Request); err != nil || g.Leases[0].ID != want.ID {
+		if g, err := api.Acquire(t.Context(), want.Request); err != nil || g.Leases[0].ID != want.ID || g.Leases[0].Fallback != want.Fallback {
 			t.Errorf("%s does not get its lease again: %v, %v", want.Request.ID, g, err)
 		}
 		if l, err := api.Renew(t.Context(), want.ID, 0); err != nil || l.Proxy.RevealURL().String() != want.URL ||

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,7 +70,7 @@ func TestReleasedData(t *testing.T) {
 }
 
 // notGoneOn describes what is missing until a pass after the start has found each proxy Ready and as declared.
-func (s *server) notGoneOn(start time.Time, count int) string {
+func (s *server) notGoneOn(start time.Time, count int, unprobed ...string) string {
 	s.t.Helper()
 	all := s.list()
 	if len(all) != count {
@@ -80,7 +81,7 @@ func (s *server) notGoneOn(start time.Time, count int) string {
 		switch {
 		case err != nil:
 			return err.Error()
-		case p.Phase != "Ready":
+		case p.Phase != "Ready" && !slices.Contains(unprobed, name):
 			return name + " is " + p.Phase
 		case e.Outdated:
 			return name + " is to be replaced"

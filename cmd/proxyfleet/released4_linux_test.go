@@ -1,0 +1,272 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	testworld "github.com/proxyfleet/fleet/internal/testbed/world"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/boltlog"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const (
+	// fourthRelease is what release 0.4.0 wrote, in the form of thirdRelease. cache is that of a run with a command.
+	fourthRelease = "testdata/released-0.4.0/"
+	// fourthReleaseSite is where its probes go and its lists came from. The name of the cache depends on it.
+	fourthReleaseSite = "127.64.0.100:27428"
+	// fourthReleaseBan is the Retry-After of its ban.
+	fourthReleaseBan = 8 * 365 * 24 * time.Hour
+)
+
+// storedByFourth is what the release answered before it ended.
+type storedByFourth struct {
+	storedByThird
+	Written     time.Time
+	Server, Run learned
+}
+
+// learned is what both a server and a run with a command keep.
+type learned struct {
+	Ban        storedCooldown
+	Pace       client.Pace // of paced.test
+	ByteLimits []traffic.ByteLimit
+	Sessions   []struct{ Login, User string } // at the gateway, and at the proxy
+}
+
+// TestDataOfFourthRelease checks that data of 0.4.0 also keeps its fallback proxies, learned paces and counts of bytes, and that a
+// run with a command finds its cache. The vendor fails, so the server's lists can only come from the files.
+func TestDataOfFourthRelease(t *testing.T) {
+	t.Parallel()
+	serveAt(t, fourthReleaseSite, serveListOfRun)
+	serveAt(t, "127.64.0.1:27428", answerWithLogin)
+	serveAt(t, "127.64.0.2:27428", answerWithLogin)
+	was := readStored[storedByFourth](t, fourthRelease+"in-file.json")
+	t.Run("server", was.checkServer)
+	t.Run("run with a command", was.checkRun)
+}
+
+func serveListOfRun(w http.ResponseWriter, r *http.Request) {
+	switch r.URL.Path {
+	case "/":
+	case "/run":
+		fmt.Fprintln(w, "host,port,username,password,tag")
+		for _, user := range []string{"ann", "bob", "cy"} {
+			fmt.Fprintf(w, "127.64.0.1,27428,%[1]s,pass-%[1]s,%[1]s\n", user)
+		}
+	default:
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+}
+
+// answerWithLogin is like answerWithUser, for users whose names may go on with a country and a session.
+func answerWithLogin(w http.ResponseWriter, r *http.Request) {
+	r.Header.Set("Authorization", r.Header.Get("Proxy-Authorization"))
+	user, password, _ := r.BasicAuth()
+	if account, _, _ := strings.Cut(user, "-"); password != "pass-"+account {
+		w.WriteHeader(http.StatusProxyAuthRequired)
+		return
+	}
+	_, _ = io.WriteString(w, user)
+}
+
+// flagsOfFourth are those of both processes. --cooldown-window would turn the paces off.
+func flagsOfFourth(more ...string) []string {
+	return append([]string{"--proxies-allow-internal", "--cooldown-factor", "1", "--max-cooldown", "87600h", "--max-lease-ttl", "87600h"}, more...)
+}
+
+func (was storedByFourth) checkServer(t *testing.T) {
+	p, restored := was.restore(t)
+	incarnations, ca := p.incarnations(), p.restoreCA()
+	s := p.start(flagsOfFourth("--proxies", "http://"+fourthReleaseSite+"/cheap", "--fallback-proxies", "http://"+fourthReleaseSite+"/dear",
+		"--byte-limit", "5GB/month,fallback=true", "--gateway-listen", "127.0.0.1:0", "--gateway-inspect", "site.test")...)
+	s.awaitGoneOn(len(was.Lists["proxies"]), "fay") // which is at its byte limit
+
+	if diff := cmp.Diff(incarnations, p.incarnations()); diff != "" {
+		t.Errorf("listeners are others than before (-before +after):\n%s", diff)
+	}
+	for list, items := range was.Lists {
+		poll.For(t, func() string { return s.differencesOf(list, items) })
+	}
+	if got, err := s.client.CA(t.Context()); err != nil || got != ca {
+		t.Errorf("the CA is another: %v", err)
+	}
+	was.Server.check(t, s.client, s.log.find("serving the gateway", "url"), was.Written)
+	was.checkLeases(t, func(string) *client.Client { return s.client })
+	checkFallbacksAreSpared(t, s.client)
+
+	_, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"tag": "fay"}})
+	was.Server.checkByteLimits(t, s.client, restored)
+	if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.Closed != 1 {
+		t.Errorf("a request for the proxy at its byte limit: got %v, want a refusal for that reason", err)
+	}
+}
+
+func checkFallbacksAreSpared(t *testing.T, api *client.Client) {
+	for range 12 {
+		g, err := api.Acquire(t.Context(), lease.Request{Target: "new.test", Wait: leaseWait})
+		testenv.Check(t, err)
+		if tag := g.Leases[0].Proxy.Attributes["tag"]; slices.Contains([]string{"dee", "eve", "gil", "hal", "reserve"}, tag) {
+			t.Errorf("the fallback proxy %s serves like an ordinary one", tag)
+		}
+		testenv.Check(t, api.Release(t.Context(), g.Leases[0].ID))
+	}
+}
+
+func (was storedByFourth) checkRun(t *testing.T) {
+	p, restored := was.restore(t)
+	api, gateway := p.runCommand(flagsOfFourth("--proxies", "http://"+fourthReleaseSite+"/run", "--proxies-probe-url", "http://"+fourthReleaseSite+"/",
+		"--byte-limit", "1GB/month", "--rule", "banned.test,pace=fixed"))
+	(&server{t: t, client: api}).await(3, "Ready")
+	was.Run.check(t, api, gateway, was.Written)
+	was.Run.checkByteLimits(t, api, restored)
+}
+
+// runCommand starts a run whose command lasts as long as the test, and returns a client of its API and the URL of its gateway.
+func (p *place) runCommand(flags []string) (api *client.Client, gateway string) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.t.Context()), 2*poll.Patience)
+	cmd := newProcess(ctx, slices.Concat([]string{"run"}, flags, []string{"--", "sh", "-c", `echo "$PROXYFLEET_SERVER $http_proxy"; cat`})...)
+	log := new(journal)
+	cmd.Env, cmd.Dir, cmd.Stderr = append(cmd.Env, "XDG_CACHE_HOME="+p.path("cache")), p.t.TempDir(), log
+	input, err := cmd.StdinPipe()
+	testenv.Check(p.t, err)
+	output, err := cmd.StdoutPipe()
+	testenv.Check(p.t, errors.Join(err, cmd.Start()))
+	p.t.Cleanup(func() {
+		defer cancel()
+		if err := errors.Join(input.Close(), cmd.Wait()); err != nil || p.t.Failed() {
+			p.t.Errorf("the run has ended with %v, and this log:\n%s", err, log.brief())
+		}
+	})
+	var address string
+	_, err = fmt.Fscanln(output, &address, &gateway)
+	testenv.Check(p.t, err)
+	api, err = client.New(client.Config{BaseURL: address})
+	testenv.Check(p.t, err)
+	return api, gateway
+}
+
+// restore copies the files, and returns when it has done so. Paces last an hour and counts a day or a month, so it makes these as
+// young as they were when they were written.
+func (was storedByFourth) restore(t *testing.T) (*place, time.Time) {
+	p, now := newPlace(t), time.Now()
+	testenv.Check(t, os.CopyFS(p.dir, os.DirFS(fourthRelease)))
+	caches, err := filepath.Glob(p.path("cache/proxyfleet/*"))
+	testenv.Check(t, err)
+	for _, path := range append(caches, p.path("fleet.leases.db")) {
+		log, err := boltlog.Open(boltlog.Config{Path: path})
+		testenv.Check(t, err)
+		var changed []lease.Record
+		testenv.Check(t, log.Load(func(r lease.Record) error {
+			if strings.HasPrefix(r.Key, "@pace/") || r.Key == "@note" {
+				changed = append(changed, redated(r, was.Written, now))
+			}
+			return nil
+		}))
+		testenv.Check(t, errors.Join(log.Sync(t.Context(), log.Append(changed...)), log.Close()))
+	}
+	return p, now
+}
+
+// redated moves the times of a record, and in the counts of bytes the ends of the periods.
+func redated(r lease.Record, written, now time.Time) lease.Record {
+	for _, at := range []*time.Time{&r.Since, &r.Until, &r.Change} {
+		if !at.IsZero() {
+			*at = at.Add(now.Sub(written))
+		}
+	}
+	year, month, day := now.UTC().Date()
+	for per, end := range map[string]time.Time{
+		"day": time.Date(year, month, day+1, 0, 0, 0, 0, time.UTC), "month": time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC),
+	} {
+		period := func(end string) string { return "/" + per + "/" + end + `":{"until":"` + end }
+		r.Incarnation = regexp.MustCompile(period(`[\d-]{10}`)).ReplaceAllLiteralString(r.Incarnation, period(end.Format(time.DateOnly)))
+	}
+	return r
+}
+
+func (was learned) check(t *testing.T, api *client.Client, gateway string, written time.Time) {
+	was.checkPace(t, api)
+	was.checkBan(t, api, written)
+	proxy, err := url.Parse(gateway)
+	testenv.Check(t, err)
+	for _, want := range slices.Backward(was.Sessions) { // in the same order, the policy alone would choose the same proxies
+		proxy.User = url.UserPassword(want.Login, "x")
+		browser := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}}
+		if got, err := testworld.Get(t.Context(), browser, "http://site.test/"); err != nil || got != want.User {
+			t.Errorf("%s of the gateway has left %s: %v, %v", want.Login, want.User, got, err)
+		}
+	}
+}
+
+// checkPace allows for another way to learn, and for the time since the start.
+func (was learned) checkPace(t *testing.T, api *client.Client) {
+	list, err := api.ListTargets(t.Context())
+	testenv.Check(t, err)
+	var got client.Pace
+	for _, target := range list.Targets {
+		if target.Name == "paced.test" && target.Learned != nil {
+			got = *target.Learned
+		}
+	}
+	near := func(got, want float64) bool { return math.Abs(got-want) <= 0.3*want }
+	if !near(got.IntervalSeconds, was.Pace.IntervalSeconds) || !near(got.RefusedAtSeconds, was.Pace.RefusedAtSeconds) {
+		t.Errorf("the learned pace is %+v, and was %+v", got, was.Pace)
+	}
+}
+
+func (was learned) checkBan(t *testing.T, api *client.Client, written time.Time) {
+	list, err := api.ListCooldowns(t.Context(), lease.CooldownFilter{Target: was.Ban.Target})
+	testenv.Check(t, err)
+	var got []storedCooldown
+	for _, c := range list.Cooldowns {
+		got = append(got, storedCooldown{Proxy: c.Proxy, Target: c.Target, State: c.State, Result: c.Result, Until: c.Until, InARow: c.InARow})
+	}
+	want := was.Ban
+	want.Until = written.Add(fourthReleaseBan)
+	slack := 10*time.Minute + max(0, time.Until(written)) // on a clock behind the writer's, a cooldown is cut to its length
+	if diff := cmp.Diff([]storedCooldown{want}, got, cmpopts.EquateApproxTime(slack)); diff != "" {
+		t.Errorf("the cooldowns have changed (-before +after):\n%s", diff)
+	}
+	_, err = api.Acquire(t.Context(), lease.Request{Target: was.Ban.Target, Selector: map[string]string{"tag": "ann"}})
+	if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.InCooldown != 1 {
+		t.Errorf("a request for the banned proxy: got %v, want a refusal for that reason", err)
+	}
+}
+
+// checkByteLimits ends the test if a new day has begun since the files were restored.
+func (was learned) checkByteLimits(t *testing.T, api *client.Client, restored time.Time) {
+	now, err := api.GetTraffic(t.Context())
+	testenv.Check(t, err)
+	if time.Now().UTC().Day() != restored.UTC().Day() {
+		t.Skip("the counts of bytes have begun anew at midnight")
+	}
+	const sinceStart = 100_000 // probes and pages
+	for _, want := range was.ByteLimits {
+		if !slices.ContainsFunc(now.ByteLimits, func(got traffic.ByteLimit) bool {
+			return got.Name == want.Name && got.Per == want.Per && got.Bytes == want.Bytes && got.Closed == want.Closed &&
+				got.Used >= want.Used && got.Used <= want.Used+sinceStart
+		}) {
+			t.Errorf("the byte limit %+v is not among %+v", want, now.ByteLimits)
+		}
+	}
+}
