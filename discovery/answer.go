@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/internal/text/safejson"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -140,6 +141,8 @@ func textOf(err error) string {
 	}
 	return clip(err.Error(), maxMessage)
 }
+
+func clip(text string, runes int) string { return message.Clip(text, runes) }
 
 // instant returns t in UTC, truncated to milliseconds.
 func instant(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }

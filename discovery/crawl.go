@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -39,17 +40,20 @@ type worstProxy struct {
 	Why                           why
 }
 
-func (a *api) crawl(available lease.Availability, diagnoses []traffic.Diagnosis) (c crawl) {
-	s := a.counted()
+func (f *fleetFacts) crawl() (c crawl) {
+	if f.Traffic == nil {
+		return c
+	}
+	s := f.Traffic.Summary()
 	if s.Since.IsZero() {
 		return c
 	}
 	if hour := sum(s.Minutes[:]); hour != (traffic.Counts{}) {
 		c.Chart, c.Figures = new(chartOf(s.Minutes[:])), figuresOf(hour)
 	}
-	targets := a.crawlTargets(s, available, diagnoses)
+	targets := f.crawlTargets(s)
 	c.Window, c.Targets, c.MoreTargets = span(time.Since(s.RecentSince)), firstN(targets, crawlRows), max(0, len(targets)-crawlRows)
-	c.Worst = showEach(a.Traffic.Worst(crawlRows-1), a.worstProxy)
+	c.Worst = showEach(f.Traffic.Worst(crawlRows-1), f.worstProxy)
 	return c
 }
 
@@ -78,25 +82,25 @@ func sizeFigure(name string, bytes int64) figure {
 
 // crawlTargets returns the targets with recent traffic or a diagnosis: those with findings first, as in the diagnoses, and then the
 // busiest.
-func (a *api) crawlTargets(s traffic.Summary, available lease.Availability, diagnoses []traffic.Diagnosis) (rows []crawlTarget) {
+func (f *fleetFacts) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 	recent := map[string]traffic.Counts{}
 	for _, t := range s.Targets {
 		if t.Recent != (traffic.Counts{}) {
 			recent[t.Name] = t.Recent
 		}
 	}
-	learned, minutes := a.learnedPaces(), max(time.Since(s.RecentSince), time.Second).Minutes()
+	learned, minutes := f.learnedPaces(), max(time.Since(s.RecentSince), time.Second).Minutes()
 	add := func(d traffic.Diagnosis) {
 		c := recent[d.Target]
 		delete(recent, d.Target)
-		row := crawlTargetOf(d, c, available.Healthy)
+		row := crawlTargetOf(d, c, f.Available.Healthy)
 		row.Learned = limitsOf(learned[d.Target])
 		if c.Successes > c.Tunneled {
 			row.Rate = grouped(int64(float64(c.Pages())/minutes + 0.5))
 		}
 		rows = append(rows, row)
 	}
-	for _, d := range diagnoses {
+	for _, d := range f.Diagnoses {
 		if _, counted := recent[d.Target]; counted || d.State != traffic.Idle {
 			add(d)
 		}
@@ -105,13 +109,13 @@ func (a *api) crawlTargets(s traffic.Summary, available lease.Availability, diag
 		return cmp.Or(cmp.Compare(recent[b].Requests, recent[a].Requests), cmp.Compare(a, b))
 	})
 	for _, name := range rest {
-		add(traffic.Diagnosis{Target: name, UsableProxies: available.Usable(name)})
+		add(traffic.Diagnosis{Target: name, UsableProxies: f.Available.Usable(name)})
 	}
 	return rows
 }
 
 func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarget {
-	t := crawlTarget{Name: clip(cmp.Or(d.Target, noTarget), maxName), Tone: toneOf(d.State), State: string(d.State)}
+	t := crawlTarget{Name: clip(cmp.Or(d.Target, wire.NoTarget), maxName), Tone: toneOf(d.State), State: string(d.State)}
 	if c != (traffic.Counts{}) {
 		t.Bytes = amount.Bytes(c.Sent + c.Received)
 	}
@@ -121,12 +125,10 @@ func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarg
 	return t
 }
 
-func (a *api) learnedPaces() map[string]lease.LearnedPace {
+func (f *fleetFacts) learnedPaces() map[string]lease.LearnedPace {
 	paces := map[string]lease.LearnedPace{}
-	if store, ok := a.Leases.(targetStore); ok {
-		for _, p := range store.Paces() {
-			paces[p.Target] = p
-		}
+	for _, p := range f.Paces {
+		paces[p.Target] = p
 	}
 	return paces
 }
@@ -149,21 +151,20 @@ func limitsOf(p lease.LearnedPace) (lines []string) {
 	return lines
 }
 
-func (a *api) worstProxy(r traffic.Row) worstProxy {
+func (f *fleetFacts) worstProxy(r traffic.Row) worstProxy {
 	namespace, name, _ := strings.Cut(r.Name, "/")
 	return worstProxy{
 		Name: strings.TrimPrefix(r.Name, "default/"), Href: "./proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name),
-		Success: amount.Share(r.Recent.Successes, r.Recent.Attempts()), Attempts: grouped(r.Recent.Attempts()), Why: a.whyHeld(r.Name),
+		Success: amount.Share(r.Recent.Successes, r.Recent.Attempts()), Attempts: grouped(r.Recent.Attempts()), Why: f.whyHeld(r.Name),
 	}
 }
 
 // whyHeld names the longest cooldown of a proxy, or its suspension, if there is any.
-func (a *api) whyHeld(key string) why {
-	store, ok := a.Leases.(coolingStore)
-	if !ok {
+func (f *fleetFacts) whyHeld(key string) why {
+	if f.View == nil {
 		return why{}
 	}
-	view := store.View(key)
+	view := f.View(key)
 	if !view.SuspendedUntil.IsZero() {
 		return why{Reason: "Suspended after failures", Left: span(time.Until(view.SuspendedUntil))}
 	}

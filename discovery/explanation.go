@@ -117,7 +117,12 @@ func (a *api) explain(w http.ResponseWriter, r *http.Request) error {
 	if e.At.IsZero() {
 		e.At = time.Now()
 	}
-	writeJSON(w, http.StatusOK, wire.Explanation{
+	writeJSON(w, http.StatusOK, a.showExplanation(e))
+	return nil
+}
+
+func (a *api) showExplanation(e Explanation) wire.Explanation {
+	return wire.Explanation{
 		At:             instant(e.At),
 		Proxy:          show(e.Proxy, a.active()),
 		Problem:        textOf(e.Problem),
@@ -133,8 +138,7 @@ func (a *api) explain(w http.ResponseWriter, r *http.Request) error {
 		CooldownCount:  len(e.Cooldowns),
 		SuspendedUntil: instant(e.SuspendedUntil),
 		LastPass:       showPass(e.LastPass),
-	})
-	return nil
+	}
 }
 
 // showInstance returns nil for a proxy that never had an instance. It omits the internal hash, and the address, which the

@@ -29,14 +29,6 @@ type shownFinding struct {
 	Tone string
 }
 
-// diagnoses returns the worst target first.
-func (a *api) diagnoses() []traffic.Diagnosis {
-	if a.Diagnoses == nil {
-		return nil
-	}
-	return a.Diagnoses()
-}
-
 func findingsOf(all []traffic.Diagnosis) (f findings) {
 	var requests int64
 	var list []shownFinding

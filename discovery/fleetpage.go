@@ -3,12 +3,17 @@ package discovery
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/listsource"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // inCooldown is what the page shows instead of Ready while the lease store holds a proxy back from some target.
@@ -34,7 +39,7 @@ type fleetPage struct {
 	Targets   targetTable
 	List      proxyTable
 	Pools     poolTable
-	Sources   sourceList
+	Sources   sourceTable
 }
 
 // tally is how many proxies are in a phase, and the link to them.
@@ -51,54 +56,69 @@ type tally struct {
 // figure is a number with a name.
 type figure struct{ Name, Value, Unit string }
 
-func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
-	q, err := readFleetQuery(r)
-	if err != nil {
-		return err
-	}
-	page, err := withSlot(a.lists, w, r, func() ([]byte, error) { return a.renderFleet(r, q) })
-	if err != nil {
-		return err
-	}
-	a.pages.send(w, http.StatusOK, page)
-	return nil
+// fleetFacts are what the fleet's page shows. A nil function leaves its part out, unless it is required.
+type fleetFacts struct {
+	Proxies proxy.Listing
+	// Show converts a record as the API does, with the open leases of Active or of nil. Required.
+	Show func(p *proxy.Proxy, active map[string]int) wire.Proxy
+	// Leasable reports whether a record allows leases. Required.
+	Leasable func(*proxy.Proxy) bool
+	// Active has the number of open leases by proxy. It is nil if only the leader has them.
+	Active    map[string]int
+	Available lease.Availability
+	// View returns the cooldowns of a proxy.
+	View      func(key string) lease.View
+	Cooldowns func() int
+	Targets   func() []lease.TargetStats
+	Paces     []lease.LearnedPace
+	// Traffic may be nil.
+	Traffic *traffic.Ledger
+	// Diagnoses has the worst target first.
+	Diagnoses []traffic.Diagnosis
+	Warnings  []string
+	Sources   map[proxy.Key]listsource.Status
+	Pools     []*pool.Pool
+	// ShowPool converts a pool as the API does. Required.
+	ShowPool  func(*pool.Pool) wire.Pool
+	Providers func() []monitor.Result
+	// Held returns the number of instances that the deletion limit holds, by provider.
+	Held func() map[string]int
+	// LeaderIsSilent is set on a replica that shows the page in the leader's place.
+	LeaderIsSilent bool
+	// NotReady is why the server is not ready, or nil.
+	NotReady error
 }
 
-// renderFleet renders the fleet's page.
-func (a *api) renderFleet(r *http.Request, q fleetQuery) ([]byte, error) {
-	all, err := proxy.View(r.Context(), a.Proxies)
-	if err != nil {
-		return nil, err
-	}
-	available, _ := a.availability()
-	counts, active := summarize(all, available.Held), a.active()
+// Fleet renders the fleet's page. root is the relative path to it.
+func (r *pages) Fleet(root string, q fleetQuery, f *fleetFacts) ([]byte, error) {
+	counts, total := f.summarize(), f.Proxies.Len()
 	ready := counts.phases[proxy.Ready] + counts.phases[inCooldown]
-	diagnoses := a.diagnoses()
-	crawl := a.crawl(available, diagnoses)
+	crawl := f.crawl()
 	view := &fleetPage{
-		frame:     frame{Root: rootPath(r), Refresh: 5},
-		Warnings:  a.warnings(),
-		Sources:   a.sourceTable(),
+		frame:     frame{Root: root, Refresh: 5},
+		Findings:  findingsOf(f.Diagnoses),
+		Warnings:  f.Warnings,
+		Sources:   f.sourceTable(),
 		Tallies:   q.tallies(counts),
-		Figures:   append(crawl.Figures, a.figures(counts, active)...),
+		Figures:   append(crawl.Figures, f.figures(counts)...),
 		Crawl:     crawl,
-		Providers: a.providerTable(counts),
-		Targets:   a.targetTable(),
-		List:      a.proxyTable(q, all, active, available.Held),
+		Providers: f.providerTable(counts),
+		Targets:   f.targetTable(),
+		List:      f.proxyTable(q),
+		Pools:     f.poolTable(),
 	}
-	view.Findings = findingsOf(diagnoses)
-	view.Headline, view.Lede = cmp.Or(view.Findings.Headline, headline(ready, all.Len())), view.Findings.Lede
-	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(all.Len()))
-	if view.Pools = a.poolTable(r.Context()); view.Pools.sleeping && all.Len() == 0 && view.Findings.First == nil {
+	view.Headline, view.Lede = cmp.Or(view.Findings.Headline, headline(ready, total)), view.Findings.Lede
+	view.Title = fmt.Sprintf("%s/%s ready", grouped(ready), grouped(total))
+	if view.Pools.sleeping && total == 0 && view.Findings.First == nil {
 		view.Headline, view.Lede = "Sleeping", "A pool starts proxies when a request needs one."
 	}
-	if a.Leader != nil {
+	if f.LeaderIsSilent {
 		view.Lede = "The leader does not answer: leases and checks are not shown."
 	}
-	if err := a.Ready(r.Context()); err != nil {
-		view.Headline, view.Title, view.Lede, view.Findings = "Not ready", "Not ready", clip(err.Error(), 300), findings{}
+	if f.NotReady != nil {
+		view.Headline, view.Title, view.Lede, view.Findings = "Not ready", "Not ready", clip(f.NotReady.Error(), 300), findings{}
 	}
-	return a.pages.render("fleet.html", view)
+	return r.render("fleet.html", view)
 }
 
 // phaseOf returns the displayed phase: Deleting for a deleted proxy, whatever its status.
@@ -153,14 +173,14 @@ func tone(phase string) string {
 }
 
 // figures returns the headline numbers.
-func (a *api) figures(s summary, active map[string]int) []figure {
+func (f *fleetFacts) figures(s summary) []figure {
 	open := 0
-	for _, n := range active {
+	for _, n := range f.Active {
 		open += n
 	}
 	slices.Sort(s.latencies)
 	var figures []figure
-	if a.ActiveLeases != nil {
+	if f.Active != nil {
 		figures = append(figures, figure{"Open leases", grouped(open), "of " + grouped(s.capacity)})
 	}
 	if n := len(s.latencies); n > 0 {
@@ -170,8 +190,8 @@ func (a *api) figures(s summary, active map[string]int) []figure {
 	if s.observed > 0 {
 		figures = append(figures, figure{"Exits", grouped(len(s.exits)), "of " + rangeOf(0, s.observed, s.observed)})
 	}
-	if a.Cooldowns != nil {
-		figures = append(figures, figure{Name: "Cooldowns", Value: grouped(a.Cooldowns())})
+	if f.Cooldowns != nil {
+		figures = append(figures, figure{Name: "Cooldowns", Value: grouped(f.Cooldowns())})
 	}
 	return figures
 }

@@ -9,7 +9,6 @@ import (
 	"html/template"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -51,6 +50,7 @@ type framed interface{ around() *frame }
 
 func (f *frame) around() *frame { return f }
 
+// newPages returns the pages of the fleet with a name.
 func newPages(fleet string) *pages {
 	style, script := pageFile("page.css"), pageFile("page.js")
 	return &pages{
@@ -79,31 +79,31 @@ func digest(content string) string {
 }
 
 // write answers with a page.
-func (p *pages) write(w http.ResponseWriter, status int, name string, view framed) error {
-	text, err := p.render(name, view)
+func (r *pages) write(w http.ResponseWriter, status int, name string, view framed) error {
+	text, err := r.render(name, view)
 	if err == nil {
-		p.send(w, status, text)
+		r.Send(w, status, text)
 	}
 	return err
 }
 
 // render returns a page as it is sent.
-func (p *pages) render(name string, view framed) ([]byte, error) {
+func (r *pages) render(name string, view framed) ([]byte, error) {
 	f := view.around()
-	f.Name, f.AsOf, f.Style, f.Script = p.fleet, at(time.Now()), p.style, p.script
+	f.Name, f.AsOf, f.Style, f.Script = r.fleet, at(time.Now()), r.style, r.script
 	var body bytes.Buffer
-	if err := p.templates.ExecuteTemplate(&body, name, view); err != nil {
+	if err := r.templates.ExecuteTemplate(&body, name, view); err != nil {
 		return nil, fmt.Errorf("page %s: %w", name, err)
 	}
 	return withoutControls(body.Bytes()), nil
 }
 
-// send answers with a page that is rendered.
-func (p *pages) send(w http.ResponseWriter, status int, text []byte) {
+// Send answers with a page that is rendered.
+func (r *pages) Send(w http.ResponseWriter, status int, text []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(len(text)))
-	h.Set("Content-Security-Policy", p.policy)
+	h.Set("Content-Security-Policy", r.policy)
 	h.Set("Referrer-Policy", "no-referrer")
 	w.WriteHeader(status)
 	_, _ = w.Write(text)
@@ -119,30 +119,16 @@ func withoutControls(text []byte) []byte {
 	}, text)
 }
 
-// showing serves a page, and its errors as pages.
-func (a *api) showing(serve endpoint) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		err := serve(w, r)
-		if err == nil {
-			return
-		}
-		p := a.problem(r, err)
-		view := &problemPage{frame: frame{Title: http.StatusText(p.status), Root: rootPath(r), Refresh: 10}, Message: p.message}
-		if err := a.pages.write(w, p.status, "problem.html", view); err != nil {
-			panic(err)
-		}
-	}
+// Problem answers with the page of an error. root is the relative path to the fleet's page.
+func (r *pages) Problem(w http.ResponseWriter, root string, status int, message string) error {
+	view := &problemPage{frame: frame{Title: http.StatusText(status), Root: root, Refresh: 10}, Message: message}
+	return r.write(w, status, "problem.html", view)
 }
 
 // problemPage shows an error.
 type problemPage struct {
 	frame
 	Message string
-}
-
-// rootPath returns the relative path from a page to the fleet's page.
-func rootPath(r *http.Request) string {
-	return "./" + strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
 }
 
 // moment is a time as pages show it.
@@ -214,18 +200,4 @@ func plural(n int, thing string) string {
 		return "1 " + thing
 	}
 	return grouped(n) + " " + thing + "s"
-}
-
-// clip shortens text to at most that many runes.
-func clip(text string, runes int) string {
-	end := 0 // of what stays where the text is too long
-	for i := range text {
-		switch runes--; runes {
-		case 0:
-			end = i
-		case -1:
-			return strings.TrimRightFunc(text[:end], unicode.IsSpace) + "…"
-		}
-	}
-	return text
 }

@@ -1,8 +1,6 @@
 package discovery
 
 import (
-	"context"
-
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -22,15 +20,11 @@ type poolRow struct {
 	State, Tone string
 }
 
-func (a *api) poolTable(ctx context.Context) (t poolTable) {
-	if a.Pools == nil {
-		return t
-	}
-	pools, _ := a.Pools(ctx) // a cluster without the CRD has none
-	t.More = max(0, len(pools)-maxPoolRows)
-	for _, p := range pools[:len(pools)-t.More] {
+func (f *fleetFacts) poolTable() (t poolTable) {
+	t.More = max(0, len(f.Pools)-maxPoolRows)
+	for _, p := range firstN(f.Pools, maxPoolRows) {
 		state, like := poolState(p)
-		t.Rows = append(t.Rows, poolRow{showPool(p), state, tone(string(like))})
+		t.Rows = append(t.Rows, poolRow{f.ShowPool(p), state, tone(string(like))})
 		t.sleeping = t.sleeping || state == "Sleeping" && p.Spec.Demand != nil
 	}
 	return t

@@ -27,10 +27,10 @@ type providerRow struct {
 }
 
 // providerTable lists the configured providers, and those that only a proxy names.
-func (a *api) providerTable(s summary) []providerRow {
+func (f *fleetFacts) providerTable(s summary) []providerRow {
 	results := map[string]monitor.Result{}
-	if a.Providers != nil {
-		for _, r := range a.Providers() {
+	if f.Providers != nil {
+		for _, r := range f.Providers() {
 			results[r.Provider] = r
 		}
 	}
@@ -40,8 +40,8 @@ func (a *api) providerTable(s summary) []providerRow {
 	}
 	maps.Copy(all, s.proxies)
 	held := map[string]int{}
-	if a.Held != nil {
-		held = a.Held()
+	if f.Held != nil {
+		held = f.Held()
 	}
 	var rows []providerRow
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -53,7 +53,7 @@ func (a *api) providerTable(s summary) []providerRow {
 			row.Held = plural(n, "instance")
 		}
 		result, configured := results[name]
-		row.setCheck(result, configured || a.Providers == nil)
+		row.setCheck(result, configured || f.Providers == nil)
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b providerRow) int { return cmp.Compare(len(b.Troubles), len(a.Troubles)) })

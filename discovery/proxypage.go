@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -25,7 +24,7 @@ type proxyPage struct {
 	Why              why
 	Facts            []fact
 	Conditions       []conditionRow
-	// The remaining fields need Config.Explain.
+	// The remaining fields need an explanation.
 	Explained     bool
 	Observed      []fact
 	ObservedError string
@@ -67,17 +66,14 @@ type cooldownRow struct {
 	Until         moment
 }
 
-func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
-	view := &proxyPage{frame: frame{Root: rootPath(r), Refresh: 15}, Explained: a.Explain != nil}
-	e, err := a.explanation(r)
-	if err != nil {
-		return err
-	}
-	p := show(e.Proxy, a.active())
-	p.Phase = phaseOf(e.Proxy)
+// Proxy answers with the page of a proxy. root is the relative path to the fleet's page. Unless explained, e has only the proxy.
+func (r *pages) Proxy(w http.ResponseWriter, root string, record *proxy.Proxy, e wire.Explanation, explained bool) error {
+	view := &proxyPage{frame: frame{Root: root, Refresh: 15}, Explained: explained}
+	p := e.Proxy
+	p.Phase = phaseOf(record)
 	view.Title = p.Name + ": " + p.Phase
 	view.Namespace, view.Proxy, view.Phase, view.Tone, view.Why = p.Namespace, p.Name, p.Phase, tone(p.Phase), whyOf(p)
-	view.Facts = factsOf(p, e.Proxy.Status.Instance)
+	view.Facts = factsOf(p, record.Status.Instance)
 	for _, c := range p.Conditions {
 		view.Conditions = append(view.Conditions, conditionRowOf(c))
 	}
@@ -87,27 +83,16 @@ func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
 		view.Probes = append(view.Probes, probeRowOf(p))
 	}
 	for _, l := range firstN(e.Leases, detailRows) {
-		view.Leases = append(view.Leases, leaseRow{targetOf(l.Target), at(l.Granted), at(l.Expires)})
+		view.Leases = append(view.Leases, leaseRow{targetOf(l.Target), at(l.GrantedAt), at(l.ExpiresAt)})
 	}
 	for _, c := range firstN(e.Cooldowns, detailRows) {
 		view.Cooldowns = append(view.Cooldowns, cooldownRowOf(c))
 	}
-	view.MoreLeases, view.MoreCooldowns = len(e.Leases)-len(view.Leases), len(e.Cooldowns)-len(view.Cooldowns)
+	view.MoreLeases, view.MoreCooldowns = e.LeaseCount-len(view.Leases), e.CooldownCount-len(view.Cooldowns)
 	if !e.SuspendedUntil.IsZero() {
 		view.Cooldowns = append(view.Cooldowns, cooldownRow{targetOf(""), "suspended after failures", at(e.SuspendedUntil)})
 	}
-	return a.pages.write(w, http.StatusOK, "proxy.html", view)
-}
-
-// explanation calls Config.Explain, or returns only the record if that is nil.
-func (a *api) explanation(r *http.Request) (Explanation, error) {
-	if a.Explain == nil {
-		p, err := a.Proxies.Get(r.Context(), keyOf(r))
-		return Explanation{Proxy: p}, err
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), explainTimeout)
-	defer cancel()
-	return a.Explain(ctx, keyOf(r))
+	return r.write(w, http.StatusOK, "proxy.html", view)
 }
 
 // factsOf lists the fields of the record.
@@ -164,11 +149,11 @@ func conditionRowOf(c wire.Condition) conditionRow {
 }
 
 // observe fills in the provider's answer.
-func (v *proxyPage) observe(o *Observation) {
+func (v *proxyPage) observe(o *wire.Observed) {
 	if o == nil {
 		return
 	}
-	v.ObservedError = clip(textOf(o.Err), 2000)
+	v.ObservedError = clip(o.Error, 2000)
 	facts := []fact{
 		{Name: "State", Value: clip(o.State, 63)},
 		{Name: "Reason", Value: clip(o.Reason, 63)},
@@ -183,13 +168,13 @@ func (v *proxyPage) observe(o *Observation) {
 }
 
 // setPass fills in the last and the next pass.
-func (v *proxyPage) setPass(p *Pass) {
+func (v *proxyPage) setPass(p *wire.Pass) {
 	if p == nil {
 		return
 	}
-	v.PassError = clip(textOf(p.Err), 2000)
+	v.PassError = clip(p.Error, 2000)
 	v.Pass = []fact{
-		{Name: "Ended", Value: "after " + millis(max(1, p.Took.Milliseconds())), At: at(p.At)},
+		{Name: "Ended", Value: "after " + millis(max(1, p.TookMillis)), At: at(p.At)},
 		{Name: "Next", Value: "on a change"},
 	}
 	if !p.Next.IsZero() {
@@ -197,8 +182,8 @@ func (v *proxyPage) setPass(p *Pass) {
 	}
 }
 
-func probeRowOf(p Probe) probeRow {
-	row := probeRow{At: at(p.At), Tone: "good", Verdict: "ok", Latency: millis(max(1, p.Latency.Milliseconds())), Message: clip(p.Message, 500)}
+func probeRowOf(p wire.Probe) probeRow {
+	row := probeRow{At: at(p.At), Tone: "good", Verdict: "ok", Latency: millis(max(1, p.LatencyMillis)), Message: clip(p.Message, 500)}
 	if !p.OK {
 		row.Tone, row.Verdict = "bad", clip(cmp.Or(p.Party, "failed"), maxWord)
 	}
@@ -208,9 +193,9 @@ func probeRowOf(p Probe) probeRow {
 	return row
 }
 
-func cooldownRowOf(c Cooldown) cooldownRow {
+func cooldownRowOf(c wire.Cooldown) cooldownRow {
 	row := cooldownRow{Target: targetOf(c.Target), State: "cooling down", Until: at(c.Until)}
-	if c.HalfOpen {
+	if c.State == wire.HalfOpen {
 		row.State = "on trial"
 	}
 	return row

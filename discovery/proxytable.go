@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -59,26 +58,22 @@ type fleetQuery struct {
 	page  int // from 1
 }
 
-// readFleetQuery parses the query. It ignores empty parameters, which forms send.
-func readFleetQuery(r *http.Request) (fleetQuery, error) {
-	query, err := readQuery(r, func(name string) bool { return slices.Contains([]string{"page", "phase", "q"}, name) })
-	if err != nil {
-		return fleetQuery{}, err
-	}
+// parseFleetQuery reads the parameters page, phase and q. It ignores empty ones, which forms send. Its errors are the client's.
+func parseFleetQuery(query map[string]string) (_ fleetQuery, err error) {
 	q := fleetQuery{text: strings.TrimSpace(query["q"]), page: 1}
 	if len(q.text) > maxSearch {
-		return fleetQuery{}, invalid("q must be at most %d bytes", maxSearch)
+		return fleetQuery{}, fmt.Errorf("q must be at most %d bytes", maxSearch)
 	}
 	if phase := query["phase"]; phase != "" {
 		i := slices.IndexFunc(urgency[:], func(p proxy.Phase) bool { return strings.EqualFold(string(p), phase) })
 		if i < 0 {
-			return fleetQuery{}, invalid("there is no phase %q", clip(phase, 50))
+			return fleetQuery{}, fmt.Errorf("there is no phase %q", clip(phase, 50))
 		}
 		q.phase = string(urgency[i])
 	}
 	if page := query["page"]; page != "" {
 		if q.page, err = strconv.Atoi(page); err != nil || q.page < 1 {
-			return fleetQuery{}, invalid("page must be a whole number from 1, not %q", clip(page, 50))
+			return fleetQuery{}, fmt.Errorf("page must be a whole number from 1, not %q", clip(page, 50))
 		}
 	}
 	return q, nil
@@ -103,17 +98,21 @@ func (q fleetQuery) href() string {
 }
 
 // proxyTable returns the requested page, or the last one if there are fewer.
-func (a *api) proxyTable(q fleetQuery, all proxy.Listing, active map[string]int, held map[string]bool) proxyTable {
-	matching := q.matching(all, held)
+func (f *fleetFacts) proxyTable(q fleetQuery) proxyTable {
+	matching := f.matching(q)
 	pages := max(1, (len(matching)+tableRows-1)/tableRows)
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
 	t := proxyTable{Phase: q.phase, Text: q.text, Everything: fleetQuery{}.href(), Range: rangeOf(first, last, len(matching))}
 	for _, i := range matching[first:last] {
-		p := all.At(i)
-		row := rowOf(a.withTraffic(showOnPage(p, active)))
-		if state := stateOf(p, held); state != row.Phase {
-			row.Phase, row.Tone, row.Why = state, tone(state), a.whyHeld(p.Key.String())
+		p := f.Proxies.At(i)
+		shown := f.show(p, f.Active)
+		if f.Traffic != nil {
+			shown.Traffic = f.Traffic.Proxy(p.Key.String())
+		}
+		row := rowOf(shown)
+		if state := stateOf(p, f.Available.Held); state != row.Phase {
+			row.Phase, row.Tone, row.Why = state, tone(state), f.whyHeld(p.Key.String())
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -144,12 +143,12 @@ func (t *proxyTable) chooseColumns() {
 }
 
 // matching returns the indexes of the proxies that the query selects, the most urgent first.
-func (q fleetQuery) matching(all proxy.Listing, held map[string]bool) []int {
+func (f *fleetFacts) matching(q fleetQuery) []int {
 	var byRank [1 + len(urgency)][]int
 	words := strings.Fields(strings.ToLower(q.text))
-	for i, p := range all.All() {
-		phase := stateOf(p, held)
-		if (q.phase == "" || q.phase == phase) && (len(words) == 0 || containsAll(showOnPage(p, nil), words)) {
+	for i, p := range f.Proxies.All() {
+		phase := stateOf(p, f.Available.Held)
+		if (q.phase == "" || q.phase == phase) && (len(words) == 0 || containsAll(f.show(p, nil), words)) {
 			r := 1 + rank(phase)
 			byRank[r] = append(byRank[r], i)
 		}
@@ -157,9 +156,9 @@ func (q fleetQuery) matching(all proxy.Listing, held map[string]bool) []int {
 	return slices.Concat(byRank[:]...)
 }
 
-// showOnPage is show with the displayed phase.
-func showOnPage(p *proxy.Proxy, active map[string]int) wire.Proxy {
-	shown := show(p, active)
+// show is Show with the displayed phase.
+func (f *fleetFacts) show(p *proxy.Proxy, active map[string]int) wire.Proxy {
+	shown := f.Show(p, active)
 	shown.Phase = phaseOf(p)
 	return shown
 }

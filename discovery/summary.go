@@ -19,15 +19,15 @@ type summary struct {
 	exits    map[string]bool
 }
 
-func summarize(all proxy.Listing, held map[string]bool) summary {
+func (f *fleetFacts) summarize() summary {
 	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}, exits: map[string]bool{}}
-	for _, p := range all.All() {
+	for _, p := range f.Proxies.All() {
 		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)
-		s.phases[proxy.Phase(stateOf(p, held))]++
+		s.phases[proxy.Phase(stateOf(p, f.Available.Held))]++
 		if provider != "" {
 			s.proxies[provider]++
 		}
-		if !leasable(p) {
+		if !f.Leasable(p) {
 			continue
 		}
 		s.ready[provider]++

@@ -12,9 +12,6 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// noTarget names the row of the leases without a target.
-const noTarget = "(none)"
-
 // targetStore is a lease store that shows its limits, as [lease.Memory] does.
 type targetStore interface {
 	Rules() []lease.Rule
@@ -58,7 +55,7 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 		}
 	}
 	for _, d := range a.diagnoses() {
-		t := row(cmp.Or(d.Target, noTarget))
+		t := row(cmp.Or(d.Target, wire.NoTarget))
 		t.Diagnosis, t.UsableProxies = &d, &d.UsableProxies
 	}
 	names := slices.Sorted(maps.Keys(byName))
@@ -76,6 +73,14 @@ func showLearned(t *wire.TargetInfo, p lease.LearnedPace) {
 	if q := p.Quota; q.Limit > 0 {
 		t.Quota = &wire.Quota{Limit: q.Limit, Remaining: q.Remaining, ResetSeconds: seconds(max(q.Reset, 0)), Shared: q.Shared}
 	}
+}
+
+// diagnoses returns the worst target first.
+func (a *api) diagnoses() []traffic.Diagnosis {
+	if a.Diagnoses == nil {
+		return nil
+	}
+	return a.Diagnoses()
 }
 
 func (a *api) listSigns(w http.ResponseWriter, r *http.Request) error {

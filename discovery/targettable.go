@@ -28,11 +28,11 @@ type targetRow struct {
 
 type proxyLink struct{ Name, Href string }
 
-func (a *api) targetTable() targetTable {
-	if a.Targets == nil {
+func (f *fleetFacts) targetTable() targetTable {
+	if f.Targets == nil {
 		return targetTable{}
 	}
-	all := slices.SortedStableFunc(slices.Values(a.Targets()), func(a, b lease.TargetStats) int { return cmp.Compare(len(b.Cooling), len(a.Cooling)) })
+	all := slices.SortedStableFunc(slices.Values(f.Targets()), func(a, b lease.TargetStats) int { return cmp.Compare(len(b.Cooling), len(a.Cooling)) })
 	rows := showEach(firstN(all, targetRows), targetRowOf)
 	return targetTable{rows, len(all) - len(rows)}
 }
@@ -42,7 +42,7 @@ func targetRowOf(s lease.TargetStats) targetRow {
 		return proxyLink{strings.TrimPrefix(key, "default/"), (&url.URL{Path: "proxies/" + key}).String()}
 	})
 	return targetRow{
-		Name: clip(s.Name, maxText), Grants: grouped(int(s.Grants)), Bans: grouped(int(s.Bans)), RateLimits: grouped(int(s.RateLimits)),
+		Name: clip(s.Name, 256), Grants: grouped(int(s.Grants)), Bans: grouped(int(s.Bans)), RateLimits: grouped(int(s.RateLimits)),
 		Waits: grouped(int(s.Waits)), Cooling: cooling, More: len(s.Cooling) - len(cooling),
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
+// NoTarget names the row of the leases without a target.
+const NoTarget = "(none)"
+
 // AdmitRequest asks for one more request within a lease.
 type AdmitRequest struct {
 	Target      string `json:"target,omitempty"`

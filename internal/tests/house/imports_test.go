@@ -62,7 +62,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./internal/network/hostheader ./listsource ./traffic ./internal/text/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/text/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./internal/network/hostheader ./listsource ./traffic ./internal/text/amount ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./internal/text/message ./internal/text/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},

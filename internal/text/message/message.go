@@ -4,6 +4,7 @@ package message
 import (
 	"errors"
 	"strings"
+	"unicode"
 )
 
 // MaxBytes is the length at which text is cut.
@@ -24,6 +25,20 @@ func Shorten(err error) error {
 		return err
 	}
 	return errors.New(Join("", err.Error()))
+}
+
+// Clip shortens text to at most that many runes.
+func Clip(text string, runes int) string {
+	end := 0 // of what stays if the text is too long
+	for i := range text {
+		switch runes--; runes {
+		case 0:
+			end = i
+		case -1:
+			return strings.TrimRightFunc(text[:end], unicode.IsSpace) + "…"
+		}
+	}
+	return text
 }
 
 // Similar reports whether two texts differ at most in numbers, such as a port or a duration. It keeps repetitions out of logs.

@@ -1,0 +1,93 @@
+package discovery
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// showing serves a page, and its errors as pages.
+func (a *api) showing(serve endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := serve(w, r)
+		if err == nil {
+			return
+		}
+		p := a.problem(r, err)
+		if err := a.pages.Problem(w, rootPath(r), p.status, p.message); err != nil {
+			panic(err)
+		}
+	}
+}
+
+// rootPath returns the relative path from a page to the fleet's page.
+func rootPath(r *http.Request) string {
+	return "./" + strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
+}
+
+func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
+	query, err := readQuery(r, func(name string) bool { return slices.Contains([]string{"page", "phase", "q"}, name) })
+	if err != nil {
+		return err
+	}
+	q, err := parseFleetQuery(query)
+	if err != nil {
+		return invalid("%v", err)
+	}
+	text, err := withSlot(a.lists, w, r, func() ([]byte, error) {
+		facts, err := a.gatherFleet(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		return a.pages.Fleet(rootPath(r), q, facts)
+	})
+	if err != nil {
+		return err
+	}
+	a.pages.Send(w, http.StatusOK, text)
+	return nil
+}
+
+func (a *api) gatherFleet(ctx context.Context) (*fleetFacts, error) {
+	all, err := proxy.View(ctx, a.Proxies)
+	if err != nil {
+		return nil, err
+	}
+	f := &fleetFacts{
+		Proxies: all, Show: show, Leasable: leasable, ShowPool: showPool, Active: a.active(), Cooldowns: a.Cooldowns, Targets: a.Targets,
+		Traffic: a.Traffic, Diagnoses: a.diagnoses(), Warnings: a.warnings(), Sources: a.sources(), Providers: a.Providers, Held: a.Held,
+		LeaderIsSilent: a.Leader != nil, NotReady: a.Ready(ctx),
+	}
+	if store, ok := a.Leases.(coolingStore); ok {
+		f.Available, f.View = store.Availability(), store.View
+	}
+	if store, ok := a.Leases.(targetStore); ok {
+		f.Paces = store.Paces()
+	}
+	if a.Pools != nil {
+		f.Pools, _ = a.Pools(ctx) // a cluster without the CRD has none
+	}
+	return f, nil
+}
+
+func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {
+	e, err := a.explanation(r)
+	if err != nil {
+		return err
+	}
+	return a.pages.Proxy(w, rootPath(r), e.Proxy, a.showExplanation(e), a.Explain != nil)
+}
+
+// explanation calls Config.Explain, or returns only the record if that is nil.
+func (a *api) explanation(r *http.Request) (Explanation, error) {
+	if a.Explain == nil {
+		p, err := a.Proxies.Get(r.Context(), keyOf(r))
+		return Explanation{Proxy: p}, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), explainTimeout)
+	defer cancel()
+	return a.Explain(ctx, keyOf(r))
+}
