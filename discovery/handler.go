@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
@@ -23,7 +24,7 @@ type api struct {
 	Config
 	mux          *http.ServeMux
 	byPattern    map[string]route
-	pages        *pages
+	pages        *page.Renderer
 	admission    *admission
 	lists, plans semaphore
 }
@@ -38,7 +39,7 @@ func New(c Config) (http.Handler, error) {
 		c.Peers = nil // this replica authenticates no client, so the leader must
 	}
 	a := &api{
-		Config: c.withDefaults(), mux: http.NewServeMux(), byPattern: map[string]route{}, pages: newPages(c.Name),
+		Config: c.withDefaults(), mux: http.NewServeMux(), byPattern: map[string]route{}, pages: page.New(c.Name),
 		lists: make(semaphore, maxLists), plans: make(semaphore, maxPlans),
 	}
 	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
@@ -105,7 +106,7 @@ func healthz(w http.ResponseWriter, _ *http.Request) error {
 func (a *api) readyz(w http.ResponseWriter, _ *http.Request) error {
 	writeOK(w)
 	for _, warning := range a.warnings() {
-		_, _ = w.Write(withoutControls([]byte("warning: " + warning + "\n")))
+		_, _ = w.Write(page.WithoutControls([]byte("warning: " + warning + "\n")))
 	}
 	return nil
 }

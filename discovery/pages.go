@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -33,7 +34,7 @@ func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q, err := parseFleetQuery(query)
+	q, err := page.ParseQuery(query)
 	if err != nil {
 		return invalid("%v", err)
 	}
@@ -51,12 +52,12 @@ func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (a *api) gatherFleet(ctx context.Context) (*fleetFacts, error) {
+func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 	all, err := proxy.View(ctx, a.Proxies)
 	if err != nil {
 		return nil, err
 	}
-	f := &fleetFacts{
+	f := &page.Fleet{
 		Proxies: all, Show: show, Leasable: leasable, ShowPool: showPool, Active: a.active(), Cooldowns: a.Cooldowns, Targets: a.Targets,
 		Traffic: a.Traffic, Diagnoses: a.diagnoses(), Warnings: a.warnings(), Sources: a.sources(), Providers: a.Providers, Held: a.Held,
 		LeaderIsSilent: a.Leader != nil, NotReady: a.Ready(ctx),

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -56,8 +56,8 @@ type tally struct {
 // figure is a number with a name.
 type figure struct{ Name, Value, Unit string }
 
-// fleetFacts are what the fleet's page shows. A nil function leaves its part out, unless it is required.
-type fleetFacts struct {
+// Fleet has the facts that the fleet's page shows. A nil function leaves its part out, unless it is required.
+type Fleet struct {
 	Proxies proxy.Listing
 	// Show converts a record as the API does, with the open leases of Active or of nil. Required.
 	Show func(p *proxy.Proxy, active map[string]int) wire.Proxy
@@ -90,7 +90,7 @@ type fleetFacts struct {
 }
 
 // Fleet renders the fleet's page. root is the relative path to it.
-func (r *pages) Fleet(root string, q fleetQuery, f *fleetFacts) ([]byte, error) {
+func (r *Renderer) Fleet(root string, q Query, f *Fleet) ([]byte, error) {
 	counts, total := f.summarize(), f.Proxies.Len()
 	ready := counts.phases[proxy.Ready] + counts.phases[inCooldown]
 	crawl := f.crawl()
@@ -173,7 +173,7 @@ func tone(phase string) string {
 }
 
 // figures returns the headline numbers.
-func (f *fleetFacts) figures(s summary) []figure {
+func (f *Fleet) figures(s summary) []figure {
 	open := 0
 	for _, n := range f.Active {
 		open += n
@@ -197,7 +197,7 @@ func (f *fleetFacts) figures(s summary) []figure {
 }
 
 // tallies counts the proxies by phase, least urgent first.
-func (q fleetQuery) tallies(s summary) []tally {
+func (q Query) tallies(s summary) []tally {
 	var all []tally
 	var parts []float64
 	for i := len(urgency) - 1; i >= 0; i-- {
@@ -208,7 +208,7 @@ func (q fleetQuery) tallies(s summary) []tally {
 		}
 		all = append(all, tally{
 			Phase: string(phase), Tone: tone(string(phase)), Count: grouped(n),
-			Href: fleetQuery{phase: string(phase), text: q.text}.href(), Current: q.phase == string(phase),
+			Href: Query{phase: string(phase), text: q.text}.href(), Current: q.phase == string(phase),
 		})
 		parts = append(parts, float64(n))
 	}

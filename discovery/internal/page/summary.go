@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ type summary struct {
 	exits    map[string]bool
 }
 
-func (f *fleetFacts) summarize() summary {
+func (f *Fleet) summarize() summary {
 	s := summary{phases: map[proxy.Phase]int{}, proxies: map[string]int{}, ready: map[string]int{}, exits: map[string]bool{}}
 	for _, p := range f.Proxies.All() {
 		provider := cmp.Or(p.Status.Instance.Provider, p.Spec.Provider)

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -20,7 +20,7 @@ type poolRow struct {
 	State, Tone string
 }
 
-func (f *fleetFacts) poolTable() (t poolTable) {
+func (f *Fleet) poolTable() (t poolTable) {
 	t.More = max(0, len(f.Pools)-maxPoolRows)
 	for _, p := range firstN(f.Pools, maxPoolRows) {
 		state, like := poolState(p)

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"maps"
@@ -22,7 +22,7 @@ type shownSource struct {
 	State, Tone string
 }
 
-func (f *fleetFacts) sourceTable() sourceTable {
+func (f *Fleet) sourceTable() sourceTable {
 	t := sourceTable{Count: len(f.Sources)}
 	for _, k := range firstN(slices.SortedFunc(maps.Keys(f.Sources), proxy.Key.Compare), maxSourceRows) {
 		state, like := sourceState(f.Sources[k])

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -67,7 +67,7 @@ type cooldownRow struct {
 }
 
 // Proxy answers with the page of a proxy. root is the relative path to the fleet's page. Unless explained, e has only the proxy.
-func (r *pages) Proxy(w http.ResponseWriter, root string, record *proxy.Proxy, e wire.Explanation, explained bool) error {
+func (r *Renderer) Proxy(w http.ResponseWriter, root string, record *proxy.Proxy, e wire.Explanation, explained bool) error {
 	view := &proxyPage{frame: frame{Root: root, Refresh: 15}, Explained: explained}
 	p := e.Proxy
 	p.Phase = phaseOf(record)

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -28,7 +28,7 @@ type targetRow struct {
 
 type proxyLink struct{ Name, Href string }
 
-func (f *fleetFacts) targetTable() targetTable {
+func (f *Fleet) targetTable() targetTable {
 	if f.Targets == nil {
 		return targetTable{}
 	}

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -40,7 +40,7 @@ type worstProxy struct {
 	Why                           why
 }
 
-func (f *fleetFacts) crawl() (c crawl) {
+func (f *Fleet) crawl() (c crawl) {
 	if f.Traffic == nil {
 		return c
 	}
@@ -82,7 +82,7 @@ func sizeFigure(name string, bytes int64) figure {
 
 // crawlTargets returns the targets with recent traffic or a diagnosis: those with findings first, as in the diagnoses, and then the
 // busiest.
-func (f *fleetFacts) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
+func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 	recent := map[string]traffic.Counts{}
 	for _, t := range s.Targets {
 		if t.Recent != (traffic.Counts{}) {
@@ -125,7 +125,7 @@ func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarg
 	return t
 }
 
-func (f *fleetFacts) learnedPaces() map[string]lease.LearnedPace {
+func (f *Fleet) learnedPaces() map[string]lease.LearnedPace {
 	paces := map[string]lease.LearnedPace{}
 	for _, p := range f.Paces {
 		paces[p.Target] = p
@@ -151,7 +151,7 @@ func limitsOf(p lease.LearnedPace) (lines []string) {
 	return lines
 }
 
-func (f *fleetFacts) worstProxy(r traffic.Row) worstProxy {
+func (f *Fleet) worstProxy(r traffic.Row) worstProxy {
 	namespace, name, _ := strings.Cut(r.Name, "/")
 	return worstProxy{
 		Name: strings.TrimPrefix(r.Name, "default/"), Href: "./proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name),
@@ -160,7 +160,7 @@ func (f *fleetFacts) worstProxy(r traffic.Row) worstProxy {
 }
 
 // whyHeld names the longest cooldown of a proxy, or its suspension, if there is any.
-func (f *fleetFacts) whyHeld(key string) why {
+func (f *Fleet) whyHeld(key string) why {
 	if f.View == nil {
 		return why{}
 	}

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -27,7 +27,7 @@ type providerRow struct {
 }
 
 // providerTable lists the configured providers, and those that only a proxy names.
-func (f *fleetFacts) providerTable(s summary) []providerRow {
+func (f *Fleet) providerTable(s summary) []providerRow {
 	results := map[string]monitor.Result{}
 	if f.Providers != nil {
 		for _, r := range f.Providers() {

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"cmp"
@@ -51,36 +51,36 @@ type why struct {
 	Left            string // of a cooldown
 }
 
-// fleetQuery is the filter of the fleet's page.
-type fleetQuery struct {
+// Query is the filter of the fleet's page.
+type Query struct {
 	phase string // "" is all
 	text  string
 	page  int // from 1
 }
 
-// parseFleetQuery reads the parameters page, phase and q. It ignores empty ones, which forms send. Its errors are the client's.
-func parseFleetQuery(query map[string]string) (_ fleetQuery, err error) {
-	q := fleetQuery{text: strings.TrimSpace(query["q"]), page: 1}
+// ParseQuery reads the parameters page, phase and q. It ignores empty ones, which forms send. Its errors are the client's.
+func ParseQuery(query map[string]string) (_ Query, err error) {
+	q := Query{text: strings.TrimSpace(query["q"]), page: 1}
 	if len(q.text) > maxSearch {
-		return fleetQuery{}, fmt.Errorf("q must be at most %d bytes", maxSearch)
+		return Query{}, fmt.Errorf("q must be at most %d bytes", maxSearch)
 	}
 	if phase := query["phase"]; phase != "" {
 		i := slices.IndexFunc(urgency[:], func(p proxy.Phase) bool { return strings.EqualFold(string(p), phase) })
 		if i < 0 {
-			return fleetQuery{}, fmt.Errorf("there is no phase %q", clip(phase, 50))
+			return Query{}, fmt.Errorf("there is no phase %q", clip(phase, 50))
 		}
 		q.phase = string(urgency[i])
 	}
 	if page := query["page"]; page != "" {
 		if q.page, err = strconv.Atoi(page); err != nil || q.page < 1 {
-			return fleetQuery{}, fmt.Errorf("page must be a whole number from 1, not %q", clip(page, 50))
+			return Query{}, fmt.Errorf("page must be a whole number from 1, not %q", clip(page, 50))
 		}
 	}
 	return q, nil
 }
 
 // href is the link to what a query asks for.
-func (q fleetQuery) href() string {
+func (q Query) href() string {
 	values := url.Values{}
 	if q.phase != "" {
 		values.Set("phase", q.phase)
@@ -98,12 +98,12 @@ func (q fleetQuery) href() string {
 }
 
 // proxyTable returns the requested page, or the last one if there are fewer.
-func (f *fleetFacts) proxyTable(q fleetQuery) proxyTable {
+func (f *Fleet) proxyTable(q Query) proxyTable {
 	matching := f.matching(q)
 	pages := max(1, (len(matching)+tableRows-1)/tableRows)
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
-	t := proxyTable{Phase: q.phase, Text: q.text, Everything: fleetQuery{}.href(), Range: rangeOf(first, last, len(matching))}
+	t := proxyTable{Phase: q.phase, Text: q.text, Everything: Query{}.href(), Range: rangeOf(first, last, len(matching))}
 	for _, i := range matching[first:last] {
 		p := f.Proxies.At(i)
 		shown := f.show(p, f.Active)
@@ -118,10 +118,10 @@ func (f *fleetFacts) proxyTable(q fleetQuery) proxyTable {
 	}
 	t.chooseColumns()
 	if page > 1 {
-		t.Previous = fleetQuery{q.phase, q.text, page - 1}.href()
+		t.Previous = Query{q.phase, q.text, page - 1}.href()
 	}
 	if page < pages {
-		t.Next = fleetQuery{q.phase, q.text, page + 1}.href()
+		t.Next = Query{q.phase, q.text, page + 1}.href()
 	}
 	return t
 }
@@ -143,7 +143,7 @@ func (t *proxyTable) chooseColumns() {
 }
 
 // matching returns the indexes of the proxies that the query selects, the most urgent first.
-func (f *fleetFacts) matching(q fleetQuery) []int {
+func (f *Fleet) matching(q Query) []int {
 	var byRank [1 + len(urgency)][]int
 	words := strings.Fields(strings.ToLower(q.text))
 	for i, p := range f.Proxies.All() {
@@ -157,7 +157,7 @@ func (f *fleetFacts) matching(q fleetQuery) []int {
 }
 
 // show is Show with the displayed phase.
-func (f *fleetFacts) show(p *proxy.Proxy, active map[string]int) wire.Proxy {
+func (f *Fleet) show(p *proxy.Proxy, active map[string]int) wire.Proxy {
 	shown := f.Show(p, active)
 	shown.Phase = phaseOf(p)
 	return shown

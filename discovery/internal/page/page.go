@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"bytes"
@@ -12,16 +12,18 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/proxyfleet/fleet/internal/text/message"
 )
 
 // maxWord bounds a status word, in characters.
 const maxWord = 24
 
-//go:embed page
+//go:embed files
 var pageFiles embed.FS
 
-// pages renders the HTML pages. Each has its style and script inline, and is readable without the script.
-type pages struct {
+// Renderer renders the HTML pages. Each has its style and script inline, and is readable without the script.
+type Renderer struct {
 	fleet     string // its name
 	templates *template.Template
 	style     template.CSS
@@ -50,12 +52,12 @@ type framed interface{ around() *frame }
 
 func (f *frame) around() *frame { return f }
 
-// newPages returns the pages of the fleet with a name.
-func newPages(fleet string) *pages {
+// New returns the renderer of the fleet with a name.
+func New(fleet string) *Renderer {
 	style, script := pageFile("page.css"), pageFile("page.js")
-	return &pages{
+	return &Renderer{
 		fleet:     clip(fleet, 63),
-		templates: template.Must(template.ParseFS(pageFiles, "page/*.html")),
+		templates: template.Must(template.ParseFS(pageFiles, "files/*.html")),
 		style:     template.CSS(style),
 		script:    template.JS(script),
 		policy: "default-src 'none'; style-src '" + digest(style) + "'; script-src '" + digest(script) + "'; img-src data:; " +
@@ -65,7 +67,7 @@ func newPages(fleet string) *pages {
 
 // pageFile returns a file that is built in.
 func pageFile(name string) string {
-	content, err := pageFiles.ReadFile("page/" + name)
+	content, err := pageFiles.ReadFile("files/" + name)
 	if err != nil {
 		panic(err)
 	}
@@ -79,7 +81,7 @@ func digest(content string) string {
 }
 
 // write answers with a page.
-func (r *pages) write(w http.ResponseWriter, status int, name string, view framed) error {
+func (r *Renderer) write(w http.ResponseWriter, status int, name string, view framed) error {
 	text, err := r.render(name, view)
 	if err == nil {
 		r.Send(w, status, text)
@@ -88,18 +90,18 @@ func (r *pages) write(w http.ResponseWriter, status int, name string, view frame
 }
 
 // render returns a page as it is sent.
-func (r *pages) render(name string, view framed) ([]byte, error) {
+func (r *Renderer) render(name string, view framed) ([]byte, error) {
 	f := view.around()
 	f.Name, f.AsOf, f.Style, f.Script = r.fleet, at(time.Now()), r.style, r.script
 	var body bytes.Buffer
 	if err := r.templates.ExecuteTemplate(&body, name, view); err != nil {
 		return nil, fmt.Errorf("page %s: %w", name, err)
 	}
-	return withoutControls(body.Bytes()), nil
+	return WithoutControls(body.Bytes()), nil
 }
 
 // Send answers with a page that is rendered.
-func (r *pages) Send(w http.ResponseWriter, status int, text []byte) {
+func (r *Renderer) Send(w http.ResponseWriter, status int, text []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(len(text)))
@@ -109,8 +111,8 @@ func (r *pages) Send(w http.ResponseWriter, status int, text []byte) {
 	_, _ = w.Write(text)
 }
 
-// withoutControls replaces control characters and invisible marks, which messages of proxies and backends may hold.
-func withoutControls(text []byte) []byte {
+// WithoutControls replaces control characters and invisible marks, which messages of proxies and backends may hold.
+func WithoutControls(text []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r != '\n' && unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) {
 			return utf8.RuneError
@@ -120,7 +122,7 @@ func withoutControls(text []byte) []byte {
 }
 
 // Problem answers with the page of an error. root is the relative path to the fleet's page.
-func (r *pages) Problem(w http.ResponseWriter, root string, status int, message string) error {
+func (r *Renderer) Problem(w http.ResponseWriter, root string, status int, message string) error {
 	view := &problemPage{frame: frame{Title: http.StatusText(status), Root: root, Refresh: 10}, Message: message}
 	return r.write(w, status, "problem.html", view)
 }
@@ -200,4 +202,16 @@ func plural(n int, thing string) string {
 		return "1 " + thing
 	}
 	return grouped(n) + " " + thing + "s"
+}
+
+func clip(text string, runes int) string { return message.Clip(text, runes) }
+
+func firstN[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+
+// showEach converts each element.
+func showEach[T, S any](all []T, show func(T) S) (shown []S) {
+	for _, one := range all {
+		shown = append(shown, show(one))
+	}
+	return shown
 }

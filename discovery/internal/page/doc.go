@@ -1,0 +1,3 @@
+// Package page renders the status pages of package discovery: that of the fleet, that of a proxy, and that of an error. It
+// formats the facts that it is given, and knows no route and no token.
+package page
