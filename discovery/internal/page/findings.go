@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"fmt"
@@ -27,14 +27,6 @@ type findings struct {
 type shownFinding struct {
 	traffic.Finding
 	Tone string
-}
-
-// diagnoses returns the worst target first.
-func (a *api) diagnoses() []traffic.Diagnosis {
-	if a.Diagnoses == nil {
-		return nil
-	}
-	return a.Diagnoses()
 }
 
 func findingsOf(all []traffic.Diagnosis) (f findings) {

@@ -1,4 +1,4 @@
-package discovery
+package page
 
 import (
 	"bytes"
@@ -9,20 +9,21 @@ import (
 	"html/template"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/proxyfleet/fleet/internal/text/message"
 )
 
 // maxWord bounds a status word, in characters.
 const maxWord = 24
 
-//go:embed page
+//go:embed files
 var pageFiles embed.FS
 
-// pages renders the HTML pages. Each has its style and script inline, and is readable without the script.
-type pages struct {
+// Renderer renders the HTML pages. Each has its style and script inline, and is readable without the script.
+type Renderer struct {
 	fleet     string // its name
 	templates *template.Template
 	style     template.CSS
@@ -51,11 +52,12 @@ type framed interface{ around() *frame }
 
 func (f *frame) around() *frame { return f }
 
-func newPages(fleet string) *pages {
+// New returns the renderer of the fleet with a name.
+func New(fleet string) *Renderer {
 	style, script := pageFile("page.css"), pageFile("page.js")
-	return &pages{
+	return &Renderer{
 		fleet:     clip(fleet, 63),
-		templates: template.Must(template.ParseFS(pageFiles, "page/*.html")),
+		templates: template.Must(template.ParseFS(pageFiles, "files/*.html")),
 		style:     template.CSS(style),
 		script:    template.JS(script),
 		policy: "default-src 'none'; style-src '" + digest(style) + "'; script-src '" + digest(script) + "'; img-src data:; " +
@@ -65,7 +67,7 @@ func newPages(fleet string) *pages {
 
 // pageFile returns a file that is built in.
 func pageFile(name string) string {
-	content, err := pageFiles.ReadFile("page/" + name)
+	content, err := pageFiles.ReadFile("files/" + name)
 	if err != nil {
 		panic(err)
 	}
@@ -79,38 +81,38 @@ func digest(content string) string {
 }
 
 // write answers with a page.
-func (p *pages) write(w http.ResponseWriter, status int, name string, view framed) error {
-	text, err := p.render(name, view)
+func (r *Renderer) write(w http.ResponseWriter, status int, name string, view framed) error {
+	text, err := r.render(name, view)
 	if err == nil {
-		p.send(w, status, text)
+		r.Send(w, status, text)
 	}
 	return err
 }
 
 // render returns a page as it is sent.
-func (p *pages) render(name string, view framed) ([]byte, error) {
+func (r *Renderer) render(name string, view framed) ([]byte, error) {
 	f := view.around()
-	f.Name, f.AsOf, f.Style, f.Script = p.fleet, at(time.Now()), p.style, p.script
+	f.Name, f.AsOf, f.Style, f.Script = r.fleet, at(time.Now()), r.style, r.script
 	var body bytes.Buffer
-	if err := p.templates.ExecuteTemplate(&body, name, view); err != nil {
+	if err := r.templates.ExecuteTemplate(&body, name, view); err != nil {
 		return nil, fmt.Errorf("page %s: %w", name, err)
 	}
-	return withoutControls(body.Bytes()), nil
+	return WithoutControls(body.Bytes()), nil
 }
 
-// send answers with a page that is rendered.
-func (p *pages) send(w http.ResponseWriter, status int, text []byte) {
+// Send answers with a page that is rendered.
+func (r *Renderer) Send(w http.ResponseWriter, status int, text []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(len(text)))
-	h.Set("Content-Security-Policy", p.policy)
+	h.Set("Content-Security-Policy", r.policy)
 	h.Set("Referrer-Policy", "no-referrer")
 	w.WriteHeader(status)
 	_, _ = w.Write(text)
 }
 
-// withoutControls replaces control characters and invisible marks, which messages of proxies and backends may hold.
-func withoutControls(text []byte) []byte {
+// WithoutControls replaces control characters and invisible marks, which messages of proxies and backends may hold.
+func WithoutControls(text []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r != '\n' && unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) {
 			return utf8.RuneError
@@ -119,30 +121,16 @@ func withoutControls(text []byte) []byte {
 	}, text)
 }
 
-// showing serves a page, and its errors as pages.
-func (a *api) showing(serve endpoint) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		err := serve(w, r)
-		if err == nil {
-			return
-		}
-		p := a.problem(r, err)
-		view := &problemPage{frame: frame{Title: http.StatusText(p.status), Root: rootPath(r), Refresh: 10}, Message: p.message}
-		if err := a.pages.write(w, p.status, "problem.html", view); err != nil {
-			panic(err)
-		}
-	}
+// Problem answers with the page of an error. root is the relative path to the fleet's page.
+func (r *Renderer) Problem(w http.ResponseWriter, root string, status int, message string) error {
+	view := &problemPage{frame: frame{Title: http.StatusText(status), Root: root, Refresh: 10}, Message: message}
+	return r.write(w, status, "problem.html", view)
 }
 
 // problemPage shows an error.
 type problemPage struct {
 	frame
 	Message string
-}
-
-// rootPath returns the relative path from a page to the fleet's page.
-func rootPath(r *http.Request) string {
-	return "./" + strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
 }
 
 // moment is a time as pages show it.
@@ -216,16 +204,14 @@ func plural(n int, thing string) string {
 	return grouped(n) + " " + thing + "s"
 }
 
-// clip shortens text to at most that many runes.
-func clip(text string, runes int) string {
-	end := 0 // of what stays where the text is too long
-	for i := range text {
-		switch runes--; runes {
-		case 0:
-			end = i
-		case -1:
-			return strings.TrimRightFunc(text[:end], unicode.IsSpace) + "…"
-		}
+func clip(text string, runes int) string { return message.Clip(text, runes) }
+
+func firstN[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+
+// showEach converts each element.
+func showEach[T, S any](all []T, show func(T) S) (shown []S) {
+	for _, one := range all {
+		shown = append(shown, show(one))
 	}
-	return text
+	return shown
 }
