@@ -31,7 +31,8 @@ type Rule struct {
 	Cooldown time.Duration
 	// CooldownFactor multiplies the cooldown with each further ban. Defaults to Config.CooldownFactor.
 	CooldownFactor float64
-	// MaxCooldown is the longest cooldown. Defaults to Config.MaxCooldown, or to Cooldown if that is longer.
+	// MaxCooldown is the longest cooldown, and bounds the reset of a [Quota]. Defaults to Config.MaxCooldown, or to Cooldown if that
+	// is longer.
 	MaxCooldown time.Duration
 	// IgnoreRetryAfter makes the store ignore Report.RetryAfter. Defaults to false.
 	IgnoreRetryAfter bool
@@ -51,10 +52,13 @@ type Pace string
 
 const (
 	// PaceAuto lengthens the proxy's interval for the target, which reports of [OK] shorten again, down to Rule.Interval. The
-	// cooldown is a rest: Report.RetryAfter, or else 2 seconds, doubling with each refusal in a row, or as long as the target's last
-	// block. [Banned] rests only if the target has served the proxy, and neither Rule.Cooldown nor Config.CooldownWindow is set.
+	// cooldown is a rest: Report.RetryAfter, or else at most 2 seconds, doubling with each refusal in a row, or as long as the target's
+	// last block. [Banned] rests only if the target has served the proxy, and neither Rule.Cooldown nor Config.CooldownWindow is set.
+	//
+	// An outage lengthens no interval. Nor does a refusal without Report.Confirmed that looks like chance, unless it is the proxy's
+	// first. The store also keeps each proxy within Report.Quota, and within a learned limit on requests at once.
 	PaceAuto Pace = "auto"
-	// PaceFixed starts the same cooldown as a ban.
+	// PaceFixed starts the same cooldown as a ban, and ignores Report.Quota.
 	PaceFixed Pace = "fixed"
 )
 

@@ -14,15 +14,16 @@ const Other = "(other)"
 type Counts struct {
 	// Requests counts each request once, for the proxy of its last attempt.
 	Requests int64 `json:"requests"`
-	// Successes are the requests with the result [OK].
+	// Successes are the requests with the result [OK]. A gateway counts a page only if it has passed on all of it.
 	Successes int64 `json:"successes"`
 	// Tunneled are the successes in tunnels, where the answer may have been a ban.
 	Tunneled int64 `json:"tunneled"`
 	// Unserved are the requests with the result [NoProxy].
 	Unserved int64 `json:"unserved"`
-	// Retries are the attempts that another one has followed.
+	// Retries are the attempts that another one has followed, and the pages that were fetched again to tell an outage from bad URLs.
 	Retries int64 `json:"retries"`
-	// Bans and RateLimits are the reports of these outcomes.
+	// Bans and RateLimits are the refused attempts, whatever their cause, and the reports that clients have sent to a gateway.
+	// Status 403, 451 and block pages are bans; 429 and 503 are rate limits.
 	Bans       int64 `json:"bans"`
 	RateLimits int64 `json:"rateLimits"`
 	// Sent and Received are the bytes on the connections to proxies, with headers and handshakes.
