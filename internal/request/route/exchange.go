@@ -219,16 +219,22 @@ func (x *exchange) wasStale(err error) bool {
 	return closed && x.reused.Load() && mayShare(x.request) && x.stage.Load() == waiting && x.ctx.Err() == nil
 }
 
-func (x *exchange) readAhead() *Error {
-	resp, size := x.resp, x.route.rt.cfg.Buffer
-	if resp.StatusCode == http.StatusSwitchingProtocols {
-		return nil
-	}
+// headSize returns how many bytes of the body are read before the response is judged.
+func (x *exchange) headSize() int {
+	size := x.route.rt.cfg.Buffer
 	if x.mayQuote() {
 		size = max(size, blockpage.PeekSize)
 	}
-	if n := resp.ContentLength; resp.StatusCode >= http.StatusBadRequest && 0 < n && n < maxDrained { // a retry then leaves the connection usable
+	if n := x.resp.ContentLength; x.resp.StatusCode >= http.StatusBadRequest && 0 < n && n < maxDrained { // a retry then leaves the connection usable
 		size = max(size, maxDrained)
+	}
+	return size
+}
+
+func (x *exchange) readAhead() *Error {
+	resp, size := x.resp, x.headSize()
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		return nil
 	}
 	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
 		return x.peek()

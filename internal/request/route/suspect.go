@@ -10,25 +10,32 @@ import (
 
 // suspect describes the response if it may be a block page, and tells the rotation.
 func (x *exchange) suspect() traffic.Suspect {
-	r, a, pages := x.route, x.attempt, &x.route.rt.pages
-	var look blockpage.Look
-	switch to, err := x.resp.Location(); {
-	case x.sample != nil:
-		if body := x.sample.Bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
-			look = blockpage.LookAtPage(x.resp, body)
-		}
-	case err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && pages.MayLook():
-		look = blockpage.LookAtRedirect(x.resp.StatusCode, to)
-	case isPage(x.resp) && !isHTML(x.resp) && pages.MayLook(): // an ordinary answer
-	default:
+	r, a := x.route, x.attempt
+	look, ok := x.look()
+	if !ok {
 		return traffic.Suspect{}
 	}
-	suspect := pages.Add(blockpage.Request{Target: r.request.Target, Proxy: a.Proxy, URL: x.request.URL, Session: r.request.Session != ""}, look)
+	suspect := r.rt.pages.Add(blockpage.Request{Target: r.request.Target, Proxy: a.Proxy, URL: x.request.URL, Session: r.request.Session != ""}, look)
 	a.suspected = suspect != traffic.Suspect{}
 	if r.compares() && !a.Rotating && (a.suspected || r.follows == "") { // the page behind a suspected redirect is no good one
 		r.visit.Looked(a.Proxy, a.suspected)
 	}
 	return suspect
+}
+
+// look returns what the response looks like, which is zero for an ordinary answer. It reports whether the response counts at all.
+func (x *exchange) look() (_ blockpage.Look, ok bool) {
+	pages := &x.route.rt.pages
+	if x.sample != nil {
+		if body := x.sample.Bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
+			return blockpage.LookAtPage(x.resp, body), true
+		}
+		return blockpage.Look{}, true
+	}
+	if to, err := x.resp.Location(); err == nil && redirects(x.resp) && x.request.Method != http.MethodPost && pages.MayLook() {
+		return blockpage.LookAtRedirect(x.resp.StatusCode, to), true
+	}
+	return blockpage.Look{}, isPage(x.resp) && !isHTML(x.resp) && pages.MayLook()
 }
 
 // isPage reports whether a response is a success with content of its own.
