@@ -218,9 +218,9 @@ func testRunsKeepCooldowns(u *user) {
 	}
 }
 
-// The second run shows a pace although the site has not refused it.
+// The second run shows a pace although the site has not refused it. A block of all addresses would be an outage, which leaves none.
 func testRunsKeepPace(u *user) {
-	u.world.Sites.Limit(world.Host(0), world.Limit{Interval: time.Hour})
+	u.world.Sites.Limit(world.Host(0), world.Limit{Interval: 2 * time.Second})
 	j := u.startWhenHealthy(nil, "sh", "-c", `curl -s "$0" & until "$1" get targets -o json | grep -q learned; do sleep 0.1; done; kill $!`,
 		"https://"+world.Host(0)+"/[1-999]", string(u.program))
 	u.finish(j, 0)
