@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // request is one step of a case in testdata/cases.json.
@@ -22,6 +24,7 @@ type request struct {
 	AvoidFirst, AvoidLater *string
 }
 
+// The cases describe a fixed pace, under which a refusal is taken at its word.
 func TestCases(t *testing.T) {
 	var cases map[string][]request
 	data, err := os.ReadFile("testdata/cases.json")
@@ -38,10 +41,10 @@ func TestCases(t *testing.T) {
 				for i, r := range requests {
 					time.Sleep(time.Duration(r.After) * time.Second)
 					advice, reports := r.run(h)
-					check(t, i, "reports", reports, &r.Reports)
-					check(t, i, "once", advice.Once, r.Once)
-					check(t, i, "avoidFirst", strings.Join(advice.AvoidFirst, " "), r.AvoidFirst)
-					check(t, i, "avoidLater", strings.Join(advice.AvoidLater, " "), r.AvoidLater)
+					expect(t, i, "reports", reports, &r.Reports)
+					expect(t, i, "once", advice.Once, r.Once)
+					expect(t, i, "avoidFirst", strings.Join(advice.AvoidFirst, " "), r.AvoidFirst)
+					expect(t, i, "avoidLater", strings.Join(advice.AvoidLater, " "), r.AvoidLater)
 				}
 			})
 		})
@@ -50,14 +53,15 @@ func TestCases(t *testing.T) {
 
 func (r request) run(h *History) (Advice, string) {
 	target, _, _ := strings.Cut(r.URL, "/")
-	page := h.Visit(target, target, r.URL, Caller{})
-	advice := page.Advise()
+	visit := h.Visit(Place{Target: target, Host: target, URL: r.URL}, Caller{})
+	advice := visit.Advise()
 	var attempts []Attempt
 	for text := range strings.SplitSeq(r.Attempts, ", ") {
 		proxy, evidence, _ := strings.Cut(text, " ")
-		sent, _ := page.Begin(proxy, false)
-		attempts = append(attempts, Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Sent: sent})
-		attempts[len(attempts)-1].Past = page.Weigh(attempts)
+		a := Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Past: visit.Recall(proxy, false)}
+		number, _ := visit.Begin(proxy, a.Rotating)
+		a.Compared = visit.Weigh(Answer{Attempt: a, Number: number, Hard: true, Pacing: lease.Pacing{Fixed: true}}).Compared
+		attempts = append(attempts, a)
 	}
 	var reports []string
 	for i, fault := range Judge(attempts) {
@@ -65,11 +69,11 @@ func (r request) run(h *History) (Advice, string) {
 			reports = append(reports, attempts[i].Proxy+" "+string(fault))
 		}
 	}
-	page.Record(attempts)
+	visit.Record(attempts)
 	return advice, strings.Join(reports, ", ")
 }
 
-func check[T comparable](t *testing.T, request int, what string, got T, want *T) {
+func expect[T comparable](t *testing.T, request int, what string, got T, want *T) {
 	t.Helper()
 	if want != nil && got != *want {
 		t.Errorf("request %d: %s is %v, want %v", request, what, got, *want)
