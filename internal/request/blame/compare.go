@@ -10,6 +10,8 @@ import (
 const (
 	// maxPages is how many of a site's latest pages the comparisons know.
 	maxPages = 32
+	// othersPerRefusal is how many pages the other callers, hosts or paths must get for each refusal, so that those pass for chance.
+	othersPerRefusal = 4
 )
 
 // scope is what a site may limit instead of an address.
@@ -23,7 +25,7 @@ type page struct {
 
 // compare returns the refusals that are confirmed by news about one of them.
 func (s *site) compare(r *refusal, c *caller) []Refusal {
-	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfCaller(cluster) && !s.isOfSection(cluster) {
+	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
 		return s.confirmAll(cluster)
 	}
 	own := s.ownCluster(r.address, c)
@@ -37,9 +39,12 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	return s.confirm(own)
 }
 
+// hasLimit reports whether the site is asked at a pace that has lowered its refusals.
+func (s *site) hasLimit() bool { return s.paced && s.helped }
+
 // doubt returns how readily refusals are taken for a limit.
 func (s *site) doubt() limit.Doubt {
-	if s.paced && s.helped {
+	if s.hasLimit() {
 		return limit.Strong
 	}
 	return limit.Slight
@@ -60,7 +65,7 @@ func (s *site) cluster(counts func(*refusal) bool) []*refusal {
 }
 
 // isCleared reports whether the URL is not the cause of a refusal. A site with a pace and without bad URLs is believed.
-func (s *site) isCleared(r *refusal) bool { return r.cleared || s.paced && s.helped && !s.badURLs }
+func (s *site) isCleared(r *refusal) bool { return r.cleared || s.hasLimit() && !s.badURLs }
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance.
 func (s *site) ownCluster(a *address, c *caller) []*refusal {
@@ -70,14 +75,23 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 		doubt = limit.Strong // the fleet loses little if that is wrong
 	}
 	for i, first := range open {
-		// A request that was not repeated is compared with the caller's later ones.
-		compared := first.caller == c.name && (c.served > first.number[ofCaller] && c.servedBy != a || a.served == 0 && c.isStuck())
+		compared := c.compares(first)
 		counts := func(r *refusal) bool { return r.cleared || compared && !r.repeated && !r.shared }
 		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Excess(sample, before) > 1 && sample.Refusals > 1 {
 			return open[i:]
 		}
 	}
 	return nil
+}
+
+// compares reports whether the caller's later requests stand in for the retry of a refused one: they are served at another address,
+// or keep being refused at one that has never been served.
+func (c *caller) compares(r *refusal) bool {
+	if r.caller != c.name {
+		return false
+	}
+	servedElsewhere := c.served > r.number[ofCaller] && c.servedBy != r.address
+	return servedElsewhere || r.address.served == 0 && c.isStuck()
 }
 
 // isStuck reports whether a caller keeps being refused, and has too few addresses to compare, as a session has.
@@ -108,6 +122,11 @@ func (s *site) isOfSection(cluster []*refusal) bool {
 		s.singlesOut(cluster, len(s.pages)/3, func(x scope) digest { return x.path })
 }
 
+// isOfPart reports whether a cluster is that of one caller, host or path, so that it says nothing about the rest of the site.
+func (s *site) isOfPart(cluster []*refusal) bool {
+	return s.isOfCaller(cluster) || s.isOfSection(cluster)
+}
+
 // singlesOut reports whether the refusals of a cluster have one key, but for chance, while attempts with other keys are served.
 // least is how many of the latest pages must have other keys.
 func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest) bool {
@@ -120,7 +139,9 @@ func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest)
 		for _, p := range s.pages {
 			if key(p.scope) != key(suspect.scope) {
 				others++
-				served += min(max(p.number-since+1, 0), 1)
+				if p.number >= since {
+					served++
+				}
 			}
 		}
 		for _, r := range cluster {
@@ -128,7 +149,7 @@ func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest)
 				refused++
 			}
 		}
-		return others >= least && served > 4*refused
+		return others >= least && served > othersPerRefusal*refused
 	})
 }
 
@@ -153,7 +174,7 @@ func (s *site) isNoisy() bool {
 // countsDown reports whether a refusal names the time until a confirmed limit allows the next page. Such a time varies, unlike that
 // of a bad URL or of chance.
 func (s *site) countsDown(r *refusal) bool {
-	if !r.hard || r.repeated || r.RetryAfter == 0 || r.RetryAfter > 2*s.asked {
+	if r.Busy || r.repeated || r.RetryAfter == 0 || r.RetryAfter > 2*s.asked {
 		return false
 	}
 	return slices.ContainsFunc(s.refusals, func(other *refusal) bool {
@@ -164,22 +185,27 @@ func (s *site) countsDown(r *refusal) bool {
 // review compares the last confirmed cluster with the attempts since. Its refusals count as chance until slowing down has helped, so
 // a wrong confirmation makes the next one harder.
 func (s *site) review() {
+	if s.claimFrom == 0 {
+		return
+	}
 	claim := s.since(s.claimFrom-1, ofSite)
-	if s.claimFrom == 0 || len(claim) == 0 {
+	if len(s.since(s.confirmed, ofSite)) > 0 { // the refusals go on
+		s.claimFrom = 0
 		return
 	}
-	after := limit.Sample{Refusals: len(s.since(s.confirmed, ofSite)), Attempts: s.served - s.confirmed}
 	isClaimed := func(r *refusal) bool { return r.claimed && (r.cleared || !r.repeated) }
-	if after.Refusals == 0 && (after.Attempts <= 0 || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= 1) {
+	after := limit.Sample{Attempts: s.served - s.confirmed}
+	if after.Attempts <= 0 || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= 1 {
 		return
 	}
-	if s.claimFrom = 0; after.Refusals == 0 {
-		s.helped = true
-		for _, r := range claim {
-			r.claimed = false
-		}
+	s.claimFrom, s.helped = 0, true
+	for _, r := range claim {
+		r.claimed = false
 	}
 }
+
+// asksMore reports whether the Retry-After of a refusal is far beyond those of the site's limit, so that it may be that of the URL.
+func (s *site) asksMore(r *refusal) bool { return r.RetryAfter > max(2*s.asked, firstHold) }
 
 // confirm returns the refusals that are not reported yet, and makes the next attempt of each address a trial.
 func (s *site) confirm(refusals []*refusal) (all []Refusal) {
@@ -192,9 +218,8 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 		if r.reported {
 			continue
 		}
-		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
-		confirmed := r.report()
-		if !r.cleared && r.RetryAfter > max(2*s.asked, firstHold) { // it may be that of the URL
+		confirmed := r.confirm()
+		if !r.cleared && s.asksMore(r) {
 			confirmed.RetryAfter = 0
 		}
 		all = append(all, confirmed)
@@ -206,9 +231,29 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 func (s *site) clear(url digest) (cleared []*refusal) {
 	for _, r := range s.refusals {
 		if r.url == url && !r.cleared {
-			r.cleared, cleared = true, append(cleared, r)
-			s.badURLs = s.badURLs && slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
+			r.cleared = true
+			cleared = append(cleared, r)
 		}
 	}
+	if len(cleared) > 0 && s.badURLs {
+		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
+	}
 	return cleared
+}
+
+// noteRepeats compares a new refusal with the earlier ones of its URL.
+func (s *site) noteRepeats(r *refusal) {
+	for _, earlier := range s.refusals {
+		if earlier.url != r.url || earlier.cleared {
+			continue
+		}
+		r.repeated = true
+		if earlier.address == r.address {
+			continue
+		}
+		r.shared, earlier.shared = true, true
+		if !earlier.reported && s.served-earlier.number[ofSite] > maxPages/4 { // too many pages in between for a limit or an outage
+			s.badURLs = true
+		}
+	}
 }

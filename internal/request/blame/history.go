@@ -157,18 +157,7 @@ func (p Page) Record(attempts []Attempt) {
 	defer h.mu.Unlock()
 	h.requests++
 	url, t := h.urls.get(p.url, now), h.targets.get(p.target, now)
-	failures := 0
-	for _, a := range attempts {
-		switch e := a.Evidence; {
-		case e == Served:
-			url, t.served, t.failing = urlState{served: h.requests}, h.requests, false
-		case e == Redirected:
-			url.broken, t.failing = false, false
-		case e.Ambiguous():
-			failures++
-			url.broken, t.failing = url.broken || failures > 1, true
-		}
-	}
+	failures := tallyRequest(attempts, h.requests, &url, &t)
 	for i, fault := range Judge(attempts) {
 		switch a := attempts[i]; a.Evidence {
 		case Served:
@@ -183,6 +172,23 @@ func (p Page) Record(attempts []Attempt) {
 	h.targets.put(p.target, t, now)
 }
 
+// tallyRequest applies the attempts of a request to its URL and its target, and counts the failures that the URL may have caused.
+func tallyRequest(attempts []Attempt, request uint64, url *urlState, t *targetState) (failures int) {
+	for _, a := range attempts {
+		switch e := a.Evidence; {
+		case e == Served:
+			*url = urlState{served: request}
+			t.served, t.failing = request, false
+		case e == Redirected:
+			url.broken, t.failing = false, false
+		case e.Ambiguous():
+			failures++
+			url.broken, t.failing = url.broken || failures > 1, true
+		}
+	}
+	return failures
+}
+
 func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 	p.h.pairs.put(through{proxy, p.target}, pairState{served: true}, now)
 	p.h.fetched.put(through{proxy, p.url}, true, now)
@@ -193,7 +199,8 @@ func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *targetState, now time.Time) {
 	h, key := p.h, through{a.Proxy, p.target}
 	pair := h.pairs.get(key, now)
-	if pair.last = f; a.Evidence.blocks() {
+	pair.last = f
+	if a.Evidence.blocks() {
 		pair.forbidden = withLast(p.otherForbidden(pair, *t), f, bannedAfter)
 	} else if !f.shared && a.Evidence == Unanswered {
 		pair.unanswered++

@@ -83,8 +83,7 @@ func (c check) cause() cause {
 	return causeSite
 }
 
-// suspect starts a hold if refusals are too many for chance, before their URLs are cleared: a series of the site or of the caller, or
-// a cluster that is not yet known to be a limit.
+// suspect starts a hold if refusals are too many for chance, before their URLs are cleared.
 func (v *Visit) suspect(now time.Time) {
 	s, c := v.site, v.who
 	if c.hold != nil && c.hold.since < s.reopened {
@@ -93,15 +92,7 @@ func (v *Visit) suspect(now time.Time) {
 	if s.hold != nil || c.hold != nil {
 		return
 	}
-	refusals := s.longSeries(s.series(ofSite), ofSite)
-	if len(refusals) == 0 {
-		refusals = s.longSeries(c.series(ofCaller), ofCaller)
-	}
-	if len(refusals) == 0 && !(s.paced && s.helped) && !s.badURLs {
-		if refusals = s.cluster(func(*refusal) bool { return true }); len(refusals) > 0 && (s.isOfCaller(refusals) || s.isOfSection(refusals)) {
-			return
-		}
-	}
+	refusals := v.suspicious()
 	if len(refusals) == 0 {
 		return
 	}
@@ -117,16 +108,32 @@ func (v *Visit) suspect(now time.Time) {
 	}
 }
 
-// longSeries returns a series if it has too many different URLs for chance, or enough refusals that are confirmed already.
-func (s *site) longSeries(series []*refusal, l level) []*refusal {
-	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isForeign() })
-	if confirmed := sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isForeign() }); confirmed.Refusals >= confirmedSeries {
+// suspicious returns the refusals that justify a hold: a series of the site or of the caller, or a cluster that is not yet known to be
+// a limit.
+func (v *Visit) suspicious() []*refusal {
+	s := v.site
+	if series := s.series(ofSite); s.isLong(series, ofSite) {
 		return series
 	}
-	if sample.Refusals < 2 || limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite])) <= 1 {
+	if series := v.who.series(ofCaller); s.isLong(series, ofCaller) {
+		return series
+	}
+	if s.hasLimit() || s.badURLs {
 		return nil
 	}
-	return series
+	if cluster := s.cluster(func(*refusal) bool { return true }); len(cluster) > 0 && !s.isOfPart(cluster) {
+		return cluster
+	}
+	return nil
+}
+
+// isLong reports whether a series has too many different URLs for chance, or enough refusals that are confirmed already.
+func (s *site) isLong(series []*refusal, l level) bool {
+	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isForeign() }).Refusals >= confirmedSeries {
+		return true
+	}
+	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isForeign() })
+	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite])) > 1
 }
 
 // suspected returns the refusals of a hold.
@@ -170,10 +177,7 @@ func (v *Visit) mayCheck(h *hold, a Answer) bool {
 // settle applies the refusal of a request that has passed a hold. known is as in check.
 func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Time) Verdict {
 	s, series := v.site, h.suspected()
-	if len(series) == 0 {
-		return Verdict{Compared: true}
-	}
-	c := check{a.Evidence, countAddresses(series), l == ofCaller && s.served > h.hold.since, known}
+	c := check{Evidence: a.Evidence, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Known: known}
 	if known == None && h.hold.cause == causeSite {
 		c.Known = a.Evidence // as the known page was, or would be
 	}
@@ -186,44 +190,55 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 			h.excused, s.badURLs = now.Add(checkTime), true
 		}
 		h.hold = nil
+		return Verdict{}
 	case causeAddress:
 		h.hold = nil
-		return Verdict{Compared: true, Confirmed: s.confirm(series)}
+		return Verdict{Confirmed: s.confirm(series)}
 	default:
 		h.hold.cause = cause
-		return Verdict{Compared: true, Held: true, Confirmed: v.outage(h.hold, series, c, a, now)}
+		return Verdict{Held: true, Confirmed: v.prolong(h.hold, series, a, now)}
 	}
-	return Verdict{Compared: true}
 }
 
-// outage returns the reports for a series that goes on. The Retry-After of a 429 is obeyed by the caller if a key may have earned
-// it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
-func (v *Visit) outage(h *hold, series []*refusal, c check, a Answer, now time.Time) (all []Refusal) {
-	own := h.cause == causeCaller || v.Credentials && c.Addresses > 1
-	urls := sampleOf(series, ofSite, func(r *refusal) bool { return !r.repeated }).Refusals
-	if a.RetryAfter > 0 && urls > 1 && (own && a.Hard || a.Pacing.Fixed && !a.Hard) {
-		h.asked = now.Add(min(a.RetryAfter, a.maxWait()))
-		for _, r := range series { // a longer time may be that of a URL
-			if until := r.at.Add(r.RetryAfter); r.Evidence == a.Evidence && until.Before(h.asked) && now.Sub(r.at) < checkTime {
-				h.asked = until
-			}
-		}
+// prolong applies a series that goes on, and returns its reports. The Retry-After of a 429 is obeyed by the caller if a key may have
+// earned it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
+func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []Refusal {
+	ofKey := h.cause == causeCaller || v.Credentials && countAddresses(series) > 1
+	binding := ofKey && a.Hard || a.Pacing.Fixed && !a.Hard
+	if binding && a.RetryAfter > 0 && countURLs(series) > 1 {
+		h.asked = askedUntil(series, a, now)
 	}
-	if h.cause == causeCaller || own && a.Pacing.Fixed {
+	if h.cause == causeCaller || ofKey && a.Pacing.Fixed {
 		return nil
 	}
+	return v.site.confirmOutage(series, ofKey)
+}
+
+// askedUntil returns the earliest end of the Retry-After of an answer and of the latest like it. A later one may be that of a URL.
+func askedUntil(series []*refusal, a Answer, now time.Time) time.Time {
+	earliest := now.Add(min(a.RetryAfter, a.maxWait()))
+	for _, r := range series {
+		if until := r.at.Add(r.RetryAfter); r.Evidence == a.Evidence && until.Before(earliest) && now.Sub(r.at) < checkTime {
+			earliest = until
+		}
+	}
+	return earliest
+}
+
+// confirmOutage returns the refusals of a hold that are not reported yet. No address rests for the Retry-After of a key or of a 503.
+func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 	for _, r := range series {
 		if r.reported || r.isForeign() {
 			continue
 		}
-		r.reported, r.address.reported, r.address.settled = true, true, r.address.attempts
-		confirmed := r.report()
-		if own || !r.hard {
+		confirmed := r.confirm()
+		if ofKey || r.Busy {
 			confirmed.RetryAfter = 0
 		}
-		all, v.site.asked = append(all, confirmed), max(v.site.asked, confirmed.RetryAfter)
+		s.asked = max(s.asked, confirmed.RetryAfter)
+		all = append(all, confirmed)
 	}
-	v.site.settled = v.site.attempts
+	s.settled = s.attempts
 	return all
 }
 
@@ -233,11 +248,12 @@ func (v *Visit) release(a Answer, cleared bool) []Refusal {
 	if h == nil || a.Number[ofSite] <= h.hold.since {
 		return nil
 	}
-	s, series, ended := v.site, h.suspected(), h.hold
-	if h.hold = nil; l == ofSite {
+	s, series, cause := v.site, h.suspected(), h.hold.cause
+	h.hold = nil
+	if l == ofSite {
 		s.reopened = s.attempts
 	}
-	if !cleared || ended.cause != causeUnknown || len(series) == 0 || s.isOfCaller(series) || s.isOfSection(series) {
+	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
 	return s.confirmAll(series)

@@ -36,19 +36,22 @@ func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
 		c.compare(q, number)
 		c.remaining, c.proxy, c.number, c.arrived = q.Remaining, a.Proxy, number, v.who.attempts
 	}
-	c.answered, shared = max(c.answered, number), c.falls >= sharedAfter
+	c.answered = max(c.answered, number)
+	shared = c.falls >= sharedAfter
 	if !shared || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {
 		c.count = limit.Quota{}
 		return shared
 	}
-	if c.count.Note(q.Limit, q.Remaining, min(q.Reset, a.maxWait()), v.who.attempts-number, now); c.count.Left(now) < 0 {
+	c.count.Note(q.Limit, q.Remaining, min(q.Reset, a.maxWait()), v.who.attempts-number, now)
+	if c.count.Left(now) < 0 { // the site serves more than it states
 		c.count, c.next, c.disabled = limit.Quota{}, time.Time{}, now.Add(quotaTrust)
 	}
 	return true
 }
 
 // compare takes an answer through another proxy, whose request was sent after the last compared answer had arrived. A quota of the
-// caller has then fallen by about the attempts in between, unless it was renewed.
+// caller has then fallen by at least three quarters of the attempts in between, unless it was renewed. So one exception does not
+// undo a long series.
 func (c *callerQuota) compare(q lease.Quota, number int) {
 	between := number - c.number
 	switch fall := c.remaining - q.Remaining; {
@@ -77,7 +80,7 @@ func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
 	return 0
 }
 
-// refused notes a refusal.
+// refused notes a refusal. One beyond the quota shows that the site enforces it.
 func (c *callerQuota) refused(attempts int, now time.Time) {
 	if c.count.Limit > 0 && c.count.Left(now) < attempts-c.answered {
 		c.tested, c.next = now.Add(quotaTrust), c.count.Reset

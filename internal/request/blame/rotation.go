@@ -40,7 +40,8 @@ func (v *Visit) Looked(proxy string, suspected bool) {
 	if s.until == nil {
 		s.until = map[string]time.Time{}
 	}
-	if a.blockPages++; a.blockPages > 1 && now.Sub(s.good) < shunTime && len(s.until) < 2*maxSuspects {
+	a.blockPages++
+	if a.blockPages > 1 && now.Sub(s.good) < shunTime && len(s.until) < 2*maxSuspects {
 		s.until[proxy] = now.Add(shunTime)
 	}
 }

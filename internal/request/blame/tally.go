@@ -45,13 +45,19 @@ type refusal struct {
 	at      time.Time
 	address *address
 	stays   bool // its session should keep the address
-	hard    bool // its Retry-After is that of a 429
 
 	repeated bool // the URL was refused before, so that this refusal may show nothing new
 	shared   bool // another address has been refused the URL too
 	cleared  bool // the URL is not the cause
 	reported bool
 	claimed  bool // it is reported as part of a cluster, and slowing down has not helped yet
+}
+
+// confirm marks it as reported, makes the next attempt of its address a trial, and returns the report.
+func (r *refusal) confirm() Refusal {
+	r.reported = true
+	r.address.reported, r.address.settled = true, r.address.attempts
+	return r.report()
 }
 
 // report returns what the store is told. A session waits out a rate limit on its proxy.
@@ -122,7 +128,8 @@ func sampleOf(refusals []*refusal, l level, counts func(*refusal) bool) (s limit
 	for _, r := range refusals {
 		switch {
 		case counts(r):
-			if s.Refusals++; first == 0 {
+			s.Refusals++
+			if first == 0 {
 				first = r.number[l]
 			}
 			s.Attempts = r.number[l] - first + 1 - skipped
@@ -131,6 +138,11 @@ func sampleOf(refusals []*refusal, l level, counts func(*refusal) bool) (s limit
 		}
 	}
 	return s
+}
+
+// countURLs counts the refusals that are the first of their URL.
+func countURLs(refusals []*refusal) int {
+	return sampleOf(refusals, ofSite, func(r *refusal) bool { return !r.repeated }).Refusals
 }
 
 func countAddresses(refusals []*refusal) int {

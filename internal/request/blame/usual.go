@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -36,6 +37,11 @@ func (u *usual) add(took time.Duration) {
 		n := len(sorted)
 		u.median, u.tail = time.Duration(sorted[n/2])*time.Millisecond, time.Duration(sorted[n-1-n/50])*time.Millisecond
 	}
+}
+
+// smoothed returns the usual time of a proxy after an answer, which counts for a quarter. It is never 0, which stands for unknown.
+func smoothed(usual, took time.Duration) time.Duration {
+	return (3*cmp.Or(usual, took)+took)/4 + 1
 }
 
 // patience returns after what time an answer is late, or 0 if that is unknown. own is the usual time of the proxy, or 0.

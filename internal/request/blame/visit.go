@@ -11,27 +11,29 @@ import (
 // site is what a target has answered lately.
 type site struct {
 	holder
-	pages       []page // the latest
-	confirmed   int    // the value of attempts when a cluster of the whole site was last confirmed
-	claimFrom   int    // the number at which that cluster begins, until it is known whether slowing down has helped
-	helped      bool   // it has, at least once
-	paced       bool   // the last refusal came at a pace that a confirmed one has caused
-	badURLs     bool   // it has refused a URL at several addresses while it served others
+	pages    []page        // the latest
+	reopened int           // the value of attempts when a page has last ended its hold
+	asked    time.Duration // the longest Retry-After of late that was not that of a URL
+	badURLs  bool          // it has refused a URL at several addresses while it served others
+
+	// The last cluster of the whole site that was confirmed.
 	confirmedAt time.Time
-	reopened    int           // the same when its last hold has ended
-	asked       time.Duration // the last Retry-After that was not that of a URL
+	confirmed   int  // the number of the last attempt that was sent at the pace before it
+	claimFrom   int  // the number at which it begins, until it is known whether slowing down has helped
+	helped      bool // it has, at least once
+	paced       bool // the last refusal came at a pace that a confirmed one has caused
 
 	known            *Known // or nil
 	knownBy          digest // the client that has fetched it
 	knownAt, checked time.Time
-	checkRefused     bool // at that time
+	checkRefused     bool // the known page was refused when it was last checked
 
 	usual   usual
 	debts   debts
 	shunned shunned
 }
 
-// address is the same for one proxy.
+// address is what a target has answered one proxy lately.
 type address struct {
 	tally
 	reported   bool          // a refusal was confirmed, and no later attempt was served
@@ -39,7 +41,7 @@ type address struct {
 	blockPages int           // suspected ones in a row
 }
 
-// caller is the same for one caller.
+// caller is what a target has answered one caller lately.
 type caller struct {
 	holder
 	name     digest
@@ -91,6 +93,7 @@ func (h *History) Visit(p Place, c Caller) *Visit {
 	return v
 }
 
+// lock locks the history, and returns the time after any wait for that.
 func (h *History) lock() (now time.Time) {
 	h.mu.Lock()
 	return time.Now()
@@ -125,7 +128,8 @@ type Answer struct {
 	Pacing lease.Pacing
 	// Took is the time from having a connection to the header of the response.
 	Took time.Duration
-	// RetryAfter is the time that the site has asked to wait, or 0. Hard reports whether it is not that of a 503.
+	// RetryAfter is the time that the site has asked to wait, or 0. Hard reports whether the status is not 503, whose time is
+	// only a guess.
 	RetryAfter time.Duration
 	Hard       bool
 	// Body reports whether the request has a body, which the site may have judged.
@@ -136,8 +140,11 @@ type Answer struct {
 	Fallback, HasFallback bool
 }
 
+// defaultMaxWait is the default of MaxCooldown in [lease.Config].
+const defaultMaxWait = 6 * time.Hour
+
 // maxWait bounds what the headers of an answer may ask for.
-func (a Answer) maxWait() time.Duration { return cmp.Or(a.Pacing.MaxCooldown, 6*time.Hour) }
+func (a Answer) maxWait() time.Duration { return cmp.Or(a.Pacing.MaxCooldown, defaultMaxWait) }
 
 // Verdict is what follows from an answer.
 type Verdict struct {
@@ -161,35 +168,39 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	case a.Rotating, !a.Shed && !a.Evidence.Refuses():
 		return Verdict{}
 	}
-	r := v.addRefusal(a, now)
-	verdict := v.noteRefusal(r, a, now)
-	// Judge takes a refusal at its word under a fixed pace, and finds the proxies that never get through.
-	atItsWord := a.Pacing.Fixed && a.Evidence.Refuses() && !(v.Credentials && countAddresses(v.who.series(ofCaller)) > 2)
-	verdict.Compared = !atItsWord && !(r.Stranger && a.Evidence == Unanswered)
+	verdict := v.noteRefusal(v.addRefusal(a, now), a, now)
+	verdict.Compared = v.decides(a, now)
 	return verdict
 }
 
-func (v *Visit) notePage(a Answer, now time.Time) (confirmed []Refusal) {
+// decides reports whether the comparisons decide on a refusal. [Judge] finds the proxies that never get through, and takes a refusal
+// at its word under a fixed pace, unless it follows a key from address to address.
+func (v *Visit) decides(a Answer, now time.Time) bool {
+	if a.Evidence == Unanswered {
+		return v.address(a.Proxy, now).served > 0
+	}
+	if a.Pacing.Fixed && a.Evidence.Refuses() {
+		return v.Credentials && countAddresses(v.who.series(ofCaller)) > 2
+	}
+	return true
+}
+
+// notePage returns the refusals that a page confirms.
+func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	if !a.Body {
 		s.usual.add(a.Took)
-		at.usual = (3*cmp.Or(at.usual, a.Took)+a.Took)/4 + 1
+		at.usual = smoothed(at.usual, a.Took)
 	}
 	v.h.hosts.put(v.host, true, now)
-	if fetch(&v.h.clients, v.client, now).serve(v.target, now); a.Rotating {
+	fetch(&v.h.clients, v.client, now).serve(v.target, now)
+	if a.Rotating {
 		return nil
 	}
 	cleared := s.clear(v.url)
-	for _, r := range cleared {
-		if r.reported && r.hard && r.RetryAfter > max(2*s.asked, firstHold) && now.Sub(r.at) < r.RetryAfter/2 && s.hold == nil && v.who.hold == nil {
-			confirmed, s.asked = append(confirmed, r.Refusal), r.RetryAfter // it was reported without
-		}
-	}
+	confirmed := v.amend(cleared, now)
 	confirmed = append(confirmed, v.release(a, len(cleared) > 0)...)
-	at.reported = at.reported && a.Number[ofAddress] <= at.settled
-	s.served, at.served, v.who.served = max(s.served, a.Number[ofSite]), max(at.served, a.Number[ofAddress]), max(v.who.served, a.Number[ofCaller])
-	v.who.servedBy = at
-	s.pages = append(s.pages[max(0, len(s.pages)+1-maxPages):], page{v.scope, a.Number[ofSite]})
+	v.countPage(at, a.Number)
 	s.review()
 	for _, r := range cleared {
 		confirmed = append(confirmed, s.compare(r, v.who)...)
@@ -197,21 +208,46 @@ func (v *Visit) notePage(a Answer, now time.Time) (confirmed []Refusal) {
 	return confirmed
 }
 
+// amend returns the cleared refusals that were reported without their Retry-After, which is now known not to be that of the URL.
+func (v *Visit) amend(cleared []*refusal, now time.Time) (again []Refusal) {
+	s := v.site
+	if s.hold != nil || v.who.hold != nil {
+		return nil
+	}
+	for _, r := range cleared {
+		if r.reported && !r.Busy && s.asksMore(r) && now.Sub(r.at) < r.RetryAfter/2 {
+			s.asked = r.RetryAfter
+			again = append(again, r.report())
+		}
+	}
+	return again
+}
+
+// countPage adds a page to the tallies.
+func (v *Visit) countPage(at *address, n Number) {
+	s, c := v.site, v.who
+	if n[ofAddress] > at.settled { // it has passed its trial
+		at.reported = false
+	}
+	s.served = max(s.served, n[ofSite])
+	at.served = max(at.served, n[ofAddress])
+	c.served, c.servedBy = max(c.served, n[ofCaller]), at
+	s.pages = append(s.pages[max(0, len(s.pages)+1-maxPages):], page{v.scope, n[ofSite]})
+}
+
+// addRefusal adds a refusal to the tallies.
 func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
-		Refusal: Refusal{a.Proxy, a.Lease, a.Evidence, a.RetryAfter, at.served == 0, !a.Hard},
-		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, hard: a.Hard, cleared: a.Final && a.Evidence == Limited,
+		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: a.Evidence, RetryAfter: a.RetryAfter, Stranger: at.served == 0, Busy: !a.Hard},
+		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Evidence == Limited,
 	}
-	// A block may be over in seconds, and a login may not survive a move.
-	series := at.series(ofAddress)
-	r.stays = v.Session && v.Credentials && !r.Stranger && a.Evidence.blocks() && (len(series) == 0 || now.Sub(series[0].at) < maxHold)
-	for _, earlier := range s.refusals {
-		if earlier.url == v.url && !earlier.cleared && !a.Body {
-			other := earlier.address != at
-			r.repeated, r.shared, earlier.shared = true, r.shared || other, earlier.shared || other
-			s.badURLs = s.badURLs || other && s.served-earlier.number[ofSite] > maxPages/4 && !earlier.reported
-		}
+	if v.Session && v.Credentials && !r.Stranger && a.Evidence.blocks() { // a block may be over in seconds, and a login may not survive a move
+		series := at.series(ofAddress)
+		r.stays = len(series) == 0 || now.Sub(series[0].at) < maxHold
+	}
+	if !a.Body {
+		s.noteRepeats(r)
 	}
 	s.paced = a.Pacing.Interval > 0 && s.confirmed > 0
 	s.add(r, ofSite)
@@ -222,21 +258,20 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	return r
 }
 
+// noteRefusal compares a refusal, and may begin a hold.
 func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
 	s := v.site
 	if h, l := v.holding(); h != nil && a.Number[ofSite] > h.hold.since {
 		return v.notePassed(h, l, a, now)
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
-	if a.Pacing.Scout && !s.isNoisy() || s.countsDown(r) || r.address.reported && !excused && !(r.repeated && s.badURLs) || a.Number[ofSite] <= s.confirmed && !r.isForeign() {
+	if s.believes(r, a.Pacing.Scout, excused) {
 		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0 && !s.helped
 		verdict.Confirmed = s.confirm([]*refusal{r})
 	} else {
 		verdict.Confirmed = s.compare(r, v.who)
 	}
-	// Waiting would keep the request from a fallback proxy, which it gets once several addresses have failed it.
-	resorts := a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
-	if v.h.hosts.get(v.host, now) && !excused && !resorts {
+	if v.h.hosts.get(v.host, now) && !excused && !v.resorts(a) {
 		v.suspect(now)
 	}
 	h, _ := v.holding()
@@ -244,11 +279,28 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	return verdict
 }
 
+// believes reports whether a refusal needs no comparison, because it belongs to a limit that is confirmed already.
+func (s *site) believes(r *refusal, scout, excused bool) bool {
+	switch {
+	case scout && !s.isNoisy(), s.countsDown(r):
+		return true
+	case r.number[ofSite] <= s.confirmed && !r.isForeign(): // it was under way when its cluster was confirmed
+		return true
+	}
+	badURL := excused || r.repeated && s.badURLs
+	return r.address.reported && !badURL // the address has failed its trial
+}
+
+// resorts reports whether a hold would keep a request from a fallback proxy, which it gets once several addresses have failed it.
+func (v *Visit) resorts(a Answer) bool {
+	return a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
+}
+
 // notePassed applies the refusal of a request that has passed a hold.
 func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict {
 	s := v.site
 	switch {
-	case h.hold.checking:
+	case h.hold.checking: // another request is finding the cause
 	case !v.mayCheck(h.hold, a):
 		return v.settle(h, l, a, None, now)
 	case now.Sub(s.checked) >= checkTime:

@@ -23,11 +23,21 @@ func (v *Visit) Hold() Wait {
 		wait := v.who.quota.turn(v.who.attempts, now)
 		return Wait{For: wait, Asked: wait}
 	}
-	// The other sites have had no page for a while, or have had pages since the requests stopped waiting.
-	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target))
-	h.hold.crowding = h.hold.cause != causeUnknown && idle < checkTime/2 && (h.hold.crowding || idle > minPatience)
-	return Wait{h.hold.turn(slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url }), now), max(h.hold.asked.Sub(now), 0), h.hold.crowding}
+	v.noteCrowding(h.hold, now)
+	refused := slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url })
+	wait := h.hold.turn(refused, now)
+	return Wait{For: wait, Asked: max(h.hold.asked.Sub(now), 0), Crowding: h.hold.crowding}
 }
+
+// noteCrowding finds out whether a hold starves the client's other sites: these have had no page for a while, or have had pages since
+// its requests stopped waiting. After a longer pause the client has no other sites.
+func (v *Visit) noteCrowding(h *hold, now time.Time) {
+	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target))
+	h.crowding = h.cause != causeUnknown && idle < checkTime/2 && (h.crowding || idle > minPatience)
+}
+
+// patienceJitter says that the timeouts of one client differ by less than a tenth.
+const patienceJitter = 10
 
 // client is what a client has got from all targets.
 type client struct {
@@ -57,7 +67,8 @@ func (v *Visit) GaveUp(after time.Duration) {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
 	if c := fetch(&v.h.clients, v.client, now); after >= minPatience {
-		c.patience, c.steady = after, (after-c.patience).Abs() < after/10
+		c.steady = (after - c.patience).Abs() < after/patienceJitter
+		c.patience = after
 	}
 }
 
@@ -71,7 +82,7 @@ func (v *Visit) LastStart() (age, doubt time.Duration) {
 		return 0, 0
 	}
 	margin := min(2*v.site.usual.median, c.patience/4)
-	return c.patience - margin, margin + c.patience/10
+	return c.patience - margin, margin + c.patience/patienceJitter
 }
 
 // Bar keeps one URL from one proxy, because the site has answered with a rate limit.
