@@ -9,6 +9,8 @@ const (
 	rare = 2e-5
 	// memory is the number of earlier attempts that show how often a site refuses by chance.
 	memory = 256
+	// longest bounds the work for a sample, which may span millions of attempts. Only the first refusal of a longer one counts.
+	longest = 16 * memory
 	// leastAttempts keeps the first few attempts at a site from showing anything.
 	leastAttempts = 24
 	// mostChance is the largest share of refusals that is taken for chance.
@@ -28,31 +30,38 @@ const (
 	Strong Doubt = 1.5
 )
 
-// Excess returns how many times less likely a sample is than chance allows. A result above 1 shows a cause. The more refusals the site
-// has had before, the more it takes, because it has then had more occasions for a coincidence.
+// Excess returns how many times less likely a sample is than chance allows. A result above 1 shows a cause, and one below is not
+// exact. The more refusals the site has had before, the more it takes, because it has then had more occasions for a
+// coincidence.
 func (d Doubt) Excess(s, before Sample) float64 {
 	if s.Refusals == 0 {
 		return 0
 	}
 	occasions := float64(before.Refusals + 1)
-	return max(float64(d)/float64(max(before.Attempts, leastAttempts))/occasions/occasions, rare) / byChance(s, before)
+	allowed := max(float64(d)/float64(max(before.Attempts, leastAttempts))/occasions/occasions, rare)
+	return allowed / byChance(s, before, allowed)
 }
 
-// byChance returns how likely so many refusals come within so few attempts, from a refusal on, if the site refuses at random.
-func byChance(s, before Sample) float64 {
+// byChance returns how likely so many refusals come within so few attempts, from a refusal on, if the site refuses at random. A result
+// above enough is only a lower bound.
+func byChance(s, before Sample, enough float64) float64 {
 	// The share of refusals is known only roughly. Without earlier attempts it is taken for mostChance, and it is never above that.
 	a, b := float64(before.Refusals)+1, float64(before.Attempts-before.Refusals)+1/mostChance-1
-	const certain = 1e6
-	return min(within(s, a, b), within(s, certain*mostChance, certain*(1-mostChance)))
+	const certain = 1e6 // so many attempts leave no doubt about a share
+	return min(within(s, a, b, enough), within(s, certain*mostChance, certain*(1-mostChance), enough))
 }
 
-// within sums the beta negative binomial distribution: the share of refusals is like that among a refusals and b pages.
-func within(s Sample, a, b float64) (sum float64) {
+// within sums the beta negative binomial distribution: the share of refusals is like that among a refusals and b pages. It stops
+// above enough.
+func within(s Sample, a, b, enough float64) (sum float64) {
+	if s.Attempts > longest {
+		return a / (a + b) // the sum of all terms, which is the chance of the first refusal
+	}
 	n, p := float64(s.Refusals), 1.0
 	for i := range s.Refusals {
 		p *= (a + float64(i)) / (a + b + float64(i))
 	}
-	for pages := range s.Attempts - s.Refusals + 1 {
+	for pages := 0; pages <= s.Attempts-s.Refusals && sum <= enough; pages++ {
 		k := float64(pages)
 		sum += p
 		p *= (n - 1 + k) / (k + 1) * (b + k) / (a + b + n + k)

@@ -43,7 +43,7 @@ func (q *Quota) Interval(underWay int, now time.Time) time.Duration {
 		until = q.Window
 	}
 	switch {
-	case q.Limit == 0, 2*left > q.Limit:
+	case q.Limit == 0, left > q.Limit/2:
 		return 0
 	case left <= 0:
 		return until

@@ -106,12 +106,16 @@ type Past struct {
 func Judge(attempts []Attempt) []lease.Outcome {
 	faults := make([]lease.Outcome, len(attempts))
 	for i, a := range attempts {
-		outdone := a.Past.Outdone || slices.ContainsFunc(attempts, func(other Attempt) bool {
-			return other.Evidence.Succeeded() && other.Proxy != a.Proxy
-		})
-		faults[i] = a.fault(outdone)
+		faults[i] = a.faultAmong(attempts)
 	}
 	return faults
+}
+
+// faultAmong judges one of the attempts of a request.
+func (a Attempt) faultAmong(attempts []Attempt) lease.Outcome {
+	return a.fault(a.Past.Outdone || slices.ContainsFunc(attempts, func(other Attempt) bool {
+		return other.Evidence.Succeeded() && other.Proxy != a.Proxy
+	}))
 }
 
 // fault judges one attempt, given whether another proxy has succeeded with the same URL.

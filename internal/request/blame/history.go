@@ -158,12 +158,12 @@ func (p Page) Record(attempts []Attempt) {
 	h.requests++
 	url, t := h.urls.get(p.url, now), h.targets.get(p.target, now)
 	failures := tallyRequest(attempts, h.requests, &url, &t)
-	for i, fault := range Judge(attempts) {
-		switch a := attempts[i]; a.Evidence {
+	for _, a := range attempts {
+		switch a.Evidence {
 		case Served:
 			p.recordSuccess(a.Proxy, &t, now)
 		case Forbidden, Challenged, Unanswered, Limited:
-			p.recordFailure(a, fault, failure{p.url, h.requests, url.broken}, &t, now)
+			p.recordFailure(a, a.faultAmong(attempts), failure{p.url, h.requests, url.broken}, &t, now)
 		}
 	}
 	if !url.broken || failures > 1 { // single attempts do not postpone the next comparison

@@ -87,10 +87,7 @@ type tally struct {
 }
 
 func (t *tally) add(r *refusal, l level) {
-	i := len(t.refusals)
-	for i > 0 && t.refusals[i-1].number[l] > r.number[l] {
-		i--
-	}
+	i := len(t.refusals) - len(t.since(r.number[l], l))
 	t.refusals = slices.Insert(t.refusals, i, r)
 	if n := len(t.refusals); n > maxRefusals || l != ofSite && n > maxRefusals/4 {
 		t.forgotten = t.refusals[0].number[l]
@@ -100,9 +97,9 @@ func (t *tally) add(r *refusal, l level) {
 
 // since returns the refusals after an attempt.
 func (t *tally) since(number int, l level) []*refusal {
-	i := slices.IndexFunc(t.refusals, func(r *refusal) bool { return r.number[l] > number })
-	if i < 0 {
-		return nil
+	i := len(t.refusals)
+	for i > 0 && t.refusals[i-1].number[l] > number { // from the end, because there are mostly none
+		i--
 	}
 	return t.refusals[i:]
 }

@@ -17,6 +17,8 @@ const (
 	exitPatience = 3 * time.Second
 	// The usual time is known after minSamples answers, and follows the last maxSamples.
 	minSamples, maxSamples = 8, 128
+	// One in tailShare answers is slower than the tail.
+	tailShare = 50
 )
 
 // usual is the time that a target takes to answer.
@@ -31,12 +33,15 @@ func (u *usual) add(took time.Duration) {
 		u.millis = append(u.millis, 0)
 	}
 	u.millis[u.count%maxSamples] = uint16(min(took.Milliseconds()+1, math.MaxUint16))
-	if u.count++; u.count%minSamples == 0 {
-		sorted := slices.Clone(u.millis)
-		slices.Sort(sorted)
-		n := len(sorted)
-		u.median, u.tail = time.Duration(sorted[n/2])*time.Millisecond, time.Duration(sorted[n-1-n/50])*time.Millisecond
+	u.count++
+	if u.count%minSamples != 0 {
+		return
 	}
+	var buffer [maxSamples]uint16
+	n := copy(buffer[:], u.millis)
+	slices.Sort(buffer[:n])
+	u.median = time.Duration(buffer[n/2]) * time.Millisecond
+	u.tail = time.Duration(buffer[n-1-n/tailShare]) * time.Millisecond
 }
 
 // smoothed returns the usual time of a proxy after an answer, which counts for a quarter. It is never 0, which stands for unknown.

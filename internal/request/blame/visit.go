@@ -232,7 +232,10 @@ func (v *Visit) countPage(at *address, n Number) {
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
-	s.pages = append(s.pages[max(0, len(s.pages)+1-maxPages):], page{v.scope, n[ofSite]})
+	if len(s.pages) == maxPages {
+		s.pages = slices.Delete(s.pages, 0, 1)
+	}
+	s.pages = append(s.pages, page{v.scope, n[ofSite]})
 }
 
 // addRefusal adds a refusal to the tallies.
