@@ -28,6 +28,7 @@ type History struct {
 	fetched   recent[through, bool]      // by URL
 	unreached recent[string, []digest]   // targets by proxy
 
+	lastSite  digest // the id of the newest site
 	sites     recent[digest, *site]
 	addresses recent[through, *address]
 	callers   recent[digest, *caller]

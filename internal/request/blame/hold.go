@@ -28,10 +28,11 @@ type Known struct {
 
 // hold keeps back the requests of a caller, or of all, after a series of refusals. The requests that pass it find the cause.
 type hold struct {
-	host     digest // or 0 for all
-	first    int    // the number of its first refusal at the site
-	since    int    // the number of the last attempt at the site before it
-	began    time.Time
+	host     digest    // or 0 for all
+	first    int       // the number of its first refusal at the site
+	since    int       // the number of the last attempt at the site before it
+	began    time.Time // the time of its first refusal
+	started  time.Time // since when it keeps requests back
 	next     time.Time // when a request may pass
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
@@ -89,6 +90,8 @@ func (v *Visit) suspect(now time.Time) {
 	if c.hold != nil && c.hold.since < s.reopened {
 		c.hold = nil
 	}
+	s.dropAbandoned(v.host, now)
+	c.dropAbandoned(v.host, now)
 	if s.hold != nil || c.hold != nil {
 		return
 	}
@@ -97,7 +100,7 @@ func (v *Visit) suspect(now time.Time) {
 		return
 	}
 	first := refusals[0]
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: first.at, next: now.Add(firstHold)}
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: first.at, started: now, next: now.Add(firstHold)}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
 		h.host = 0
 	}
@@ -105,6 +108,13 @@ func (v *Visit) suspect(now time.Time) {
 		s.hold = h
 	} else {
 		c.hold = h
+	}
+}
+
+// dropAbandoned ends the hold of another host that the crawl has left. No page would ever end it, and it stands in the way of a new one.
+func (h *holder) dropAbandoned(host digest, now time.Time) {
+	if h.hold != nil && !h.hold.covers(host) && now.Sub(h.hold.next) > maxHold && now.After(h.hold.asked) {
+		h.hold = nil
 	}
 }
 
@@ -249,12 +259,17 @@ func (v *Visit) release(a Answer, cleared bool) []Refusal {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause
-	h.hold = nil
-	if l == ofSite {
-		s.reopened = s.attempts
-	}
+	v.reopen(h, l)
 	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
 	return s.confirmAll(series)
+}
+
+// reopen ends a hold because of a page. That of the site takes those of its callers with it.
+func (v *Visit) reopen(h *holder, l level) {
+	h.hold = nil
+	if l == ofSite {
+		v.site.reopened = v.site.attempts
+	}
 }

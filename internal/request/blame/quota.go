@@ -69,6 +69,10 @@ func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
 	if c.count.Limit == 0 {
 		return 0
 	}
+	if now.Sub(c.count.Reset) > max(c.count.Window, longPatience) { // no page has stated it for a whole window
+		c.count, c.next = limit.Quota{}, time.Time{}
+		return 0
+	}
 	if now.Before(c.next) {
 		return c.next.Sub(now)
 	}

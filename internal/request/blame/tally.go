@@ -90,7 +90,7 @@ func (t *tally) add(r *refusal, l level) {
 	i := len(t.refusals) - len(t.since(r.number[l], l))
 	t.refusals = slices.Insert(t.refusals, i, r)
 	if n := len(t.refusals); n > maxRefusals || l != ofSite && n > maxRefusals/4 {
-		t.forgotten = t.refusals[0].number[l]
+		t.forgotten = max(t.forgotten, t.refusals[0].number[l])
 		t.refusals = slices.Delete(t.refusals, 0, 1)
 	}
 }

@@ -11,6 +11,9 @@ import (
 // site is what a target has answered lately.
 type site struct {
 	holder
+	// id is part of the keys of its addresses and callers. They hold numbers of its attempts, so they must be forgotten with it.
+	id digest
+
 	pages    []page        // the latest
 	reopened int           // the value of attempts when a page has last ended its hold
 	asked    time.Duration // the longest Retry-After of late that was not that of a URL
@@ -79,6 +82,7 @@ type Visit struct {
 	client digest
 	site   *site
 	who    *caller
+	checks *hold // for which it fetches the known page, or nil
 }
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
@@ -88,7 +92,12 @@ func (h *History) Visit(p Place, c Caller) *Visit {
 	v.Page = Page{h, h.digest(p.Target), h.digest(p.URL) ^ v.caller}
 	now := h.lock()
 	defer h.mu.Unlock()
-	v.site, v.who = fetch(&h.sites, v.target, now), fetch(&h.callers, v.caller, now)
+	v.site = fetch(&h.sites, v.target, now)
+	if v.site.id == 0 {
+		h.lastSite++
+		v.site.id = h.lastSite
+	}
+	v.who = fetch(&h.callers, v.caller^v.site.id, now)
 	v.who.name = v.caller
 	return v
 }
@@ -100,7 +109,7 @@ func (h *History) lock() (now time.Time) {
 }
 
 func (v *Visit) address(proxy string, now time.Time) *address {
-	return fetch(&v.h.addresses, through{proxy, v.target}, now)
+	return fetch(&v.h.addresses, through{proxy, v.site.id}, now)
 }
 
 // Begin numbers an attempt, and returns the time after which it is late, or 0 if that is unknown.
@@ -194,7 +203,10 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	}
 	v.h.hosts.put(v.host, true, now)
 	fetch(&v.h.clients, v.client, now).serve(v.target, now)
-	if a.Rotating {
+	if a.Rotating { // it has no number, and confirms nothing. But it may be the only proxy that is left to end a hold.
+		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
+			v.reopen(h, l)
+		}
 		return nil
 	}
 	cleared := s.clear(v.url)
@@ -307,7 +319,7 @@ func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict 
 	case !v.mayCheck(h.hold, a):
 		return v.settle(h, l, a, None, now)
 	case now.Sub(s.checked) >= checkTime:
-		s.checked, h.hold.checking = now, true
+		s.checked, h.hold.checking, v.checks = now, true, h.hold
 		return Verdict{Held: true, Check: s.known}
 	case h.hold.cause != causeUnknown, s.checkRefused:
 		h.hold.cause = cmp.Or(h.hold.cause, causeSite)
@@ -316,19 +328,28 @@ func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict 
 	return Verdict{Held: true}
 }
 
-// Checked takes the answer to Verdict.Check, which is None if the page could not be asked for.
-func (v *Visit) Checked(a Answer, known Evidence) Verdict {
+// Checked takes the answer to Verdict.Check, which is None if the page could not be asked for. Its verdict replaces that of
+// [Visit.Weigh].
+func (v *Visit) Checked(a Answer, known Evidence) (verdict Verdict) {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
-	h, l := v.holding()
-	if h == nil {
-		return Verdict{}
-	}
 	if v.Credentials && known == Forbidden { // the site is up, and wants the login
 		known = Served
 	}
-	h.hold.checking, v.site.checkRefused = false, known != None && !known.Succeeded()
-	return v.settle(h, l, a, known, now)
+	checked := v.checks
+	if checked != nil {
+		checked.checking, v.checks = false, nil
+	}
+	v.site.checkRefused = known != None && !known.Succeeded()
+	switch h, l := v.holding(); {
+	case h == nil:
+	case h.hold == checked:
+		verdict = v.settle(h, l, a, known, now)
+	default: // another hold has begun meanwhile, which the request has not passed
+		verdict.Held = true
+	}
+	verdict.Compared = v.decides(a, now)
+	return verdict
 }
 
 // WantsKnown reports whether the site's known page should be renewed.
