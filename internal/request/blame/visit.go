@@ -177,6 +177,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	case a.Rotating, !a.Shed && !a.Evidence.Refuses():
 		return Verdict{}
 	}
+	a.RetryAfter = min(a.RetryAfter, a.maxWait()) // or one absurd time would be the measure for all later ones
 	verdict := v.noteRefusal(v.addRefusal(a, now), a, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict

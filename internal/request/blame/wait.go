@@ -91,10 +91,11 @@ type Bar struct {
 	Until time.Time
 }
 
+// bar obeys the Retry-After of a rate limit at once for its URL at its address, whatever the cause turns out to be.
 func (v *Visit) bar(a Answer, now time.Time) {
 	if a.Evidence == Limited && a.Hard && a.RetryAfter > 0 {
 		bars := slices.DeleteFunc(slices.Clone(v.h.bars.get(v.url, now)), func(b Bar) bool { return b.Proxy == a.Proxy })
-		v.h.bars.put(v.url, withLast(bars, Bar{a.Proxy, now.Add(min(a.RetryAfter, a.maxWait()))}, maxSuspects/2), now)
+		v.h.bars.put(v.url, withLast(bars, Bar{a.Proxy, now.Add(a.RetryAfter)}, maxSuspects/2), now)
 	}
 }
 
