@@ -93,7 +93,12 @@ func (r Refusals) Cluster(after int, d Doubt) (first int) {
 			continue
 		}
 		s := Sample{len(r.Numbers) - i, r.Numbers[len(r.Numbers)-1] - number + 1}
-		if excess := d.Excess(s, r.Before(number)); excess > most {
+		before := r.Before(number)
+		// What is left of a forgotten past looks like a site's first attempts, and would give chance a new try with each refusal.
+		if r.Forgotten > 0 && before.Attempts < min(s.Attempts, memory) {
+			continue
+		}
+		if excess := d.Excess(s, before); excess > most {
 			first, most = number, excess
 		}
 	}

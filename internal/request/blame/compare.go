@@ -69,7 +69,7 @@ func (s *site) isCleared(r *refusal) bool { return r.cleared || s.hasLimit() && 
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance.
 func (s *site) ownCluster(a *address, c *caller) []*refusal {
-	before := s.numbers(func(r *refusal) bool { return r.address != a && r.isChance() }).Before(s.served + 1)
+	before := s.besides(a)
 	open, doubt := a.since(a.settled, ofAddress), s.doubt()
 	if a.served == 0 {
 		doubt = limit.Strong // the fleet loses little if that is wrong
@@ -82,6 +82,15 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 		}
 	}
 	return nil
+}
+
+// besides returns how often the other addresses are refused by chance. The attempts of the address must not pass for their pages, or
+// else each address of a small fleet would seem to be refused more often than the rest.
+func (s *site) besides(a *address) limit.Sample {
+	others := s.numbers(func(r *refusal) bool { return r.address != a && r.isChance() }).Before(s.served + 1)
+	own := others.Attempts * a.attempts / max(s.attempts, 1)
+	others.Attempts = max(others.Attempts-own, others.Refusals)
+	return others
 }
 
 // compares reports whether the caller's later requests stand in for the retry of a refused one: they are served at another address,
