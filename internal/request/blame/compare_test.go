@@ -1,0 +1,138 @@
+package blame
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+// No test of significance is always right: about one in six crawls of this length has a refusal confirmed.
+func TestChanceRarelyConfirms(t *testing.T) {
+	const crawls, requests = 20, 1000
+	statuses := []string{"403", "429", "429/5s", "503"}
+	for _, percent := range []int{2, 5, 10, 20} {
+		misled := 0
+		for seed := range crawls {
+			inCrawl(t, func(_ *testing.T, c *crawl) {
+				random := rand.New(rand.NewPCG(uint64(seed), uint64(percent)))
+				for range requests {
+					line := "*200"
+					for random.IntN(100) < percent {
+						line = "*" + statuses[seed%len(statuses)] + " " + line
+					}
+					if strings.Contains(c.step(line), ":") {
+						misled++
+						return
+					}
+				}
+			})
+		}
+		if misled > crawls/4 {
+			t.Errorf("with %d refusals in 100, %d of %d crawls have a confirmed one", percent, misled, crawls)
+		}
+	}
+}
+
+func TestBadURLs(t *testing.T) {
+	runScripts(t, map[string]script{
+		"one refusal":          warm + "a429 b200\n50x *200",
+		"one URL everywhere":   warm + "a403 b403 c403 d403\n50x *200",
+		"one URL many times":   warm + "20x /private *429/1m\n50x *200",
+		"errors are not shed":  warm + "30x *500",
+		"a rotating proxy":     warm + "30x R429 R200",
+		"a site without pages": "30x *403 *403",
+		"now and then":         warm + script(strings.Repeat("*429 *429 *429\n30x *200\n", 10)),
+		"a run, and the known page is served": warm + `known=200
+			a403
+			b403 = held
+			c403 = wait/1.25s check
+			30x *403
+			50x *200`,
+		"a run of 403 without a known page": warm + `a403
+			b403 = held
+			c403 = wait/1.25s
+			30x *403`,
+		"a run that ends by itself": warm + `a429
+			b429 = held
+			c200 = wait/1.25s
+			50x *200`,
+	})
+}
+
+func TestClusters(t *testing.T) {
+	runScripts(t, map[string]script{
+		"one address": warm + `a429 b200
+			a429 c200 = a:limited a:limited
+			50x b200`,
+		"all addresses": warm + `/1 a429
+			/2 b429 = held
+			/1 c200 = wait/1s a:limited b:limited
+			50x *200`,
+		"a confirmed address is on trial until it is served": warm + `/1 a429
+			b429 = held
+			/1 c200 = ...
+			+2s 100x c200
+			b200
+			a429 = a:limited`,
+		"a limit is believed once the pace has helped": warm + `/1 a429
+			b429 = held
+			/1 c200 = ...
+			paced +2s 300x *200
+			d429 = d:limited`,
+		"a stranger": warm + `e403 a200
+			e403 b200 = e:forbidden e:forbidden
+			50x *200`,
+		"strangers hold nobody": warm + "e403\nf403\ng403\nh403\ni403\na200",
+		"a session keeps its proxy during a short block": warm + `@ann key session a200
+			@ann key session a403
+			@ann key session a403 = held
+			@ann key session a403 = wait/1.25s a:limited a:limited a:limited`,
+	})
+}
+
+func TestPartsOfASite(t *testing.T) {
+	for _, part := range []string{"@ann key", "host=api", "dir=search"} {
+		t.Run(part, func(t *testing.T) {
+			inCrawl(t, func(t *testing.T, c *crawl) {
+				for range 50 {
+					c.run(script("3x *200\n" + part + " *200"))
+				}
+				for i := range 30 {
+					if events := c.step(fmt.Sprintf("%s /%d *429", part, i)); strings.Contains(events, ":") {
+						t.Fatalf("refusal %d is blamed on an address: %s", i, events)
+					}
+					c.run("3x *200")
+					if events := c.step(fmt.Sprintf("%s /%d *200", part, i)); strings.Contains(events, ":") {
+						t.Fatalf("retry %d is blamed on an address: %s", i, events)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestWhoDecides(t *testing.T) {
+	for _, test := range []struct {
+		past     script
+		attempt  string
+		compared bool
+	}{
+		{"a200", "a429", true},
+		{"a200", "a403", true},
+		{"a200", "a0", true},
+		{"a200", "b0", false},
+		{"a200", "a500", false},
+		{"R200", "R429", false},
+		{"fixed a200", "a429", false},
+		{"fixed a200", "a503", true},
+	} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			c.run(test.past)
+			v := c.visit("")
+			if got := v.Weigh(c.begin(v, test.attempt)).Compared; got != test.compared {
+				t.Errorf("%s after %s: Compared is %v", test.attempt, test.past, got)
+			}
+		})
+	}
+}

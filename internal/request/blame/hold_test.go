@@ -1,0 +1,159 @@
+package blame
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+)
+
+func TestCause(t *testing.T) {
+	for name, test := range map[string]struct {
+		check check
+		want  cause
+	}{
+		"the known page is served":        {check{Limited, 1, true, Served}, causeURLs},
+		"the known page redirects":        {check{SiteError, 3, false, Redirected}, causeURLs},
+		"the known page is refused":       {check{Forbidden, 3, false, Forbidden}, causeSite},
+		"403 without a known page":        {check{Forbidden, 3, false, None}, causeURLs},
+		"429 without a known page":        {check{Limited, 3, false, None}, causeSite},
+		"503 without a known page":        {check{SiteError, 3, false, None}, causeSite},
+		"403 at one address":              {check{Forbidden, 1, false, None}, causeAddress},
+		"429 at the only address":         {check{Limited, 1, false, None}, causeSite},
+		"429 at one address among others": {check{Limited, 1, true, None}, causeAddress},
+		"429 of one caller":               {check{Limited, 3, true, None}, causeCaller},
+		"403 of one caller":               {check{Forbidden, 3, true, Forbidden}, causeURLs},
+	} {
+		if got := test.check.cause(); got != test.want {
+			t.Errorf("%s: the cause is %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestOutage(t *testing.T) {
+	for _, status := range []string{"503", "503/1h", "429", "403", "0"} {
+		t.Run(status, func(t *testing.T) {
+			inCrawl(t, func(t *testing.T, c *crawl) {
+				began := time.Now()
+				c.run(warm + script("known="+status[:min(3, len(status))]+"\n3x *"+status+" = ..."))
+				for last := time.Now(); time.Since(began) < 10*time.Minute; last = time.Now() {
+					c.step("*" + status)
+					want := min(max(last.Sub(began)/4, time.Second), 30*time.Second)
+					if turn := time.Since(last); (turn - want).Abs() > 100*time.Millisecond {
+						t.Fatalf("after %v a turn takes %v, want %v", last.Sub(began), turn, want)
+					}
+				}
+				c.run("*200 = wait/30s\n50x *200")
+			})
+		})
+	}
+}
+
+func TestOneRequestTakesATurn(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.run(warm + "3x *503 = ...\n+1m")
+		if first, second := c.visit("").Hold(), c.visit("").Hold(); first.For != 0 || second.For == 0 {
+			t.Errorf("they wait %v and %v", first.For, second.For)
+		}
+	})
+}
+
+func TestHolds(t *testing.T) {
+	runScripts(t, map[string]script{
+		"other hosts go on": warm + `3x *503 = ...
+			10x host=img *200`,
+		"a page through a rotating proxy ends it": warm + `3x *503 = ...
+			R200 = wait/1s
+			10x R200`,
+		"a host that the crawl has left keeps no other from a hold": warm + `3x *503 = ...
+			+1m 300x host=img *200
+			host=img a503
+			host=img b503 = held`,
+	})
+}
+
+func TestRetryAfter(t *testing.T) {
+	runScripts(t, map[string]script{
+		"of a URL": warm + "a429/1h b429/1h c429/1h\n50x *200",
+		"of addresses": warm + `/1 a429/30s
+			b429/30s = held
+			/1 c200 = wait/1s a:limited/30s b:limited/30s`,
+		"of a URL within a cluster": warm + `/1 a429/2s
+			/2 b429/1h = held
+			/1 c200 = wait/1s a:limited/2s b:limited
+			/2 d200 = b:limited/1h0m0s`,
+		"is bounded": warm + `max=1m /1 a429/2000000h
+			b429/2000000h = held
+			/1 c200 = wait/1s a:limited/1m0s b:limited/1m0s`,
+		"of a key": warm + `@ann key a429/1m
+			@ann key b429/1m = held
+			10x *200
+			@ann key c429/1m = wait/1.24s held
+			10x *200
+			@ann key d200 = wait/58.74s
+			10x @ann key *200`,
+		"of a 503 is a guess": warm + `2x *503/1m = held
+			c503/1m = wait/1.25s a:limited b:limited c:limited held
+			d200 = wait/1s`,
+		"of a 503 holds under a fixed pace": warm + `fixed 3x *503/1m = ...
+			d200 = wait/58.75s`,
+	})
+}
+
+func TestBars(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.run("max=1m /1 a429/5s b429 c503/5s d429/1h a429/9s")
+		now := time.Now()
+		want := []Bar{{"d", now.Add(time.Minute - time.Millisecond)}, {"a", now.Add(9 * time.Second)}}
+		if got := c.visit("/1").Bars(); !slices.Equal(got, want) {
+			t.Errorf("the bars are %v, want %v", got, want)
+		}
+		if got := c.visit("/2").Bars(); got != nil {
+			t.Errorf("another URL has the bars %v", got)
+		}
+	})
+}
+
+func TestCheckEndsWhileAnotherHoldBegins(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.run(warm + "known=200\n2x *503 = held")
+		v := c.visit("")
+		awaitTurn(v)
+		a := c.begin(v, "c503")
+		if v.Weigh(a).Check == nil {
+			t.Fatal("the known page is not fetched")
+		}
+		c.run("@ann d503 = held")
+		if verdict := v.Checked(a, Served); !verdict.Held {
+			t.Error("the check has ended a hold that its request has not passed")
+		}
+		c.run("+10s *503 = check\n+10s *503 = check\n10x *503")
+	})
+}
+
+func TestHoldIsForgottenWithItsSite(t *testing.T) {
+	inCrawl(t, func(_ *testing.T, c *crawl) {
+		c.run(warm + "3x *503 = ...")
+		for i := range 2 * maxSites {
+			c.h.Visit(Place{Target: strconv.Itoa(i)}, Caller{})
+		}
+		c.run("10x *200")
+	})
+}
+
+func TestCrowding(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.run(warm + "3x *503 = ...")
+		other := c.h.Visit(Place{Target: "news"}, Caller{})
+		other.Weigh(c.begin(other, "a200"))
+		for _, step := range []struct {
+			after time.Duration
+			want  bool
+		}{{time.Second, false}, {2 * time.Second, true}, {3 * time.Second, false}} {
+			time.Sleep(step.after)
+			if got := c.visit("").Hold().Crowding; got != step.want {
+				t.Errorf("after %v more, Crowding is %v", step.after, got)
+			}
+		}
+	})
+}
