@@ -371,7 +371,7 @@ func TestRefusedClientLeavesOthersAlone(t *testing.T) {
 			}
 			s.refuse(test.answer, with(test.header))
 			s.learns.Store(true)
-			if s.crawl(60, test.header); len(s.reported()) > 2 && !test.waits { // alone, its limit looks like an outage
+			if s.crawl(60, test.header); len(s.reported()) > 2 {
 				s.Errorf("the reports are %q", s.reported())
 			}
 			began := time.Now()

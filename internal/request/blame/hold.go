@@ -218,7 +218,7 @@ func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []R
 	if binding && a.RetryAfter > 0 && countURLs(series) > 1 {
 		h.asked = askedUntil(series, a, now)
 	}
-	if h.cause == causeCaller || ofKey && a.Pacing.Fixed {
+	if h.cause == causeCaller || ofKey && (a.Pacing.Fixed || v.Keys != "" && a.Hard) { // a spent key rests no proxy for others
 		return nil
 	}
 	return v.site.confirmOutage(series, ofKey)
