@@ -260,7 +260,7 @@ func showLease(l lease.Lease) wire.Lease {
 		HasFallback: l.HasFallback,
 		Pacing: wire.Pacing{
 			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed,
-			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(),
+			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(), IgnoreRetryAfter: l.Pacing.IgnoreRetryAfter,
 		},
 	}
 }

@@ -68,7 +68,7 @@ func takeReport(r *http.Request, u user, s *route.Session) error {
 	case r.Method != http.MethodPost || !slices.Contains([]lease.Outcome{lease.Banned, lease.RateLimited, lease.Failed, lease.OK}, outcome):
 		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /banned, /rate_limited, /failed or /ok"}
 	case retryAfter == 0 && r.Header.Get("Retry-After") != "":
-		return badRequest("Retry-After must be whole seconds or an HTTP date")
+		return badRequest("Retry-After must be seconds or an HTTP date")
 	case len(target) > maxValue:
 		return badRequest("target must have at most %d bytes", maxValue)
 	}

@@ -42,7 +42,7 @@ func (l limits) needsTurns(r *rule) bool {
 
 // pacing describes the limits to the holder of a lease.
 func (l limits) pacing(r *rule) Pacing {
-	p := Pacing{Interval: l.interval, Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed}
+	p := Pacing{Interval: l.interval, Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter}
 	if l.learned.Counted { // a quota counts requests, however close they come
 		p.Interval = r.Interval
 	}

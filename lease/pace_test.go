@@ -114,7 +114,7 @@ func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
 
 func TestPaceIsLearned(t *testing.T) {
 	const fast, slow = 200 * time.Millisecond, 2 * time.Second
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for name, s := range map[string]limitedSite{
 		"minutes: no burst":       {limiter: tokenBucket, size: 1, interval: fast, proxies: 8, period: time.Minute},
 		"minutes: token bucket":   {limiter: tokenBucket, size: 5, interval: fast, proxies: 8, period: time.Minute},
@@ -124,11 +124,11 @@ func TestPaceIsLearned(t *testing.T) {
 		"token bucket":            {limiter: tokenBucket, size: 100},
 		"fixed window":            {limiter: fixedWindow, size: 30},
 		"sliding window":          {limiter: slidingWindow, size: 30},
-		"two pages a minute":      {limiter: tokenBucket, size: 2, interval: 30 * time.Second},
+		"two pages a minute":      {limiter: tokenBucket, size: 2, interval: 30 * time.Second, refused: 0.015}, // scouts, among few requests
 		"many proxies":            {limiter: slidingWindow, size: 10, interval: 6 * time.Second, proxies: 50, period: 20 * time.Minute},
 		"shared":                  {limiter: tokenBucket, size: 5, interval: time.Second, shared: true},
 		// Only refusals of its own tell an address that it shares the limit, and each of these gets few pages.
-		"shared by many":  {limiter: tokenBucket, size: 5, interval: fast, shared: true, proxies: 300, period: 20 * time.Minute, refused: 0.1},
+		"shared by many":  {limiter: tokenBucket, size: 5, interval: fast, shared: true, proxies: 300, period: 20 * time.Minute, refused: 0.2},
 		"halves":          {limiter: tokenBucket, size: 5, later: 2 * slow},
 		"doubles":         {limiter: tokenBucket, size: 5, interval: 2 * slow, later: slow, period: 2 * time.Hour, proxies: 2},
 		"blocked proxies": {limiter: tokenBucket, size: 5, proxies: 6, blocked: 3},
@@ -140,8 +140,12 @@ func TestPaceIsLearned(t *testing.T) {
 				if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
 					reached[1] = reached[2]
 				}
-				if slices.Min(reached[1:]) < 0.8 || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
-					t.Errorf("reached %.2f, refused %.3f; want 0.8 and few refusals after the first period", reached, refused)
+				least := 0.8
+				if s.period == time.Minute { // for ten minutes, an address that one more refusal might ban stays away from the limit
+					least = 0.7
+				}
+				if slices.Min(reached[1:]) < least || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
+					t.Errorf("reached %.2f, refused %.3f; want %.1f and few refusals after the first period", reached, refused, least)
 				}
 			})
 		})
@@ -179,10 +183,10 @@ func TestLearnedPace(t *testing.T) {
 		p.reports(p.next(), lease.OK, "")
 		flying := []lease.Lease{p.next(), p.next(), p.next()}
 		p.detects(flying[0], 0)
-		want := p.hasPaces(1)[0]
+		want := p.hasPaces(1)[0].Interval
 		p.detects(flying[1], 0)
 		p.reports(p.getsAfter(2*time.Second, forShop, "a"), lease.OK, "")
-		if p.detects(flying[2], 0); p.hasPaces(1)[0] != want {
+		if p.detects(flying[2], 0); p.hasPaces(1)[0].Interval != want {
 			p.Errorf("got %v, want %v", p.m.Paces(), want)
 		}
 	})

@@ -101,7 +101,9 @@ func TestPaceAndRestsSurviveARestart(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 			p.meetsBlock()
+			p.getsPage() // a pace is saved when a page has shown that there is no outage
 			want := p.hasPaces(1)[0].Interval
+			p.meetsBlock()
 
 			p = start()
 			if bans := p.m.Loads([]string{proxy("a", 1).Key})[0].Bans; p.hasPaces(1)[0].Interval != want || len(bans) > 0 {
@@ -260,7 +262,7 @@ func TestASessionWakesWhenItsProxyReturns(t *testing.T) {
 		staying := lease.Request{Target: "shop", Session: "s", Stay: time.Hour, Wait: time.Hour}
 		p.detects(p.gets(staying, "a"), 0)
 		p.next()
-		time.Sleep(time.Second)
+		time.Sleep(1100 * time.Millisecond) // the learned interval
 		p.m.Remove(proxy("a", 100).Key)
 		w := p.waits(p.Context(), staying)
 		p.m.Set(proxy("a", 100))

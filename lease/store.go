@@ -165,6 +165,8 @@ type Pacing struct {
 	Scout bool
 	// Fixed reports whether the target has [PaceFixed].
 	Fixed bool
+	// IgnoreRetryAfter is that of the target's rule.
+	IgnoreRetryAfter bool
 	// MaxCooldown is that of the target's rule, or 0 for the default of [Config].
 	MaxCooldown time.Duration
 }

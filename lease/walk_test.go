@@ -13,9 +13,13 @@ import (
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/proxyfleet/fleet/lease"
 )
+
+// withoutPacing ignores what the model does not compute. TestPacingDescribesTheRule covers it.
+func withoutPacing() gocmp.Option { return cmpopts.IgnoreFields(lease.Lease{}, "Pacing") }
 
 // model is a naive store that scans unordered lists. The real store must agree with it on every answer.
 type model struct {
@@ -539,7 +543,7 @@ func (w *walker) acquire() {
 		}
 		want.Leases = append(want.Leases, l)
 	}
-	if d := gocmp.Diff(want, g); d != "" {
+	if d := gocmp.Diff(want, g, withoutPacing()); d != "" {
 		w.Fatalf("Acquire(%+v) differs (-model +store):\n%s", r, d)
 	}
 	w.model.granted(g, best, r, now)
@@ -568,7 +572,7 @@ func (w *walker) acquireAgain(r lease.Request, l *modelLease, g lease.Grant, err
 	}
 	w.wants(nil, err)
 	_, want := w.model.retried(r)
-	if d := gocmp.Diff(want, g); d != "" {
+	if d := gocmp.Diff(want, g, withoutPacing()); d != "" {
 		w.Fatalf("the retried lease differs (-model +store):\n%s", d)
 	}
 	w.seen["retried"]++
@@ -625,7 +629,7 @@ func (w *walker) renew() {
 		if s := l.session; s != nil && w.model.sessions[l.request.Session] == s {
 			s.last = now
 		}
-		if diff := gocmp.Diff(w.model.shown(l.Lease), got); diff != "" {
+		if diff := gocmp.Diff(w.model.shown(l.Lease), got, withoutPacing()); diff != "" {
 			w.Fatalf("the renewed lease differs (-model +store):\n%s", diff)
 		}
 		w.seen["renewed"]++

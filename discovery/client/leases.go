@@ -209,7 +209,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		HasFallback: w.HasFallback,
 		Pacing: lease.Pacing{
 			Interval: wire.Fractional(w.Pacing.IntervalSeconds), Scout: w.Pacing.Scout, Fixed: w.Pacing.Fixed,
-			MaxCooldown: wire.Fractional(w.Pacing.MaxCooldownSeconds),
+			MaxCooldown: wire.Fractional(w.Pacing.MaxCooldownSeconds), IgnoreRetryAfter: w.Pacing.IgnoreRetryAfter,
 		},
 	}
 	if u.User != nil {

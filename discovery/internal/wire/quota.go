@@ -41,6 +41,8 @@ type Pacing struct {
 	Scout bool `json:"scout,omitempty"`
 	// Fixed reports whether the rule of the target has a fixed pace.
 	Fixed bool `json:"fixed,omitempty"`
+	// IgnoreRetryAfter is that of the target's rule.
+	IgnoreRetryAfter bool `json:"ignoreRetryAfter,omitempty"`
 	// MaxCooldownSeconds is that of the target's rule.
 	MaxCooldownSeconds float64 `json:"maxCooldownSeconds,omitempty"`
 }

@@ -150,7 +150,7 @@ func TestCrowding(t *testing.T) {
 			after time.Duration
 			want  bool
 		}{{time.Second, false}, {2 * time.Second, true}, {3 * time.Second, false}} {
-			time.Sleep(step.after)
+			c.passes(step.after)
 			if got := c.visit("").Hold().Crowding; got != step.want {
 				t.Errorf("after %v more, Crowding is %v", step.after, got)
 			}

@@ -54,6 +54,9 @@ func inCrawl(t *testing.T, test func(*testing.T, *crawl)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newCrawl(t)) })
 }
 
+// passes lets virtual time pass.
+func (c *crawl) passes(d time.Duration) { time.Sleep(d) }
+
 func (c *crawl) run(s script) {
 	c.t.Helper()
 	for line := range strings.Lines(string(s)) {

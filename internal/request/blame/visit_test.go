@@ -136,7 +136,7 @@ func TestRedirects(t *testing.T) {
 	} {
 		inCrawl(t, func(t *testing.T, c *crawl) {
 			c.visit("").Redirected("/cart", "lease")
-			time.Sleep(test.after)
+			c.passes(test.after)
 			v := c.h.Visit(Place{Target: "another"}, Caller{Client: test.client})
 			if got, again := v.Follows(test.url), v.Follows(test.url); got != test.want || again != "" {
 				t.Errorf("%s: it follows %q and then %q, want %q once", name, got, again, test.want)
@@ -256,10 +256,10 @@ func TestConcurrentRequests(t *testing.T) {
 					status := []string{"200", "429", "200", "403", "503"}[(i+worker)/5%5]
 					a := c.begin(v, string("abcd"[(i+worker)%4])+status)
 					a.Lease = id
-					time.Sleep(time.Duration(1+(7*i+worker)%50) * time.Millisecond)
+					c.passes(time.Duration(1+(7*i+worker)%50) * time.Millisecond)
 					verdict := v.Weigh(a)
 					if verdict.Check != nil {
-						time.Sleep(2 * time.Second)
+						c.passes(2 * time.Second)
 						verdict = v.Checked(a, []Evidence{Served, Limited, None}[i%3])
 					}
 					for _, r := range verdict.Confirmed {

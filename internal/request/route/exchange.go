@@ -158,7 +158,7 @@ func (x *exchange) classify() {
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Unanswered && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
-	if x.verdict.refuses() {
+	if x.verdict.refuses() && !a.lease.Pacing.IgnoreRetryAfter {
 		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
 	}
 	if a.Evidence.Succeeded() {

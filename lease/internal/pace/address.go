@@ -42,6 +42,7 @@ type address struct {
 	burst  int    // the pages of its first cycle, or 0
 	block  *block // nil unless its last answer was a refusal
 	speed  speed
+	doubt  doubt
 }
 
 // cycle is the pages of an address since its last block, or the last outage.
@@ -105,14 +106,13 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	return gap
 }
 
-// estimate returns the learner after a refusal whose rest is short. asked is its Retry-After, or 0, and cost the length of the
-// target's blocks.
-func (a *address) estimate(asked, cost, configured time.Duration) learner {
-	interval, pages := a.learner.interval(), float64(max(a.cycle.pages, 1))
+// estimate returns the learner after a refusal whose rest is short. cost is the length of the target's blocks.
+func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
+	interval, pages, asked := a.learner.interval(), float64(max(a.cycle.pages, 1)), r.RetryAfter
 	if interval == 0 {
-		return a.firstEstimate(min(max(asked, firstRest/2), firstRest), cost, configured)
+		return a.firstEstimate(r, cost, configured)
 	}
-	edge := max(min(a.gap, scale(interval, alike)), configured) // longer gaps come from a crawl that stalls
+	edge := max(min(a.gap, scale(max(interval, a.learner.edge), alike)), configured) // longer gaps come from a crawl that stalls
 	start := scale(edge, minSlowdown)
 	if a.cycle.afterBlock { // the sooner it is refused again, the further it is from its limit
 		start = max(start, scale(edge, 1+1/(pages+1)))
@@ -120,6 +120,9 @@ func (a *address) estimate(asked, cost, configured time.Duration) learner {
 	if m := a.mean; m.weight > 1 {
 		// A bucket allows exactly the pages from one refusal to the next, but for the part of a token at each end.
 		accepted, doubt := scale(m.length, 1/m.weight), 1/(m.weight+1)
+		if pages > 2*m.weight { // the mean has forgotten the last refusal
+			accepted, doubt = scale(m.length, doubt), 1/(pages+1)
+		}
 		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
 	}
 	if asked > 0 { // the target has named the time of the next page
@@ -129,14 +132,18 @@ func (a *address) estimate(asked, cost, configured time.Duration) learner {
 }
 
 // firstEstimate is estimate for an address without a pace, whose pages so far may have come from a burst.
-func (a *address) firstEstimate(rest, cost, configured time.Duration) learner {
-	edge, whole, pages := a.gap, time.Duration(0), float64(max(a.cycle.pages, 1))
+func (a *address) firstEstimate(r Refusal, cost, configured time.Duration) learner {
+	rest := min(max(r.RetryAfter, firstRest/2), firstRest)
+	edge, whole, pages := a.gap, rest, float64(max(a.cycle.pages, 1))
 	if span := a.sent.Sub(a.cycle.began); a.cycle.pages > 0 {
 		edge, whole = min(edge, scale(span, 1/pages)), scale(span+rest, 1/pages)
 	}
 	// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
 	edge = max(edge, configured)
 	step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
+	if !r.Confirmed { // it may be noise, which shows only at a pace that is well above the later ones
+		step = min(step, scale(edge, alike-1))
+	}
 	return a.learner.slowed(max(whole, edge+step, scale(edge, minSlowdown)), edge, cost)
 }
 
@@ -146,6 +153,9 @@ func (a *address) estimateAfter(blocked time.Duration) learner {
 	c, next := a.cycle, a.block.next
 	if c.pages > 0 && (a.burst == 0 || isAlike(c.pages, a.burst)) {
 		next.start = max(next.start, scale(a.block.began.Sub(c.began)+blocked, 1/float64(c.pages)/meanJitter))
+		if a.burst > 0 { // a quota refuses at any interval below its mean
+			next.edge = max(next.edge, scale(next.start, 1/alike))
+		}
 	}
 	return a.learner.slowed(next.start, next.edge, blocked)
 }
@@ -165,7 +175,7 @@ func isAlike(a, b int) bool { return float64(max(a, b)) <= alike*float64(min(a, 
 // zeal returns the share of time that counts as progress. Sites ban for repeated refusals, so the addresses with the fewest reach the
 // edge first, and those that one more might ban stay away from it.
 func (s *site) zeal(a *address, now time.Time) float64 {
-	if s.tolerant || now.Sub(a.rested) > banMemory {
+	if s.tolerant || s.noise.isNoisy() || now.Sub(a.rested) > banMemory {
 		return 1
 	}
 	return float64(max(banStrikes-1-a.strikes, 0)) / (banStrikes - 1)

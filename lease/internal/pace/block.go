@@ -13,7 +13,8 @@ const (
 
 // block is a series of refusals of one address.
 type block struct {
-	began, last time.Time     // of the first and the latest refusal
+	began, last time.Time // of the first and the latest refusal
+	refusals    int
 	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
 	explained   bool          // it says nothing about the pace
@@ -62,7 +63,7 @@ func (s *site) rest(a *address, r Refusal, now time.Time) time.Duration {
 		rest = max(rest, s.usualBlock-now.Sub(b.began))
 	}
 	rest, b.step = min(rest, r.MaxRest), min(b.step, r.MaxRest)
-	b.last, a.rested = now, now.Add(rest)
+	b.last, b.refusals, a.rested = now, b.refusals+1, now.Add(rest)
 	return rest
 }
 
@@ -80,7 +81,7 @@ func (b *block) length(rested, sent time.Time) time.Duration {
 // comes again after as many pages. Its mean interval is then the lesson, and any other outage teaches nothing.
 func (s *site) reopen(v Visit) (lasted bool) {
 	o := s.outage
-	if s.outage = (outage{}); !o.lasts() {
+	if s.outage = (outage{}); !o.lasts() || !o.held && len(s.addresses) == 1 { // the block of a single address
 		return false
 	}
 	last, before := s.period, s.periodPages
@@ -89,11 +90,19 @@ func (s *site) reopen(v Visit) (lasted bool) {
 	if s.slowdowns == 0 { // the refusals that have suggested it were those of the outage
 		s.atOnce = atOnce{}
 	}
+	repeats := before > 0 && isAlike(last.pages, before)
+	if repeats && l.final {
+		l.number, l.final, l.void = l.number+1, false, false
+	}
 	switch blocked := o.last.Sub(o.began); {
 	case l.final:
-	case before > 0 && isAlike(last.pages, before), before == 0 && o.began.Sub(last.began) < minBlock && last.pages > 0:
+	case repeats, before == 0 && o.began.Sub(last.began) < minBlock && last.pages > 0:
 		whole := scale(v.Sent.Sub(last.began), float64(s.inUse(last.began))/float64(last.pages)/meanJitter)
-		l.learner, l.forAll = s.fresh.slowed(whole, l.at, blocked), true
+		edge := l.at
+		if repeats { // a quota refuses at any interval below its mean
+			edge = max(edge, scale(whole, 1/alike))
+		}
+		l.learner, l.forAll = s.fresh.slowed(whole, edge, blocked), true
 	case s.usualBlock > 0 && s.fresh.start > 0: // a penalty at the edge, as before
 		l.learner, l.forAll = s.fresh.slowed(l.learner.start, l.learner.edge, blocked), true
 	default:

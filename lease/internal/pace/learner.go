@@ -54,7 +54,7 @@ func (l learner) slowed(start, edge, cost time.Duration) learner {
 	// A wide range is left quickly, because most of it is slower than the target allows.
 	narrow := min(1, math.Log(alike)/math.Log(ratio(next.start, next.edge)))
 	careful := max(patience*l.progress, l.horizon, patience*patience*cost)
-	next.horizon = min(max(scale(careful, narrow*narrow), min(firstPages*next.start, time.Minute), minHorizon), maxHorizon)
+	next.horizon = min(max(scale(careful, narrow*narrow), min(firstPages*next.start, max(time.Minute, pauseFactor*next.start)), minHorizon), maxHorizon)
 	return next
 }
 

@@ -54,13 +54,13 @@ func (s *site) mayScout(a *address, v Visit) bool {
 	}
 }
 
-// hasPassed reports whether the scout has had more pages than its pace would have allowed, even with a burst.
+// hasPassed reports whether the scout has had more pages than its pace would have allowed, even with the bursts of two windows.
 func (s *site) hasPassed(a *address, now time.Time) bool {
 	allowed := float64(pauseFactor * s.atOnce.most)
 	if interval := a.learner.interval(); interval > 0 {
 		allowed = ratio(now.Sub(s.scout.since), interval)
 	}
-	return allowed > 0 && !a.derived && float64(s.scout.pages) > allowed+alike*float64(max(a.burst, pauseFactor))
+	return allowed > 0 && !a.derived && float64(s.scout.pages) > allowed+2*float64(max(a.burst, 2))
 }
 
 // lift lets all addresses leave their pace behind.

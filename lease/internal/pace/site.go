@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"container/list"
 	"time"
-
-	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 // site is what is known about one target.
@@ -23,18 +21,17 @@ type site struct {
 	paced     int     // addresses with an interval
 	rate      float64 // their requests per second
 
-	sent     time.Time     // of the latest request
-	gap      time.Duration // between recent requests
-	pages    int
-	refusals int // those in doubted
+	sent  time.Time     // of the latest request
+	gap   time.Duration // between recent requests
+	pages int
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
 	tolerant  bool // it does not ban for a few refusals
 	slowdowns int
-	refusedAt time.Duration  // the interval of the latest one
-	slowed    time.Time      // its time
-	doubted   limit.Refusals // of clients that do not compare
+	refusedAt time.Duration // the interval of the latest one
+	slowed    time.Time     // its time
+	noise     noise
 	scout     scout
 	atOnce    atOnce
 
@@ -130,7 +127,10 @@ func (s *site) meanInterval() time.Duration {
 // and one refusal then arrives before the other addresses earn theirs.
 func (s *site) limitsOf(v Visit) Limits {
 	fresh := s.fresh.interval()
-	l := Limits{Interval: fresh, Spacing: s.outage.spacing(), AtOnce: s.atOnce.most}
+	l := Limits{Interval: fresh, AtOnce: s.atOnce.most}
+	if len(s.addresses) > 1 { // the refusals of a single address show no outage
+		l.Spacing = s.outage.spacing()
+	}
 	if a := s.find(v.Pair); a != nil {
 		s.follow(a)
 		l.Interval, l.Counted, l.Scout = s.intervalOf(a, v), a.quota.Limit > 0, a == s.scout.address
@@ -193,6 +193,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	if gap := s.note(v.Sent); !a.served { // in a large fleet, addresses may never get a second page
 		s.fresh = s.fresh.served(gap, v.Configured)
 	}
+	s.noise.pages++
 	if s.pages, s.period.pages = s.pages+1, s.period.pages+1; s.pages == 1 {
 		s.period.began = v.Sent
 	}
@@ -223,6 +224,9 @@ func (s *site) speedUp(a *address, v Visit) {
 	if a.addPage(v.Sent); a.learner.start == 0 || a.derived || a.quota.Interval(0, v.Now) > a.learner.interval() {
 		return
 	}
+	if a.learner.horizon > minHorizon && s.noise.hurries(a) {
+		a.learner = a.learner.hurried()
+	}
 	if a.learner = a.learner.served(progress, v.Configured); a.learner.interval() < s.fresh.interval() {
 		s.fresh = a.learner
 	}
@@ -234,12 +238,16 @@ func (s *site) recover(a *address, v Visit) {
 	length := b.length(a.rested, v.Sent)
 	if length < minBlock {
 		length = 0
+	} else if !b.asked && b.refusals >= manyQuick { // chance does not last
+		s.noise.score = 0
 	}
 	switch {
 	case b.explained:
 		a.adopt(b.next)
 	case s.derive(a, v.Now):
 		s.slowdowns++
+	case !a.served && s.lesson.learner.start > b.next.start: // the others have learned more meanwhile
+		a.adopt(s.lesson.learner)
 	case length == 0 || !a.served:
 		a.adopt(b.next)
 		a.derived = false
@@ -262,6 +270,9 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
 	}
+	if !r.Confirmed {
+		s.noise.count(v.Sent)
+	}
 	if a.strike(v.Now); a.block == nil {
 		s.slowDown(a, v, r)
 	}
@@ -281,43 +292,35 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
 		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
 	}
-	a.block = &block{began: v.Now, next: a.learner, explained: s.explains(a, v, r)}
-	if a.blocks++; a.block.explained {
+	a.block = &block{began: v.Now, next: a.learner, explained: s.explains(a, v)}
+	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return
 	}
 	s.atOnce.refuse(a, v, r, s.slowdowns == 0)
-	a.block.next = a.estimate(r.RetryAfter, s.usualBlock, v.Configured)
-	a.block.next = s.bounded(a.block.next)
+	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
+		return
+	}
+	a.block.next = a.estimate(r, s.usualBlock, v.Configured)
 	s.teach(a, a.block.next, v)
 }
 
-// bounded shortens the horizon of a learner if refusals cost little: the target tolerates them, and has no long blocks.
-func (s *site) bounded(l learner) learner {
-	if n := len(s.addresses); s.usualBlock == 0 && s.tolerant {
-		l.horizon = min(l.horizon, max(scale(l.start, patience*firstPages*min(1, firstPages/float64(n))), minHorizon))
-	}
-	return l
-}
-
-// explains reports whether a refusal says nothing new about the pace: it is that of a scout, of a stated quota, or chance.
-func (s *site) explains(a *address, v Visit, r Refusal) bool {
+// explains reports whether a refusal says nothing new about the pace: it is that of a scout, or of a stated quota.
+func (s *site) explains(a *address, v Visit) bool {
 	spent := !a.derived && a.quota.Limit > 0 && a.quota.Left(v.Now) <= v.UnderWay
-	switch {
-	case a == s.scout.address:
-		s.scout.refused = true
-		if s.scout.postpone(v.Now); spent {
-			s.quotasTested = v.Now.Add(TTL)
-		}
-		return true
-	case spent, r.Confirmed, a.blocks == 0:
+	if a != s.scout.address {
 		return spent
 	}
-	const kept = 64
-	d := &s.doubted
-	if len(d.Numbers) == kept {
-		d.Forgotten, d.Numbers = d.Numbers[0], d.Numbers[1:]
+	s.scout.refused = true
+	if s.scout.postpone(v.Now); spent {
+		s.quotasTested = v.Now.Add(TTL)
 	}
-	s.refusals++
-	d.Numbers = append(d.Numbers, s.pages+s.refusals)
-	return d.Cluster(0, limit.Strong) == 0
+	return true
+}
+
+// excuses reports whether the block of an address is noise. The address then leaves its pace behind.
+func (s *site) excuses(a *address, v Visit) bool {
+	if s.noise.weigh(a, v.Sent); s.noise.excuses(a) {
+		a.block.explained, a.block.next = true, a.learner.hurried()
+	}
+	return a.block.explained
 }

@@ -10,6 +10,8 @@
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
 //   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
+// Clients that do not compare their refusals report chance too. The package recognises that by itself (noise.go).
+//
 // The times of answers give the speed of an address (speed.go).
 //
 // These words recur:

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // crawl uses each of some addresses as fast as the table allows, and at most once a second.
@@ -35,12 +37,12 @@ func (c *crawl) run(length time.Duration, serves func(address int, now time.Time
 			continue
 		}
 		v := Visit{Pair: Pair{Target: "shop", Proxy: fmt.Sprint(first)}, Sent: c.now, Now: c.now, Proxies: len(c.next)}
-		l := c.Limits(v.Pair, v.Proxies)
+		l := c.Limits(v)
 		wait := max(scale(l.Interval, meanJitter), time.Second)
 		if spaced = c.now.Add(l.Spacing); !serves(first, c.now) {
 			c.refusals[first]++
 			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour}))
-		} else if c.pages[first]++; c.Served(v, 0).Reopened {
+		} else if c.pages[first]++; c.Served(v, 0, Stated{}).Reopened {
 			spaced = c.now
 		}
 		c.next[first] = c.now.Add(wait)
@@ -118,6 +120,7 @@ func TestAddressesTakeTurnsWhileAllAreRefused(t *testing.T) {
 }
 
 func TestRefusalsAtAnyPaceStopSlowingTheCrawl(t *testing.T) {
+	testenv.Simulation(t)
 	for seed := range uint64(20) {
 		c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
 		for range 2 {
@@ -144,6 +147,7 @@ func TestNoiseIsRecognisedWithinMinutes(t *testing.T) {
 
 // The limit refuses an address only after several pages, as noise does.
 func TestALimitIsNotTakenForNoiseForLong(t *testing.T) {
+	testenv.Simulation(t)
 	for seed := range uint64(5) {
 		c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
 		c.run(20*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.01 })
@@ -158,6 +162,7 @@ func TestALimitIsNotTakenForNoiseForLong(t *testing.T) {
 }
 
 func TestOtherAddressesDoNotHideALimitAsNoise(t *testing.T) {
+	testenv.Simulation(t)
 	for seed := range uint64(3) {
 		c, random := newCrawl(30), rand.New(rand.NewPCG(seed, 0))
 		c.run(10*time.Minute, func(int, time.Time) bool { return random.Float64() > 0.05 })
@@ -180,6 +185,7 @@ func TestALowerLimitIsNotTakenForNoise(t *testing.T) {
 }
 
 func TestStateIsBoundedAndEnds(t *testing.T) {
+	testenv.Simulation(t)
 	saved, now := map[Pair]bool{}, time.Unix(0, 0)
 	table := Table{Save: func(s Saved) {
 		if s.Exit = ""; s.Gone {
@@ -192,17 +198,17 @@ func TestStateIsBoundedAndEnds(t *testing.T) {
 		table.Trim(now)
 		return Visit{Pair: Pair{fmt.Sprint(target), fmt.Sprint(proxy), "exit"}, Sent: now, Now: now, Proxies: 100_000}
 	}
-	table.Served(visit(-1, 0), 0)
+	table.Served(visit(-1, 0), 0, Stated{})
 	table.Refused(visit(-1, 0), Refusal{MaxRest: time.Hour})
 	for i := range 2 * maxAddresses {
-		table.Served(visit(i/10, i%100_000), time.Second)
+		table.Served(visit(i/10, i%100_000), time.Second, Stated{})
 	}
 	if table.Trim(now); table.addresses > maxAddresses || len(table.sites) > maxServing+1 || !table.Refuses("-1") {
 		t.Errorf("%d addresses and %d targets; the pace is kept: %v", table.addresses, len(table.sites), table.Refuses("-1"))
 	}
 	for i := range 10 { // the proxies change, and the target stays in use
 		now = now.Add(TTL / 2)
-		table.Served(visit(-1, i+1), 0)
+		table.Served(visit(-1, i+1), 0, Stated{})
 	}
 	if table.addresses > 3 {
 		t.Errorf("%d addresses are left", table.addresses)
@@ -236,22 +242,26 @@ func TestOddInputs(t *testing.T) {
 			case 0:
 				table.Unblock(v.Pair)
 			case 1, 2, 3:
-				rest = table.Refused(v, Refusal{RetryAfter: oneOf(0, 0, maxRest), LastRest: oneOf(0, maxRest), MaxRest: maxRest})
+				rest = table.Refused(v, Refusal{RetryAfter: oneOf(0, 0, maxRest), LastRest: oneOf(0, maxRest), MaxRest: maxRest, Confirmed: step%2 == 0})
 			default:
-				table.Served(v, odd())
+				table.Served(v, odd(), Stated{Limit: random.IntN(3), Remaining: random.IntN(4) - 1, Reset: oneOf(0, 1, time.Minute)})
 			}
-			l, longest := table.Limits(v.Pair, v.Proxies), maxInterval+time.Second
+			l, longest := table.Limits(v), scale(maxInterval, 1+mostCaution)+time.Second
+			if l.Counted { // the window of a quota
+				longest = year
+			}
 			if rest < 0 || rest > maxRest || min(l.Interval, l.Spacing) < 0 || max(l.Interval, l.Spacing) > longest {
 				t.Fatalf("seed %d, step %d: a rest of %v and the limits %+v", seed, step, rest, l)
 			}
-			if s := table.sites["shop"]; s.meanInterval() < 0 || s.blocks.usual < 0 || math.IsNaN(s.rate) {
-				t.Fatalf("seed %d, step %d: a mean of %v, blocks of %v and the rate %v", seed, step, s.meanInterval(), s.blocks.usual, s.rate)
+			if s := table.sites["shop"]; s.meanInterval() < 0 || s.usualBlock < 0 || math.IsNaN(s.rate) {
+				t.Fatalf("seed %d, step %d: a mean of %v, blocks of %v and the rate %v", seed, step, s.meanInterval(), s.usualBlock, s.rate)
 			}
 		}
 	}
 }
 
 func TestALargeFleetKeepsItsPaces(t *testing.T) {
+	testenv.Simulation(t)
 	const targets, proxies = 3, 100_000
 	var table Table
 	now := time.Unix(0, 0)
@@ -259,10 +269,10 @@ func TestALargeFleetKeepsItsPaces(t *testing.T) {
 		table.Restore(Saved{Pair: Pair{Target: fmt.Sprint(target)}, Interval: time.Minute, Edge: time.Second, Horizon: time.Hour, At: now})
 	}
 	for i := range targets * proxies {
-		table.Served(Visit{Pair: Pair{Target: fmt.Sprint(i % targets), Proxy: fmt.Sprint(i / targets)}, Sent: now, Now: now, Proxies: proxies}, 0)
+		table.Served(Visit{Pair: Pair{Target: fmt.Sprint(i % targets), Proxy: fmt.Sprint(i / targets)}, Sent: now, Now: now, Proxies: proxies}, 0, Stated{})
 		table.Trim(now)
 	}
-	if paces := table.Summaries(); len(paces) != targets || table.addresses > maxAddresses {
+	if paces := table.Summaries(now); len(paces) != targets || table.addresses > maxAddresses {
 		t.Errorf("%d addresses and the paces %+v", table.addresses, paces)
 	}
 }
