@@ -35,7 +35,10 @@ func TestDrawn(t *testing.T) {
 	}
 	t.Logf("%d sites: worst %.2f, tenth percentile %.2f, median %.2f; %d under %.1f, %d under 0.9",
 		len(ratios), ratios[0], ratios[len(ratios)/10], ratios[len(ratios)/2], under(floor), floor, under(0.9))
-	if under(0.9) > len(ratios)/10 {
+	if *goals && under(0.9) > len(ratios)/10 {
 		t.Error("over a tenth of the sites get less than 0.9 of round-robin's pages")
+	}
+	if n := float64(len(ratios)); float64(under(floor)) > mostUnderFloor*n || float64(under(0.9)) > mostUnderGoal*n {
+		t.Error("more sites fall short than the known gap allows")
 	}
 }

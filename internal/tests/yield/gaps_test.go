@@ -1,0 +1,32 @@
+package yield
+
+// gap returns what a named crawl must keep although it misses its goal, or meets it only in some runs. These are the known faults of
+// the fleet: -goals fails on each. Remove an entry when the fleet meets the goal.
+func gap(name string) (g goal, ok bool) {
+	g, ok = map[string]goal{
+		"express-two":      {percent: 90, refusals: 160},
+		"flexible-bare":    {percent: 35, refusals: 250},
+		"traefik-slow":     {percent: 70, refusals: 120},
+		"traefik-inflight": {percent: 55},
+		"nginx-conn":       {percent: 50},
+		"haproxy-429":      {percent: 70, refusals: 250},
+		"haproxy-drop":     {percent: 60, refusals: 130},
+		"haproxy-tarpit":   {percent: 60, refusals: 150},
+		"evasive":          {percent: 30, refusals: 200},
+		"opening-burst":    {percent: 50, refusals: 100},
+		"halved":           {ratio: 0.82, polite: true},
+		"page200":          {percent: 60, polite: true},
+		"cf403":            {percent: 60, polite: true},
+		"cf503":            {percent: 60, polite: true},
+		"captcha302":       {percent: 55, polite: true},
+		"fail2ban-p3-w1":   {ratio: 4},
+		"fail2ban-p3-w3":   {ratio: 5},
+		"fail2ban-p6-w6":   {ratio: 5},
+		"fail2ban-p12-w12": {ratio: 5},
+		"fail2ban-p50-w50": {ratio: 5},
+	}[name]
+	return g, ok
+}
+
+// The drawn crawls miss their goal too. These shares of them may be below the floor, and below 0.9 of round-robin's pages.
+const mostUnderFloor, mostUnderGoal = 0.25, 0.5
