@@ -11,8 +11,8 @@ import (
 const (
 	// several is how often something must happen before it is more than chance.
 	several = 3
-	// A site that has served the crawl refuses it everywhere after longSeries refusals in a row. If the fleet is learning its pace, that
-	// takes longBlock as well, because addresses that have exceeded a limit together are also blocked together.
+	// A site that has served the crawl refuses it everywhere after longSeries refusals in a row. Without a login that may be locked, that
+	// takes longBlock as well: a run of private URLs, an outage and the block after a limit all end sooner.
 	longSeries, longBlock = 10, 2 * time.Minute
 	// lossShare is the part of the requests, one in so many, whose loss is a finding.
 	lossShare = 10
@@ -72,10 +72,7 @@ func (f *Facts) refusedEverywhere() finding {
 	if !f.seriesIsTelling() || m.requests() == 0 && f.usable() > 0 {
 		return finding{}
 	}
-	evidence := fmt.Sprintf("It has refused all %d attempts of the last %s, through %s", s.Refusals, span(f.Now.Sub(s.Since)), count(s.Addresses, "proxy", "proxies"))
-	if s.Status != 0 {
-		evidence += fmt.Sprint(", most recently with status ", s.Status)
-	}
+	evidence := "It has refused " + f.seriesEvidence()
 	who, check := "this client", "Check that the pages are public, and compare the headers of the client with those of a browser."
 	if s.Credentials || s.Status == http.StatusUnauthorized {
 		who, check = "this client or this login", "Check whether the login has expired, or the account is locked or out of quota."
@@ -93,17 +90,40 @@ func (f *Facts) refusedEverywhere() finding {
 		check+" Try one request from a new address before you add proxies.")
 }
 
+func (f *Facts) seriesEvidence() string {
+	s := f.Series
+	text := fmt.Sprintf("all %d attempts of the last %s, through %s", s.Refusals, span(f.Now.Sub(s.Since)), count(s.Addresses, "proxy", "proxies"))
+	if s.Status != 0 {
+		text += fmt.Sprint(", most recently with status ", s.Status)
+	}
+	return text
+}
+
+// outage finds a site that serves no address. The request path holds most requests back meanwhile, so few are lost or refused.
+func (f *Facts) outage() finding {
+	s := f.Series
+	everywhere := s.Refusals >= several && s.Addresses >= min(several, f.Used) && f.Minute.refusals()+f.Minute.Errors > 0
+	if !everywhere || !f.stalled() {
+		return finding{}
+	}
+	return found(traffic.Failing, "outage", f.site()+" serves no page", "It has refused or failed "+f.seriesEvidence()+".",
+		"Check whether the site is down. It may also have blocked the crawl for a while, or a quota may be spent. "+
+			"The fleet keeps trying, and continues when the site serves again.")
+}
+
 func (f *Facts) seriesIsTelling() bool {
 	s, m := f.Series, f.Minute
 	switch {
 	case s.Refusals < several:
 		return false
+	case s.Passing && s.Status != http.StatusTooManyRequests && s.Status != 0:
+		return false
 	case !s.Served:
 		return m.lost()+m.Pageless >= several || s.Fresh >= several && f.usable() == 0
-	case s.Limited, s.Status == 0, s.Refusals < longSeries, m.lost()+m.Pageless < several:
+	case s.Passing, s.Status == 0, s.Refusals < longSeries, m.lost()+m.Pageless < several:
 		return false
 	}
-	return f.Interval == 0 || s.Credentials || f.Now.Sub(s.Since) >= longBlock
+	return s.Credentials && f.stalled() || f.Now.Sub(s.Since) >= longBlock
 }
 
 // lostPages finds losses that have no better explanation.

@@ -330,6 +330,104 @@ func TestHealthyCrawlsHaveNoFinding(t *testing.T) {
 	}
 }
 
+// kinds returns the kinds of all findings during a crawl of three minutes.
+func kinds(t *testing.T, site func() http.HandlerFunc) (all string) {
+	synctest.Test(t, func(t *testing.T) {
+		diagnoses, _ := diagnosed{site: site()}.run(t, 3*time.Minute)
+		for _, d := range diagnoses {
+			for _, f := range d.Findings {
+				all += " " + f.Kind
+			}
+		}
+	})
+	return all
+}
+
+func TestRefusalsWithoutALimitNameNone(t *testing.T) {
+	testenv.Simulation(t)
+	for name, test := range map[string]struct {
+		refuses func(page int, luck float64, age time.Duration) bool
+		kind    string // that is found at some time
+	}{
+		"chance":          {refuses: func(_ int, luck float64, _ time.Duration) bool { return luck < 0.1 }},
+		"bad URLs":        {refuses: func(page int, _ float64, _ time.Duration) bool { return page%50 == 49 }},
+		"a run of them":   {refuses: func(page int, _ float64, _ time.Duration) bool { return page%300 >= 270 }},
+		"a minute of all": {func(_ int, _ float64, age time.Duration) bool { return age > 20*time.Second && age < 80*time.Second }, "outage"},
+	} {
+		for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+			all := kinds(t, func() http.HandlerFunc {
+				began, random := time.Now(), rand.New(rand.NewPCG(3, 4))
+				return siteOf(func(w http.ResponseWriter, _ *http.Request, _, page int) {
+					if test.refuses(page, random.Float64(), time.Since(began)) {
+						w.WriteHeader(status)
+					} else {
+						product(w, page)
+					}
+				})
+			})
+			untrue := func(kind string) bool { return strings.Contains(all, kind) }
+			if slices.ContainsFunc([]string{"limit", "all_refused", "unreachable"}, untrue) || !strings.Contains(all, test.kind) {
+				t.Errorf("%s, with status %d:%s", name, status, all)
+			}
+		}
+	}
+}
+
+// stating returns a site that announces a quota of some pages a minute, for what key returns.
+func stating(quota int, key func(address int) int) http.HandlerFunc {
+	used, began := map[[2]int]int{}, time.Now()
+	return siteOf(func(w http.ResponseWriter, _ *http.Request, address, page int) {
+		age := int(time.Since(began).Seconds())
+		window := [2]int{key(address), age / 60}
+		used[window]++
+		w.Header().Set("Ratelimit", fmt.Sprintf("limit=%d, remaining=%d, reset=%d", quota, max(quota-used[window], 0), 60-age%60))
+		if used[window] > quota {
+			w.WriteHeader(http.StatusTooManyRequests)
+		} else {
+			product(w, page)
+		}
+	})
+}
+
+func TestStatedQuotasAreFound(t *testing.T) {
+	testenv.Simulation(t)
+	for _, test := range []struct {
+		quota       int
+		key         func(address int) int
+		want, never string
+	}{
+		{20, func(address int) int { return address }, "limit_per_address", "limit_in_total"},
+		{240, func(int) int { return 0 }, "limit_in_total", "limit_per_address"},
+		{5000, func(address int) int { return address }, "", "limit"},
+	} {
+		all := kinds(t, func() http.HandlerFunc { return stating(test.quota, test.key) })
+		if !strings.Contains(all, test.want) || strings.Contains(all, test.never) {
+			t.Errorf("a quota of %d:%s", test.quota, all)
+		}
+	}
+}
+
+func TestLimitOnRequestsAtOnceIsNotCalledShared(t *testing.T) {
+	testenv.Simulation(t)
+	synctest.Test(t, func(t *testing.T) {
+		var busy sync.Map // by login
+		pages := siteOf(func(w http.ResponseWriter, _ *http.Request, _, page int) { product(w, page) })
+		all, _ := diagnosed{workers: 12, proxies: 6, site: func(w http.ResponseWriter, r *http.Request) {
+			login := r.Header.Get("Proxy-Authorization")
+			if _, taken := busy.LoadOrStore(login, true); taken {
+				time.Sleep(50 * time.Millisecond)
+				w.WriteHeader(http.StatusTooManyRequests)
+				return
+			}
+			defer busy.Delete(login)
+			pages(w, r)
+		}}.run(t, 3*time.Minute)
+		if text := fmt.Sprint(all); strings.Contains(text, "would not help") || strings.Contains(text, "limit_per_network") {
+			t.Error(text)
+		}
+	})
+}
+
 // limitKind returns the first finding on a site with a limit.
 func limitKind(t *testing.T, s limitedSite, length time.Duration) (kind string, pages int) {
 	d, pages := last(t, length, func() diagnosed {
@@ -364,7 +462,7 @@ func TestScopeOfLimits(t *testing.T) {
 	results, sites := map[string]int{}, 3**drawnSites
 	for seed := range sites {
 		s := drawSite(seed)
-		kind, _ := limitKind(t, s, 90*time.Second)
+		kind, _ := limitKind(t, s, 4*time.Minute)
 		results[s.Counts+": "+kind]++
 	}
 	t.Log(results)

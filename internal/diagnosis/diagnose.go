@@ -20,7 +20,7 @@ func found(state traffic.State, kind, cause, evidence, remedy string) finding {
 // Diagnose returns the findings about a target. It is pure.
 func Diagnose(f Facts) traffic.Diagnosis {
 	d := traffic.Diagnosis{
-		Target: f.Target, State: f.stateWithoutFindings(), Summary: f.summary(), Requests: f.Minute.requests() + int64(f.Waiting),
+		Target: f.Target, State: f.stateWithoutFindings(), Summary: f.summary(), Requests: f.asked(),
 		UsableProxies: f.usable(),
 	}
 	for i, one := range f.findings() {
@@ -37,7 +37,7 @@ func Diagnose(f Facts) traffic.Diagnosis {
 func (f *Facts) findings() []finding {
 	var all []finding
 	add := func(candidates ...finding) bool {
-		candidates = slices.DeleteFunc(candidates, func(one finding) bool { return one.Kind == "" })
+		candidates = present(candidates)
 		all = append(all, candidates...)
 		return len(candidates) > 0
 	}
@@ -49,18 +49,29 @@ func (f *Facts) findings() []finding {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong
 	}
-	limited := add(f.limit())
-	banned := add(f.banned())
-	add(f.waits(limited, banned), f.delays(limited))
+	limited, banned := add(f.limit()), add(f.banned())
+	if !limited && add(f.outage()) {
+		return all // the waits and the losses are its effects
+	}
+	slowed := limited || add(f.slowdown())
+	add(f.waits(slowed, banned), f.delays(limited))
+	return f.withLosses(all, slowed || banned)
+}
+
+// withLosses adds the findings on requests that fail. explained reports whether refusals account for them.
+func (f *Facts) withLosses(all []finding, explained bool) []finding {
+	last := []finding{f.unreached(), f.tunnels()}
 	if f.fewUnreached() {
-		add(f.tunnels(), f.unreached())
-	} else {
-		add(f.unreached(), f.tunnels())
+		slices.Reverse(last)
 	}
-	if lost := f.lostPages(); lost.Kind != "" && !limited && !banned && len(f.Unreached) == 0 {
-		return append([]finding{lost}, all...)
+	if !explained && len(f.Unreached) == 0 {
+		all = slices.Insert(all, 0, f.lostPages())
 	}
-	return all
+	return present(append(all, last...))
+}
+
+func present(all []finding) []finding {
+	return slices.DeleteFunc(all, func(one finding) bool { return one.Kind == "" })
 }
 
 func (f *Facts) stateWithoutFindings() traffic.State {

@@ -23,10 +23,18 @@ func healthy() Facts {
 
 func limited(v vote) func(*Facts) {
 	return func(f *Facts) {
-		f.Interval, f.Minute.Refusals, f.Minute.Limits, f.Scope.votes[v] = 2*time.Second, 9, 9, 9
+		f.Learned, f.Minute.Refusals, f.Scope.votes[v] = lease.LearnedPace{Interval: 2 * time.Second, Confirmed: true}, 9, 9
 		waiting(lease.NoMatch{Considered: 12, AtCapacity: 12, Paced: 12})(f)
 	}
 }
+
+func unconfirmed(f *Facts) { f.Learned.Confirmed = false }
+
+func stating(q lease.Quota) func(*Facts) {
+	return func(f *Facts) { f.Learned.Quota = q }
+}
+
+func ruled(f *Facts) { f.Rule = lease.Rule{Name: "*", Rate: 1} }
 
 func waiting(why lease.NoMatch) func(*Facts) {
 	return func(f *Facts) { f.Minute.Waited, f.Obstacles = 5*time.Minute, []lease.NoMatch{why} }
@@ -54,6 +62,7 @@ func both(changes ...func(*Facts)) func(*Facts) {
 }
 
 func TestDiagnose(t *testing.T) {
+	paced := waiting(lease.NoMatch{Considered: 12, AtCapacity: 12, Paced: 12})
 	inTunnels := func(f *Facts) { f.Minute.Served, f.Minute.Tunneled, f.Tunneling = 0, 300, 6 }
 	captcha := func(f *Facts) {
 		f.Minute.Suspected, f.Suspect = 120, traffic.Suspect{Status: 200, Title: "It's busy", Text: "It's busy"}
@@ -67,27 +76,47 @@ func TestDiagnose(t *testing.T) {
 		"many 404":                       {func(f *Facts) { f.Minute.Pageless = 200 }, "working", "100 pages and 200 redirects or client errors"},
 		"no request":                     {func(f *Facts) { f.Minute = Tally{} }, "idle", "no request"},
 		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
-		"a pace that hinders no request": {func(f *Facts) { f.Interval, f.Scope.votes[own] = time.Second, 9 }, "working", ""},
+		"a pace that hinders no request": {func(f *Facts) { f.Learned = lease.LearnedPace{Interval: time.Second, Confirmed: true} }, "working", ""},
 
-		"limit for each address":       {limited(own), "slowed limit_per_address", "12 proxies, the fleet can get about 330 pages a minute"},
-		"limit, and few sessions":      {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
-		"limit for all":                {limited(shared), "slowed limit_in_total", "More addresses would not help"},
-		"limit for a network":          {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "other networks"},
-		"limit of unknown scope":       {limited(level), "slowed limit", "not yet known"},
-		"limit that all reach at once": {limited(together), "slowed limit", "a common limit is not ruled out"},
-		"spent quota": {both(limited(own), refusing(Series{Served: true, Limited: true, Status: 429}), func(f *Facts) { f.Minute.Limits = 9 }),
+		"limit for each address":    {limited(own), "slowed limit_per_address", "12 proxies, the fleet can get about 330 pages a minute"},
+		"limit, and few sessions":   {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
+		"limit for all":             {limited(shared), "slowed limit_in_total", "More addresses would not help"},
+		"limit for a network":       {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "other networks"},
+		"limit of unknown scope":    {limited(neutral), "slowed limit", "not known whether"},
+		"limit on requests at once": {both(limited(shared), func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed limit_at_once", "2 requests under way"},
+		"spent quota": {both(limited(own), refusing(Series{Served: true, Passing: true, Status: 429}), paced),
 			"failing limit_per_address", "refused every attempt for 40 s"},
+
+		"slowdown on trial":                          {both(limited(shared), unconfirmed), "slowed slowdown", "not yet known whether that lowers"},
+		"refusals at a pace that hinders no request": {both(limited(shared), func(f *Facts) { f.Minute.Waited = 0 }), "working", "9 refusals"},
+		"requests at once on trial":                  {both(paced, func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed slowdown", "may send 2 requests at once"},
+		"slowdown that is over":                      {paced, "working", ""},
+		"refusals by chance":                         {func(f *Facts) { f.Minute.Denied, f.Minute.Refusals = 60, 30 }, "working", "60 refusals"},
+		"bad URLs":                                   {func(f *Facts) { f.Minute.Successes, f.Minute.Denied = 250, 100 }, "failing pages_refused", "50 of 300"},
+		"outage":                                     {refusing(Series{Served: true, Passing: true, Status: 503}), "failing outage", "all 30 attempts of the last 40 s"},
+		"run of private URLs": {both(refusing(Series{Served: true, Status: 403, Credentials: true}), func(f *Facts) { f.Series.Since = noon }),
+			"failing pages_refused", "private"},
+		"outage from the start": {refusing(Series{Fresh: 12, Passing: true, Status: 503}), "failing outage", "status 503"},
+		"outage with 429":       {both(limited(shared), unconfirmed, refusing(Series{Served: true, Passing: true, Status: 429})), "failing outage", ""},
+
+		"quota": {both(stating(lease.Quota{Limit: 30, Remaining: 4, Reset: time.Minute}), paced),
+			"slowed limit_per_address", "quota of 30 requests, with 4 left in its latest answer. It is renewed in 60 s"},
+		"quota, and one proxy": {both(stating(lease.Quota{Limit: 30}), paced, func(f *Facts) { f.Used = 1 }), "slowed limit", "not known whether"},
+		"quota of a key": {both(stating(lease.Quota{Limit: 30, Shared: true}), func(f *Facts) { f.Minute.WaitMillis = 300_000 }),
+			"slowed limit_in_total", "More addresses would not help"},
+		"quota that hinders no request": {stating(lease.Quota{Limit: 30, Remaining: 4}), "working", ""},
+		"ample quota, and a rule":       {both(stating(lease.Quota{Limit: 5000, Remaining: 4000}), paced, ruled), "slowed wait_paced", "Relax the rule"},
 
 		"fresh addresses": {refusing(Series{Fresh: 12, Status: 403, Inspected: true}), "failing client_refused", "TLS handshake"},
 		"locked account":  {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
-		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), func(f *Facts) { f.Minute.Refusals = 9 }),
+		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), paced),
 			"failing limit_per_address", ""},
 		"bound login":                    {func(f *Facts) { f.Moves = Moves{Denied: 9} }, "failing login_bound_to_address", "session=NAME"},
 		"login that has got its session": {func(f *Facts) { f.Moves = Moves{Denied: 9, Past: true} }, "working", ""},
 		"private pages":                  {func(f *Facts) { f.Moves = Moves{Denied: 9, Accepted: 200} }, "working", ""},
 
 		"block page":                   {captcha, "failing block_page", `--rule 'shop.test,blockedText=It'\''s busy'`},
-		"block page, and a rule":       {both(captcha, func(f *Facts) { f.HasRule = true }), "failing block_page", "Add blockedText=It's busy to the rule"},
+		"block page, and a rule":       {both(captcha, func(f *Facts) { f.Rule.Name = "*" }), "failing block_page", "Add blockedText=It's busy to the rule"},
 		"tunnels":                      {inTunnels, "unknown tunnels", "6 of 12 proxies carry it"},
 		"one is unreached, in tunnels": {both(inTunnels, func(f *Facts) { f.Unreached = proxies(1, Proxy{}) }), "unknown tunnels unreachable", "11 ["},
 		"firewall": {both(inTunnels, func(f *Facts) { f.Unreached, f.LastAnswer = proxies(12, Proxy{Served: true}), noon.Add(-time.Minute) }),
@@ -99,7 +128,7 @@ func TestDiagnose(t *testing.T) {
 		"tarpit": {func(f *Facts) { f.Minute.Late = 10 }, "slowed late_answers", "10 attempts"},
 
 		"capacity": {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
-		"rule":     {waiting(lease.NoMatch{Considered: 2, OverRate: true}), "slowed wait_paced", "more would not help"},
+		"rule":     {both(ruled, waiting(lease.NoMatch{Considered: 2, OverRate: true})), "slowed wait_paced", "more would not help"},
 		"cooldown": {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
 		"pool":     {both(waiting(lease.NoMatch{Starting: true}), func(f *Facts) { f.Healthy = 0 }), "slowed wait_starting", "a pool that starts"},
 		"bytes":    {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
@@ -119,6 +148,9 @@ func TestDiagnose(t *testing.T) {
 		got := string(d.State)
 		for _, one := range d.Findings {
 			got += " " + one.Kind
+			if strings.Contains(one.Cause, "limit") != strings.Contains(one.Kind, "limit") {
+				t.Errorf("%s: the cause of %s is %q", name, one.Kind, one.Cause)
+			}
 		}
 		if got != test.want || !strings.Contains(fmt.Sprint(d), test.says) {
 			t.Errorf("%s: want %s with %q, got %+v", name, test.want, test.says, d)

@@ -30,10 +30,9 @@ type Facts struct {
 	// Banned are the proxies in the long cooldown of a ban. Unreached are the healthy ones that do not get through.
 	Banned, Unreached []Proxy
 
-	// Interval is the learned pace, or 0.
-	Interval time.Duration
-	// HasRule reports whether a rule applies to the target, so that a new one would collide with it or hide it.
-	HasRule bool
+	// Learned is what the lease store knows about the limits of the target, and Rule the rule that applies to it. Both may be zero.
+	Learned lease.LearnedPace
+	Rule    lease.Rule
 	Scope   Scope
 	Series  Series
 	Moves   Moves
@@ -55,15 +54,13 @@ type Tally struct {
 	Denied, Errors, Suspected, Late int64
 	// What the lease store has seen: leases, reports of success and of refusals, and requests that it has finally refused.
 	Grants, Served, Refusals, Refused int64
-	// Limits are the reports of rate limits among the refusals.
-	Limits int64
-	Waited time.Duration
+	Waited                            time.Duration
 }
 
 func (t Tally) plus(u Tally) Tally {
 	return Tally{
 		t.Plus(u.Counts), t.Denied + u.Denied, t.Errors + u.Errors, t.Suspected + u.Suspected, t.Late + u.Late,
-		t.Grants + u.Grants, t.Served + u.Served, t.Refusals + u.Refusals, t.Refused + u.Refused, t.Limits + u.Limits, t.Waited + u.Waited,
+		t.Grants + u.Grants, t.Served + u.Served, t.Refusals + u.Refusals, t.Refused + u.Refused, t.Waited + u.Waited,
 	}
 }
 
@@ -92,7 +89,7 @@ type Proxy struct {
 	Served bool
 }
 
-// Series is the refusals since the site has last accepted a request.
+// Series is the refusals and errors since the site has last accepted a request.
 type Series struct {
 	Since    time.Time
 	Refusals int64
@@ -100,9 +97,10 @@ type Series struct {
 	Addresses, Fresh int
 	// Served reports whether the site has accepted a request before.
 	Served bool
-	// These describe the latest refusal. Status is 0 if a client has only reported it.
+	// These describe the latest one. Status is 0 if a client has only reported it. Passing marks a rate limit or an error of the site,
+	// which say nothing against the client.
 	Status                          int
-	Limited, Inspected, Credentials bool
+	Passing, Inspected, Credentials bool
 }
 
 // Moves counts the requests whose cookie or key the site had last seen at another address.

@@ -38,7 +38,7 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 	}
 	for _, p := range store.Paces() {
 		if f := all[p.Target]; f != nil {
-			f.Interval = p.Interval
+			f.Learned = p
 		}
 	}
 	for _, c := range store.ListCooldowns(lease.CooldownFilter{}) {
@@ -46,13 +46,9 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 			f.addCooldown(c, j)
 		}
 	}
-	rules := lease.SignTable{} // which knows how names match
-	for _, r := range store.Rules() {
-		rules[r.Name] = lease.Signs{Text: r.Name}
-	}
-	gone := outOfService(store, available)
+	rules, gone := RulesByName(store.Rules()), outOfService(store, available)
 	for target, f := range all {
-		f.Healthy, f.Cooling, f.HasRule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target) != lease.Signs{}
+		f.Healthy, f.Cooling, f.Rule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	}
@@ -72,13 +68,14 @@ func outOfService(store *lease.Memory, available lease.Availability) func(Proxy)
 }
 
 func (f *Facts) addCooldown(c lease.CooldownInfo, j *Journal) {
-	p := Proxy{Name: c.Key, Since: c.Since, Until: c.Until, Served: j.served(c.Target, c.Key)}
+	past := j.pastOf(c.Target, c.Key)
+	p := Proxy{Name: c.Key, Since: c.Since, Until: c.Until, Served: past.served != [witnesses]bool{}}
 	switch i := slices.IndexFunc(f.Unreached, func(p Proxy) bool { return p.Name == c.Key }); {
 	case i >= 0:
 		f.Unreached[i].Until = c.Until
-	case c.Outcome == lease.Unreachable:
+	case c.Outcome == lease.Unreachable && !past.erring:
 		f.Unreached = append(f.Unreached, p)
-	case c.Outcome != lease.RateLimited && (c.Until.Sub(c.Since) >= longCooldown || f.Interval == 0 && f.Minute.Limits == 0):
+	case c.Outcome != lease.RateLimited && (c.Until.Sub(c.Since) >= longCooldown || !past.detected && !past.erring):
 		f.Banned = append(f.Banned, p)
 	}
 }

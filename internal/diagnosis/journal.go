@@ -79,7 +79,7 @@ func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent tim
 	j.update(report.Target, func(r *record, now time.Time) {
 		p, t, ok := r.pair(proxy.Key, now), r.current(), report.Outcome == lease.OK
 		if !proxy.Endpoint.Rotating {
-			r.scope.add(proxy.Key, sent, ok, now)
+			r.scope.add(answer{proxy: proxy.Key, sent: sent, served: ok, servedBefore: p.served[reported]}, now)
 		}
 		if ok {
 			t.Served++
@@ -87,11 +87,9 @@ func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent tim
 			r.accept(reported, p)
 			return
 		}
-		limited := report.Outcome == lease.RateLimited
-		if t.Refusals++; limited {
-			t.Limits++
-		}
-		r.refuse(reported, p, 1, now).Limited = limited
+		t.Refusals++
+		p.detected = report.Detected
+		r.refuse(reported, p, 1, now).Passing = report.Outcome == lease.RateLimited
 	})
 }
 
@@ -167,13 +165,14 @@ func (j *Journal) facts(now time.Time) map[string]*Facts {
 	return all
 }
 
-// served reports whether a target has answered through a proxy.
-func (j *Journal) served(target, proxy string) bool {
+// pastOf returns what is known about a proxy at a target, or the zero value.
+func (j *Journal) pastOf(target, proxy string) pair {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if e := j.targets[target]; e != nil {
-		p := e.Value.(*record).proxies[proxy]
-		return p != nil && p.served != [witnesses]bool{}
+		if p := e.Value.(*record).proxies[proxy]; p != nil {
+			return *p
+		}
 	}
-	return false
+	return pair{}
 }

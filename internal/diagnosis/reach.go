@@ -12,7 +12,7 @@ const kindTunnels = "tunnels"
 // cutOff reports whether no proxy gets through: several have failed, and none has had an answer since the last of them began to.
 func (f *Facts) cutOff() bool {
 	return len(f.Unreached) >= max(min(several, f.Healthy), 1) && !f.LastAnswer.After(f.Unreached[len(f.Unreached)-1].Since) &&
-		len(f.Unreached) >= min(f.Used, f.Healthy)
+		(len(f.Unreached) >= min(f.Used, f.Healthy) || f.Now.Sub(f.LastAnswer) >= silence)
 }
 
 func (f *Facts) fewUnreached() bool { return 3*len(f.Unreached) < f.Healthy }
@@ -33,7 +33,7 @@ func (f *Facts) unreached() finding {
 	if served && !f.fewUnreached() {
 		one.Evidence += " They have reached it before."
 		one.Remedy = "A firewall may drop addresses that ask too often. Wait for the block to end, and crawl more slowly: " +
-			choose(f.Tunneling > 0 || f.Interval == 0, "with --gateway-inspect the fleet learns the pace, or give", "give") + " the rule of the target an interval."
+			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "with --gateway-inspect the fleet learns the pace, or give", "give") + " the rule of the target an interval."
 	}
 	if f.cutOff() {
 		one.state = traffic.Failing

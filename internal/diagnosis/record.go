@@ -57,6 +57,8 @@ type pair struct {
 	used, tunneled time.Time
 	inTunnel       bool // its latest success was
 	reached        bool
+	erring         bool // its latest failure was an error of the site, which it has thus reached
+	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
 	served         [witnesses]bool
 	refusedIn      [witnesses]int // the number of the last series with it, plus one
 
@@ -155,31 +157,33 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	}
 	if o.Result == traffic.Failed && o.Status == 0 {
 		p.fail(o.Count, r.lastAnswer, now)
+		r.scope.unanswered(o.Proxy, now)
 		return
 	}
 	r.answered(p, now)
 	r.observeMove(o, now)
+	failed := o.Result == traffic.SiteError || o.Result == traffic.Failed
+	p.erring = p.erring || o.Result == traffic.SiteError || o.Status == http.StatusServiceUnavailable
 	switch {
 	case accepted(o):
 		if r.accept(observed, p); o.Suspect != (traffic.Suspect{}) {
 			t.Suspected, r.suspect = t.Suspected+o.Count, o.Suspect
 		}
-	case o.Result == traffic.SiteError, o.Result == traffic.Failed:
+		return
+	case failed:
 		t.Errors, r.status = t.Errors+o.Count, o.Status
-	default:
-		if o.Result != traffic.OK {
-			t.Denied, r.status = t.Denied+o.Count, o.Status
-		}
-		s := r.refuse(observed, p, o.Count, now)
-		s.Status, s.Limited, s.Inspected, s.Credentials = o.Status, o.Result == traffic.RateLimited, o.Inspected, o.Credentials
+	case o.Result != traffic.OK:
+		t.Denied, r.status = t.Denied+o.Count, o.Status
 	}
+	s := r.refuse(observed, p, o.Count, now)
+	s.Status, s.Passing, s.Inspected, s.Credentials = o.Status, failed || o.Result == traffic.RateLimited, o.Inspected, o.Credentials
 }
 
 func (p *pair) fail(n int64, lastAnswer, now time.Time) {
 	if p.failures == 0 || now.Sub(p.until) > troubleMemory {
 		p.failures, p.since = 0, now
 	}
-	p.failures, p.until, p.outdone = p.failures+n, now, lastAnswer.After(p.since)
+	p.failures, p.until, p.outdone, p.erring = p.failures+n, now, lastAnswer.After(p.since), false
 }
 
 func (r *record) observeMove(o traffic.Observation, now time.Time) {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"maps"
 	"slices"
 	"sort"
 	"time"
@@ -9,6 +10,8 @@ import (
 // Whether a limit counts each address or all together decides whether more addresses help. No answer says so, but the choice of the
 // refused address does. A limit for each address never refuses one while it serves another that has had more pages over every
 // stretch of the past. A common limit refuses whichever comes next. Each refusal that follows a page therefore casts a vote.
+//
+// Only what the site has done counts. That addresses have had equally many pages, or none after a refusal, is the fleet's own pace.
 const (
 	// A target keeps the pages of maxSampled addresses, in maxMarks marks each, and its last maxVotes votes.
 	maxSampled, maxMarks, maxVotes = 32, 48, 48
@@ -23,10 +26,8 @@ type vote int
 
 const (
 	unsettled vote = iota
-	level          // another address was served after about as many pages
-	blackout       // the same, and then no other was served
-	together       // the address has had the most pages, but the others were not served either
-	own            // the address has had the most pages, and others were served right after it
+	neutral        // it fits both kinds of limit
+	own            // the address has had the most pages, and only it was refused
 	doubtful       // another was served after more pages; the address may be banned, or may have spent its quota elsewhere
 	shared         // the same, and the address was served again since
 )
@@ -34,19 +35,27 @@ const (
 // scope collects the votes of a target.
 type scope struct {
 	addresses map[string]*address
-	ballots   []ballot // oldest first
+	swept     time.Time
+	joined    time.Time // when a proxy outside of the sample has last had its first page
+	ballots   []ballot  // oldest first
 }
 
 type ballot struct {
 	of   *address
 	sent time.Time
 	vote vote
+	// crowded reports whether the address had a page under way, or a connection that got no answer. A limit on the requests at
+	// once or on the connections of each address then explains the refusal, after however few pages.
+	crowded bool
 }
 
 // address is the pages of one proxy.
 type address struct {
 	marks   []mark // oldest first; the older ones are thinned out
 	refused bool   // its last answer was a refusal
+	partial bool   // it has had pages before its first mark
+
+	heard, busyUntil, unanswered time.Time // of its last report, page, and attempt without an answer
 }
 
 // mark is the time of a page, with its number.
@@ -55,29 +64,80 @@ type mark struct {
 	n  int
 }
 
-// add takes the result of a request.
-func (s *scope) add(proxy string, sent time.Time, served bool, now time.Time) {
-	a := s.address(proxy)
-	switch {
-	case a == nil:
-	case served:
-		a.addPage(sent)
-	case !a.refused:
-		a.refused = true
-		s.ballots = append(slices.Delete(s.ballots, 0, max(0, len(s.ballots)+1-maxVotes)), ballot{of: a, sent: sent})
-	}
-	s.settle(now)
+// answer is the report of a request.
+type answer struct {
+	proxy                string
+	sent                 time.Time
+	served, servedBefore bool
 }
 
-// address returns nil for a proxy outside of the sample, which takes no late members: it would lack their earlier pages.
-func (s *scope) address(proxy string) *address {
-	if s.addresses[proxy] == nil && len(s.addresses) < maxSampled {
-		if s.addresses == nil {
-			s.addresses = map[string]*address{}
-		}
-		s.addresses[proxy] = &address{}
+// add takes the result of a request.
+func (s *scope) add(r answer, now time.Time) {
+	defer s.settle(now)
+	a := s.address(r, now)
+	switch {
+	case a == nil:
+		return
+	case r.served:
+		a.addPage(r.sent)
+		a.busyUntil = now
+		s.crowd(a, r.sent)
+	case !a.refused:
+		a.refused = true
+		b := ballot{of: a, sent: r.sent, crowded: a.busyUntil.After(r.sent)}
+		s.ballots = append(slices.Delete(s.ballots, 0, max(0, len(s.ballots)+1-maxVotes)), b)
 	}
-	return s.addresses[proxy]
+	a.heard = now
+}
+
+// crowd marks the refusals of an address since it has sent the request for a page that has come now.
+func (s *scope) crowd(a *address, sent time.Time) {
+	for i := range s.ballots {
+		if b := &s.ballots[i]; b.of == a && sent.Before(b.sent.Add(jitter)) {
+			b.crowded = true
+		}
+	}
+}
+
+// unanswered notes an attempt that has not got through.
+func (s *scope) unanswered(proxy string, now time.Time) {
+	if a := s.addresses[proxy]; a != nil {
+		a.unanswered = now
+	}
+}
+
+// address returns nil for a proxy outside of the sample.
+func (s *scope) address(r answer, now time.Time) *address {
+	if a := s.addresses[r.proxy]; a != nil {
+		return a
+	}
+	if len(s.addresses) == maxSampled {
+		s.sweep(r, now)
+	}
+	if len(s.addresses) == maxSampled {
+		return nil
+	}
+	if s.addresses == nil {
+		s.addresses = map[string]*address{}
+	}
+	s.addresses[r.proxy] = &address{partial: r.servedBefore}
+	return s.addresses[r.proxy]
+}
+
+// sweep drops the addresses that the crawl no longer uses. In a large fleet they may only be waiting for their turn, so they stay
+// longer unless a new proxy has come since their last request.
+func (s *scope) sweep(outsider answer, now time.Time) {
+	if outsider.served && !outsider.servedBefore {
+		s.joined = now
+	}
+	if now.Sub(s.swept) < slotLength {
+		return
+	}
+	s.swept = now
+	maps.DeleteFunc(s.addresses, func(_ string, a *address) bool {
+		idle := now.Sub(a.heard)
+		return idle > troubleMemory || idle > time.Minute && s.joined.After(a.heard)
+	})
 }
 
 func (a *address) addPage(sent time.Time) {
@@ -142,22 +202,31 @@ func (s *scope) judge(b ballot) vote {
 			refused = due
 		}
 	}
-	if len(past) == 0 || s.servedAfterMore(past, refused, func(pages int) int { return 1 + pages/16 }) {
-		return doubtful
-	}
-	switch most, alone := !s.servedAfterMore(past, refused, func(pages int) int { return -pages / 32 }), s.othersServed(b); {
-	case most && alone:
+	switch {
+	case len(past) == 0: // it is banned
+		return neutral
+	case s.servedAfterMore(past, refused, func(pages int) int { return 1 + pages/16 }):
+		return b.doubt(len(past))
+	case !s.servedAfterMore(past, refused, func(pages int) int { return -pages / 32 }) && s.isAlone(b):
 		return own
-	case most:
-		return together
-	case alone:
-		return level
 	}
-	return blackout
+	return neutral
 }
 
-// othersServed reports whether another address was served right after a refusal.
-func (s *scope) othersServed(b ballot) bool {
+// doubt returns the vote of a refusal that has come after fewer pages than another address has got.
+func (b ballot) doubt(pages int) vote {
+	if b.crowded || b.of.unanswered.After(b.sent) || b.of.partial && pages < compared {
+		return neutral
+	}
+	return doubtful
+}
+
+// isAlone reports whether the site has refused no other address around a refusal, and has served one right after it. Addresses that
+// take turns reach either kind of limit together.
+func (s *scope) isAlone(b ballot) bool {
+	if slices.ContainsFunc(s.ballots, func(other ballot) bool { return other.of != b.of && other.sent.Sub(b.sent).Abs() < settleTime/4 }) {
+		return false
+	}
 	for _, a := range s.addresses {
 		if a != b.of && a.pagesUntil(b.sent.Add(settleTime/2)) > a.pagesUntil(b.sent.Add(jitter)) {
 			return true
@@ -198,60 +267,45 @@ func (s *scope) evidence(now time.Time) (e Scope) {
 	sharing, refused := map[*address]bool{}, map[*address]bool{}
 	for _, b := range s.ballots {
 		refused[b.of] = true
-		switch earlier := len(b.of.before(b.sent)); {
-		case b.vote == doubtful && earlier < len(b.of.marks):
-			e.votes[shared]++
-			sharing[b.of] = true
-		case b.vote != unsettled && earlier > 0: // an address that was never served is banned
-			e.votes[b.vote]++
+		if b.vote == doubtful && len(b.of.before(b.sent)) < len(b.of.marks) {
+			b.vote, sharing[b.of] = shared, true
 		}
+		e.votes[b.vote]++
 	}
 	e.widespread = 4*len(refused) >= 3*len(s.addresses)
 	e.uneven = len(sharing) >= several && s.outdone(sharing, now)
 	return e
 }
 
-// outdone reports whether two addresses have had far more pages than any of some others.
+// outdone reports whether two addresses have had far more pages than any of some others, since all of those are in the sample.
 func (s *scope) outdone(others map[*address]bool, now time.Time) bool {
+	var since time.Time
+	for a := range others {
+		if joined := a.marks[0].at; joined.After(since) {
+			since = joined
+		}
+	}
 	most, ahead := 2*several, 0
 	for a := range others {
-		most = max(most, a.pagesUntil(now))
+		most = max(most, a.pagesUntil(now)-a.pagesUntil(since))
 	}
 	for _, a := range s.addresses {
-		if 2*a.pagesUntil(now) >= 5*most {
+		if 2*(a.pagesUntil(now)-a.pagesUntil(since)) >= 5*most {
 			ahead++
 		}
 	}
 	return ahead >= 2
 }
 
-// The thresholds below rather leave the question open than answer it wrongly. TestScopeOfLimits in package leasehttp holds them
-// against random sites.
-
-func (s Scope) total() (n int) {
-	for _, votes := range s.votes {
-		n += votes
-	}
-	return n
-}
+// The thresholds below rather leave the question open than answer it wrongly. TestScopeOfLimits holds them against random sites.
 
 func (s Scope) isShared() bool {
-	return s.votes[shared] >= 2 && 8*s.votes[shared] >= s.total() || s.votes[shared] > 0 && s.seemsShared()
-}
-
-// seemsShared holds, too, for buckets of each address that run empty at the same moment.
-func (s Scope) seemsShared() bool {
-	weight := 2*s.votes[shared] + s.votes[blackout]
-	return weight >= 5 && 3*weight >= s.total()
+	v := s.votes
+	// An address seems to have had more than its limit for a moment when a fixed window ends, which casts a few wrong votes.
+	return v[shared] > several+1 && 6*v[shared] >= v[neutral]+v[own]+v[doubtful]+v[shared]
 }
 
 func (s Scope) isOwn() bool {
 	v := s.votes
-	return v[own] > several && v[own] >= 12*(v[shared]+v[doubtful]) && 2*v[own] >= v[level]+4*v[blackout]
-}
-
-// seemsOwn holds, too, for a common limit that is a multiple of the number of addresses.
-func (s Scope) seemsOwn() bool {
-	v := s.votes
-	return v[own]+v[together] >= several && v[shared]+v[doubtful]+v[blackout] == 0 && v[level] <= 2*v[own]
+	return v[own] > several && v[own] >= 12*(v[shared]+v[doubtful])
 }

@@ -16,13 +16,34 @@ const minWaited, longWait = 3 * time.Second, 200 * time.Millisecond
 // starting is the reason of a request that waits for a pool, beside those of package shortage.
 const starting = "starting"
 
-func (f *Facts) meanWait() time.Duration {
-	return f.Minute.Waited / time.Duration(max(f.Minute.requests()+int64(f.Waiting), 1))
+func mean(waited time.Duration, requests int64) time.Duration {
+	return waited / time.Duration(max(requests, 1))
 }
+
+func isLong(waited time.Duration, requests int64) bool {
+	return waited >= minWaited && mean(waited, requests) >= longWait
+}
+
+// asked counts the requests of the last minute, with those that still wait.
+func (f *Facts) asked() int64 { return f.Minute.requests() + int64(f.Waiting) }
 
 // waitsLong reports whether clients still wait for long, or have got no proxy.
 func (f *Facts) waitsLong() bool {
-	return len(f.Obstacles) > 0 && (f.Minute.unserved() > 0 || f.Minute.Waited >= minWaited && f.meanWait() >= longWait)
+	return len(f.Obstacles) > 0 && (f.Minute.unserved() > 0 || isLong(f.Minute.Waited, f.asked()))
+}
+
+// waitsForTarget reports whether clients wait for long, and for the pace or the rests of the target.
+func (f *Facts) waitsForTarget() bool {
+	if !f.waitsLong() {
+		return false
+	}
+	reason, _ := f.obstacle()
+	return reason == shortage.Paced || reason == shortage.InCooldown
+}
+
+// rulePaces reports whether the rule of the target can make requests wait.
+func (f *Facts) rulePaces() bool {
+	return f.Rule.Interval > 0 || f.Rule.Rate > 0 || f.Rule.MaxPerProxy > 0
 }
 
 func reasonOf(n *lease.NoMatch) string {
@@ -48,26 +69,36 @@ func (f *Facts) obstacle() (reason string, latest lease.NoMatch) {
 	return reason, latest
 }
 
-// waits finds what clients wait for, unless the finding of a limit or of bans has said it.
-func (f *Facts) waits(limited, banned bool) finding {
+// waits finds what clients wait for, unless the finding of a slowdown or of bans has said it.
+func (f *Facts) waits(slowed, banned bool) finding {
 	if !f.waitsLong() {
 		return finding{}
 	}
 	reason, n := f.obstacle()
-	explained := limited && reason == shortage.Paced || (limited || banned || len(f.Unreached) > 0) && reason == shortage.InCooldown
-	if explained || f.hasRecovered(reason) {
+	if f.needsNoFinding(reason, slowed, banned) || f.hasRecovered(reason) {
 		return finding{}
 	}
 	what, remedy := waitFor(reason, &n)
 	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Clients of %s wait for %s", f.site(), what), "", remedy)
 	if f.Minute.Waited >= minWaited {
-		one.Evidence = fmt.Sprintf("Requests have waited %s on average in the last minute. ", span(f.meanWait()))
+		one.Evidence = fmt.Sprintf("Requests have waited %s on average in the last minute. ", span(mean(f.Minute.Waited, f.asked())))
 	}
 	if lost := f.Minute.unserved(); lost > 0 && reason != starting {
 		one.state, one.Evidence = traffic.Failing, one.Evidence+count(lost, "request", "requests")+" got no proxy. "
 	}
 	one.Evidence += "The latest reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
 	return one
+}
+
+// needsNoFinding reports whether an earlier finding explains a wait, or its cause has gone.
+func (f *Facts) needsNoFinding(reason string, slowed, banned bool) bool {
+	switch reason {
+	case shortage.Paced:
+		return slowed || !f.rulePaces()
+	case shortage.InCooldown:
+		return slowed || banned || len(f.Unreached) > 0
+	}
+	return false
 }
 
 // hasRecovered reports whether clients have waited for a first proxy, and all have got one.
@@ -97,7 +128,7 @@ func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
 	case shortage.AtCapacity:
 		return "capacity", "Add proxies, raise maxLeases (--proxies-max-leases), or lower the concurrency of the crawlers."
 	case shortage.InCooldown:
-		return "the end of a cooldown", `Crawl the site more slowly. "proxyfleet get cooldowns" shows the cause and the end of each.`
+		return "the end of a cooldown", `"proxyfleet get cooldowns" shows the cause and the end of each. If they recur, crawl the site more slowly.`
 	case shortage.ByteLimit:
 		return "the end of a byte limit", "Raise the limit, add proxies without one, or wait for its next period."
 	case shortage.Unhealthy:

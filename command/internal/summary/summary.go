@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -131,7 +132,7 @@ func quota(q lease.Quota) string {
 
 // pace returns the time between two requests of one address: learned, or by a rule.
 func (c Crawl) pace(target string) string {
-	interval := max(c.rule(target).Interval, c.learned(target).Interval)
+	interval := max(diagnosis.RulesByName(c.Rules).Of(target).Interval, c.learned(target).Interval)
 	if interval == 0 || target == traffic.Other {
 		return none
 	}
@@ -139,18 +140,4 @@ func (c Crawl) pace(target string) string {
 		interval = interval.Round(100 * time.Millisecond)
 	}
 	return cli.FormatDuration(interval.Round(time.Millisecond))
-}
-
-// rule returns the rule that applies to a target, as [lease.Rule] defines it, or the zero value.
-func (c Crawl) rule(target string) lease.Rule {
-	names := []string{target}
-	for suffix := target; suffix != ""; _, suffix, _ = strings.Cut(suffix, ".") {
-		names = append(names, "*."+suffix)
-	}
-	for _, name := range append(names, "*") {
-		if i := slices.IndexFunc(c.Rules, func(r lease.Rule) bool { return r.Name == name }); i >= 0 {
-			return c.Rules[i]
-		}
-	}
-	return lease.Rule{}
 }

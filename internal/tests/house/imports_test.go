@@ -227,7 +227,7 @@ var house = rules{
 			"its file is a lease file"},
 		{"./internal/startup", "./internal/text/causes ./proxy ./lease ./health ./listsource ./internal/pause",
 			"it judges records and the status of sources, and does not know where they come from"},
-		{"./command/internal/summary", "./lease ./traffic ./internal/text/amount ./command/internal/cli",
+		{"./command/internal/summary", "./lease ./traffic ./internal/diagnosis ./internal/text/amount ./command/internal/cli",
 			"it prints counts and paces"},
 		{"./command/internal/cli", "./traffic ./internal/file/misplaced ./internal/file/textfile ./secret ./internal/file/smallfile github.com/spf13/...",
 			"the server's and the client's commands share it, so it knows neither"},
