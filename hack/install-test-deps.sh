@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what the tests and the linter need besides Go: the proxies that health checks are tried on, Prometheus, a browser, curl, jq,
-# Scrapy, make, a C compiler for the race detector, a hypervisor: libvirt, QEMU, an SSH server and what builds the disk of a guest,
+# Scrapy, Node.js, make, a C compiler for the race detector, a hypervisor: libvirt, QEMU, an SSH server and what builds the disk of a guest,
 # and what a Kubernetes node needs besides Kubernetes: containerd, runc and what wires its pods.
 # What is there already is not touched, so a machine that has everything needs no
 # network. For Debian and its descendants; elsewhere it names what is missing.
@@ -33,6 +33,8 @@ need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need redis-server redis-server
 need /usr/lib/python3/dist-packages/requests python3-requests
 need /usr/lib/python3/dist-packages/aiohttp python3-aiohttp
+need node nodejs
+need npm npm
 need javac default-jdk-headless
 need git git
 need strace strace
