@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -63,5 +64,20 @@ func TestAbandonedRequestIsNoticedInsideTLS(t *testing.T) {
 		}
 		poll.Until(v.T, "the end of the request", func() bool { return o.ended.String() != "" })
 		v.equal("result", &o.ended, "no_proxy/abandoned/0")
+	}, o.observe)
+}
+
+func TestPageThatItsClientHasLeftIsNotCounted(t *testing.T) {
+	var o observer
+	virtual(t, func(f *fixture) {
+		f.proxy("a", text(strings.Repeat("x", 1<<20)))
+		c := f.open()
+		go io.WriteString(c, head("", get))
+		f.equal("status", must(http.ReadResponse(c.in, nil)).StatusCode, 200)
+		advance(2 * time.Second)
+		c.Close()
+		f.stop()
+		f.equal("result", &o.ended, "canceled//1")
+		f.equal("pages", o.ledger.Summary().Total.Pages(), 0)
 	}, o.observe)
 }
