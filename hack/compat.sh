@@ -42,20 +42,22 @@ programs() {
 	done
 }
 
-# compile VERSION replaces the current tests and examples with those of the release, by an overlay.
+# compile VERSION replaces the current tests and examples with those of the release, by an overlay. They get the folder internal of
+# their release too, as internal/released: it is then a part of those programs, and today's may change freely. The internal folders
+# of other packages stay today's, because exported aliases name their types.
 compile() {
 	echo "Compiling the programs of $1: its examples, and the tests that use the exported API alone."
-	local file programs
+	local file programs helpers
 	local -A overlay
-	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' '*/valkeytest/*.go' '*/libvirttest/*.go'); do
+	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' '*/libvirttest/*.go'); do
 		overlay[$file]=
 	done
 	programs=$(cd "$work/$1" && programs)
-	# The first releases import the servers for tests by other paths. Each needs its own valkeytest and libvirttest.
-	for file in $programs $(cd "$work/$1" && find internal provider -path '*/valkeytest/*.go' -o -path '*/libvirttest/*.go'); do
-		overlay[${file/#internal\/valkeytest/internal/testbed/valkeytest}]=$work/$1/$file
-		sed -i.orig -E "s,$module/internal/(testenv|programs|cluster|hypervisor|valkeytest),$module/internal/testbed/\1," "$work/$1/$file"
+	helpers=$(cd "$work/$1" && find internal provider -name '*.go' -not -name '*_test.go' '(' -path 'internal/*' -o -path '*/libvirttest/*' ')')
+	for file in $programs $helpers; do
+		overlay[${file/#internal/internal/released}]=$work/$1/$file
 	done
+	(cd "$work/$1" && sed -i.orig "s,\"$module/internal/,&released/," $programs $helpers)
 	for file in "${!overlay[@]}"; do
 		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
 	done | paste -sd, | sed 's/^/{"Replace": {/; s/$/}}/' >"$work/overlay.json"
