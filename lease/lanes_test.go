@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -33,6 +34,7 @@ func large() world {
 // TestWalkOverLanes compares the store with the model where lanes are made, dropped because no caller uses them, and dropped
 // because there are too many. What they hold is checked as well.
 func TestWalkOverLanes(t *testing.T) {
+	testenv.Simulation(t)
 	for _, kind := range []struct {
 		name                   string
 		perProxy, fewest, idle int

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
@@ -37,6 +38,7 @@ func TestRaisingTheNumberDeletesNothing(t *testing.T) {
 }
 
 func TestShrinkingByOneWhileOthersStartRemovesOne(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(2, 10), func(w *world) {
 		w.scale(6)
 		w.wait(boot / 2)
@@ -47,6 +49,7 @@ func TestShrinkingByOneWhileOthersStartRemovesOne(t *testing.T) {
 }
 
 func TestShrinkingTakesTheLeastLeasedAfterMinAge(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(3, 3)
 	spec.MinAge = proxy.Duration(5 * time.Minute)
 	run(t, spec, func(w *world) {
@@ -84,6 +87,7 @@ func TestDemandWakesGrowsAndSleeps(t *testing.T) {
 }
 
 func TestUnhealthyMemberIsNoCapacity(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(10), func(w *world) {
 		w.hold(1, time.Minute)
 		w.cause(troubles{dead: "p-1"})
@@ -97,6 +101,7 @@ func TestUnhealthyMemberIsNoCapacity(t *testing.T) {
 }
 
 func TestLaterMemberThatNeverGetsReadyLimitsThePool(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(2, 2), func(w *world) {
 		w.wait(20 * time.Minute)
 		w.equal("limit", w.limit(), "TemplateFails")
@@ -104,6 +109,7 @@ func TestLaterMemberThatNeverGetsReadyLimitsThePool(t *testing.T) {
 }
 
 func TestNeedThatSwingsWithinSettleChangesNothing(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(10), func(w *world) {
 		for range 3 {
 			w.hold(24, 2*time.Minute)
@@ -122,6 +128,7 @@ func TestNeedThatSwingsWithinSettleChangesNothing(t *testing.T) {
 }
 
 func TestOnlyLackOfCapacityBuysMembers(t *testing.T) {
+	testenv.Simulation(t)
 	for name, c := range map[string]struct {
 		rule    lease.Rule
 		outcome lease.Outcome
@@ -146,6 +153,7 @@ func TestOnlyLackOfCapacityBuysMembers(t *testing.T) {
 }
 
 func TestNothingShrinksBeforeLeasesAreKnown(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(10), func(w *world) {
 		w.hold(24, 2*time.Minute)
 		w.release()
@@ -162,6 +170,7 @@ func TestNothingShrinksBeforeLeasesAreKnown(t *testing.T) {
 }
 
 func TestEditOfBusyPoolEndsAndNeverTakesAllDown(t *testing.T) {
+	testenv.Simulation(t)
 	for maxInstances, fewest := range map[int32]int{3: 2, 4: 3} {
 		run(t, fixed(3, maxInstances), func(w *world) {
 			w.hold(30, 0)
@@ -182,6 +191,7 @@ func TestEditOfAttributesKeepsTheInstances(t *testing.T) {
 }
 
 func TestMembersMadeTogetherDoNotExpireTogether(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(10, 20)
 	spec.MaxAge = proxy.Duration(time.Hour)
 	run(t, spec, func(w *world) {
@@ -194,6 +204,7 @@ func TestMembersMadeTogetherDoNotExpireTogether(t *testing.T) {
 }
 
 func TestPoolOfOneRotates(t *testing.T) {
+	testenv.Simulation(t)
 	for maxInstances, fewest := range map[int32]int{1: 0, 2: 1} {
 		spec := fixed(1, maxInstances)
 		spec.MaxAge = proxy.Duration(10 * time.Minute)
@@ -205,6 +216,7 @@ func TestPoolOfOneRotates(t *testing.T) {
 }
 
 func TestTemplateThatNeverGetsReadyCostsOneMachine(t *testing.T) {
+	testenv.Simulation(t)
 	for maxInstances, lost := range map[int32]int{10: 1, 20: 0} {
 		run(t, fixed(10, maxInstances), func(w *world) {
 			w.image(badImage)
@@ -220,6 +232,7 @@ func TestTemplateThatNeverGetsReadyCostsOneMachine(t *testing.T) {
 }
 
 func TestBudgetBoundsMachinesThatDieAtBoot(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(1, 1)
 	spec.CreatesPerHour = 3
 	run(t, spec, func(w *world) {
@@ -235,6 +248,7 @@ func TestBudgetBoundsMachinesThatDieAtBoot(t *testing.T) {
 }
 
 func TestIgnoredDeletesStopFurtherCreates(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(3, 4), func(w *world) {
 		w.cause(troubles{ignoresDeletes: true})
 		w.image("next")
@@ -245,6 +259,7 @@ func TestIgnoredDeletesStopFurtherCreates(t *testing.T) {
 }
 
 func TestFullZoneRests(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, zoned(4, "a", "b"), func(w *world) {
 		w.wait(10 * time.Minute)
 		w.equal("members", w.names(), "p-b-1 p-b-2 p-b-3 p-b-4")
@@ -257,6 +272,7 @@ func TestFullZoneRests(t *testing.T) {
 }
 
 func TestNoCapacityAnywhereCausesNoChurn(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, zoned(1, "a", "b"), func(w *world) {
 		w.cause(troubles{full: []string{"a", "b"}})
 		w.scale(6)
@@ -271,6 +287,7 @@ func TestNoCapacityAnywhereCausesNoChurn(t *testing.T) {
 }
 
 func TestStaleCacheMakesNoExtraMachine(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(3, 10), func(w *world) {
 		w.kill()
 		w.cause(troubles{uncached: "p-2"})
@@ -281,6 +298,7 @@ func TestStaleCacheMakesNoExtraMachine(t *testing.T) {
 }
 
 func TestGrowthThatOutlastsAPassIsNoFailure(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(1, 10), func(w *world) {
 		w.cause(troubles{slowPuts: true})
 		w.scale(10)
@@ -294,6 +312,7 @@ func TestGrowthThatOutlastsAPassIsNoFailure(t *testing.T) {
 }
 
 func TestApplyingWithoutReplicasKeepsTheScale(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(3, 5), func(w *world) {
 		w.edit(func(s *pool.Spec) { s.Replicas = nil })
 		w.wait(time.Minute)
@@ -404,6 +423,7 @@ func TestDrainFromBeforeARestartRunsToItsEnd(t *testing.T) {
 }
 
 func TestDrainWithoutATimeGetsDrainTimeout(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(1, 2), func(w *world) {
 		w.hold(1, 0)
 		p := must(w.records.Get(w.Context(), key("p-1")))
@@ -434,6 +454,7 @@ func TestHealthCheckGoesToOneMemberFirst(t *testing.T) {
 }
 
 func TestPoolWithoutReadyMembersGetsAHealthCheckInPlace(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(2, 2), func(w *world) {
 		w.check("")
 		w.wait(5 * time.Minute)
@@ -442,6 +463,7 @@ func TestPoolWithoutReadyMembersGetsAHealthCheckInPlace(t *testing.T) {
 }
 
 func TestFailedMemberDoesNotStopRotation(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(3, 3)
 	spec.MaxAge = proxy.Duration(10 * time.Minute)
 	run(t, spec, func(w *world) {
@@ -456,6 +478,7 @@ func TestFailedMemberDoesNotStopRotation(t *testing.T) {
 }
 
 func TestMaxAgeDoesNotRepeatATrial(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(2, 3)
 	spec.MaxAge = proxy.Duration(10 * time.Minute)
 	run(t, spec, func(w *world) {
@@ -467,6 +490,7 @@ func TestMaxAgeDoesNotRepeatATrial(t *testing.T) {
 }
 
 func TestFullPoolWithUnhealthyMemberWakesTheNext(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(1), func(w *world) {
 		w.equal("Put", w.pools.Put(w.Context(), key("q"), onDemand(1), "test"), nil)
 		w.hold(1, time.Minute)
@@ -479,6 +503,7 @@ func TestFullPoolWithUnhealthyMemberWakesTheNext(t *testing.T) {
 }
 
 func TestPoolWithoutBudgetIsNotStarting(t *testing.T) {
+	testenv.Simulation(t)
 	spec := onDemand(2)
 	spec.CreatesPerHour = 1
 	run(t, spec, func(w *world) {
@@ -504,6 +529,7 @@ func TestPoolWithoutBudgetIsNotStarting(t *testing.T) {
 }
 
 func TestIdleLeasesBuyNothing(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(10), func(w *world) {
 		for range 12 { // the last ones are refused
 			w.hold(1, 10*time.Second)
@@ -521,6 +547,7 @@ func TestIdleLeasesBuyNothing(t *testing.T) {
 }
 
 func TestRequestThatGetsNoRoomFromIdleLeasesBuysAMember(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, onDemand(10), func(w *world) {
 		w.hold(1, time.Minute)
 		w.hold(9, 0)
@@ -531,6 +558,7 @@ func TestRequestThatGetsNoRoomFromIdleLeasesBuysAMember(t *testing.T) {
 }
 
 func TestDefaultBudgetFillsWakesAndRepairs(t *testing.T) {
+	testenv.Simulation(t)
 	spec := withLogin(onDemand(20))
 	spec.Demand.Settle = proxy.Duration(time.Minute)
 	run(t, spec, func(w *world) {
@@ -548,6 +576,7 @@ func TestDefaultBudgetFillsWakesAndRepairs(t *testing.T) {
 }
 
 func TestReplacementWaitsForTheBudget(t *testing.T) {
+	testenv.Simulation(t)
 	spec := withLogin(fixed(5, 5))
 	spec.CreatesPerHour = 8
 	run(t, spec, func(w *world) {
@@ -567,6 +596,7 @@ func TestReplacementWaitsForTheBudget(t *testing.T) {
 }
 
 func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(2, 2)
 	spec.CreatesPerHour = 3
 	run(t, spec, func(w *world) {
@@ -580,6 +610,7 @@ func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
 }
 
 func TestFullPoolDrainsNothingIfARepairHasJustTakenTheLastCreate(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(2, 2)
 	spec.CreatesPerHour = 3
 	run(t, spec, func(w *world) {
@@ -596,6 +627,7 @@ func TestFullPoolDrainsNothingIfARepairHasJustTakenTheLastCreate(t *testing.T) {
 }
 
 func TestDrainingMemberLeavesItsCreateToItsSuccessor(t *testing.T) {
+	testenv.Simulation(t)
 	spec := withLogin(fixed(2, 2))
 	spec.CreatesPerHour, spec.DrainTimeout = 3, proxy.Duration(30*time.Minute)
 	run(t, spec, func(w *world) {
@@ -611,6 +643,7 @@ func TestDrainingMemberLeavesItsCreateToItsSuccessor(t *testing.T) {
 }
 
 func TestMembersThatAreBannedTogetherGetOneNewAddress(t *testing.T) {
+	testenv.Simulation(t)
 	for _, n := range []int{2, 4} {
 		spec := fixed(int32(n), 10)
 		spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
@@ -630,6 +663,7 @@ func TestMembersThatAreBannedTogetherGetOneNewAddress(t *testing.T) {
 }
 
 func TestNewAddressThatIsBannedAtOnceIsTheOnlyOne(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(3, 10)
 	spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
 	run(t, spec, func(w *world) {
@@ -645,6 +679,7 @@ func TestNewAddressThatIsBannedAtOnceIsTheOnlyOne(t *testing.T) {
 }
 
 func TestBansThatEndAndReturnGetOneNewAddress(t *testing.T) {
+	testenv.Simulation(t)
 	spec := fixed(3, 10)
 	spec.ReplaceOnBan = &pool.ReplaceOnBan{Targets: []string{site}, After: 1}
 	run(t, spec, func(w *world) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
@@ -110,6 +111,7 @@ func (f *fleet) scan(q query) (free []*proxy, c index.Census) {
 }
 
 func TestAgreesWithScan(t *testing.T) {
+	testenv.Simulation(t)
 	reversed := &index.Order[*proxy]{Rank: func(p *proxy, _ index.Rank) index.Rank { return index.Rank{A: ^p.Rank.A} }}
 	for _, bounds := range []index.Bounds{{Fewest: 1 << 16, Idle: 1 << 16}, {Fewest: 1 << 16, Idle: 3}, {Fewest: 50, Idle: 256}, {}} {
 		f, random := newFleet(), rand.New(rand.NewPCG(1, 2))
