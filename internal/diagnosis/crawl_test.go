@@ -447,9 +447,12 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
 	} {
 		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = "bucket", "429", 6, 12, time.Second/2
-		kind, before := limitKind(t, s, 3*time.Minute)
+		kind, before := limitKind(t, s, 8*time.Minute)
+		for tries := 1; kind == "limit" && tries < 8; tries++ { // a crawl may draw too few refusals to show whose requests count
+			kind, before = limitKind(t, s, 8*time.Minute)
+		}
 		s.Proxies *= 2
-		_, after := limitKind(t, s, 3*time.Minute)
+		_, after := limitKind(t, s, 8*time.Minute)
 		if kind != want || (2*after > 3*before) != (want == "limit_per_address") {
 			t.Errorf("%s, want %s; twice the addresses get %d pages after %d", kind, want, after, before)
 		}
