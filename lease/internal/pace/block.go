@@ -14,7 +14,6 @@ const (
 // block is a series of refusals of one address.
 type block struct {
 	began, last time.Time // of the first and the latest refusal
-	refusals    int
 	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
 	explained   bool          // it says nothing about the pace
@@ -63,7 +62,7 @@ func (s *site) rest(a *address, r Refusal, now time.Time) time.Duration {
 		rest = max(rest, s.usualBlock-now.Sub(b.began))
 	}
 	rest, b.step = min(rest, r.MaxRest), min(b.step, r.MaxRest)
-	b.last, b.refusals, a.rested = now, b.refusals+1, now.Add(rest)
+	b.last, a.rested = now, now.Add(rest)
 	return rest
 }
 

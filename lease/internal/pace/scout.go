@@ -81,7 +81,7 @@ func (s *site) scoutInterval(a *address, v Visit) time.Duration {
 	case a.derived:
 		return a.quota.Interval(v.UnderWay-1, v.Now)
 	case a.quota.Limit == 0, v.Now.Before(s.quotasTested):
-		return max(min(scale(interval, 1/maxSlowdown), firstRest), a.quota.Interval(v.UnderWay, v.Now))
+		return max(min(interval/pauseFactor, firstRest), a.quota.Interval(v.UnderWay, v.Now))
 	case v.Session, len(s.addresses) == 1, a.quota.Left(v.Now) < v.UnderWay:
 		return max(interval, a.quota.Interval(v.UnderWay-1, v.Now))
 	}

@@ -238,8 +238,6 @@ func (s *site) recover(a *address, v Visit) {
 	length := b.length(a.rested, v.Sent)
 	if length < minBlock {
 		length = 0
-	} else if !b.asked && b.refusals >= manyQuick { // chance does not last
-		s.noise.score = 0
 	}
 	switch {
 	case b.explained:
