@@ -214,7 +214,10 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 // earned it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
 func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []Refusal {
 	ofKey := h.cause == causeCaller || v.Credentials && countAddresses(series) > 1
-	binding := ofKey && a.Hard || a.Pacing.Fixed && !a.Hard
+	binding := a.Pacing.Fixed
+	if a.Hard {
+		binding = ofKey
+	}
 	if binding && a.RetryAfter > 0 && countURLs(series) > 1 {
 		h.asked = askedUntil(series, a, now)
 	}

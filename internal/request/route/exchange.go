@@ -140,6 +140,13 @@ func (x *exchange) send(req *http.Request) {
 	x.arrival = arrival{resp, err, x.waited()}
 }
 
+// noteRetryAfter keeps the time that a refusal asks for, unless the rule of the target ignores it.
+func (x *exchange) noteRetryAfter() {
+	if a := x.attempt; x.verdict.refuses() && !a.lease.Pacing.IgnoreRetryAfter {
+		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
+	}
+}
+
 // classify classifies what has arrived.
 func (x *exchange) classify() {
 	a := x.attempt
@@ -158,9 +165,7 @@ func (x *exchange) classify() {
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Unanswered && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
-	if x.verdict.refuses() && !a.lease.Pacing.IgnoreRetryAfter {
-		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
-	}
+	x.noteRetryAfter()
 	if a.Evidence.Succeeded() {
 		x.noteQuota()
 	}

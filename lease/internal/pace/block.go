@@ -28,15 +28,17 @@ type outage struct {
 	held        bool // the clients hold back their requests themselves
 }
 
+func (o outage) length() time.Duration { return o.last.Sub(o.began) }
+
 // lasts reports whether the target has refused for longer than a limit on the rate explains.
-func (o outage) lasts() bool { return o.refusals >= outageAfter && o.last.Sub(o.began) >= firstRest/2 }
+func (o outage) lasts() bool { return o.refusals >= outageAfter && o.length() >= firstRest/2 }
 
 // spacing returns the time between two requests of all addresses together.
 func (o outage) spacing() time.Duration {
 	if o.held || !o.lasts() {
 		return 0
 	}
-	return min(max(o.last.Sub(o.began)/outageShare, time.Second), maxOutageSpacing)
+	return min(max(o.length()/outageShare, time.Second), maxOutageSpacing)
 }
 
 // rest extends the block of an address, and returns its rest. In an outage that stays short, so that all return at its end.
@@ -75,52 +77,61 @@ func (b *block) length(rested, sent time.Time) time.Duration {
 	return min(sent.Sub(b.began), max(scale(refused, alike), rested.Sub(b.began)))
 }
 
-// reopen ends an outage, and reports whether it has lasted. All addresses may be refused together because the site is down, or
-// because an even rotation has used up their quotas at the same time. A quota shows in the first seconds of a crawl, or
-// comes again after as many pages. Its mean interval is then the lesson, and any other outage teaches nothing.
+// reopen ends an outage, and reports whether it has lasted.
 func (s *site) reopen(v Visit) (lasted bool) {
 	o := s.outage
 	if s.outage = (outage{}); !o.lasts() || !o.held && len(s.addresses) == 1 { // the block of a single address
 		return false
 	}
-	last, before := s.period, s.periodPages
-	s.period, s.periodPages = cycle{began: v.Sent}, last.pages
-	l := &s.lesson
 	if s.slowdowns == 0 { // the refusals that have suggested it were those of the outage
 		s.atOnce = atOnce{}
 	}
-	repeats := before > 0 && isAlike(last.pages, before)
-	if repeats && l.final {
-		l.number, l.final, l.void = l.number+1, false, false
-	}
-	switch blocked := o.last.Sub(o.began); {
-	case l.final:
-	case repeats, before == 0 && o.began.Sub(last.began) < minBlock && last.pages > 0:
-		whole := scale(v.Sent.Sub(last.began), float64(s.inUse(last.began))/float64(last.pages)/meanJitter)
-		edge := l.at
-		if repeats { // a quota refuses at any interval below its mean
-			edge = max(edge, scale(whole, 1/alike))
+	next, teaches := s.lessonOf(o, v.Sent)
+	s.period, s.periodPages = cycle{began: v.Sent}, s.period.pages
+	if l := &s.lesson; teaches {
+		l.learner, l.number, l.final, l.void, l.forAll = next, l.number+1, false, false, true
+		if o.length() >= minBlock {
+			s.usualBlock = o.length()
 		}
-		l.learner, l.forAll = s.fresh.slowed(whole, edge, blocked), true
-	case s.usualBlock > 0 && s.fresh.start > 0: // a penalty at the edge, as before
-		l.learner, l.forAll = s.fresh.slowed(l.learner.start, l.learner.edge, blocked), true
-	default:
+	} else if !l.final {
 		l.void = true
 	}
-	if blocked := o.last.Sub(o.began); l.forAll && !l.final && blocked >= minBlock {
-		s.usualBlock = blocked
-	}
 	for _, a := range s.addresses {
-		if b := a.block; b == nil {
-			a.cycle, a.mean = cycle{}, mean{}
-		} else if !b.last.Before(o.began) && !b.asked {
-			if b.next, b.explained, a.rested = a.learner, true, minTime(a.rested, v.Sent); l.forAll && !l.final {
-				b.next = l.learner
-			}
-			s.count(a)
-		}
+		s.release(a, o, v.Sent, teaches)
 	}
 	return true
+}
+
+// lessonOf returns what an outage teaches. All addresses may be refused together because the site is down, because an even rotation
+// has used up their quotas at the same time, or as a penalty. A quota shows in the first seconds of a crawl, or comes again after as
+// many pages. A penalty comes again soon.
+func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
+	l, pages, before, open := s.lesson, s.period.pages, s.periodPages, o.began.Sub(s.period.began)
+	whole := scale(end.Sub(s.period.began), float64(s.inUse(s.period.began))/float64(max(pages, 1))/meanJitter)
+	switch {
+	case before > 0 && float64(max(pages, before)) <= minSlowdown*float64(min(pages, before))+1:
+		// A quota refuses at any interval below its mean.
+		return s.fresh.slowed(whole, max(l.at, scale(whole, 1/alike)), o.length()), true
+	case before > 0 && open < pauseFactor*o.length():
+		return s.fresh.slowed(max(l.learner.start, scale(l.at, alike)), l.at, o.length()), true
+	case l.final:
+		return learner{}, false
+	case before == 0 && open < minBlock && pages > 0:
+		return s.fresh.slowed(whole, l.at, o.length()), true
+	}
+	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0
+}
+
+// release ends the rest that an outage has caused. The block of the address teaches nothing beyond the lesson.
+func (s *site) release(a *address, o outage, end time.Time, taught bool) {
+	if b := a.block; b == nil {
+		a.cycle, a.mean = cycle{}, mean{}
+	} else if !b.last.Before(o.began) && !b.asked {
+		if b.next, b.explained, a.rested = a.learner, true, minTime(a.rested, end); taught {
+			b.next = s.lesson.learner
+		}
+		s.count(a)
+	}
 }
 
 // inUse counts the addresses that have had a request since a time.
