@@ -9,13 +9,13 @@ const (
 	// A refusal is lone if at least lonePages pages came before it, which prove their pace. Otherwise it is quick.
 	lonePages = 4
 	// So many quick refusals in a row show a limit: of one address also at a noisy target, and of any addresses one that may be new.
-	manyQuick, fleetQuick = 4, 3
+	manyQuick, fleetQuick = 5, 3
 	// The rate of the fleet is proven by fleetPages in fleetTime or more. Answers that are under way would distort a shorter time.
 	fleetPages, fleetTime = 25, 10 * time.Second
 	// A refusal contradicts a proven pace if the address and the whole fleet were slower by this factor.
 	slower = 1.1
 	// A fleet that noise has slowed by this factor speeds up all its addresses at once.
-	farSlower = 1.15
+	farSlower = 1.25
 	// A contradiction adds 1 to the score, and each other refusal takes scoreDecay. From noisyScore on, refusals are noise.
 	noisyScore, scoreDecay = 2, 0.1
 	// The usual number of pages between two refusals is a mean over so many of them.
