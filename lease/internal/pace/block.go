@@ -13,7 +13,7 @@ const (
 
 // block is a series of refusals of one address.
 type block struct {
-	began, last time.Time // of the first and the latest refusal
+	began, last time.Time     // of the first and the latest refusal
 	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
 	explained   bool          // it says nothing about the pace
