@@ -83,7 +83,7 @@ func TestClusters(t *testing.T) {
 		"a stranger": warm + `e403 a200
 			e403 b200 = e:forbidden e:forbidden
 			50x *200`,
-		"strangers hold nobody": warm + "e403\nf403\ng403\nh403\ni403\na200",
+		"strangers hold no request": warm + "e403\nf403\ng403\nh403\ni403\na200",
 		"a session keeps its proxy during a short block": warm + `@ann key session a200
 			@ann key session a403
 			@ann key session a403 = held

@@ -25,7 +25,7 @@ type crawl struct {
 	think    time.Duration                   // for a usual page; defaults to pageTime
 	closed   span                            // the site refuses connections
 	url      func(n int) (host, path string) // defaults to pages of the shop
-	hopeless func(seed, n int) bool          // nobody can get this page, so it does not count as lost
+	hopeless func(seed, n int) bool          // no request gets this page, so it does not count as lost
 
 	proxies int    // defaults to 12
 	exits   []exit // defaults to usual proxies in one network
