@@ -63,7 +63,7 @@ func (b *testbed) awaitNone(documents string) {
 	b.kubectlInput(documents, "wait", "--for=delete", "--timeout="+poll.Patience.String(), "-f", "-")
 }
 
-// The shipped manifests behave as docs/kubernetes.md says, on a real API server.
+// The shipped manifests behave as docs/operating/kubernetes.md says, on a real API server.
 func TestOnAPIServer(t *testing.T) {
 	t.Parallel()
 	b := newTestbed(t)

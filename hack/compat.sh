@@ -1,7 +1,7 @@
 #!/bin/bash
 # compat.sh: checks that programs written for a released Go API still compile with this tree.
 #
-# For each release in docs/releases.md it compares the exported API, and fails on each incompatible change that hack/compat.txt does not list. It then
+# For each release in RELEASING.md it compares the exported API, and fails on each incompatible change that hack/compat.txt does not list. It then
 # compiles the examples and tests of the release with the library of today. The history of the repository must hold the releases.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
@@ -65,8 +65,8 @@ compile() {
 	go list -export -test -overlay "$work/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|') >/dev/null
 }
 
-releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' docs/releases.md)
-[[ $releases ]] || fail "docs/releases.md has no table of versions and commits."
+releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' RELEASING.md)
+[[ $releases ]] || fail "RELEASING.md has no table of versions and commits."
 go build -modfile=tools/api/go.mod -o "$work/apidiff" golang.org/x/exp/cmd/apidiff
 apidiff -w "$work/current" "$module"
 for release in $releases; do

@@ -3,5 +3,5 @@
 //
 // A [Provider] creates, finds and deletes instances under names that are known in advance, and marks each with its fleet and proxy.
 // The fleet can therefore read everything about an instance back from the provider. The [Class] of an [Error] decides what the fleet
-// does next; docs/provider-contract.md lists that for each method. Package providertest is the conformance suite.
+// does next; docs/providers/writing.md lists that for each method. Package providertest is the conformance suite.
 package provider

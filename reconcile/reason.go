@@ -4,7 +4,7 @@ import "github.com/proxyfleet/fleet/proxy"
 
 // The reasons of conditions. They are stable: scripts match on them.
 //
-// To add one, declare it here, set it in a decide function, and explain it in docs/phases.md. Then check the functions below:
+// To add one, declare it here, set it in a decide function, and explain it in docs/reference/phases.md. Then check the functions below:
 // IsProgress keeps it from becoming a Kubernetes warning, needsOperator has it logged, and phaseOf gives it a phase.
 const (
 	// Provisioned is True.

@@ -52,7 +52,7 @@ type crowd struct {
 }
 
 // The load that a fleet puts on its cluster. With few proxies the test checks the number of requests. With FIGURES=N it runs N
-// proxies at the default probe interval, and logs the figures of docs/performance.md.
+// proxies at the default probe interval, and logs the figures of docs/design/measurements.md.
 func TestCrowd(t *testing.T) {
 	c := &crowd{size: 200, interval: time.Second, steady: 5 * time.Second, phases: map[string]proxy.Phase{}}
 	if n, err := strconv.Atoi(os.Getenv("FIGURES")); err == nil {

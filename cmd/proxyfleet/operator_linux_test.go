@@ -19,7 +19,7 @@ import (
 )
 
 // What operators do to a fleet, in one cluster with a controller manager. With FIGURES=N the namespace has N proxies, and the test
-// logs the figures of docs/performance.md.
+// logs the figures of docs/design/measurements.md.
 func TestClusterOperations(t *testing.T) {
 	t.Parallel()
 	c := &crowd{size: 30, interval: 30 * time.Second, phases: map[string]proxy.Phase{}}

@@ -1,4 +1,4 @@
-# docs/kubernetes.md says what each right is for.
+# docs/operating/kubernetes.md says what each right is for.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

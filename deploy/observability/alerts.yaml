@@ -1,5 +1,5 @@
 # Alerts on a fleet, for rule_files of Prometheus. They expect that the scrape job is named proxyfleet, as in prometheus.yaml.
-# docs/observability.md says what to do about each.
+# docs/operating/monitoring.md says what to do about each.
 groups:
   - name: proxyfleet
     rules:

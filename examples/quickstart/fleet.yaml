@@ -36,7 +36,7 @@ kind: ProxyPool
 metadata:
   name: demo
 spec:
-  # With "replicas: 0" and "demand: {}" there are proxies only while something crawls. See docs/pools.md.
+  # With "replicas: 0" and "demand: {}" there are proxies only while something crawls. See docs/operating/pools.md.
   replicas: 3
   maxInstances: 9
   template:

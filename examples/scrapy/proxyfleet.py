@@ -3,7 +3,7 @@
     DOWNLOADER_MIDDLEWARES = {"proxyfleet.LeaseMiddleware": 740}
     PROXYFLEET_URL = "http://127.0.0.1:8090"
 
-It needs nothing but Scrapy. docs/scrapy.md says what it does, and lists its settings.
+It needs nothing but Scrapy. docs/guides/scrapy.md says what it does, and lists its settings.
 """
 
 import json

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the files of a release into DIST. The same commit and tools give the same bytes; see docs/releases.md.
+# Builds the files of a release into DIST. The same commit and tools give the same bytes; see RELEASING.md.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source hack/release/settings.sh

@@ -6,7 +6,7 @@ out=$1
 mkdir -p "$out"
 cp -r LICENSE README.md CHANGELOG.md SECURITY.md docs "$out"
 chmod -R u=rwX,go=rX "$out"
-for page in "$out"/*.md "$out"/docs/*.md; do
+for page in "$out"/*.md "$out"/docs/*.md "$out"/docs/*/*.md; do
 	for link in $(grep -oE '\]\([^):# ]+[)#]' "$page" | sed 's/^..//; s/.$//' | sort -u); do
 		[[ -f ${page%/*}/$link ]] || sed -zEi "s|\[([^][]*)\]\(${link//./\\.}(#[^)]*)?\)|\1|g" "$page"
 	done

@@ -1,4 +1,4 @@
-# The settings that build.sh and publish.sh share; docs/releases.md describes them.
+# The settings that build.sh and publish.sh share; RELEASING.md describes them.
 
 fail() {
 	echo "release: $*" >&2
@@ -11,7 +11,7 @@ need() {
 	for program; do
 		command -v "$program" >/dev/null || missing+=("$program")
 	done
-	((${#missing[@]} == 0)) || fail "install ${missing[*]}; see docs/releases.md"
+	((${#missing[@]} == 0)) || fail "install ${missing[*]}; see RELEASING.md"
 }
 
 export LC_ALL=C TZ=UTC

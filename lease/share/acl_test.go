@@ -15,7 +15,7 @@ import (
 // user anything.
 func addUser(t *testing.T, server *valkeytest.Server, of string) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/leases.md")
+	page, err := os.ReadFile("../../docs/operating/storage.md")
 	want(t, nil, err)
 	row := regexp.MustCompile("(?m)^. of the " + of + " . `(.+)`").FindSubmatch(page)
 	if row == nil {

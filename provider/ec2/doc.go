@@ -5,5 +5,5 @@
 //
 // Get answers from a list that is at most 30 seconds old, and requests are paced below the default rate limits of an account.
 //
-// docs/ec2-provider.md covers set-up, the IAM policy and reasons.
+// docs/providers/ec2.md covers set-up, the IAM policy and reasons.
 package ec2

@@ -8,5 +8,5 @@
 //
 // The provider is a [provider.Runner]: once an hour it deletes boot disks that machines left behind.
 //
-// Package gcptest imitates the API for tests. docs/gcp-provider.md covers set-up, reasons and cost.
+// Package gcptest imitates the API for tests. docs/providers/gcp.md covers set-up, reasons and cost.
 package gcp

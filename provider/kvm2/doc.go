@@ -5,5 +5,5 @@
 // and span. A pool must have space for a whole machine before anything is created. Checks use separate connections. The marks differ
 // from those of kvm, so both providers can share a host.
 //
-// docs/libvirt-provider.md covers set-up, reasons and the choice between the two.
+// docs/providers/libvirt.md covers set-up, reasons and the choice between the two.
 package kvm2

@@ -17,7 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/provider/internal/libvirt"
 )
 
-// The budgets match docs/libvirt-provider.md.
+// The budgets match docs/providers/libvirt.md.
 func TestBudgets(t *testing.T) {
 	want := libvirt.Budgets{Dial: 10 * time.Second, RPC: 30 * time.Second, Start: 90 * time.Second, Seed: time.Minute, Image: 20 * time.Minute}
 	if diff := cmp.Diff(want, budgets()); diff != "" {

@@ -1,5 +1,5 @@
 // Package local is the provider whose instances are listeners of this process: forward proxies for HTTP and CONNECT, each with its own
-// listen address and optionally its own source address. docs/local-provider.md has the settings, rules and limits.
+// listen address and optionally its own source address. docs/providers/local.md has the settings, rules and limits.
 //
 // # State
 //

@@ -6,5 +6,5 @@
 // then the Secret, and then removes the gate, so no Secret is ever without an owner. After a crash the
 // gate shows that the pod is unfinished: the next Create finishes it, or the fleet deletes it.
 //
-// docs/pod-provider.md covers set-up and reasons.
+// docs/providers/pod.md covers set-up and reasons.
 package pod

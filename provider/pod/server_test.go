@@ -448,7 +448,7 @@ func testRights(t *testing.T, s *server) {
 // documentedRules reads the Role of the provider's page.
 func documentedRules(t *testing.T) []rbacv1.PolicyRule {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/pod-provider.md")
+	page, err := os.ReadFile("../../docs/providers/pod.md")
 	if err != nil {
 		t.Fatal(err)
 	}

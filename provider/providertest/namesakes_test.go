@@ -18,7 +18,7 @@ import (
 )
 
 // namesakes is a provider of a cloud whose names are not unique: a create always makes another instance, and whether there is one
-// already can only be seen in a list, which may lag. It works as docs/provider-contract.md says, but waits for the list alone after a
+// already can only be seen in a list, which may lag. It works as docs/providers/writing.md says, but waits for the list alone after a
 // start, because the suite leaves no call of an earlier provider under way. The cloud is a Memory that keeps each instance under its
 // name, '/' and a number.
 type namesakes struct {

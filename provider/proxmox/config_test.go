@@ -70,7 +70,7 @@ func TestCheckFindsStorageWithoutDisks(t *testing.T) {
 
 // The tests pass with the privileges that the manual grants.
 func TestManualGrantsThePrivileges(t *testing.T) {
-	page, err := os.ReadFile("../../docs/proxmox-provider.md")
+	page, err := os.ReadFile("../../docs/providers/proxmox.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,5 +6,5 @@
 //
 // The provider is a [provider.Runner]: it deletes the seed images that interrupted creates and deletes left behind.
 //
-// docs/proxmox-provider.md covers set-up, privileges and reasons.
+// docs/providers/proxmox.md covers set-up, privileges and reasons.
 package proxmox

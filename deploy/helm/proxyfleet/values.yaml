@@ -1,4 +1,4 @@
-# Where the image is; docs/kubernetes.md says how it is built. An empty tag is the chart's appVersion.
+# Where the image is; docs/operating/kubernetes.md says how it is built. An empty tag is the chart's appVersion.
 image:
   repository: proxyfleet
   tag: ""
@@ -11,7 +11,7 @@ replicas: 2
 # The fleet keeps the Proxies of the release's namespace only, and has no rights on any other.
 namespaced: false
 
-# The FleetConfiguration without its apiVersion and kind; docs/configuration.md has its fields. A change restarts the pods, except one of targets.
+# The FleetConfiguration without its apiVersion and kind; docs/reference/documents.md has its fields. A change restarts the pods, except one of targets.
 fleet:
   providers: []
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The day of an operator, with the commands of docs/kubernetes.md. It drains a node and deletes all proxies, so it is only for the
+# The day of an operator, with the commands of docs/operating/kubernetes.md. It drains a node and deletes all proxies, so it is only for the
 # cluster that TestOperatorsDay in deploy/ starts. It runs in an empty folder, with kubectl and helm on PATH.
 set -euo pipefail
 export KUBECONFIG=${DAY_KUBECONFIG:?the cluster of the test; its node has the images localhost/proxyfleet:released and :current}

@@ -1,4 +1,4 @@
-// Package placeholder fills in the login of a rotating proxy, by which a vendor chooses the exit. docs/vendors.md describes the
+// Package placeholder fills in the login of a rotating proxy, by which a vendor chooses the exit. docs/guides/vendors.md describes the
 // placeholders.
 package placeholder
 

@@ -56,7 +56,7 @@ func TestRelease(t *testing.T) {
 		t.Run(platform, func(t *testing.T) { r.inspect(t, platform) })
 	}
 	t.Run("deb", func(t *testing.T) {
-		r.boot(t, script(t, module+"/docs/one-machine.md", "testdata/service.md", "testdata/upgrade.md"))
+		r.boot(t, script(t, module+"/docs/operating/one-machine.md", "testdata/service.md", "testdata/upgrade.md"))
 	})
 	t.Run("rpm", func(t *testing.T) { r.boot(t, script(t, "testdata/service.md"), r.file(runtime.GOARCH+".rpm")) })
 	t.Run("publish", r.publish) // last, because it damages a file
@@ -96,7 +96,9 @@ func (r release) inspect(t *testing.T, platform string) {
 func checkLinks(t *testing.T, dir string) {
 	t.Helper()
 	contains(t, read(t, dir+"/README.md"), "](docs/first-crawl.md)")
-	pages, _ := filepath.Glob(dir + "/docs/*.md")
+	top, _ := filepath.Glob(dir + "/docs/*.md")
+	below, _ := filepath.Glob(dir + "/docs/*/*.md")
+	pages := append(top, below...)
 	for _, page := range append(pages, dir+"/README.md") {
 		for _, link := range regexp.MustCompile(`\]\(([^):# ]+)[)#]`).FindAllStringSubmatch(read(t, page), -1) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(page), link[1])); err != nil {

@@ -48,7 +48,7 @@ func TestSnippetsCompile(t *testing.T) {
 	testenv.Long(t)
 	var source strings.Builder
 	source.WriteString(snippetContext)
-	for _, page := range []string{"README.md", "docs/embedding.md"} {
+	for _, page := range []string{"README.md", "docs/guides/go.md"} {
 		text, err := os.ReadFile(filepath.Join(module, page))
 		testenv.Check(t, err)
 		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1)

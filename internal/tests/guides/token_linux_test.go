@@ -9,7 +9,7 @@ import (
 // The crawler's token of the guide becomes the password in the gateway's URL, without escaping.
 func TestTokenFitsIntoURL(t *testing.T) {
 	t.Parallel()
-	page := read(t, module+"/docs/one-machine.md")
+	page := read(t, module+"/docs/operating/one-machine.md")
 	contains(t, page, "gateway $CRAWLER_TOKEN", ":$CRAWLER_TOKEN@")
 	assignment := regexp.MustCompile(`CRAWLER_TOKEN=.*`).FindString(page)
 	for range 20 {

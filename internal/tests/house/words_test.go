@@ -25,13 +25,13 @@ func TestWordsAreExplained(t *testing.T) {
 	if len(words) < 25 {
 		t.Fatalf("found only the words %q", words)
 	}
-	page, err := os.ReadFile(root + "/docs/phases.md")
+	page, err := os.ReadFile(root + "/docs/reference/phases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, word := range words {
 		if !strings.Contains(string(page), "`"+word+"`") {
-			t.Errorf("docs/phases.md does not say what `%s` means", word)
+			t.Errorf("docs/reference/phases.md does not say what `%s` means", word)
 		}
 	}
 }

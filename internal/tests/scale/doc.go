@@ -1,2 +1,2 @@
-// Package scale measures a server with many proxies. It holds only tests, which need Linux; see docs/performance.md.
+// Package scale measures a server with many proxies. It holds only tests, which need Linux; see docs/design/measurements.md.
 package scale

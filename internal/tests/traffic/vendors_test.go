@@ -12,10 +12,10 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
-// documentedLine returns the line of docs/vendors.md for a vendor, with the account and the address of its mock.
+// documentedLine returns the line of docs/guides/vendors.md for a vendor, with the account and the address of its mock.
 func documentedLine(t *testing.T, vendor, address string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/vendors.md")
+	page, err := os.ReadFile("../../../docs/guides/vendors.md")
 	testenv.Check(t, err)
 	found := regexp.MustCompile(`(?m)^\| ` + vendor + " \\| `(http://[^`@]+@)").FindSubmatch(page)
 	if found == nil {
