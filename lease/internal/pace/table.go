@@ -288,7 +288,7 @@ type Summary struct {
 func (t *Table) Summaries(now time.Time) (all []Summary) {
 	for e := t.limiting.Front(); e != nil; e = e.Next() {
 		if s := e.Value.(*site); s.meanInterval() > 0 || s.stated.Limit > 0 || s.atOnce.most > 0 {
-			all = append(all, Summary{s.target, s.meanInterval(), s.refusedAt, s.slowed, s.slowdowns > 1 || s.atOnce.most > 0 && s.scout.refused, s.atOnce.most, s.quota(now)})
+			all = append(all, Summary{s.target, s.meanInterval(), s.refusedAt, s.slowed, s.slowdowns > 1 || s.scout.refused, s.atOnce.most, s.quota(now)})
 		}
 	}
 	return all
