@@ -215,8 +215,8 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []Refusal {
 	ofKey := h.cause == causeCaller || v.Credentials && countAddresses(series) > 1
 	binding := a.Pacing.Fixed
-	if a.Hard {
-		binding = ofKey
+	if a.Hard { // bad URLs gather at the front of a crawl that retries them, so only a further URL shows the time to be the key's
+		binding = ofKey && (a.Pacing.Fixed || !v.isRepeated(series))
 	}
 	if binding && a.RetryAfter > 0 && countURLs(series) > 1 {
 		h.asked = askedUntil(series, a, now)
@@ -225,6 +225,11 @@ func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []R
 		return nil
 	}
 	return v.site.confirmOutage(series, ofKey)
+}
+
+// isRepeated reports whether the visit's URL was refused before its latest refusal in a series.
+func (v *Visit) isRepeated(series []*refusal) bool {
+	return slices.ContainsFunc(series, func(r *refusal) bool { return r.url == v.url && r.repeated })
 }
 
 // askedUntil returns the earliest end of the Retry-After of an answer and of the latest like it. A later one may be that of a URL.

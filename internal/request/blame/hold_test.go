@@ -92,6 +92,10 @@ func TestRetryAfter(t *testing.T) {
 			10x *200
 			@ann key d200 = wait/58.74s
 			10x @ann key *200`,
+		"of two bad URLs does not hold their key": warm + `key /1 a429/10m
+			key /2 b429/10m = held
+			key /1 c429/10m = wait/1s held
+			key d200 = wait/1s`,
 		"of a 503 is a guess": warm + `2x *503/1m = held
 			c503/1m = wait/1.25s a:limited b:limited c:limited held
 			d200 = wait/1s`,

@@ -135,7 +135,7 @@ func TestRetryAfterHoldsForKey(t *testing.T) {
 		})
 		f.crawl(2*time.Second, spent)
 		until.Store(time.Now().Unix() + 300)
-		for i := range 3 {
+		for i := range 4 { // three begin the hold, and the fourth shows that they are not the cause
 			f.send(shop(""), http.MethodGet, fmt.Sprint("/", i), spent)
 		}
 		f.seen.take()
