@@ -15,6 +15,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -401,6 +402,7 @@ type walker struct {
 }
 
 func TestRandomWalk(t *testing.T) {
+	testenv.Simulation(t)
 	walks, steps := 60, 1500
 	if testing.Short() {
 		walks = 6
