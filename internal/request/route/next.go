@@ -59,6 +59,7 @@ type step struct {
 	pause    time.Duration
 	exclude  exclusion
 	fallback urgency
+	brief    bool // the rest of the request waits for limitPause at most
 }
 
 // next decides what follows a failed attempt.
@@ -165,5 +166,7 @@ func (f facts) retryElsewhere() step {
 	if (f.evidence == blame.Limited || f.busy) && f.served && f.budget == blame.Ample {
 		s.pause = min(time.Duration(f.attempts-1)*limitPause/2, f.wait)
 	}
+	// The URL is the likely cause. Waiting would take the turns of a paced address, whose pace only pages can shorten.
+	s.brief = f.attempts > 1 && f.budget != blame.Ample && f.evidence.Refuses() && !f.mayResort
 	return s
 }

@@ -19,6 +19,9 @@ func (r *Route) plan(a *attempt) bool {
 	s := next(f)
 	a.exitSuspect = a.exitSuspect && (!s.again || !f.keepsExit)
 	r.pause, r.resort.ask = s.pause, s.fallback
+	if s.brief {
+		r.request.Wait = min(r.request.Wait, limitPause)
+	}
 	if a.retryAfter > 0 && r.compares() { // a report may have left it out, because it may be only that of the URL
 		r.bars = slices.Concat(r.bars, r.visit.Bars())
 	}
