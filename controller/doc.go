@@ -3,4 +3,34 @@
 //
 // The package has no state machine. The reconciler relies only on the contract of [proxy.Store], which package storetest verifies
 // against a real API server.
+//
+// # Rights
+//
+// The manifests in deploy grant these rights. A test removes each one and checks the effect. In all namespaces:
+//
+//   - list and watch Proxies and Secrets: without them, replicas are never ready, or see changes late.
+//   - get Proxies: without it, a write to a deleted Proxy fails as forbidden.
+//   - patch Proxies and their status: without it, nothing is created, deleted or shown.
+//   - read and patch ProxyPools, patch their status, create and delete Proxies: without them, pools do not change.
+//   - read and patch ProxySources, and patch their status: without them, sources have no entries, or no status.
+//   - create and patch Events, and keep ProviderHealth objects: without them, these objects are missing or outdated.
+//
+// In the fleet's own namespace:
+//
+//   - create, get and update the Lease: without them, there is no leader.
+//   - get and update the Secret proxyfleet-leases: without them, leases are not handed over, and proxies with a byte limit stay
+//     closed, unless leases are in Valkey or Redis.
+//   - get and update the Secret proxyfleet-lists: without them, a new leader lacks the last good lists.
+//   - get the namespace: without it, a fleet without a declared identity does not start. The default identity is a hash of the Lease's
+//     name and the namespace's UID.
+//
+// The ServiceAccount owns the Lease, so that a new installation leads at once. With the admission plugin
+// OwnerReferencesPermissionEnforcement, as in OpenShift, that needs the right to delete the Lease. Without it, a new installation
+// waits until the old Lease has expired.
+//
+// # Labels
+//
+// The store copies attributes to labels, and lists them in the annotation crawl.example.com/attribute-labels. It skips attributes that
+// are not valid labels, or lie under kubernetes.io, k8s.io or crawl.example.com. It does not change a label that was there before, or
+// whose value a user has changed. The finalizer crawl.example.com/instance says that an instance may exist.
 package controller

@@ -9,4 +9,11 @@
 // That order does not protect against wrong records, such as an empty store or a backup restored with new UIDs. A minimum age and the
 // deletion limit do: if a sweep would delete a large part of a provider's instances, it deletes none until an operator calls
 // [Sweeper.Allow].
+//
+// Two providers with the same backend both list each instance, and neither deletes one that a record holds. A proxy that is declared
+// again just as a sweep deletes its old instance may adopt that instance and lose it; it then gets a new one. An instance that a
+// skipped cleanup has left is an orphan.
+//
+// A sweep ends after ten minutes, or after five if a client of the API has started it, and the next one does the rest. Each is a span
+// gc.sweep, with the attributes gc.listed, gc.deleted, gc.failed, gc.held and gc.unreadable.
 package gc

@@ -1,7 +1,3 @@
-// Package pool keeps many Managed proxies from one declaration: a fixed number, or as many as the leases need, down to none.
-//
-// The members of a [Pool] are ordinary records. The [Controller] declares, drains and deletes them, and calls no provider. Package
-// service runs a controller; a program declares its pools there, in documents or through a [Declarer].
 package pool
 
 import (

@@ -9,4 +9,15 @@
 // The provider is a [provider.Runner]: once an hour it deletes boot disks that machines left behind.
 //
 // Package gcptest imitates the API for tests. docs/providers/gcp.md covers set-up, reasons and cost.
+//
+// # Instances
+//
+// An ID is projects/PROJECT/zones/ZONE/instances/NAME, and the incarnation is the machine's numeric ID. A full zone does not lead to
+// another one, because names are unique only within a zone. Messages about metadata are withheld, because they may quote it.
+//
+// # Other emulators
+//
+// Set Endpoint, WithoutAuthentication and a Settle of a few seconds. The emulator needs instances.insert, get, delete (also by numeric
+// ID) and aggregatedList with a filter on a label, and zoneOperations.get and list. A 404 must name the machine, as in "The resource
+// 'projects/P/zones/Z/instances/N' was not found". Without disks.aggregatedList and disks.delete there is one warning.
 package gcp

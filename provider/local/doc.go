@@ -16,4 +16,14 @@
 // them. Neighbours with public addresses, and a custom NAT64 prefix, need a firewall.
 //
 // Requests and responses pass unchanged, except for hop-by-hop headers.
+//
+// An IPv6 address that embeds an IPv4 one (mapped, 6to4, 64:ff9b::/96) is checked as that address. The addresses of this host come
+// from its list of interfaces, which is cached for five seconds. While that cannot be read, proxies reach only the allowed
+// destinations.
+//
+// # Answers
+//
+// A proxy answers 400 to a URL that is not absolute or a CONNECT without a port, 403 to a forbidden destination, and 407 without the
+// right credentials. It answers 502 if the destination cannot be resolved or reached, and 504 if that is silent. Only tunnels keep the
+// order and spelling of headers. Go's parser adds "Cache-Control: no-cache" to a message that has only "Pragma: no-cache".
 package local

@@ -7,4 +7,15 @@
 // gate shows that the pod is unfinished: the next Create finishes it, or the fleet deletes it.
 //
 // docs/providers/pod.md covers set-up and reasons.
+//
+// # Instances
+//
+// An ID is namespaces/NAMESPACE/pods/NAME, and the incarnation is the pod's UID. If the watch has missed a deletion, or the namespace
+// was edited, the successor waits until Settle has passed since the last create.
+//
+// # Drains
+//
+// A proxy is offered once the budget counts its pod, or after 10 seconds. The budget counts a pod for twice Settle after it is gone or
+// no longer ready, so a drain waits that long for a successor that finds no node. The providers of one fleet in one namespace share
+// the budget, and need the same DisruptionBudget.
 package pod

@@ -7,4 +7,13 @@
 // The provider is a [provider.Runner]: it deletes the seed images that interrupted creates and deletes left behind.
 //
 // docs/providers/proxmox.md covers set-up, privileges and reasons.
+//
+// # Instances
+//
+// An ID is clusters/AUTHORITY/vms/VMID/NAME, and the incarnation is the SMBIOS UUID. The tags include the VMID, so a clone is ignored.
+// Among 1,000 machines in the default range, the chance that any two names have one VMID is 1 in 2,000. That shows as NameTaken, and
+// harms nothing.
+//
+// The API takes only a VMID. If the network delays a stop until the successor runs, it stops the successor, and the fleet replaces
+// that.
 package proxmox

@@ -5,4 +5,9 @@
 //
 // A [Provider] keeps one connection per host. It creates each domain with an overlay on a cached image and a cloud-init seed, and
 // transfers images in the background.
+//
+// # Instances
+//
+// An ID is hosts/HOST/domains/NAME, and the incarnation is the domain's UUID. The volumes are NAME.qcow2 and NAME-seed.iso. Create
+// defines the domain first, which reserves the name, and Delete removes it last.
 package libvirt

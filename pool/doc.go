@@ -1,0 +1,41 @@
+// Package pool keeps many Managed proxies from one declaration: a fixed number, or as many as the leases need, down to none.
+//
+// The members of a [Pool] are ordinary records. The [Controller] declares, drains and deletes them, and calls no provider. Package
+// service runs a controller; a program declares its pools there, in documents or through a [Declarer].
+//
+// Without package service, run a [Controller] beside the fleet, and pass its PermitCreate and PermitReplace to the fleet's
+// configuration. docs/operating/pools.md is the guide. The rules for rare cases follow.
+//
+// # Demand
+//
+//   - A member has MaxLeases places, or the maxPerProxy of the target if that is lower.
+//   - A tunnel is idle when the site has spoken last and it has been silent for half a second, or for up to 10 s if tunnels to that
+//     site go on after longer pauses. It keeps its place until it has been silent for 10 s. A request that waits for such a place for
+//     15 s gets a new member.
+//   - A client that has waited for a pace does not count as work for the next 10 s, because the end of a rest lets all such clients go
+//     at once.
+//   - Requests that do not wait add one member at a time. So do requests that find no proxy because members have turned unhealthy.
+//   - If several pools match a selector, the first by name that can still grow does so.
+//
+// # Growing for a pace
+//
+// With GrowOnPace the pool doubles its members, and then triples them for as long as the pages rise with the addresses. After a step
+// that has not paid, it halves them for as long as the pages do not fall, but only as far as the budget allows them to return. The
+// next step up follows after 10 minutes, and each further failure doubles that time, up to an hour.
+//
+// # Members
+//
+//   - Members are named NAME-ZONE-N or NAME-N. A new one goes to the emptiest zone, and the members of a removed zone are replaced.
+//   - A full zone gets no new members for 5 minutes, and that time doubles up to an hour. Its waiting members move to other zones.
+//   - Shrinking takes members without an instance first, then those that are not Ready, then the least leased. Members that an edit of
+//     the documents takes away count towards the deletion limit of edits.
+//   - A member that never becomes Ready stops further replacements in a full pool. MaxAge replaces it after at least 15 minutes,
+//     unless it waits for capacity or is the first of its template.
+//   - A deleted pool stays until its members are gone.
+//
+// # Restarts
+//
+// After a restart or a change of leader, a pool keeps its size for one Settle, and measures the pages anew. A drain that began earlier
+// lasts its full time, because leases may have been lost. If the records are lost, new members adopt the instances of the same names,
+// and garbage collection deletes the others.
+package pool
