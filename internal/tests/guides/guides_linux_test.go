@@ -44,7 +44,7 @@ func TestFirstProvider(t *testing.T) {
 	t.Parallel()
 	needSandbox(t)
 	testenv.Installed(t, "tinyproxy", "tinyproxy")
-	sandbox(t, clone(t), "bash", script(t, module+"/docs/providers/first-provider.md"))
+	sandbox(t, clone(t), "bash", script(t, module+"/docs/providers/writing.md"))
 }
 
 // serveSite serves the sandbox's web site, and prints a line when it listens.
