@@ -22,13 +22,13 @@ import (
 // Spec says where a list is, by exactly one of File, URL, URLFrom and SecretRef. Its Secrets are in the namespace of the source,
 // and have the label [proxy.CredentialsLabel]. It must not be printed, because URL may hold a key.
 type Spec struct {
-	// File is a path.
+	// File is the path of the list.
 	File string `json:"file,omitempty"`
-	// URL is http or https.
+	// URL is that of the list, with http or https.
 	URL string `json:"url,omitempty"`
-	// URLFrom holds the URL.
+	// URLFrom names a Secret with the URL.
 	URLFrom *proxy.SecretKeyRef `json:"urlFrom,omitempty"`
-	// SecretRef holds the list itself.
+	// SecretRef names a Secret with the list itself.
 	SecretRef *proxy.SecretKeyRef `json:"secretRef,omitempty"`
 	// Header is sent with each request. Defaults to none.
 	Header *Header `json:"header,omitempty"`

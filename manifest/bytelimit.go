@@ -24,7 +24,7 @@ type ByteLimit struct {
 	Name string `json:"name,omitempty"`
 	// Selector lists the attributes that a proxy must have, as in a request for a lease. Defaults to all proxies.
 	Selector map[string]string `json:"selector,omitempty"`
-	// Bytes is the limit. Required.
+	// Bytes is the limit, such as 500MB, 1.5GB or 2GiB. Required.
 	Bytes Size `json:"bytes"`
 	// Per is day or month. Both begin at 00:00 UTC. Required.
 	Per string `json:"per"`

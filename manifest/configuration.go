@@ -10,8 +10,8 @@ import (
 
 // Configuration is what a document of kind FleetConfiguration holds.
 type Configuration struct {
-	// FleetID is the identity of the fleet, from which the names and marks of its instances are made: 1 to 63 lower-case
-	// letters, digits or '-'. It is required if the instances of a provider outlive the process.
+	// FleetID is the identity of the fleet: 1 to 63 lower-case letters, digits or '-'. It is required if the instances of a provider
+	// outlive the process. Defaults to a random one, which the state file keeps and the log shows.
 	FleetID string `json:"fleetID,omitempty"`
 	// HealthCheck holds the defaults of the proxies' health checks. Its own fields default to the built-in ones.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
@@ -27,13 +27,13 @@ type Configuration struct {
 
 // Provider is one configured provider.
 type Provider struct {
-	// Name is the value of spec.provider that selects it.
+	// Name is the value of spec.provider that selects it. Required.
 	Name string `json:"name"`
-	// Type selects the implementation.
+	// Type selects the implementation, such as local. Required.
 	Type string `json:"type"`
 	// MaxInstances is how many instances it may have at once. Defaults to 0, which is no limit.
 	MaxInstances int `json:"maxInstances,omitempty"`
-	// Config is an object that the implementation decodes strictly. Defaults to an empty one.
+	// Config has the settings of that type. An unknown field is an error. Defaults to none.
 	Config json.RawMessage `json:"config,omitempty"`
 }
 

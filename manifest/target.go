@@ -9,28 +9,41 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// Target is the rule for a target in a FleetConfiguration. [lease.Rule] describes the fields and their defaults.
+// Target is the rule for a target in a FleetConfiguration. [Configuration.Rules] makes a [lease.Rule] of it.
 type Target struct {
-	Name           string         `json:"name"`
-	MaxPerProxy    int            `json:"maxPerProxy,omitempty"`
-	Interval       proxy.Duration `json:"interval,omitempty"`
-	Rate           float64        `json:"rate,omitempty"`
-	Cooldown       proxy.Duration `json:"cooldown,omitempty"`
-	CooldownFactor float64        `json:"cooldownFactor,omitempty"`
-	MaxCooldown    proxy.Duration `json:"maxCooldown,omitempty"`
-	// RetryAfter is honour (also honor) or ignore. Defaults to honour.
+	// Name is a target, a suffix such as "*.example.com", which also matches example.com, or "*". Required.
+	Name string `json:"name"`
+	// MaxPerProxy is how many leases for the target one proxy may have at once. Defaults to no limit.
+	MaxPerProxy int `json:"maxPerProxy,omitempty"`
+	// Interval is the minimum time between two requests of one proxy, plus up to 10% at random. Defaults to none.
+	Interval proxy.Duration `json:"interval,omitempty"`
+	// Rate is the number of requests per second over all proxies, evenly spaced. It may be a fraction. Defaults to no limit.
+	Rate float64 `json:"rate,omitempty"`
+	// Cooldown is the cooldown after a first ban. Defaults to --cooldown-window, or to MaxCooldown if that is shorter.
+	Cooldown proxy.Duration `json:"cooldown,omitempty"`
+	// CooldownFactor multiplies the cooldown with each further ban. Defaults to --cooldown-factor.
+	CooldownFactor float64 `json:"cooldownFactor,omitempty"`
+	// MaxCooldown is the longest cooldown, and the longest wait for a quota. Defaults to --max-cooldown, or to Cooldown if that is
+	// longer.
+	MaxCooldown proxy.Duration `json:"maxCooldown,omitempty"`
+	// RetryAfter is honour (also honor) or ignore, for the time that a site asks to wait. Defaults to honour.
 	RetryAfter string `json:"retryAfter,omitempty"`
-	// Policy is a name that [lease.ParsePolicy] accepts. Defaults to the policy of the fleet.
+	// Policy is fewest-active, spread, fastest or random. Defaults to the policy of the fleet.
 	Policy string `json:"policy,omitempty"`
 	// Count is what Interval and Rate count: requests, also within tunnels and sessions, or leases. Defaults to requests.
 	Count string `json:"count,omitempty"`
-	// Pace is auto or fixed.
+	// Pace is auto if a refusal slows the proxy down, or fixed if it starts the cooldown of a ban. Defaults to auto for detected
+	// refusals, unless Cooldown or --cooldown-window is set.
 	Pace string `json:"pace,omitempty"`
-	// These are the fields of [lease.Signs].
-	BlockedStatus   int    `json:"blockedStatus,omitempty"`
-	BlockedHeader   string `json:"blockedHeader,omitempty"`
+	// BlockedStatus is a status from 201 to 999 that marks a block page. One sign that matches is enough. Defaults to none.
+	BlockedStatus int `json:"blockedStatus,omitempty"`
+	// BlockedHeader is the name of a header that marks one, or "Name: text" if its value must contain a text. Case is ignored.
+	// Defaults to none.
+	BlockedHeader string `json:"blockedHeader,omitempty"`
+	// BlockedRedirect is a prefix of the path that a block page redirects to, such as /captcha. Defaults to none.
 	BlockedRedirect string `json:"blockedRedirect,omitempty"`
-	BlockedText     string `json:"blockedText,omitempty"`
+	// BlockedText is a text in the beginning of a block page, as in its HTML source. Defaults to none.
+	BlockedText string `json:"blockedText,omitempty"`
 }
 
 // Rules returns the targets as rules for a lease store.

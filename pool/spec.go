@@ -32,12 +32,13 @@ type Spec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=2000
 	MaxInstances int32 `json:"maxInstances"`
-	// CreatesPerHour limits the new instances within any hour. Defaults to three times MaxInstances, and at least 20.
+	// CreatesPerHour limits the new instances within any hour. Attempts that yield no instance count once. Defaults to three times
+	// MaxInstances, and at least 20.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	CreatesPerHour int32 `json:"createsPerHour,omitempty"`
-	// Zones are those over which the members are spread. Defaults to the zone of the template.
+	// Zones are those over which the members are spread. A new member goes to the emptiest. Defaults to the zone of the template.
 	//
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
@@ -47,15 +48,16 @@ type Spec struct {
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 24h"
 	MaxAge proxy.Duration `json:"maxAge,omitempty"`
-	// MinAge is the age below which neither shrinking, MaxAge nor a ban removes a member. Defaults to none.
+	// MinAge is the age below which neither shrinking, MaxAge nor a ban removes a member. Use it where each started hour is billed.
+	// Defaults to none.
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 55m"
 	MinAge proxy.Duration `json:"minAge,omitempty"`
-	// Demand makes the number of members follow the leases. Defaults to off.
+	// Demand makes the number of members follow the leases. An empty object turns it on. Defaults to off.
 	Demand *Demand `json:"demand,omitempty"`
 	// ReplaceOnBan replaces members that a target keeps banning. Defaults to off.
 	ReplaceOnBan *ReplaceOnBan `json:"replaceOnBan,omitempty"`
-	// DrainTimeout is how long a leaving member waits for its open leases. Defaults to 5m.
+	// DrainTimeout is how long a leaving member waits for its open leases. Keep it above a third of their TTL. Defaults to 5m.
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 5m"
 	DrainTimeout proxy.Duration `json:"drainTimeout,omitempty"`

@@ -35,7 +35,7 @@ const (
 
 // Spec is what a proxy is declared to be. A field that is left out has the default that its comment gives.
 type Spec struct {
-	// Mode cannot be changed after creation. Defaults to Managed.
+	// Mode is Managed if the fleet makes the proxy, or External if it exists already. It cannot be changed. Defaults to Managed.
 	//
 	// +kubebuilder:default=Managed
 	// +kubebuilder:validation:XValidation:rule="(self == 'External') == (oldSelf == 'External')",message="cannot change; delete the proxy and declare it anew"
@@ -46,7 +46,7 @@ type Spec struct {
 	Provider string `json:"provider,omitempty"`
 	// Placement says where and on what the instance runs. Managed only; each provider says what it needs.
 	Placement Placement `json:"placement,omitzero"`
-	// CloudInit is the user data of the instance. Managed only.
+	// CloudInit is the user data of the instance, given in one of two ways. Managed only.
 	CloudInit *CloudInit `json:"cloudInit,omitempty"`
 	// Credentials name the user and password that the proxy asks for. Defaults to none.
 	Credentials *Credentials `json:"credentials,omitempty"`
@@ -60,9 +60,10 @@ type Spec struct {
 	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
 	// as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
-	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. Defaults to false.
+	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
+	// cannot follow demand. Defaults to false.
 	Fallback bool `json:"fallback,omitempty"`
-	// Attributes are what selectors match: at most 64 of them.
+	// Attributes are what selectors match: at most 64, with keys of 1 to 63 characters and values of at most 256.
 	//
 	// +kubebuilder:validation:MaxProperties=64
 	// +kubebuilder:validation:XValidation:rule="self.all(k, k != '' && size(k) <= 63)",message="must have keys of 1 to 63 characters"
@@ -80,7 +81,7 @@ type Spec struct {
 
 // Placement says where and on what an instance runs. A provider refuses a field that it cannot honour.
 type Placement struct {
-	// Zone is a Compute Engine zone, or the name of a libvirt host.
+	// Zone is a zone of a cloud, a node of Proxmox VE, or the name of a libvirt host.
 	Zone string `json:"zone,omitempty"`
 	// MachineType is the provider's name for the size of a machine.
 	MachineType string `json:"machineType,omitempty"`
@@ -165,6 +166,7 @@ const (
 
 // Endpoint is where an External proxy listens.
 type Endpoint struct {
+	// Scheme is http, https, socks5, or socks5h, with which the proxy resolves names.
 	Scheme Scheme `json:"scheme"`
 	// Host is a DNS name in ASCII or an IP address, without brackets.
 	//

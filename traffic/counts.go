@@ -14,11 +14,11 @@ const Other = "(other)"
 type Counts struct {
 	// Requests counts each request once, for the proxy of its last attempt.
 	Requests int64 `json:"requests"`
-	// Successes are the requests with the result [OK]. A gateway counts a page only if it has passed on all of it.
+	// Successes are the requests with the result "ok". A gateway counts a page only if it has passed on all of it.
 	Successes int64 `json:"successes"`
 	// Tunneled are the successes in tunnels, where the answer may have been a ban.
 	Tunneled int64 `json:"tunneled"`
-	// Unserved are the requests with the result [NoProxy].
+	// Unserved are the requests that have got no proxy.
 	Unserved int64 `json:"unserved"`
 	// Retries are the attempts that another one has followed, and the pages that were fetched again to tell an outage from bad URLs.
 	Retries int64 `json:"retries"`
@@ -62,6 +62,9 @@ type Key struct {
 // Entry is what has been added for one key.
 type Entry struct {
 	Key
+	// A sender may leave out counts that are 0.
+	//
+	// +optional
 	Counts
 }
 

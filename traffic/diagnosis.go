@@ -3,7 +3,8 @@ package traffic
 // Diagnosis says how the crawl of one target has gone in the last minute, and what to do about it.
 type Diagnosis struct {
 	Target string `json:"target"`
-	State  State  `json:"state"`
+	// State is "failing", "slowed", "unknown", "working" or "idle".
+	State State `json:"state"`
 	// Summary is a sentence on the requests of the last minute.
 	Summary string `json:"summary"`
 	// Requests is the number of requests in the last minute, including those that still wait.
@@ -33,7 +34,8 @@ const (
 // Finding is one result of a diagnosis. Its texts are for people, and may change. They may quote a site, but have only printable
 // characters.
 type Finding struct {
-	// Kind names the finding for programs, such as "limit_per_address". docs/guides/troubleshooting.md lists the kinds; more may be added.
+	// Kind names the finding for programs, such as "limit_per_address". docs/guides/troubleshooting.md lists the kinds; more may be
+	// added.
 	Kind string `json:"kind"`
 	// Cause is a headline. Evidence and Remedy are sentences.
 	Cause    string `json:"cause"`

@@ -4,7 +4,7 @@ package traffic
 type Observation struct {
 	Target string `json:"target"`
 	Proxy  string `json:"proxy"`
-	// Result is [OK], [Forbidden], [RateLimited], [SiteError] or [Failed]. It is [Canceled] if the answer was so late that another
+	// Result is "ok", "forbidden", "rate_limited", "site_error" or "failed". It is "canceled" if the answer was so late that another
 	// attempt has taken its place.
 	Result Result `json:"result"`
 	// Status is that of the response. It is 0 without one, and in a tunnel.

@@ -79,7 +79,9 @@ func (c Config) validate() error {
 // package lease.
 //
 // If the server is unavailable, Release and Report return the error, and the client retries them in the background until
-// the leases that it has acquired or renewed would have ended. See [Client.Flush].
+// the leases that it has acquired or renewed would have ended. It keeps up to 100,000 such calls; see [Client.Flush].
+//
+// An answer above 16 MiB is an error, except for a backup.
 type Client struct {
 	cfg     Config
 	backlog *backlog

@@ -28,9 +28,11 @@ type Config struct {
 	// Subnets maps the zones that may be used to IDs of subnets. Defaults to all zones, in the default VPC.
 	Subnets map[string]string `json:"subnets,omitempty"`
 
-	// Profile names a profile of the shared AWS files. Defaults to the SDK's chain of credentials.
+	// Profile names a profile of the shared AWS files. It takes precedence over the environment. Defaults to the SDK's chain of
+	// credentials.
 	Profile string `json:"profile,omitempty"`
-	// CredentialsFile is the path of a shared credentials file. It takes precedence over the environment. Defaults to the SDK's chain.
+	// CredentialsFile is the path of a shared credentials file. It takes precedence over the environment. It is read again after keys
+	// are rejected. Defaults to the SDK's chain.
 	CredentialsFile string `json:"credentialsFile,omitempty"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without credentials.
@@ -40,9 +42,10 @@ type Config struct {
 	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 
-	// Endpoint is the loopback URL of a test server for EC2 and STS. It disables the instance metadata service. Defaults to AWS.
+	// Endpoint is the loopback URL of a test server for EC2 and STS. It disables the instance metadata service. For VPC endpoints, set
+	// AWS_ENDPOINT_URL_EC2 and AWS_ENDPOINT_URL_STS instead. Defaults to AWS.
 	Endpoint string `json:"endpoint,omitempty"`
-	// Settle overrides [provider.Delays.Settle] for a test server, and scales the other times. It requires Endpoint. Defaults to "8m".
+	// Settle overrides how long a new instance may stay invisible, for a test server, and scales the other times. It requires Endpoint. Defaults to "8m".
 	Settle string `json:"settle,omitempty"`
 }
 

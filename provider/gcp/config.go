@@ -28,7 +28,8 @@ type Config struct {
 	// to application default credentials.
 	CredentialsFile string `json:"credentialsFile,omitempty"`
 	// Subnetwork is the name of a subnetwork that each region has, or the path of one, such as
-	// "projects/p/regions/us-central1/subnetworks/s". Required for "ipv6" and "dual"; defaults to the project's default network.
+	// "projects/p/regions/us-central1/subnetworks/s". "ipv6" and "dual" require one that is dual-stack. Defaults to the project's
+	// default network.
 	Subnetwork string `json:"subnetwork,omitempty"`
 	// NetworkTier is "PREMIUM" or "STANDARD", for an external IPv4 address. Defaults to that of the project.
 	NetworkTier string `json:"networkTier,omitempty"`
@@ -52,7 +53,8 @@ type Config struct {
 	Endpoint string `json:"endpoint,omitempty"`
 	// WithoutAuthentication sends no credentials, to a test server at Endpoint. Defaults to false.
 	WithoutAuthentication bool `json:"withoutAuthentication,omitempty"`
-	// Settle overrides [provider.Delays.Settle] for a test server, such as "2s". It requires WithoutAuthentication. Defaults to 5 minutes.
+	// Settle is by how much the answers of a test server may be out of date, from 1s to 1h. It requires WithoutAuthentication.
+	// Defaults to 5 minutes.
 	Settle string `json:"settle,omitempty"`
 }
 

@@ -11,11 +11,12 @@ import (
 
 // Config holds the settings of this provider.
 type Config struct {
-	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes such as
-	// "127.0.0.16/28", of which every address is used. Required.
+	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes
+	// such as "127.0.0.16/28", of which every address is used. There may be 65,536. Required.
 	Addresses []string `json:"addresses"`
-	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. A loopback
-	// address applies only to loopback destinations. Defaults to the host's choice.
+	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. A
+	// loopback address applies only to loopback destinations. A proxy then reaches only that IP version. Defaults to the host's
+	// choice.
 	SourceAddresses []string `json:"sourceAddresses,omitempty"`
 	// AllowNonLoopback lets Addresses be ones that other hosts can reach. Each proxy then needs credentials. Defaults to
 	// false.
@@ -23,8 +24,8 @@ type Config struct {
 	// AllowedDestinations are addresses and prefixes of loopback and private networks, and addresses of this host, that the
 	// proxies may relay to, at all ports or at one: "127.0.0.1:8080", "10.1.0.0/16:443", "[fd00::1]:443". Defaults to none.
 	AllowedDestinations []string `json:"allowedDestinations,omitempty"`
-	// AllowMailPorts allows the mail ports 25, 465 and 587. AllowedDestinations that name such a port are
-	// reached in any case. Defaults to false.
+	// AllowMailPorts allows the mail ports 25, 465 and 587, which are closed because networks block addresses that send spam.
+	// AllowedDestinations that name such a port are reached in any case. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 }
 

@@ -22,13 +22,14 @@ import (
 type Config struct {
 	// Namespace is where pods are created and listed. Required.
 	Namespace string `json:"namespace"`
-	// Kubeconfig is the path of a kubeconfig file. Defaults to that of the [provider.Environment], else to the cluster in which
-	// this process runs, else to kubectl's default.
+	// Kubeconfig is the path of a kubeconfig file. Defaults to that of the fleet, else to the cluster in which this process runs, else
+	// to kubectl's default.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// Context names a context of the kubeconfig. Defaults to the current one, which kubectl can change.
 	Context string `json:"context,omitempty"`
 
-	// Image has Squid as Debian and Ubuntu package it. Defaults to Canonical's, pinned.
+	// Image has Squid as Debian and Ubuntu package it. That means /usr/sbin/squid and the user proxy. Its entrypoint is not run.
+	// Defaults to Canonical's, pinned.
 	Image string `json:"image,omitempty"`
 	// ImagePullSecrets names Secrets in the namespace with registry credentials. Defaults to none.
 	ImagePullSecrets []string `json:"imagePullSecrets,omitempty"`
@@ -48,23 +49,22 @@ type Config struct {
 	// With "none" the provider keeps no budget. Defaults to "20%".
 	DisruptionBudget *intstr.IntOrString `json:"disruptionBudget,omitempty"`
 
-	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
-	// proxies without one.
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without credentials.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
 	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`
 	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 
-	// Settle is [provider.Delays.Settle], from 3s to 1h; Call is a third of it. Defaults to "90s".
+	// Settle is how long a new pod may stay invisible, from 3s to 1h. A call may take a third of it. Defaults to "90s".
 	Settle string `json:"settle,omitempty"`
 }
 
 // Resources are quantities by resource, such as {"cpu": "50m"}.
 type Resources struct {
-	// Requests are the container's requests. For defaults see [Config].
+	// Requests are the container's requests.
 	Requests corev1.ResourceList `json:"requests,omitempty"`
-	// Limits are the container's limits. For defaults see [Config].
+	// Limits are the container's limits.
 	Limits corev1.ResourceList `json:"limits,omitempty"`
 }
 

@@ -24,14 +24,15 @@ type Config struct {
 	TokenFile string `json:"tokenFile"`
 	// CAFile is the path of the PEM certificates that sign those of the endpoints. Defaults to those of the system.
 	CAFile string `json:"caFile,omitempty"`
-	// Fingerprints are the SHA-256 fingerprints of the endpoints' certificates, in place of CAFile. Defaults to none.
+	// Fingerprints are the SHA-256 fingerprints of the endpoints' certificates, in place of CAFile. A renewal changes them. Defaults
+	// to none.
 	Fingerprints []string `json:"fingerprints,omitempty"`
 
 	// Nodes are the nodes on which machines are created: the values of placement.zone. Required.
 	Nodes []string `json:"nodes"`
 	// Storage is the storage for disks. Required.
 	Storage string `json:"storage"`
-	// SeedStorage is the storage for the ISO images that cloud-init reads. Required.
+	// SeedStorage is the storage for the ISO images that cloud-init reads. Machines can migrate only if it is shared. Required.
 	SeedStorage string `json:"seedStorage"`
 	// Bridge is the network of machines, which must have DHCP. Defaults to "vmbr0".
 	Bridge string `json:"bridge,omitempty"`
@@ -50,7 +51,7 @@ type Config struct {
 	// AllowMailPorts allows the mail ports 25, 465 and 587. Defaults to false.
 	AllowMailPorts bool `json:"allowMailPorts,omitempty"`
 
-	// Settle overrides [provider.Delays.Settle] for a test server at a loopback address. Defaults to "90s".
+	// Settle overrides how long a new instance may stay invisible, for a test server at a loopback address. Defaults to "90s".
 	Settle string `json:"settle,omitempty"`
 }
 

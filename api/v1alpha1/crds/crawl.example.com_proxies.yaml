@@ -82,7 +82,8 @@ spec:
               attributes:
                 additionalProperties:
                   type: string
-                description: 'Attributes are what selectors match: at most 64 of them.'
+                description: 'Attributes are what selectors match: at most 64, with
+                  keys of 1 to 63 characters and values of at most 256.'
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
@@ -91,7 +92,8 @@ spec:
                 - message: must have values of at most 256 characters
                   rule: self.all(k, size(self[k]) <= 256)
               cloudInit:
-                description: CloudInit is the user data of the instance. Managed only.
+                description: CloudInit is the user data of the instance, given in
+                  one of two ways. Managed only.
                 properties:
                   inline:
                     description: Inline is the user data itself. It is visible to
@@ -166,7 +168,8 @@ spec:
                     minimum: 1
                     type: integer
                   scheme:
-                    description: Scheme is how a client speaks to a proxy.
+                    description: Scheme is http, https, socks5, or socks5h, with which
+                      the proxy resolves names.
                     enum:
                     - http
                     - https
@@ -212,9 +215,9 @@ spec:
                   message: is for scheme https only
                   rule: '!has(self.tls) || self.scheme == ''https'''
               fallback:
-                description: Fallback marks a proxy that serves a target only while
-                  all ordinary proxies are refused by it or unhealthy. Defaults to
-                  false.
+                description: |-
+                  Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
+                  cannot follow demand. Defaults to false.
                 type: boolean
               healthCheck:
                 description: HealthCheck says how the proxy is probed. Its fields
@@ -369,7 +372,8 @@ spec:
                 type: integer
               mode:
                 default: Managed
-                description: Mode cannot be changed after creation. Defaults to Managed.
+                description: Mode is Managed if the fleet makes the proxy, or External
+                  if it exists already. It cannot be changed. Defaults to Managed.
                 enum:
                 - Managed
                 - External
@@ -395,8 +399,8 @@ spec:
                       a machine.
                     type: string
                   zone:
-                    description: Zone is a Compute Engine zone, or the name of a libvirt
-                      host.
+                    description: Zone is a zone of a cloud, a node of Proxmox VE,
+                      or the name of a libvirt host.
                     type: string
                 type: object
               port:

@@ -65,15 +65,16 @@ spec:
             description: Spec is what a pool is declared to be.
             properties:
               createsPerHour:
-                description: CreatesPerHour limits the new instances within any hour.
-                  Defaults to three times MaxInstances, and at least 20.
+                description: |-
+                  CreatesPerHour limits the new instances within any hour. Attempts that yield no instance count once. Defaults to three times
+                  MaxInstances, and at least 20.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               demand:
                 description: Demand makes the number of members follow the leases.
-                  Defaults to off.
+                  An empty object turns it on. Defaults to off.
                 properties:
                   free:
                     description: Free is the percentage of the capacity that is kept
@@ -97,7 +98,7 @@ spec:
                 type: object
               drainTimeout:
                 description: DrainTimeout is how long a leaving member waits for its
-                  open leases. Defaults to 5m.
+                  open leases. Keep it above a third of their TTL. Defaults to 5m.
                 type: string
                 x-kubernetes-validations:
                 - message: must be a positive duration, such as 5m
@@ -117,8 +118,9 @@ spec:
                 minimum: 1
                 type: integer
               minAge:
-                description: MinAge is the age below which neither shrinking, MaxAge
-                  nor a ban removes a member. Defaults to none.
+                description: |-
+                  MinAge is the age below which neither shrinking, MaxAge nor a ban removes a member. Use it where each started hour is billed.
+                  Defaults to none.
                 type: string
                 x-kubernetes-validations:
                 - message: must be a positive duration, such as 55m
@@ -163,8 +165,8 @@ spec:
                   attributes:
                     additionalProperties:
                       type: string
-                    description: 'Attributes are what selectors match: at most 64
-                      of them.'
+                    description: 'Attributes are what selectors match: at most 64,
+                      with keys of 1 to 63 characters and values of at most 256.'
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -173,8 +175,8 @@ spec:
                     - message: must have values of at most 256 characters
                       rule: self.all(k, size(self[k]) <= 256)
                   cloudInit:
-                    description: CloudInit is the user data of the instance. Managed
-                      only.
+                    description: CloudInit is the user data of the instance, given
+                      in one of two ways. Managed only.
                     properties:
                       inline:
                         description: Inline is the user data itself. It is visible
@@ -249,7 +251,8 @@ spec:
                         minimum: 1
                         type: integer
                       scheme:
-                        description: Scheme is how a client speaks to a proxy.
+                        description: Scheme is http, https, socks5, or socks5h, with
+                          which the proxy resolves names.
                         enum:
                         - http
                         - https
@@ -295,9 +298,9 @@ spec:
                       message: is for scheme https only
                       rule: '!has(self.tls) || self.scheme == ''https'''
                   fallback:
-                    description: Fallback marks a proxy that serves a target only
-                      while all ordinary proxies are refused by it or unhealthy. Defaults
-                      to false.
+                    description: |-
+                      Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
+                      cannot follow demand. Defaults to false.
                     type: boolean
                   healthCheck:
                     description: HealthCheck says how the proxy is probed. Its fields
@@ -460,8 +463,9 @@ spec:
                     type: integer
                   mode:
                     default: Managed
-                    description: Mode cannot be changed after creation. Defaults to
-                      Managed.
+                    description: Mode is Managed if the fleet makes the proxy, or
+                      External if it exists already. It cannot be changed. Defaults
+                      to Managed.
                     enum:
                     - Managed
                     - External
@@ -487,8 +491,8 @@ spec:
                           of a machine.
                         type: string
                       zone:
-                        description: Zone is a Compute Engine zone, or the name of
-                          a libvirt host.
+                        description: Zone is a zone of a cloud, a node of Proxmox
+                          VE, or the name of a libvirt host.
                         type: string
                     type: object
                   port:
@@ -541,8 +545,8 @@ spec:
                   message: 'is for mode External only: a Managed proxy has one address'
                   rule: self.mode == 'External' || !has(self.rotating) || !self.rotating
               zones:
-                description: Zones are those over which the members are spread. Defaults
-                  to the zone of the template.
+                description: Zones are those over which the members are spread. A
+                  new member goes to the emptiest. Defaults to the zone of the template.
                 items:
                   minLength: 1
                   type: string

@@ -6,14 +6,15 @@ import "time"
 type CooldownList struct {
 	// At is the server's time.
 	At time.Time `json:"at"`
-	// Count is the number of cooldowns that match. Cooldowns holds the first 1,000, by proxy and target.
-	Count     int             `json:"count"`
+	// Count is the number of cooldowns that match.
+	Count int `json:"count"`
+	// Cooldowns holds the first 1,000, by proxy and target.
 	Cooldowns []ProxyCooldown `json:"cooldowns"`
 }
 
 // ProxyCooldown is a cooldown with its proxy and its cause.
 type ProxyCooldown struct {
-	// Proxy is namespace/name of the proxy that was reported.
+	// Proxy is NAMESPACE/NAME of the proxy that was reported.
 	Proxy string `json:"proxy"`
 	Cooldown
 	// Since and Result describe the report that started it. They are left out if an earlier release has stored it.
@@ -27,5 +28,6 @@ type ProxyCooldown struct {
 
 // Cleared is the answer to a deletion of cooldowns.
 type Cleared struct {
+	// Cleared is the number of cooldowns that were ended.
 	Cleared int `json:"cleared"`
 }

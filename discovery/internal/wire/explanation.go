@@ -7,17 +7,17 @@ type Explanation struct {
 	// At is the time of the answer, by the server's clock.
 	At    time.Time `json:"at"`
 	Proxy Proxy     `json:"proxy"`
-	// Problem is why the spec cannot be fulfilled.
+	// Problem is why the spec cannot be fulfilled, such as a missing Secret. An existing instance keeps running.
 	Problem string `json:"problem,omitempty"`
-	// Outdated reports whether the instance differs from the spec.
+	// Outdated reports whether the instance differs from the spec, and will be replaced.
 	Outdated bool `json:"outdated"`
 	// Backoff is the time until which the next create is delayed, if it is.
 	Backoff time.Time `json:"backoff,omitzero"`
-	// Instance is the instance in the status. It is omitted if the proxy never had one.
+	// Instance is what the record says. It is omitted if the proxy never had one.
 	Instance *Instance `json:"instance,omitempty"`
 	// Observed is the provider's view of the instance, if a provider was called.
 	Observed *Observed `json:"observed,omitempty"`
-	// Verdict is healthy or unhealthy, once the probes have decided.
+	// Verdict is healthy or unhealthy, once the probes have decided. The phase follows with the next pass.
 	Verdict string `json:"verdict,omitempty"`
 	// Probes are the last ones, newest first.
 	Probes    []Probe     `json:"probes"`
@@ -26,7 +26,7 @@ type Explanation struct {
 	// LeaseCount and CooldownCount are the totals. Leases and Cooldowns hold the first 1,000.
 	LeaseCount    int `json:"leaseCount"`
 	CooldownCount int `json:"cooldownCount"`
-	// SuspendedUntil is the end of a suspension after crawlers have reported failures, or zero.
+	// SuspendedUntil is the end of a suspension after crawlers have reported failures.
 	SuspendedUntil time.Time `json:"suspendedUntil,omitzero"`
 	// LastPass is the reconciler's latest pass. It is omitted before the first.
 	LastPass *Pass `json:"lastPass,omitempty"`
@@ -39,9 +39,9 @@ type Instance struct {
 	Incarnation string `json:"incarnation,omitempty"`
 	// Account is where ID is valid, such as a project. It is omitted if it is not known.
 	Account string `json:"account,omitempty"`
-	// Attempt counts the creates since an instance ran long enough.
+	// Attempt counts the creates since an instance last ran for --stable-after.
 	Attempt int32 `json:"attempt,omitempty"`
-	// Planned is when the last attempt was written down, Retry the earliest time of the next one.
+	// Planned is the start of the last create, and Retry the earliest time of the next.
 	Planned time.Time `json:"planned,omitzero"`
 	Retry   time.Time `json:"retry,omitzero"`
 	// Retiring is the incarnation that is being replaced.
@@ -73,7 +73,8 @@ type Probe struct {
 
 // OpenLease is a lease without its ID, which would let the reader end it.
 type OpenLease struct {
-	Target    string    `json:"target,omitempty"`
+	Target string `json:"target,omitempty"`
+	// GrantedAt is left out if an earlier process has granted the lease.
 	GrantedAt time.Time `json:"grantedAt,omitzero"`
 	ExpiresAt time.Time `json:"expiresAt"`
 }
@@ -83,7 +84,7 @@ type Cooldown struct {
 	// Target is omitted for a cooldown that covers all targets.
 	Target string    `json:"target,omitempty"`
 	Until  time.Time `json:"until"`
-	// State is cooling or half-open.
+	// State is cooling before Until. Afterwards it is half-open: one lease at a time may try.
 	State string `json:"state"`
 }
 

@@ -19,7 +19,7 @@ type Pool struct {
 	MaxInstances int32 `json:"maxInstances"`
 	// Desired is the number of members that the pool aims at.
 	Desired int `json:"desired"`
-	// Members counts those that are not Leaving. Ready ones can be leased, and Due ones await their replacement.
+	// Members counts those that are not Leaving. Of these, Ready can be leased, and Due await their replacement.
 	Members int `json:"members"`
 	Ready   int `json:"ready"`
 	Due     int `json:"due"`
@@ -28,7 +28,7 @@ type Pool struct {
 	InstanceHours float64 `json:"instanceHours"`
 	// Next says what the pool does next, for people.
 	Next string `json:"next"`
-	// Conditions are Limited and Ready.
+	// Conditions are those of the types "Limited" and "Ready".
 	Conditions []Condition `json:"conditions"`
 	// Resting has the end of the rest of each zone without capacity.
 	Resting map[string]time.Time `json:"resting,omitempty"`
@@ -38,21 +38,22 @@ type Pool struct {
 
 // PoolSizing has the facts that set the size of a pool. They are a few seconds old.
 type PoolSizing struct {
-	// Cause says what sets Pool.Desired, for people.
+	// Cause says what sets the desired size, for people.
 	Cause string `json:"cause"`
-	// Working leases carry requests. Idle ones only keep a session or a connection.
+	// Working is the number of leases that carry requests, and Idle of those that only keep a session or a connection.
 	Working int `json:"working"`
 	Idle    int `json:"idle"`
-	// Demand reports whether the pool follows demand. Only then are the requests counted that wait for capacity or for a pace.
-	Demand         bool `json:"demand"`
-	Waiting        int  `json:"waiting"`
-	WaitingForPace int  `json:"waitingForPace"`
+	// Demand reports whether the pool follows demand.
+	Demand bool `json:"demand"`
+	// Waiting and WaitingForPace count the requests that wait for capacity and for the pace of a site, only with Demand.
+	Waiting        int `json:"waiting"`
+	WaitingForPace int `json:"waitingForPace"`
 	// Banned is the number of members that a target has banned.
 	Banned int `json:"banned"`
 	// CreatesLeft is the part of CreatesPerHour that is neither used nor set aside for a replacement.
 	CreatesPerHour int32 `json:"createsPerHour"`
 	CreatesLeft    int   `json:"createsLeft"`
-	// MoreCreates is when the oldest creates stop counting, or zero.
+	// MoreCreates is when the oldest creates stop counting.
 	MoreCreates time.Time `json:"moreCreates,omitzero"`
 }
 

@@ -15,11 +15,13 @@ type Provider struct {
 	Name string `json:"name"`
 	// CanCheck reports whether this provider can be checked at all.
 	CanCheck bool `json:"canCheck"`
-	// Ready is True if all its targets are, False if one is not, and Unknown if it was not checked yet or cannot be.
+	// Ready is True if all parts of the backend are, False if one is not, and Unknown without a check. A failed check changes no
+	// proxy.
 	Ready string `json:"ready"`
 	// CheckedAt is when the last check ended.
 	CheckedAt time.Time `json:"checkedAt,omitzero"`
-	Targets   []Target  `json:"targets"`
+	// Targets are the parts of the backend that can fail alone, such as hosts. They are not the targets of leases.
+	Targets []Target `json:"targets"`
 }
 
 // Target is one place that a provider works with: a host, a project, an API server.
@@ -27,8 +29,9 @@ type Target struct {
 	Name  string `json:"name"`
 	Ready bool   `json:"ready"`
 	// Reason is a word and Message a sentence on why.
-	Reason  string            `json:"reason,omitempty"`
-	Message string            `json:"message,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
+	// Details are facts such as versions.
 	Details map[string]string `json:"details,omitempty"`
 	// Since is when Ready or Reason last changed.
 	Since      time.Time `json:"since,omitzero"`

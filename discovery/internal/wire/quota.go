@@ -11,12 +11,12 @@ const maxReset = 366 * 24 * time.Hour
 
 // Quota is a limit that a target states: so many requests until a reset. The zero value is none.
 type Quota struct {
-	// Limit is the number of requests in one window, and Remaining the number of those that are left.
+	// Limit is the number of requests in one window, at least 1. Remaining is the number of those that are left.
 	Limit     int `json:"limit"`
 	Remaining int `json:"remaining"`
-	// ResetSeconds is the time until the quota is renewed, or 0 if that is unknown.
+	// ResetSeconds is the time until the quota is renewed, up to 366 days. It is left out if it is unknown.
 	ResetSeconds float64 `json:"resetSeconds,omitempty"`
-	// Shared reports whether the quota belongs to a key or a client, and not to an address.
+	// Shared reports whether the quota belongs to a key or a client, and not to an address. Such a quota holds no proxy back.
 	Shared bool `json:"shared,omitempty"`
 }
 
@@ -37,13 +37,12 @@ func (q Quota) Check() error {
 type Pacing struct {
 	// IntervalSeconds is the least time between two requests through the proxy.
 	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
-	// Scout reports whether the proxy runs ahead of the learned pace.
+	// Scout reports whether the proxy runs ahead of the learned pace. Its refusals should be reported at once.
 	Scout bool `json:"scout,omitempty"`
 	// Fixed reports whether the rule of the target has a fixed pace.
 	Fixed bool `json:"fixed,omitempty"`
-	// IgnoreRetryAfter is that of the target's rule.
-	IgnoreRetryAfter bool `json:"ignoreRetryAfter,omitempty"`
-	// MaxCooldownSeconds is that of the target's rule.
+	// IgnoreRetryAfter and MaxCooldownSeconds are those of the target's rule.
+	IgnoreRetryAfter   bool    `json:"ignoreRetryAfter,omitempty"`
 	MaxCooldownSeconds float64 `json:"maxCooldownSeconds,omitempty"`
 }
 

@@ -14,14 +14,14 @@ type ProviderSweep struct {
 	Provider string `json:"provider"`
 	// Error is why the list failed. Nothing is deleted then.
 	Error string `json:"error,omitempty"`
-	// Listed is how many instances it has.
+	// Listed is how many instances of this fleet the provider has.
 	Listed int `json:"listed"`
 	// Braked reports whether the deletion limit stops all deletions.
 	Braked bool `json:"braked"`
 	// Allowed is how many deletions an operator has allowed despite the limit.
 	Allowed   int             `json:"allowed"`
 	Instances []InstanceSweep `json:"instances"`
-	// Omitted counts the instances that did not fit into Instances.
+	// Omitted counts the instances beyond the 10,000 of Instances. Those that are kept are left out first.
 	Omitted SweepCounts `json:"omitted,omitzero"`
 }
 
@@ -55,7 +55,7 @@ type InstanceSweep struct {
 	// Proxy is the namespace/name of the record that has this UID.
 	Proxy     string    `json:"proxy,omitempty"`
 	CreatedAt time.Time `json:"createdAt,omitzero"`
-	// Action is keep, delete or hold; Reason is the stable word for why.
+	// Action is keep, delete, or hold if the deletion limit applies. Reason is the stable word for why.
 	Action string `json:"action"`
 	Reason string `json:"reason"`
 	// Error is why a deletion failed.
@@ -71,6 +71,8 @@ const (
 
 // AllowRequest lifts the deletion limit of a provider for one sweep.
 type AllowRequest struct {
+	// Provider is the name of the provider. Required.
 	Provider string `json:"provider"`
-	Max      int    `json:"max"`
+	// Max is how many instances the sweep may delete, at least 1. Required.
+	Max int `json:"max"`
 }

@@ -11,12 +11,15 @@ const NoTarget = "(none)"
 
 // AdmitRequest asks for one more request within a lease.
 type AdmitRequest struct {
-	Target      string `json:"target,omitempty"`
-	WaitSeconds int64  `json:"waitSeconds,omitempty"`
+	// Target defaults to that of the lease.
+	Target string `json:"target,omitempty"`
+	// WaitSeconds is how long to wait for the turn, at most 60. Defaults to 0.
+	WaitSeconds int64 `json:"waitSeconds,omitempty"`
 }
 
 // Admitted allows that request.
 type Admitted struct {
+	// Paced is false if nothing limits the target. The answer then comes at once.
 	Paced bool `json:"paced"`
 }
 
@@ -30,9 +33,12 @@ type TargetList struct {
 
 // TargetInfo is a rule, a target with traffic or a learned pace, or both.
 type TargetInfo struct {
-	Name    string      `json:"name"`
-	Rule    *TargetRule `json:"rule,omitempty"`
-	Learned *Pace       `json:"learned,omitempty"`
+	// Name is "(none)" for the leases without a target.
+	Name string `json:"name"`
+	// Rule has the limits and signs of the rule with this name, if there is one.
+	Rule *TargetRule `json:"rule,omitempty"`
+	// Learned is the learned pace, if there is one.
+	Learned *Pace `json:"learned,omitempty"`
 	// Traffic is left out if there was none under this name.
 	Traffic traffic.Counts `json:"traffic,omitzero"`
 	// UsableProxies is the number of healthy proxies that are not in cooldown for a target with traffic, and do not fail to
@@ -42,7 +48,7 @@ type TargetInfo struct {
 	Diagnosis *traffic.Diagnosis `json:"diagnosis,omitempty"`
 	// Quota is the latest one that the target has stated, with its reset counted from the time of the list.
 	Quota *Quota `json:"quota,omitempty"`
-	// AtOnce is the learned number of requests that one proxy may have under way, or 0 for any.
+	// AtOnce is the learned number of requests that one proxy may have under way, if there is such a limit.
 	AtOnce int `json:"atOnce,omitempty"`
 }
 

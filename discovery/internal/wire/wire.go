@@ -1,4 +1,6 @@
 // Package wire defines the JSON types that the HTTP API and its Go client share.
+//
+// "make generate" copies their comments to docs/reference/api.md and openapi.yaml.
 package wire
 
 import (
@@ -13,11 +15,12 @@ import (
 // Proxy is a record as the API shows it. It has no field for a credential, for user data or for annotations, which may
 // quote either.
 type Proxy struct {
-	Namespace          string `json:"namespace"`
-	Name               string `json:"name"`
-	UID                string `json:"uid"`
-	Generation         int64  `json:"generation"`
-	ObservedGeneration int64  `json:"observedGeneration"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	UID       string `json:"uid"`
+	// Generation is the version of the spec, and ObservedGeneration the last one that was reconciled.
+	Generation         int64 `json:"generation"`
+	ObservedGeneration int64 `json:"observedGeneration"`
 	// Mode is Managed or External.
 	Mode string `json:"mode"`
 	// Phase is the status in a word. Only proxies that are Ready and not being deleted are leased.
@@ -26,7 +29,7 @@ type Proxy struct {
 	Deleting bool `json:"deleting"`
 	// Conditions say why the proxy is in its phase. There is at most one of each type.
 	Conditions []Condition `json:"conditions"`
-	// Provider has the instance, or is to make it. None for an External proxy.
+	// Provider has the instance, or is to make it. An External proxy has none.
 	Provider string `json:"provider,omitempty"`
 	// DeclaredProvider is the provider in the spec, if it differs from Provider.
 	DeclaredProvider string `json:"declaredProvider,omitempty"`
@@ -35,12 +38,15 @@ type Proxy struct {
 	// Host and Port are where the proxy listens, once that is known.
 	Host string `json:"host,omitempty"`
 	Port int32  `json:"port,omitempty"`
-	// LatencyMillis and LastHealthCheckTime are of the last probe that changed the status.
-	LatencyMillis       int64             `json:"latencyMillis,omitempty"`
-	LastHealthCheckTime time.Time         `json:"lastHealthCheckTime,omitzero"`
-	Attributes          map[string]string `json:"attributes"`
-	MaxLeases           int32             `json:"maxLeases"`
-	// ActiveLeases is left out by a replica that does not lead: it does not know.
+	// LatencyMillis and LastHealthCheckTime are of the last probe that changed the status. Most probes change nothing, so they may be
+	// old.
+	LatencyMillis       int64     `json:"latencyMillis,omitempty"`
+	LastHealthCheckTime time.Time `json:"lastHealthCheckTime,omitzero"`
+	// Attributes are what selectors match.
+	Attributes map[string]string `json:"attributes"`
+	// MaxLeases is how many leases may be open at once.
+	MaxLeases int32 `json:"maxLeases"`
+	// ActiveLeases is the number of open leases. A replica that does not lead leaves it out.
 	ActiveLeases *int `json:"activeLeases,omitempty"`
 	// Exit is the address that sites see, if the fleet has observed it. For IPv6 it may be a /64 prefix.
 	Exit string `json:"exit,omitempty"`
@@ -53,7 +59,7 @@ type Proxy struct {
 
 // Condition is one aspect of a proxy.
 type Condition struct {
-	// Type is Provisioned, Healthy or Resolved.
+	// Type is Provisioned, Healthy or Resolved for a proxy.
 	Type string `json:"type"`
 	// Status is True, False or Unknown.
 	Status string `json:"status"`
@@ -78,21 +84,38 @@ type ProxyList struct {
 
 // LeaseRequest asks for a lease.
 type LeaseRequest struct {
-	Selector    Selector `json:"selector,omitempty"`
-	Target      string   `json:"target,omitempty"`
-	TTLSeconds  int64    `json:"ttlSeconds,omitempty"`
-	RequestID   string   `json:"requestID,omitempty"`
-	Session     string   `json:"session,omitempty"`
-	Count       int      `json:"count,omitempty"`
-	WaitSeconds int64    `json:"waitSeconds,omitempty"`
-	// Exclude and Spread are unknown to servers up to 0.2.0.
+	// Selector has the attributes that the proxy must have: at most 64, with keys of 63 characters and values of 256.
+	Selector Selector `json:"selector,omitempty"`
+	// Target is the site, such as a domain. Proxies in cooldown for it are skipped. Targets are compared as strings.
+	Target string `json:"target,omitempty"`
+	// TTLSeconds is how long the lease lasts. Unless the server is configured otherwise, the default (also for 0) is 5 minutes and the
+	// maximum 1 hour.
+	TTLSeconds int64 `json:"ttlSeconds,omitempty"`
+	// RequestID is a unique string, such as a UUID. While the lease is open, a repeated request returns it again, even if Exclude,
+	// Spread, StaySeconds or Follows differ.
+	RequestID string `json:"requestID,omitempty"`
+	// Session is a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise
+	// moves. It is forgotten when the maximum TTL has passed since its last grant or renewal.
+	Session string `json:"session,omitempty"`
+	// Count is how many leases to grant, each of another proxy: all or none. Defaults to 1.
+	Count int `json:"count,omitempty"`
+	// WaitSeconds is how long to wait for a free proxy, at most 60. Defaults to 0.
+	WaitSeconds int64 `json:"waitSeconds,omitempty"`
+	// Exclude has up to 100 proxies that must not be granted, each as NAMESPACE/NAME. The ID of an earlier lease of the session
+	// excludes only that exit of a rotating proxy. A session that excludes its own usable proxy or exit moves only when the new lease
+	// reports ok while it is open. Since 0.3.0.
 	Exclude []string `json:"exclude,omitempty"`
-	Spread  bool     `json:"spread,omitempty"`
-	// StaySeconds is unknown to servers up to 0.3.0.
+	// Spread takes the proxies in turn, unless --lease-policy or the rule of the target names a policy. Since 0.3.0.
+	Spread bool `json:"spread,omitempty"`
+	// StaySeconds makes a session wait for its proxy instead of moving. It waits while the proxy is at capacity, and for the cooldown
+	// of a detected rate limit that ends within this time. It may exceed WaitSeconds. Defaults to 0. Since 0.4.0.
 	StaySeconds int64 `json:"staySeconds,omitempty"`
-	// Fallback is known to the servers whose leases have HasFallback.
+	// Fallback asks for a fallback proxy, because the site has refused ordinary ones. Send it only after a lease with `hasFallback`,
+	// and report ok if the page arrives.
 	Fallback bool `json:"fallback,omitempty"`
-	// Follows is unknown to servers up to 0.4.0.
+	// Follows is the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The
+	// request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a
+	// proxy, or with an ID that the server has forgotten. Servers up to 0.4.0 do not know it.
 	Follows string `json:"follows,omitempty"`
 }
 
@@ -124,13 +147,15 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 
 // Lease is a lease that was granted or renewed.
 type Lease struct {
+	// LeaseID is a secret, because it allows renewing, reporting and releasing. It cannot be guessed, and the server does not log it.
 	LeaseID string   `json:"leaseID"`
 	Proxy   Endpoint `json:"proxy"`
 	Target  string   `json:"target,omitempty"`
-	// ExpiresAt is in UTC and exact to the millisecond.
-	ExpiresAt  time.Time `json:"expiresAt"`
-	TTLSeconds int64     `json:"ttlSeconds"`
-	// Incarnation distinguishes successive instances of the proxy.
+	// ExpiresAt is the end of the lease, exact to the millisecond.
+	ExpiresAt time.Time `json:"expiresAt"`
+	// TTLSeconds is its length from the grant or the last renewal. After a repeated request, less is left.
+	TTLSeconds int64 `json:"ttlSeconds"`
+	// Incarnation changes when the proxy is replaced. Do not reuse connections across such a change.
 	Incarnation string `json:"incarnation,omitempty"`
 	// Exit is the address that sites see, if it is known.
 	Exit string `json:"exit,omitempty"`
@@ -141,25 +166,28 @@ type Lease struct {
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the fleet has any.
 	Fallback    bool `json:"fallback,omitempty"`
 	HasFallback bool `json:"hasFallback,omitempty"`
-	// Pacing is left out by servers up to 0.4.0.
+	// Pacing is for clients that compare refusals, as of the grant. Servers up to 0.4.0 leave it out.
 	Pacing Pacing `json:"pacing,omitzero"`
 }
 
 // Endpoint is the proxy of a lease.
 type Endpoint struct {
-	// URL holds the credentials, percent-encoded.
+	// URL is the proxy for an HTTP client. It is a secret, because it holds the credentials, percent-encoded. The scheme is http,
+	// https, socks5 or socks5h.
 	URL string `json:"url"`
-	// Username and Password are the same credentials, decoded. They are empty if the proxy needs none.
-	Username   string            `json:"username"`
-	Password   string            `json:"password"`
+	// Username and Password are the same credentials, decoded, for clients such as Playwright. They are empty if the proxy needs none.
+	Username string `json:"username"`
+	Password string `json:"password"`
+	// Host has no brackets around an IPv6 address.
 	Host       string            `json:"host"`
 	Port       int               `json:"port"`
 	Name       string            `json:"name"`
 	Namespace  string            `json:"namespace"`
 	Attributes map[string]string `json:"attributes"`
-	// Rotating marks a gateway that sends each request from another address, so that a retry may use it again.
+	// Rotating marks a proxy that sends each request from another address, so that a retry may use it again.
 	Rotating bool `json:"rotating,omitempty"`
-	TLS      TLS  `json:"tls,omitzero"`
+	// TLS says how to verify an https proxy, as in its spec.
+	TLS TLS `json:"tls,omitzero"`
 }
 
 // TLS says how to verify the certificate of an https proxy.
@@ -172,34 +200,46 @@ type TLS struct {
 // Grant is the first of the leases that a request got, and all of them where it asked for several.
 type Grant struct {
 	Lease
-	Moved  bool    `json:"moved"`
+	// Moved reports whether the session had another proxy before.
+	Moved bool `json:"moved"`
+	// Leases holds all leases, if the request asked for several. The other fields are those of the first.
 	Leases []Lease `json:"leases,omitempty"`
 }
 
 // RenewRequest asks for more time.
 type RenewRequest struct {
+	// TTLSeconds is the remaining time, which may shorten the lease. Defaults to its current TTL.
 	TTLSeconds int64 `json:"ttlSeconds,omitempty"`
 }
 
 // DrainRequest closes a proxy to new leases.
 type DrainRequest struct {
+	// TimeoutSeconds is how long open leases can still be renewed. Defaults to 1800.
 	TimeoutSeconds int64 `json:"timeoutSeconds,omitempty"`
 }
 
 // ReportRequest reports the outcome of using a lease.
 type ReportRequest struct {
+	// Result is "ok", "rate_limited", "banned", "failed" or "unreachable". Required.
 	Result string `json:"result"`
+	// Target defaults to that of the lease. If neither has one, a cooldown applies to all targets.
 	Target string `json:"target,omitempty"`
-	// RetryAfterSeconds is how long the target has asked to wait.
+	// RetryAfterSeconds is how long the target has asked to wait, with rate_limited or banned. It sets the length of the cooldown.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
-	// Detected marks a refusal that the client has inferred. Servers up to 0.2.0 do not know it.
+	// Detected marks a refusal that the client has recognised by itself. Such a client must report each success too. The server then
+	// learns the pace, and the cooldown is short. A banned proxy that the target has never served still gets the long one. The result
+	// unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
 	Detected bool `json:"detected,omitempty"`
-	// TookMillis is the time to the header of a successful response. Servers up to 0.3.0 do not know it.
+	// TookMillis is the time to the header of the response, up to a day. With ok, it puts much slower proxies last for leases with
+	// `spread`, and spares probes. With unreachable and Detected, it says that the site has answered, as with 503, so that no fallback
+	// proxy takes over. Since 0.4.0.
 	TookMillis int64 `json:"tookMillis,omitempty"`
-	// Confirmed marks a detected refusal that is shown not to be chance, and Quota is what a successful response has stated.
-	// Servers up to 0.4.0 know neither.
-	Confirmed bool  `json:"confirmed,omitempty"`
-	Quota     Quota `json:"quota,omitzero"`
+	// Confirmed marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back
+	// its own requests during an outage. The server weighs other detected refusals itself. Servers up to 0.4.0 do not know it.
+	Confirmed bool `json:"confirmed,omitempty"`
+	// Quota is what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. Servers up to
+	// 0.4.0 do not know it.
+	Quota Quota `json:"quota,omitzero"`
 }
 
 // MaxTookMillis is the highest TookMillis of a report: a day.

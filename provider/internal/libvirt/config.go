@@ -25,14 +25,13 @@ type Config struct {
 	// DomainTypes lists domain types in order of preference: "kvm" for hardware virtualisation, "qemu" for slow emulation. Defaults to
 	// "kvm" alone.
 	DomainTypes []string `json:"domainTypes,omitempty"`
-	// AddressSources lists where to find a machine's address, in order: "lease" is the DHCP server of a libvirt network, "agent" the guest
-	// agent, "arp" the host's neighbour table. Defaults to the provider's own order.
+	// AddressSources lists where to find a machine's address, in order: "lease" is the DHCP server of a libvirt network, "agent" the
+	// guest agent, "arp" the host's neighbour table. Defaults to lease, arp, agent for kvm, and the reverse for kvm2.
 	AddressSources []string `json:"addressSources,omitempty"`
 	// Proxy is "squid" to set up the proxy through vendor-data, or "none" if the image or the user's cloud-init sets it up, including its
 	// credentials. Defaults to "squid".
 	Proxy string `json:"proxy,omitempty"`
-	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for
-	// proxies without one.
+	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without credentials.
 	AllowedClients []netip.Prefix `json:"allowedClients,omitempty"`
 	// AllowedDestinations are the private networks that proxies may reach. Defaults to none.
 	AllowedDestinations []netip.Prefix `json:"allowedDestinations,omitempty"`
@@ -44,7 +43,8 @@ type Config struct {
 type HostConfig struct {
 	// Name is the value of placement.zone: letters, digits, '.', '-' and '_'. It is part of instance IDs and must not change. Required.
 	Name string `json:"name"`
-	// Address is that of its SSH server. The port defaults to 22. Required.
+	// Address is that of its SSH server. The port defaults to 22. A different host needs a new name: otherwise the machines of the old
+	// one count as gone, and keep running. Required.
 	Address string `json:"address"`
 	// User is the SSH user. Required.
 	User string `json:"user"`
@@ -58,7 +58,7 @@ type HostConfig struct {
 	Network string `json:"network,omitempty"`
 	// Socket is the path of libvirtd's socket. Defaults to "/var/run/libvirt/libvirt-sock".
 	Socket string `json:"socket,omitempty"`
-	// URI is the libvirt connection URI. Defaults to "qemu:///system".
+	// URI is the URI of the libvirt connection. Defaults to "qemu:///system".
 	URI string `json:"uri,omitempty"`
 }
 
@@ -67,7 +67,7 @@ type Image struct {
 	// Name is the value of placement.image. Required.
 	Name string `json:"name"`
 	// URL is the http or https source of the image. It may hold a token: messages show only its host, and only the host of a redirect.
-	// Required.
+	// The server must send the size. Required.
 	URL string `json:"url"`
 	// SHA256 is that of the file, in hexadecimal. Required.
 	SHA256 string `json:"sha256"`
