@@ -23,8 +23,8 @@ func newCalls(known providers) *calls {
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "provider_requests_total",
-			Help: "Calls of a provider that ended, by method and result: ok, not_found, transient, quota_exceeded or permanent. " +
-				"Checks do not count.",
+			Help: "Calls of a provider that ended, by op (create, get, delete or list) and result: ok, not_found, transient, quota_exceeded or permanent. " +
+				"Canceled calls and checks do not count.",
 		}, []string{"provider", "op", "result"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace,

@@ -25,8 +25,8 @@ func (p *Process) NewGateway() (*Gateway, error) {
 			Buckets: []float64{.005, .025, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}})
 	}
 	results := prometheus.NewCounterVec(opts("requests_total", "Tunnels and requests that have ended, by result."), []string{"result"})
-	refusals := prometheus.NewCounterVec(opts("refusals_total", "Answers of the gateway in place of a site, by reason."), []string{"reason"})
-	bytes := prometheus.NewCounterVec(opts("bytes_total", "Bytes on the connections to proxies, open ones included."), []string{"direction"})
+	refusals := prometheus.NewCounterVec(opts("refusals_total", "Answers of the gateway in place of a site, by reason. Browsers cause the reason login regularly."), []string{"reason"})
+	bytes := prometheus.NewCounterVec(opts("bytes_total", "Bytes on the connections to proxies, open ones included, by direction: sent or received."), []string{"direction"})
 	g := &Gateway{
 		connections: prometheus.NewGauge(prometheus.GaugeOpts(opts("connections", "Open connections of clients."))),
 		sessions:    prometheus.NewGauge(prometheus.GaugeOpts(opts("sessions", "Sessions that were in use within the last minute."))),

@@ -46,7 +46,7 @@ const (
 	durationName = namespace + "_healthcheck_duration_seconds"
 	durationHelp = "Time that the probes of a proxy took, successful or not: until the last header of the answer, or until the failure."
 	failuresName = namespace + "_healthcheck_failures_total"
-	failuresHelp = "Probes of a proxy that failed, by who failed: config, dial, proxy_tls, proxy_auth, proxy_traffic, proxy_refusal, proxy_protocol, " +
+	failuresHelp = "Probes of a proxy that failed, by the party at fault: config, dial, proxy_tls, proxy_auth, proxy_traffic, proxy_refusal, proxy_protocol, " +
 		"tls, target, status or timeout."
 )
 

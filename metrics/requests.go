@@ -18,7 +18,7 @@ func newRequests() *requests {
 	r := &requests{
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Subsystem: "api", Name: "requests_total",
-			Help: "Requests that the HTTP API has answered, by route and status code. What is no route of it is unmatched.",
+			Help: "Requests that the HTTP API has answered, by route and status code. Unknown routes count as unmatched.",
 		}, []string{"route", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace, Subsystem: "api", Name: "request_duration_seconds",

@@ -197,9 +197,9 @@ func newQueued(queued func() map[string]int, known providers) prometheus.Collect
 // newChecks shows what the provider monitor has found.
 func newChecks(results func() []monitor.Result) prometheus.Collector {
 	labels := []string{"provider", "target"}
-	up := desc("provider_target_up", "Whether the part of a provider's backend can be used (1) or not (0), by its last check.", labels...)
-	took := desc("provider_check_duration_seconds", "Time that the last check of the part took.", labels...)
-	at := desc("provider_check_timestamp_seconds", "When the part was last checked, in seconds since 1970.", labels...)
+	up := desc("provider_target_up", "Whether a part of a provider's backend can be used (1) or not (0), by its last check.", labels...)
+	took := desc("provider_check_duration_seconds", "Time that the last check of a part of a provider's backend took.", labels...)
+	at := desc("provider_check_timestamp_seconds", "When a part of a provider's backend was last checked, in seconds since 1970.", labels...)
 	return readings{[]*prometheus.Desc{up, took, at}, func(ch chan<- prometheus.Metric) {
 		for _, r := range results() {
 			for _, t := range r.Targets {

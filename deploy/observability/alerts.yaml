@@ -1,5 +1,5 @@
 # Alerts on a fleet, for rule_files of Prometheus. They expect that the scrape job is named proxyfleet, as in prometheus.yaml.
-# docs/operating/monitoring.md says what to do about each.
+# "make generate" copies their annotations to docs/reference/metrics.md.
 groups:
   - name: proxyfleet
     rules:
@@ -19,7 +19,7 @@ groups:
           severity: warning
         annotations:
           summary: "Some series of the fleet {{ $labels.instance }} are missing"
-          description: "A scrape could not read all that it shows. The log says what."
+          description: "A scrape could not read all that it shows. The log says what; most often it is the store."
 
       - alert: NoProxyReady
         expr: >
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "No proxy of the fleet {{ $labels.instance }} is Ready"
-          description: "Proxies are declared, and none can be leased: crawling stands still."
+          description: "Proxies are declared, and none can be leased. proxyfleet explain NAME says why. If all fail alike, suspect the probe URL or the network of the server."
 
       - alert: ProbeURLSuspect
         expr: proxyfleet_healthcheck_url_suspect_proxies > 0
@@ -50,7 +50,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the proxies of {{ $labels.instance }} are Unhealthy"
-          description: "Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total says who fails."
+          description: "That is more than a fifth. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault."
 
       - alert: ProxiesFailed
         expr: proxyfleet_proxies{phase="Failed"} > 0
@@ -70,7 +70,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests for a lease find no proxy in {{ $labels.instance }}"
-          description: "The label outcome of proxyfleet_lease_requests_total says what keeps the candidates."
+          description: "That is more than a tenth. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count."
 
       - alert: LeasesNearCapacity
         expr: proxyfleet_leases_active / (proxyfleet_lease_capacity > 0) > 0.9
@@ -79,7 +79,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of what the Ready proxies of {{ $labels.instance }} can bear is leased"
-          description: "Declare more proxies, raise maxLeases, or release leases earlier."
+          description: "That is more than nine tenths. Declare more proxies, raise maxLeases, or release leases earlier."
 
       - alert: ProviderTargetDown
         expr: proxyfleet_provider_target_up == 0
@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls of provider {{ $labels.provider }} fail"
-          description: "What runs goes on; edits, repairs and deletions wait."
+          description: "That is more than half. What runs goes on; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission."
 
       - alert: ReconcileErrors
         expr: >
@@ -118,7 +118,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the passes for provider {{ $labels.provider }} fail"
-          description: "The log has a line for each, with the proxy and the error."
+          description: "That is more than half. The log has a line for each, with the proxy and the error."
 
       - alert: ReconcileBacklog
         expr: min_over_time(proxyfleet_reconcile_queue_depth[15m]) > 0
@@ -168,7 +168,7 @@ groups:
           severity: warning
         annotations:
           summary: "Clients of {{ $labels.instance }} wait more than 10 seconds for a proxy"
-          description: "Add proxies, or lower the concurrency of the crawlers."
+          description: "proxyfleet get targets shows the findings. Add proxies, raise maxLeases, or lower the concurrency of the crawlers."
 
       - alert: AccessLogDropping
         expr: rate(proxyfleet_gateway_access_log_dropped_total[5m]) > 0

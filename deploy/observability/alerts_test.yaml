@@ -47,7 +47,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, cause: gathering, severity: warning}
             exp_annotations:
               summary: 'Some series of the fleet a are missing'
-              description: 'A scrape could not read all that it shows. The log says what.'
+              description: 'A scrape could not read all that it shows. The log says what; most often it is the store.'
   - name: 'ScrapeIncomplete: one scrape failed'
     interval: 1m
     input_series:
@@ -68,7 +68,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, phase: Ready, severity: critical}
             exp_annotations:
               summary: 'No proxy of the fleet a is Ready'
-              description: 'Proxies are declared, and none can be leased: crawling stands still.'
+              description: 'Proxies are declared, and none can be leased. proxyfleet explain NAME says why. If all fail alike, suspect the probe URL or the network of the server.'
   - name: 'NoProxyReady: none is declared'
     interval: 1m
     input_series:
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: '30% of the proxies of a are Unhealthy'
-              description: 'Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total says who fails.'
+              description: 'That is more than a fifth. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault.'
   - name: 'ManyUnhealthy: two of ten'
     interval: 1m
     input_series:
@@ -152,7 +152,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: '25% of the requests for a lease find no proxy in a'
-              description: 'The label outcome of proxyfleet_lease_requests_total says what keeps the candidates.'
+              description: 'That is more than a tenth. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count.'
   - name: 'LeasesRefused: one of twenty'
     interval: 1m
     input_series:
@@ -180,7 +180,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: '95% of what the Ready proxies of a can bear is leased'
-              description: 'Declare more proxies, raise maxLeases, or release leases earlier.'
+              description: 'That is more than nine tenths. Declare more proxies, raise maxLeases, or release leases earlier.'
   - name: 'LeasesNearCapacity: 90 of 100'
     interval: 1m
     input_series:
@@ -237,7 +237,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
               summary: '75% of the calls of provider cloud fail'
-              description: 'What runs goes on; edits, repairs and deletions wait.'
+              description: 'That is more than half. What runs goes on; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission.'
   - name: 'ProviderFailing: what it answers is not there, or waits for quota'
     interval: 1m
     input_series:
@@ -259,7 +259,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
               summary: '66.67% of the passes for provider cloud fail'
-              description: 'The log has a line for each, with the proxy and the error.'
+              description: 'That is more than half. The log has a line for each, with the proxy and the error.'
   - name: 'ReconcileErrors: conflicts are none'
     interval: 1m
     input_series:
@@ -367,7 +367,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: 'Clients of a wait more than 10 seconds for a proxy'
-              description: 'Add proxies, or lower the concurrency of the crawlers.'
+              description: 'proxyfleet get targets shows the findings. Add proxies, raise maxLeases, or lower the concurrency of the crawlers.'
   - name: 'AccessLogDropping: one of two gateways'
     interval: 1m
     input_series:
