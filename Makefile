@@ -11,6 +11,9 @@ GOBUILD = CGO_ENABLED=0 go build -trimpath
 # What controller-gen writes below a folder: deep copies and CustomResourceDefinitions.
 GENERATE = go tool -modfile=tools/generate/go.mod controller-gen paths=./api/v1alpha1 \
 	object output:object:dir=$(1) crd output:crd:dir=$(1)/crds
+# What writes docs/reference, or checks it. The program is linked without symbols, which is quicker.
+REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd/proxyfleet ./hack/reference && \
+	bin/_reference/reference $(1) bin/_reference/proxyfleet
 
 # The checks compile as GOBUILD does, so that the dependencies are compiled once for them, the programs and the image.
 lint compat: export CGO_ENABLED = 0
@@ -110,9 +113,10 @@ bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new 
 		go test -trimpath -v -run '^$$' -bench 'Gateway/$(BENCH)' -benchtime 1x ./internal/tests/traffic # /tmp may be in memory
 
 .PHONY: generate
-generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects.
+generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects, and docs/reference.
 	$(call GENERATE,api/v1alpha1)
 	hack/prometheusrule.sh
+	$(call REFERENCE)
 
 .PHONY: lint
 lint: ## Check formatting, go.mod, the linters' rules, and that what is generated is up to date.
@@ -122,6 +126,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd tools/deploy && go mod tidy -diff
 	cd tools/api && go mod tidy -diff
 	cd tools/release && go mod tidy -diff
+	cd tools/openapi && go mod tidy -diff
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
 	go tool -modfile=tools/go.mod golangci-lint run
@@ -130,6 +135,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	$(call GENERATE,bin/_generated)
 	diff -r --exclude=kustomization.yaml bin/_generated/crds api/v1alpha1/crds
 	diff bin/_generated/zz_generated.deepcopy.go api/v1alpha1/zz_generated.deepcopy.go
+	$(call REFERENCE,-check)
 
 .PHONY: fmt
 fmt: ## Format the code.

@@ -41,7 +41,7 @@ func TestAlerts(t *testing.T) {
 
 // Every alert is tested and documented.
 func TestAlertsAreComplete(t *testing.T) {
-	tests, page := readFile(t, observability+"/alerts_test.yaml"), readFile(t, "../docs/operating/monitoring.md")
+	tests, page := readFile(t, observability+"/alerts_test.yaml"), readFile(t, "../docs/reference/metrics.md")
 	alerts := regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readFile(t, observability+"/alerts.yaml"), -1)
 	if len(alerts) < 10 {
 		t.Fatalf("found only the alerts %v", alerts)
@@ -51,7 +51,7 @@ func TestAlertsAreComplete(t *testing.T) {
 			t.Errorf("no test sees %s fire", alert[1])
 		}
 		if !strings.Contains(page, "| `"+alert[1]+"` |") {
-			t.Errorf("docs/operating/monitoring.md does not explain %s", alert[1])
+			t.Errorf("docs/reference/metrics.md does not explain %s", alert[1])
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestPageDescribesEverySeries(t *testing.T) {
 	row := regexp.MustCompile("(?m)^\\| `(proxyfleet_[a-z_]+)` \\| (\\w+) \\| ([^|]*)\\|")
 	labels := regexp.MustCompile("`([a-z]+)`")
 	var described [][3]string
-	for _, match := range row.FindAllStringSubmatch(readFile(t, "../docs/operating/monitoring.md"), -1) {
+	for _, match := range row.FindAllStringSubmatch(readFile(t, "../docs/reference/metrics.md"), -1) {
 		var names []string
 		for _, label := range labels.FindAllStringSubmatch(match[3], -1) {
 			names = append(names, label[1])
@@ -174,7 +174,7 @@ func TestPageDescribesEverySeries(t *testing.T) {
 	}
 	slices.SortFunc(described, func(a, b [3]string) int { return strings.Compare(a[0], b[0]) })
 	if diff := cmp.Diff(families(fullScrape(t)), described); diff != "" {
-		t.Errorf("docs/operating/monitoring.md differs from what a scrape has (-scrape +page):\n%s", diff)
+		t.Errorf("docs/reference/metrics.md differs from what a scrape has (-scrape +page):\n%s", diff)
 	}
 }
 

@@ -210,6 +210,8 @@ var house = rules{
 			"it runs the proxy servers of other projects for tests"},
 		{"./internal/testbed/world", "./internal/testbed/mocknet ./internal/pause ./internal/testbed/poll ./internal/testbed/testenv",
 			"its sites and proxies judge the program from outside, so they share none of its protocols"},
+		{"./hack/reference", "./metrics ./health ./lease ./listsource ./pool ./provider/monitor ./proxy ./traffic github.com/prometheus/... go.yaml.in/yaml/v3",
+			"it writes the references of the manual, and takes the series from real metrics"},
 		{"./hack/testenv/k8s/cluster", "./internal/testbed/cluster",
 			"it runs the cluster of the tests for experiments"},
 		{"./internal/tests/house ./internal/tests/guides ./internal/tests/released ./internal/tests/scale ./internal/tests/traffic ./internal/tests/walk ./internal/tests/yield ./deploy", "",
@@ -265,7 +267,7 @@ var house = rules{
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",
 			why: "a fleet on one machine links neither Kubernetes nor a cloud"},
-		{who: "./...", except: "./metrics ./service ./proxyclient ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet ./examples/quickstart", never: "github.com/prometheus/...",
+		{who: "./...", except: "./metrics ./service ./proxyclient ./command ./command/valkey ./command/kubernetes ./command/tracing ./cmd/... ./examples/provider/cmd/fleet ./examples/quickstart ./hack/reference", never: "github.com/prometheus/...",
 			why: "packages tell their recorders, and the binary decides where the figures go"},
 		{who: "./service ./command ./command/internal/... ./examples/...",
 			never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/client-go/rest/... cloud.google.com/... google.golang.org/api/... " +

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	sharedHeading = "Shared flags"
+	// sharedBy is the number of commands from which a flag is described under sharedHeading.
+	sharedBy = 5
+)
+
+// commands returns a table of the commands of a program, and a section for each. A flag is described once.
+func commands(program string) (string, error) {
+	all, err := readCommands(program, "proxyfleet", "")
+	if err != nil {
+		return "", err
+	}
+	all = slices.DeleteFunc(all, func(c command) bool { return len(c.subcommands) > 0 })
+	if i := slices.IndexFunc(all, func(c command) bool { return c.name == "proxyfleet run" }); i > 0 {
+		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
+	}
+	described := map[option]string{}
+	shared := flagTable(sharedFlags(all), sharedHeading, described)
+	var index [][]string
+	var sections string
+	for _, c := range all {
+		index = append(index, []string{link(code(strings.TrimPrefix(c.name, "proxyfleet ")), c.name), markdown(c.summary)})
+		sections += c.section(described)
+	}
+	return table(index, "command", "purpose") + sections + "## " + sharedHeading + "\n\n" + shared, nil
+}
+
+func sharedFlags(all []command) []option {
+	uses := map[option]int{}
+	for _, c := range all {
+		for _, o := range c.flags() {
+			uses[o]++
+		}
+	}
+	maps.DeleteFunc(uses, func(_ option, n int) bool { return n < sharedBy })
+	return slices.SortedFunc(maps.Keys(uses), func(a, b option) int { return strings.Compare(a.name+a.text, b.name+b.text) })
+}
+
+func (c command) section(described map[option]string) string {
+	text := "## " + c.name + "\n\n" + paragraphs(c.usage) + paragraphs(c.text)
+	groups := c.groups
+	if len(groups) <= 2 { // its own flags and the inherited ones
+		groups = []flagGroup{{flags: c.flags()}}
+	}
+	for _, group := range groups {
+		flags := flagTable(group.flags, c.name, described)
+		if group.title != "" && flags != "" {
+			text += "### " + group.title + "\n\n"
+		}
+		text += flags
+	}
+	return text
+}
+
+// flagTable describes the flags that no earlier section has, and names the others.
+func flagTable(flags []option, heading string, described map[option]string) string {
+	var rows [][]string
+	var earlier repeats
+	for _, o := range flags {
+		if where, ok := described[o]; ok {
+			earlier.add(where, code(o.name))
+		} else if o.name != "--help" {
+			described[o] = heading
+			rows = append(rows, []string{code(o.syntax), markdown(o.text)})
+		}
+	}
+	return table(rows, "flag", "meaning") + earlier.text("Flags")
+}
+
+var indented = regexp.MustCompile(`(?m)^  `)
+
+// paragraphs turns help into Markdown. Indented paragraphs become code.
+func paragraphs(help string) (text string) {
+	for paragraph := range strings.SplitSeq(strings.Trim(help, "\n"), "\n\n") {
+		if strings.HasPrefix(paragraph, "  ") {
+			text += indented.ReplaceAllString(paragraph, "    ") + "\n\n"
+		} else {
+			text += markdown(paragraph) + "\n\n"
+		}
+	}
+	return text
+}

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+)
+
+// table returns a table and a blank line, or nothing if there are no rows.
+func table(rows [][]string, header ...string) string {
+	if len(rows) == 0 {
+		return ""
+	}
+	text := "| " + strings.Join(header, " | ") + " |\n" + strings.Repeat("|---", len(header)) + "|\n"
+	for _, cells := range rows {
+		for _, cell := range cells {
+			text += strings.TrimRight("| "+strings.ReplaceAll(cell, "|", `\|`), " ") + " "
+		}
+		text += "|\n"
+	}
+	return text + "\n"
+}
+
+func code(text string) string { return "`" + text + "`" }
+
+var notInAnchor = regexp.MustCompile(`[^a-z0-9_-]`)
+
+// link returns a link to a heading of the same page.
+func link(text, heading string) string {
+	return "[" + text + "](#" + notInAnchor.ReplaceAllString(strings.ToLower(strings.ReplaceAll(heading, " ", "-")), "") + ")"
+}
+
+// special matches, in this order: code, quotations, URLs, flags, names with underscores, and characters that Markdown would interpret.
+var special = regexp.MustCompile("`[^`]*`" + `|"[^"]*"|\bhttps?://[\w./:-]*\w|\B--[a-z][a-z-]*|\b[a-zA-Z]+_[\w*]+|[*<]`)
+
+// markdown turns plain text into Markdown. Quotations become code, except for "true", which needs its quotes in YAML.
+func markdown(text string) string {
+	return special.ReplaceAllStringFunc(text, func(match string) string {
+		switch {
+		case len(match) == 1:
+			return `\` + match
+		case match[0] == '`':
+			return match
+		case match == `"true"`:
+			return code(match)
+		}
+		return code(strings.Trim(match, `"`))
+	})
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// repeats collects names that other sections describe.
+type repeats struct {
+	headings []string
+	names    map[string][]string
+}
+
+func (r *repeats) add(heading, name string) {
+	if r.names == nil {
+		r.names = map[string][]string{}
+	}
+	if r.names[heading] == nil {
+		r.headings = append(r.headings, heading)
+	}
+	r.names[heading] = append(r.names[heading], name)
+}
+
+// text returns a paragraph for each of those sections.
+func (r *repeats) text(noun string) (text string) {
+	for _, heading := range r.headings {
+		text += noun + " as under " + link(heading, heading) + ": " + strings.Join(r.names[heading], ", ") + ".\n\n"
+	}
+	return text
+}
