@@ -82,6 +82,9 @@ if [[ $half == test-backends ]]; then
 	WALK=300 CGO_ENABLED=0 run "more histories" -trimpath -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
+	cd ../..
+	cd tools/openapi # a module of its own
+	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 fi
 slowest
 exit $status

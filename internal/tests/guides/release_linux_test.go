@@ -96,6 +96,7 @@ func (r release) inspect(t *testing.T, platform string) {
 func checkLinks(t *testing.T, dir string) {
 	t.Helper()
 	contains(t, read(t, dir+"/README.md"), "](docs/first-crawl.md)")
+	contains(t, read(t, dir+"/docs/reference/api.md"), "](openapi.yaml)")
 	top, _ := filepath.Glob(dir + "/docs/*.md")
 	below, _ := filepath.Glob(dir + "/docs/*/*.md")
 	pages := append(top, below...)

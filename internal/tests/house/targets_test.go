@@ -34,12 +34,15 @@ func simulates(code ast.Node) bool {
 
 // hack/test.sh divides the packages of this module, and has to name each other module that has tests.
 func TestOtherModulesAreTested(t *testing.T) {
-	tested, files := find(t, "hack/test.sh", `cd (\S+) # a module of its own`), os.DirFS(root)
+	files := os.DirFS(root)
+	script, err := fs.ReadFile(files, "hack/test.sh")
+	testenv.Check(t, err)
+	tested := func(folder string) bool { return strings.Contains(string(script), "cd "+folder+" # a module of its own") }
 	testenv.Check(t, fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (name == tested || name == ".git" || name == "bin" || d.Name() == "testdata"):
+		case d.IsDir() && (tested(name) || name == ".git" || name == "bin" || d.Name() == "testdata"):
 			return fs.SkipDir
 		case strings.HasSuffix(name, "_test.go"):
 			for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
