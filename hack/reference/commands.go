@@ -26,12 +26,12 @@ func commands(program string) (string, error) {
 	described := map[option]string{}
 	shared := flagTable(sharedFlags(all), sharedHeading, described)
 	var index [][]string
-	var sections string
+	var sections strings.Builder
 	for _, c := range all {
 		index = append(index, []string{link(code(strings.TrimPrefix(c.name, "proxyfleet ")), c.name), markdown(c.summary)})
-		sections += c.section(described)
+		sections.WriteString(c.section(described))
 	}
-	return table(index, "command", "purpose") + sections + "## " + sharedHeading + "\n\n" + shared, nil
+	return table(index, "command", "purpose") + sections.String() + "## " + sharedHeading + "\n\n" + shared, nil
 }
 
 func sharedFlags(all []command) []option {
@@ -46,7 +46,8 @@ func sharedFlags(all []command) []option {
 }
 
 func (c command) section(described map[option]string) string {
-	text := "## " + c.name + "\n\n" + paragraphs(c.usage) + paragraphs(c.text)
+	var text strings.Builder
+	text.WriteString("## " + c.name + "\n\n" + paragraphs(c.usage) + paragraphs(c.text))
 	groups := c.groups
 	if len(groups) <= 2 { // its own flags and the inherited ones
 		groups = []flagGroup{{flags: c.flags()}}
@@ -54,11 +55,11 @@ func (c command) section(described map[option]string) string {
 	for _, group := range groups {
 		flags := flagTable(group.flags, c.name, described)
 		if group.title != "" && flags != "" {
-			text += "### " + group.title + "\n\n"
+			text.WriteString("### " + group.title + "\n\n")
 		}
-		text += flags
+		text.WriteString(flags)
 	}
-	return text
+	return text.String()
 }
 
 // flagTable describes the flags that no earlier section has, and names the others.

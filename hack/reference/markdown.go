@@ -10,14 +10,15 @@ func table(rows [][]string, header ...string) string {
 	if len(rows) == 0 {
 		return ""
 	}
-	text := "| " + strings.Join(header, " | ") + " |\n" + strings.Repeat("|---", len(header)) + "|\n"
+	var text strings.Builder
+	text.WriteString("| " + strings.Join(header, " | ") + " |\n" + strings.Repeat("|---", len(header)) + "|\n")
 	for _, cells := range rows {
 		for _, cell := range cells {
-			text += strings.TrimRight("| "+strings.ReplaceAll(cell, "|", `\|`), " ") + " "
+			text.WriteString(strings.TrimRight("| "+strings.ReplaceAll(cell, "|", `\|`), " ") + " ")
 		}
-		text += "|\n"
+		text.WriteString("|\n")
 	}
-	return text + "\n"
+	return text.String() + "\n"
 }
 
 func code(text string) string { return "`" + text + "`" }
@@ -32,7 +33,7 @@ func link(text, heading string) string {
 // special matches, in this order: code, quotations, URLs, flags, names with underscores, and characters that Markdown would interpret.
 var special = regexp.MustCompile("`[^`]*`" + `|"[^"]*"|\bhttps?://[\w./:-]*\w|\B--[a-z][a-z-]*|\b[a-zA-Z]+_[\w*]+|[*<]`)
 
-// markdown turns plain text into Markdown. Quotations become code, except for "true", which needs its quotes in YAML.
+// markdown turns plain text into Markdown. Quotations become code. "true" and "" keep their quotes, which YAML and shells need.
 func markdown(text string) string {
 	return special.ReplaceAllStringFunc(text, func(match string) string {
 		switch {
@@ -40,7 +41,7 @@ func markdown(text string) string {
 			return `\` + match
 		case match[0] == '`':
 			return match
-		case match == `"true"`:
+		case match == `"true"` || match == `""`:
 			return code(match)
 		}
 		return code(strings.Trim(match, `"`))

@@ -71,23 +71,23 @@ func operations() ([]operation, error) {
 func (p *page) routes() (string, error) {
 	all, err := operations()
 	var index [][]string
-	var sections string
+	var sections strings.Builder
 	described := map[parameter]string{}
 	for _, op := range all {
 		p.heading = op.Summary
 		index = append(index, []string{link(op.Summary, op.Summary), code(op.route), op.Role})
-		sections += "### " + op.Summary + "\n\n" + code(op.route) + "\n\n"
+		sections.WriteString("### " + op.Summary + "\n\n" + code(op.route) + "\n\n")
 		if op.Description != "" {
-			sections += strings.TrimSpace(op.Description) + "\n\n"
+			sections.WriteString(strings.TrimSpace(op.Description) + "\n\n")
 		}
-		sections += p.parameters(op, described) + p.body("Request:", op.Request, op.Brief)
+		sections.WriteString(p.parameters(op, described) + p.body("Request:", op.Request, op.Brief))
 		for _, status := range slices.Sorted(maps.Keys(op.Responses)) {
 			if answer := op.Responses[status]; answer.Description != "" { // the others refer to errors
-				sections += p.body("Answer "+status+": "+strings.TrimSpace(answer.Description), answer, op.Brief)
+				sections.WriteString(p.body("Answer "+status+": "+strings.TrimSpace(answer.Description), answer, op.Brief))
 			}
 		}
 	}
-	return table(index, "purpose", "route", "role") + sections, err
+	return table(index, "purpose", "route", "role") + sections.String(), err
 }
 
 // parameters returns the table of a route's query and headers. Those of an earlier route are only named.

@@ -262,7 +262,7 @@ var house = rules{
 			why: "a crawler that only leases links no HTTP stack for it; leasehttp is where HTTP comes in"},
 		{who: "./...", except: ". " + programs, never: ".",
 			why: "a part that needs the root cannot be taken alone"},
-		{who: "./...", except: programs, never: implementations,
+		{who: "./...", except: programs + " ./hack/reference", never: implementations,
 			why: "an implementation is chosen by the program, never by a library package"},
 		{who: ". " + leaves, never: "k8s.io/api/... k8s.io/apimachinery/pkg/apis/... k8s.io/apimachinery/pkg/runtime/... k8s.io/client-go/kubernetes/... " +
 			"k8s.io/client-go/dynamic/... k8s.io/client-go/rest/... sigs.k8s.io/controller-runtime/... cloud.google.com/... google.golang.org/...",

@@ -37,7 +37,9 @@ func TestOtherModulesAreTested(t *testing.T) {
 	files := os.DirFS(root)
 	script, err := fs.ReadFile(files, "hack/test.sh")
 	testenv.Check(t, err)
-	tested := func(folder string) bool { return strings.Contains(string(script), "cd "+folder+" # a module of its own") }
+	tested := func(folder string) bool {
+		return strings.Contains(string(script), "cd "+folder+" # a module of its own")
+	}
 	testenv.Check(t, fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
