@@ -31,7 +31,9 @@ var (
 	helpSection = regexp.MustCompile(`(?m)^(\S.*):\n((?: .*\n|\n+ .*\n)+)`)
 	flagLine    = regexp.MustCompile(`(?m)^ +((?:-\w, )?(--[\w-]+).*?)  +(\S.*)$`)
 	commandLine = regexp.MustCompile(`(?m)^  (\S+) +(.+)$`)
-	completion  = regexp.MustCompile(`(?m)^--[\w-]+`)
+	// continuation begins the rest of a wrapped entry.
+	continuation = regexp.MustCompile(`\n {8,}`)
+	completion   = regexp.MustCompile(`(?m)^--[\w-]+`)
 )
 
 func parseHelp(name, help string) command {
@@ -42,13 +44,13 @@ func parseHelp(name, help string) command {
 		case "Usage":
 			c.usage = lines
 		case "Available Commands":
-			for _, line := range commandLine.FindAllStringSubmatch(lines, -1) {
+			for _, line := range commandLine.FindAllStringSubmatch(continuation.ReplaceAllString(lines, " "), -1) {
 				c.subcommands = append(c.subcommands, command{name: name + " " + line[1], summary: line[2]})
 			}
 		default:
 			group := flagGroup{title: title}
-			for _, line := range flagLine.FindAllStringSubmatch(lines, -1) {
-				group.flags = append(group.flags, option{name: line[2], syntax: line[1], text: line[3]})
+			for _, line := range flagLine.FindAllStringSubmatch(continuation.ReplaceAllString(lines, "  "), -1) {
+				group.flags = append(group.flags, option{name: line[2], syntax: line[1], text: oneLine(line[3])})
 			}
 			if group.flags != nil { // not the examples or the aliases
 				c.groups = append(c.groups, group)

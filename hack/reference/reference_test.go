@@ -90,3 +90,28 @@ func TestProse(t *testing.T) {
 		}
 	}
 }
+
+func TestWrappedFlags(t *testing.T) {
+	const help = `It checks.
+
+Usage:
+  proxyfleet check LIST [flags]
+
+Examples:
+  proxyfleet check  list.txt
+
+Flags:
+  -o, --output FORMAT   FORMAT of the
+                        output
+      --max-entries-of-a-list N
+                        N entries
+      --all             all entries
+`
+	want := []option{
+		{"--output", "-o, --output FORMAT", "FORMAT of the output"}, {"--max-entries-of-a-list", "--max-entries-of-a-list N", "N entries"},
+		{"--all", "--all", "all entries"},
+	}
+	if got := parseHelp("proxyfleet check", help).flags(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
