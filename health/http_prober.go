@@ -192,11 +192,14 @@ func (a *attempt) requestFromProxy() *failure {
 
 // requestFromTarget asks the target through a tunnel.
 func (a *attempt) requestFromTarget() *failure {
-	switch _, err := a.get(a.url.RequestURI(), getHeaders); {
+	header, err := a.get(a.url.RequestURI(), getHeaders)
+	switch sign := dial.BrightDataSign(a.status, header); {
 	case errors.Is(err, dial.ErrHTTP2):
 		return &failure{PartyTarget, onlyHTTP2}
 	case err != nil:
 		return a.broken(PartyTarget, "waiting for the target's answer", err)
+	case sign != "" && !slices.Contains(a.target.ExpectedStatus, a.status):
+		return dialFailure(dial.Refusal(a.proxy(), a.status, sign), a.destination())
 	}
 	return a.checkStatus()
 }

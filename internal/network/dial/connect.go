@@ -57,9 +57,9 @@ func (h *handshake) checkStatus(a Answer) error {
 	}
 	h.status, h.sign = a.Status, SignOf(a.Status, a.response().Header, h.proxy.Rotating) //nolint:bodyclose // it has no body
 	switch {
-	case h.status == http.StatusPaymentRequired && h.proxy.Rotating: // no site has answered
+	case h.status == http.StatusPaymentRequired && h.proxy.Rotating && h.sign == "": // no site has answered
 		h.sign = NoTraffic
-	case h.sign == NoTraffic:
+	case h.sign == NoTraffic, h.sign == Denied:
 	case h.status == http.StatusProxyAuthRequired, h.status == http.StatusUnauthorized: // tinyproxy uses 401
 		h.stage = LoggingIn
 		return h.sign.explain(LoginRefused(h.proxy, h.status).Err)

@@ -1,6 +1,7 @@
 package dial
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
@@ -34,6 +35,8 @@ var (
 	aboutTraffic = regexp.MustCompile(`(?i)(traffic|bandwidth|usage|data)[ _-]?limit|(traffic|bandwidth|quota|balance)\b.*\b(used up|exceeded|exhausted|reached)`)
 	// ownTrouble finds the error types of RFC 9209 that are no observation of the site.
 	ownTrouble = regexp.MustCompile(`error="?(destination_unavailable|proxy_internal_error|proxy_configuration_error|connection_limit_reached)`)
+	// ownRule finds those by which a proxy forbids a request.
+	ownRule = regexp.MustCompile(`error="?(http_request_denied|destination_ip_prohibited)`)
 )
 
 // SignOf returns the sign of an answer. A status without a header counts only for a rotating proxy, because sites and other proxies may use any.
@@ -41,23 +44,49 @@ func SignOf(status int, h http.Header, rotating bool) Sign {
 	if status < http.StatusBadRequest {
 		return ""
 	}
+	return cmp.Or(BrightDataSign(status, h), vendorSign(status, h, rotating), standardSign(status, h), statusSign(status, rotating))
+}
+
+// vendorSign reads the headers of the vendors whose statuses have the usual meaning.
+func vendorSign(status int, h http.Header, rotating bool) Sign {
 	switch reason := vendorReason(status, h, rotating); {
-	case reason != "" && status < http.StatusInternalServerError && aboutTraffic.MatchString(reason):
+	case reason == "":
+		return ""
+	case status < http.StatusInternalServerError && aboutTraffic.MatchString(reason):
 		return NoTraffic
-	case reason != "":
+	}
+	return signOfMarked(status)
+}
+
+// standardSign reads the header of RFC 9209.
+func standardSign(status int, h http.Header) Sign {
+	switch text := proxyStatus(h); {
+	case ownTrouble.MatchString(text):
 		return signOfMarked(status)
-	case status >= http.StatusInternalServerError && ownTrouble.MatchString(h.Get("Proxy-Status")):
-		return NoExit
-	case rotating && slices.Contains([]int{http.StatusProxyAuthRequired, statusNoTraffic, statusBusy, statusUnknownPlace}, status):
+	case !ownRule.MatchString(text):
+		return ""
+	case aboutTraffic.MatchString(text):
+		return NoTraffic
+	case status == http.StatusProxyAuthRequired, status == http.StatusTooManyRequests:
+		return signOfMarked(status)
+	}
+	return Denied
+}
+
+func proxyStatus(h http.Header) string { return strings.Join(h["Proxy-Status"], ", ") }
+
+// statusSign reads a status without a header.
+func statusSign(status int, rotating bool) Sign {
+	if rotating && slices.Contains([]int{http.StatusProxyAuthRequired, statusNoTraffic, statusBusy, statusUnknownPlace}, status) {
 		return signOfMarked(status)
 	}
 	return ""
 }
 
-// vendorReason returns the values of the headers that Bright Data, Oxylabs, Webshare and Zyte add to their own errors.
+// vendorReason returns the values of the headers that Oxylabs, Webshare and Zyte add to their own errors.
 func vendorReason(status int, h http.Header, rotating bool) string {
 	var values []string
-	for _, name := range [...]string{"X-Brd-Err-Code", "X-Brd-Error", "X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error"} {
+	for _, name := range [...]string{"X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error"} {
 		values = append(values, h[name]...)
 	}
 	// Sites use this name too. Oxylabs sends no 402, and 400 for a parameter in the login.
