@@ -200,14 +200,11 @@ func (x *exchange) receive() *Error {
 
 // proxyError describes a response that is marked as the proxy's own. It returns nil for any other.
 func (x *exchange) proxyError(resp *http.Response) *Error {
-	if !x.relayed() {
+	sign := x.signOf(resp)
+	if sign == "" && (!x.relayed() || !isProxyError(resp)) {
 		return nil
 	}
-	sign := dial.SignOf(resp.StatusCode, resp.Header, x.attempt.Rotating)
-	if sign == "" && !isProxyError(resp) {
-		return nil
-	}
-	if sign.OfAccount() { // a site may send any other sign by chance
+	if sign.OfAccount() && x.relayed() { // a site may send any other sign by chance
 		x.sent.Store(false) // the vendor has not passed the request on, so it is safe to repeat
 	}
 	refusal := dial.Refusal(x.login(), resp.StatusCode, sign)

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
@@ -38,3 +39,14 @@ func (r *Route) weighSign(a *attempt, e *Error) {
 
 // refusedByVendor reports whether no exit of the attempt's proxy can serve the request.
 func (a *attempt) refusedByVendor() bool { return a.sign.OfAccount() || a.sign == dial.Denied }
+
+// signOf returns the sign of a response. Inside a tunnel, only a vendor that signs HTTPS itself can have set one.
+func (x *exchange) signOf(resp *http.Response) dial.Sign {
+	switch {
+	case x.relayed():
+		return dial.SignOf(resp.StatusCode, resp.Header, x.attempt.Rotating)
+	case x.attempt.Rotating:
+		return dial.BrightDataSign(resp.StatusCode, resp.Header)
+	}
+	return ""
+}
