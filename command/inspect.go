@@ -1,15 +1,15 @@
 package command
 
 import (
+	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
-	"github.com/proxyfleet/fleet/internal/file/smallfile"
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/network/destination"
 )
@@ -24,15 +24,16 @@ type inspectFlags struct {
 
 func (f *inspectFlags) addFlags(flags *pflag.FlagSet, prefix string) {
 	f.dashes = "--" + prefix
-	inspectDefault := ""
+	inspectDefault, verifier := "", "the gateway verifies"
 	if prefix != "" {
+		verifier = "the gateway and the probes verify"
 		inspectDefault = " (default: * with a command, which also takes off; else none)"
 	}
 	flags.StringArrayVar(&f.hosts, prefix+"inspect", nil,
 		"`PATTERN` of hosts whose HTTPS the gateway decrypts, to see bans and pace each request: a host, *.example.com or *; may be repeated"+inspectDefault)
 	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "`FILE` with the certificate of the CA for that (default: one generated beside the state file)")
 	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "`FILE` with the key of that CA")
-	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with certificates by which the gateway verifies sites, besides those of the system")
+	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with certificates by which "+verifier+" sites, besides those of the system")
 }
 
 // defaultCA returns what makes the CA if the flags name none, or nil for a process that must be given one. The CA of a command
@@ -67,7 +68,7 @@ func (f *inspectFlags) validate(hasGateway, hasDefaultCA bool) error {
 // configure reads the files into a configuration.
 func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certificate, error)) (err error) {
 	if f.siteCAFile != "" {
-		if c.SiteRoots, err = systemRootsWith(f.siteCAFile); err != nil {
+		if c.SiteRoots, err = authority.SystemRootsWith(f.siteCAFile); err != nil {
 			return fmt.Errorf("%ssite-ca-file: %w", f.dashes, err)
 		}
 	}
@@ -85,16 +86,12 @@ func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certif
 	return nil
 }
 
-func systemRootsWith(file string) (*x509.CertPool, error) {
-	text, err := smallfile.Read(file)
-	if err != nil {
-		return nil, err
-	}
-	roots, err := x509.SystemCertPool()
-	if err == nil && !roots.AppendCertsFromPEM(text) {
-		err = fmt.Errorf("%s has no certificate in PEM form", file)
-	}
-	return roots, err
+// prober returns a prober that trusts the sites that the gateway trusts, because a vendor may sign all HTTPS itself. A run with a
+// command completes those roots after it has made the service.
+func (s *gatewayServer) prober() health.Prober {
+	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
+		return health.HTTPProber{Roots: s.config.SiteRoots}.Probe(ctx, t)
+	})
 }
 
 // ca returns the certificate that the clients of a server, which may be nil, must trust. It is empty without inspection.

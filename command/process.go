@@ -124,6 +124,9 @@ func (p *process) serviceConfig(set *manifest.Set) service.Config {
 	c.Lease.Policy = o.policy.value()
 	c.Checks.Off = c.Checks.Interval == 0
 	c.Documents = service.Documents{Sources: o.sources(), Loaded: set, AllowDelete: o.allowDelete, Poll: o.documentsPoll}
+	if p.gateway != nil && c.Health.Prober == nil {
+		c.Health.Prober = p.gateway.prober()
+	}
 	c.ProviderTypes = constructors(o.program.Providers)
 	c.API, c.Metrics, c.Logger, c.TracerProvider = p.apiConfig(), p.metrics, p.log, p.spans
 	return c

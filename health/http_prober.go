@@ -3,8 +3,10 @@ package health
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -35,7 +37,11 @@ import (
 //
 // HTTPProber does not use an [net/http.Transport], so that it can name the phase that failed. That is also cheaper than a new
 // transport per probe.
-type HTTPProber struct{}
+type HTTPProber struct {
+	// Roots verify the hosts of https URLs, unless Target.TLS has roots of its own. Add the CA of a vendor that signs HTTPS itself.
+	// Defaults to the roots of the system.
+	Roots *x509.CertPool
+}
 
 var _ Prober = HTTPProber{}
 
@@ -43,7 +49,8 @@ var _ Prober = HTTPProber{}
 const userAgent = "proxyfleet"
 
 // Probe implements [Prober]. It honours both the context's deadline and the target's Timeout.
-func (HTTPProber) Probe(ctx context.Context, t Target) Result {
+func (p HTTPProber) Probe(ctx context.Context, t Target) Result {
+	t.TLS = p.withRoots(t.TLS)
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
@@ -63,6 +70,16 @@ func (HTTPProber) Probe(ctx context.Context, t Target) Result {
 		r.Party, r.Message = failed.party, failed.message
 	}
 	return r
+}
+
+// withRoots returns a configuration, which may be nil, with Roots in the place of those of the system.
+func (p HTTPProber) withRoots(c *tls.Config) *tls.Config {
+	if p.Roots == nil || c != nil && c.RootCAs != nil {
+		return c
+	}
+	c = cmp.Or(c.Clone(), &tls.Config{})
+	c.RootCAs = p.Roots
+	return c
 }
 
 // The protocols that a TLS handshake can negotiate.

@@ -17,6 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/file/misplaced"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxylist"
 )
@@ -24,6 +25,7 @@ import (
 type options struct {
 	list                      proxylist.Config
 	probeURL, exitURL, output string
+	siteCAFile                string
 	timeout                   time.Duration
 	workers                   int
 }
@@ -46,6 +48,7 @@ LIST is a file, or - for standard input. The exit code is 1 if no entry works.`,
 	flags.IntVar(&o.list.MaxEntries, "proxies-max-entries", 0, "`N` entries may be listed, counting each port of a range (default: 150000)")
 	flags.StringVar(&o.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each entry (default: 204 from "+usual.URL+")")
 	flags.StringVar(&o.exitURL, "exit-url", "", "`URL` that answers with the client's IP address, to show exits and duplicates")
+	flags.StringVar(&o.siteCAFile, "gateway-site-ca-file", "", "`FILE` with certificates by which the probes verify sites, besides those of the system")
 	cli.DurationVar(flags, &o.timeout, "timeout", time.Duration(usual.Timeout), "how long a probe may take")
 	flags.IntVar(&o.workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
 	flags.StringVarP(&o.output, "output", "o", "table", "`FORMAT`: table, json, or list for the working entries with their passwords")
@@ -107,9 +110,19 @@ func (o *options) read(path string, stdin io.Reader) (proxylist.List, error) {
 	return proxylist.Read(f, o.list)
 }
 
+func (o *options) newEngine() (_ *health.Engine, err error) {
+	var prober health.HTTPProber
+	if o.siteCAFile != "" {
+		if prober.Roots, err = authority.SystemRootsWith(o.siteCAFile); err != nil {
+			return nil, fmt.Errorf("--gateway-site-ca-file: %w", err)
+		}
+	}
+	return health.New(health.Config{Prober: prober})
+}
+
 // probe returns a result for each entry.
 func (o *options) probe(ctx context.Context, entries []proxylist.Entry, stderr io.Writer) ([]health.Result, error) {
-	engine, err := health.New(health.Config{Prober: health.HTTPProber{}})
+	engine, err := o.newEngine()
 	if err != nil {
 		return nil, err
 	}
