@@ -225,7 +225,7 @@ var house = rules{
 		{"./command/internal/remote", "./internal/file/misplaced ./traffic ./internal/text/amount ./secret ./internal/pause ./lease ./discovery/client ./command/internal/cli ./command/internal/child ./internal/file/smallfile " +
 			"./internal/request/keeper ./internal/text/safejson github.com/spf13/... golang.org/x/sys/unix golang.org/x/term go.yaml.in/yaml/v3",
 			"the client commands know a server by its HTTP API only"},
-		{"./command/internal/check", "./internal/file/misplaced ./proxy ./proxylist ./health ./command/internal/cli github.com/spf13/... golang.org/x/term",
+		{"./command/internal/check", "./internal/file/misplaced ./internal/network/authority ./proxy ./proxylist ./health ./command/internal/cli github.com/spf13/... golang.org/x/term",
 			"it joins the parser and the probes, without a fleet"},
 		{"./command/internal/child", "./command/internal/cli ./internal/file/smallfile golang.org/x/sys/unix",
 			"it runs a command for the server and for a client, so it knows neither"},
