@@ -1,7 +1,9 @@
 package command
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/proxyfleet/fleet/manifest"
@@ -21,4 +23,13 @@ func (o *runOptions) addByteLimit(text string) error {
 	}
 	*limits = append(*limits, limit)
 	return nil
+}
+
+// noCounts is the store of a run that has no file for the counts of byte limits. Its error closes their proxies, because a count in
+// memory would start at zero in each run.
+type noCounts struct{ cause error }
+
+// AmendNote implements service.NoteStore.
+func (n noCounts) AmendNote(context.Context, func(string) (string, error)) error {
+	return fmt.Errorf("name a file for them by --leases: %w", n.cause)
 }

@@ -145,7 +145,8 @@ func (c *commandRun) chooseStorage(set *manifest.Set) {
 		c.cache, err = cachelog.Open(path)
 	}
 	if err != nil {
-		c.say("warning: cooldowns, paces and counts of byte limits are not kept, unless --leases names another file: %v", err)
+		c.say("warning: cooldowns and paces are not kept, and proxies with a byte limit stay closed, unless --leases names another file: %v", err)
+		c.options.service.ByteCounts = noCounts{err}
 		return
 	}
 	c.leaseLog, c.options.service.ByteCounts = c.cache, c.cache
