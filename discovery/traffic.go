@@ -55,7 +55,10 @@ func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
 		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests || e.Pageless > e.Successes {
 			return invalid("entries[%d] must have numbers from 0 to %d, and its requests must include successes and unserved", i, int64(maxCount))
 		}
-		b.Entries[i].Key = traffic.Key{Proxy: clip(e.Proxy, maxKey), Client: clip(cmp.Or(e.Client, clientOf(r).Name), maxKey), Target: clip(e.Target, maxKey)}
+		b.Entries[i].Key = traffic.Key{
+			Proxy: clip(e.Proxy, maxKey), Client: clip(cmp.Or(e.Client, clientOf(r).Name), maxKey), Target: clip(e.Target, maxKey),
+			Country: clip(e.Country, maxKey),
+		}
 	}
 	if err := checkObservations(b.Observations); err != nil {
 		return err

@@ -10,11 +10,9 @@ import (
 // silentRests is after how many rests in a row, without a word of the target, an address counts as refused instead of limited.
 const silentRests = 4
 
-// Prospect returns the state of the proxy that decides on fallback proxies for a target. A byte limit counts as a lack of capacity.
+// Prospect returns the state of the proxy that decides on fallback proxies for a target.
 func (p *member) Prospect(target string) index.Prospect {
 	switch {
-	case p.closure != nil:
-		return index.Able
 	case !p.candidate.Healthy && p.candidate.Starting:
 		return index.Starting
 	case !p.candidate.Healthy, p.suspended():

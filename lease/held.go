@@ -139,7 +139,7 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	if err != nil {
 		return Lease{}, err
 	}
-	if h.proxy.closure != nil || h.proxy.candidate.drained(now) {
+	if h.proxy.closureIn(h.country) != nil || h.proxy.candidate.drained(now) {
 		return Lease{}, ErrProxyGone
 	}
 	p := h.proxy

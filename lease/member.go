@@ -38,6 +38,7 @@ type member struct {
 	node    index.Node[*member]
 
 	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
+	closedIn    *closureList      // nil unless it is closed for some countries
 	turns       map[string]*queue // pinned to it, by target
 	failedExits int               // of a rotating proxy: those that have failed since a success, less the leases that have not
 	notified    time.Time         // when Config.Failed was last called
@@ -128,7 +129,7 @@ func (p *member) Obstacle(target string, now time.Time) (index.Obstacle, time.Ti
 
 // suits reports whether the proxy matches a request and is free for it.
 func (p *member) suits(r *Request, now time.Time) bool {
-	return p.node.Matches(r.Selector) && !r.excludes(p) && p.node.IsFree(r.Target, now)
+	return !r.excludes(p) && p.node.Suits(r.Selector, r.Target, now)
 }
 
 // vacancy returns when a proxy at capacity comes free by itself, given until when other obstacles block it.

@@ -137,7 +137,8 @@ func (m *Memory) Set(c Candidate) {
 	}
 	m.failures.update(p, &c, now)
 	m.activity.update(p, &c)
-	p.candidate, p.known, p.closure = &c, true, m.closures.of(&c)
+	p.candidate, p.known = &c, true
+	p.setClosures(&m.closures)
 	m.cooldowns.setExits(p)
 	m.gates.noteProxy(c.Fallback, now)
 	m.touched.proxy(p)

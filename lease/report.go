@@ -49,7 +49,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 	}
 	m.demand.paced.countReport(r)
 	switch p := m.members.ofLease(t); {
-	case p == nil && t.exitName(p) == "", p.excuses(r.Outcome):
+	case p == nil && t.exitName(p) == "", p.excuses(t, r.Outcome):
 	case r.Outcome != Failed:
 		m.reportOnTarget(p, t, r, now)
 	case p != nil:

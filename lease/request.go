@@ -84,6 +84,6 @@ func (r *Request) detours(p *member, now time.Time) bool {
 	if p == nil || !r.excludes(p) || !p.node.Matches(r.Selector) {
 		return false
 	}
-	o, _ := p.Obstacle(r.Target, now)
+	o, _ := p.node.State(r.Selector, r.Target, now)
 	return o == index.None || o == index.Paced || o == index.AtCapacity // the session's own lease may fill the proxy
 }

@@ -30,7 +30,7 @@ func (m *Memory) offerToSession(p *member, r *Request, now time.Time) (granted b
 
 // offerToSession is the same by the obstacles of the proxy alone.
 func (p *member) offerToSession(r *Request, now time.Time) (granted bool, refusal *NoMatch) {
-	o, free := p.Obstacle(r.Target, now)
+	o, free := p.node.State(r.Selector, r.Target, now)
 	if o == index.InCooldown || o == index.AtCapacity {
 		rested, ok := p.restEnd(r.Target, now)
 		if !ok || r.Stay <= 0 || rested.After(now.Add(r.Stay)) || p.candidate.MaxLeases < 1 {

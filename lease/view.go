@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 // View describes one proxy for display. It has no lease IDs, because an ID allows ending the lease.
@@ -14,6 +16,8 @@ type View struct {
 	Cooldowns []Cooldown
 	// SuspendedUntil is the end of a suspension after reports of [Failed], or zero.
 	SuspendedUntil time.Time
+	// AnyCountry reports whether the proxy has the attribute country=*, as it has if its login chooses the country.
+	AnyCountry bool
 }
 
 // Open describes an open lease.
@@ -47,7 +51,7 @@ func (m *Memory) View(key string) View {
 	if p == nil {
 		return View{}
 	}
-	var v View
+	v := View{AnyCountry: p.candidate.Attributes[index.Country] == index.AnyCountry}
 	if p.suspended() {
 		v.SuspendedUntil = p.failures.until
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -37,6 +38,7 @@ type NoteStore interface {
 type byteLimits struct {
 	*bytelimit.Limiter
 	fixed     []manifest.ByteLimit // of the program
+	byCountry atomic.Bool          // the selector of a limit names a country
 	unmatched atomic.Pointer[[]string]
 }
 
@@ -63,7 +65,18 @@ func (s *Service) attributesOf(name string) (map[string]string, bool) {
 	if err != nil {
 		return nil, false
 	}
-	return p.Spec.Attributes, true
+	return s.selectable(p), true
+}
+
+// selectable returns the attributes of a proxy as the lease store has them, so that a limit counts what it closes.
+func (s *Service) selectable(p *proxy.Proxy) map[string]string {
+	if !p.Spec.Rotating || !s.limits.byCountry.Load() || !s.fleet.Leases().View(p.Key.String()).AnyCountry {
+		return p.Spec.Attributes
+	}
+	attributes := map[string]string{}
+	maps.Copy(attributes, p.Spec.Attributes)
+	attributes["country"] = "*"
+	return attributes
 }
 
 // apply puts the limits of a configuration in force, beside those of the program.
@@ -76,6 +89,7 @@ func (b *byteLimits) apply(c *manifest.Configuration) error {
 	for _, l := range declared {
 		limits = append(limits, bytelimit.Limit{Name: l.EffectiveName(), Selector: l.Selector, Bytes: int64(l.Bytes), Per: l.Per})
 	}
+	b.byCountry.Store(slices.ContainsFunc(limits, func(l bytelimit.Limit) bool { return l.Selector["country"] != "" }))
 	b.SetLimits(limits)
 	return nil
 }
@@ -103,7 +117,9 @@ func (t *targets) applyByteLimits(c *manifest.Configuration) {
 func (s *Service) ByteLimits() []traffic.ByteLimit { return s.limits.Status() }
 
 // Allowance lets the gateways and transports of this process spend from the byte limits as each byte passes.
-func (l readyLeases) Allowance(proxy string) dial.Allowance { return l.service.limits.Allowance(proxy) }
+func (l readyLeases) Allowance(proxy, country string) dial.Allowance {
+	return l.service.limits.Allowance(proxy, country)
+}
 
 // watchSelectors warns of the byte limits that match no proxy, because a misspelt selector limits nothing.
 func (s *Service) watchSelectors(ctx context.Context) {
@@ -128,7 +144,8 @@ func (s *Service) unmatchedLimits(ctx context.Context) (names []string) {
 		return nil
 	}
 	for _, p := range all.All() {
-		limits = slices.DeleteFunc(limits, func(l traffic.ByteLimit) bool { return lease.Closure{Selector: l.Selector}.Covers(p.Spec.Attributes) })
+		attributes := s.selectable(p)
+		limits = slices.DeleteFunc(limits, func(l traffic.ByteLimit) bool { return lease.Closure{Selector: l.Selector}.Covers(attributes) })
 	}
 	for _, l := range limits {
 		names = append(names, l.Name)

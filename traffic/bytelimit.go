@@ -24,7 +24,7 @@ type ByteLimit struct {
 
 // Receipt is the answer to a [Batch].
 type Receipt struct {
-	// Limited has the proxies of the batch with a byte limit, as namespace/name. The sender then delivers more often.
+	// Limited has the proxies of the batch with a byte limit, by [Key.ReceiptKey]. The sender then delivers more often.
 	Limited []string `json:"limited,omitempty"`
 	// GraceBytes is how much such proxies may carry while the sender cannot deliver. Beyond that it ends their transfers.
 	GraceBytes int64 `json:"graceBytes,omitempty"`

@@ -57,6 +57,16 @@ type Key struct {
 	// Client is the name of a token, or the address of a gateway's client. It is empty for the sender's own requests.
 	Client string `json:"client,omitempty"`
 	Target string `json:"target,omitempty"`
+	// Country is the code, in lower case, that the request has chosen on a proxy that serves any country. Only byte limits read it.
+	Country string `json:"country,omitempty"`
+}
+
+// ReceiptKey returns the name of the proxy in a [Receipt]: namespace/name, or namespace/name@country.
+func (k Key) ReceiptKey() string {
+	if k.Country == "" {
+		return k.Proxy
+	}
+	return k.Proxy + "@" + k.Country
 }
 
 // Entry is what has been added for one key.

@@ -16,6 +16,7 @@ const recheckFields = time.Minute
 type dialect struct {
 	exclude                    field // and spread
 	stay, follows              field
+	country                    field
 	observations               field // and pageless
 	quota                      field // and confirmed
 	took, detected, retryAfter field

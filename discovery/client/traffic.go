@@ -35,6 +35,39 @@ func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
 
 // DeliverTraffic implements [traffic.ReceiptSink].
 func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
+	if !slices.ContainsFunc(b.Entries, func(e traffic.Entry) bool { return e.Country != "" }) {
+		return c.deliverWithoutCountries(ctx, b)
+	}
+	if c.dialect.country.known() {
+		receipt, err := c.postTraffic(ctx, b)
+		if !refusesField(err) {
+			return receipt, err
+		}
+		c.dialect.country.refuse()
+	}
+	older := b
+	older.Entries = slices.Clone(b.Entries)
+	for i := range older.Entries {
+		older.Entries[i].Country = ""
+	}
+	receipt, err := c.deliverWithoutCountries(ctx, older)
+	return forEachCountry(receipt, b.Entries), err
+}
+
+// forEachCountry extends what an older server has said of a proxy to the entries with a country.
+func forEachCountry(r traffic.Receipt, entries []traffic.Entry) traffic.Receipt {
+	for _, e := range entries {
+		if e.Country != "" && slices.Contains(r.Limited, e.Proxy) {
+			r.Limited = append(r.Limited, e.ReceiptKey())
+		}
+		if closure, closed := r.Closed[e.Proxy]; closed {
+			r.Closed[e.ReceiptKey()] = closure
+		}
+	}
+	return r
+}
+
+func (c *Client) deliverWithoutCountries(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
 	if c.dialect.observations.known() {
 		receipt, err := c.postTraffic(ctx, b)
 		if !refusesField(err) {

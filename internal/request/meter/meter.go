@@ -20,7 +20,7 @@ import (
 const (
 	// usualInterval is the time between two readings of the open connections, and between two deliveries.
 	usualInterval = time.Second
-	// maxPending is how many keys may wait for delivery. Further counts keep only their proxy.
+	// maxPending is how many keys may wait for delivery. Further counts keep only their proxy and country.
 	maxPending = 1 << 15
 )
 
@@ -175,7 +175,7 @@ func (m *Meter) backlog() map[string]int64 {
 		m.collect(f)
 	}
 	for key, c := range m.pending {
-		bytes[key.Proxy] += c.Sent + c.Received
+		bytes[key.ReceiptKey()] += c.Sent + c.Received
 	}
 	return bytes
 }

@@ -13,7 +13,7 @@ const (
 	// maxBatch keeps a batch within the API's limit on bodies. As JSON, an entry has at most entrySize bytes, and escapeSize for
 	// each byte of its key.
 	maxBatch   = 60 << 10
-	entrySize  = 390
+	entrySize  = 405
 	escapeSize = 6
 	// maxTarget is the longest target that the API takes. A crawled link may have a longer one.
 	maxTarget = 256
@@ -84,7 +84,7 @@ func (o *outbox) addUnsent(bytes map[string]int64) {
 	}
 	for _, b := range o.unsent {
 		for _, e := range b.Entries {
-			bytes[e.Proxy] += e.Sent + e.Received
+			bytes[e.ReceiptKey()] += e.Sent + e.Received
 		}
 	}
 }

@@ -63,12 +63,12 @@ func (r *receipts) note(b traffic.Batch, receipt traffic.Receipt) {
 		return
 	}
 	for _, e := range b.Entries {
-		r.exempt.Set(e.Proxy, !slices.Contains(receipt.Limited, e.Proxy), receiptMemory, func(bool) bool { return true })
+		r.exempt.Set(e.ReceiptKey(), !slices.Contains(receipt.Limited, e.ReceiptKey()), receiptMemory, func(bool) bool { return true })
 	}
 }
 
 // checkBacklog ends the use of the proxies that may be limited, once their undelivered bytes exceed the grace. It takes ownership
-// of the bytes, which are by proxy.
+// of the bytes, which are by [traffic.Key.ReceiptKey].
 func (r *receipts) checkBacklog(g *grace, bytes map[string]int64) {
 	maps.DeleteFunc(bytes, func(proxy string, _ int64) bool { return proxy == "" || r.exempt.Get(proxy) })
 	var sum int64

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
@@ -14,16 +15,24 @@ import (
 
 // limitingStore is a store in this process with byte limits. A store in another one names the closed proxies in its receipts.
 type limitingStore interface {
-	// Allowance returns nil for a proxy without a limit.
-	Allowance(proxy string) dial.Allowance
+	// Allowance returns nil for a proxy without a limit. The country is that of a [traffic.Key].
+	Allowance(proxy, country string) dial.Allowance
 }
 
-// allowance returns what the connections through a proxy spend from, or nil.
-func (rt *Router) allowance(proxy string) dial.Allowance {
+// allowance returns what the connection of an attempt spends from, or nil.
+func (rt *Router) allowance(a *attempt) dial.Allowance {
 	if rt.limits == nil {
 		return nil
 	}
-	return rt.limits.Allowance(proxy)
+	return rt.limits.Allowance(a.Proxy, a.flow.Key.Country)
+}
+
+// countryOn returns the country that the request chooses on a proxy that serves any, or "".
+func (r *Route) countryOn(l lease.Lease) string {
+	if l.Proxy.Attributes["country"] != "*" {
+		return ""
+	}
+	return strings.ToLower(r.request.Selector["country"])
 }
 
 // spent is the allowance of a proxy that a receipt has named as closed.
@@ -48,12 +57,15 @@ func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 	rt.sessions.mu.Lock()
 	sessions := slices.Collect(maps.Values(rt.sessions.byKey))
 	rt.sessions.mu.Unlock()
-	for proxy := range closed {
+	proxies := map[string]bool{} // a session for another country gets its proxy and its exit again
+	for key := range closed {
+		proxy, _, _ := strings.Cut(key, "@")
+		proxies[proxy] = true
 		rt.pool.drop(proxy)
 	}
 	for _, s := range sessions {
 		left := s.apply(func() {
-			if _, ok := closed[s.proxy]; ok {
+			if proxies[s.proxy] {
 				s.current = nil
 			}
 		})
@@ -62,7 +74,7 @@ func (rt *Router) leaveClosed(closed map[string]traffic.Closure) {
 		}
 	}
 	rt.meter.EndFlows(func(f *meter.Flow) bool {
-		c, ok := closed[f.Key.Proxy]
+		c, ok := closed[f.Key.ReceiptKey()]
 		if ok {
 			f.Usage.Limit(spent{lease.Closure{Reason: c.Reason, Until: c.Until}.Refusal()})
 		}

@@ -93,7 +93,7 @@ func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *
 	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
 	x.link = r.rt.linkFor(x)
 	a.flow.Usage, a.flow.Conn = &x.link.usage, x.link
-	a.flow.Usage.Limit(r.rt.allowance(a.Proxy))
+	a.flow.Usage.Limit(r.rt.allowance(a))
 	r.rt.meter.Open(&a.flow)
 	r.firstByte, r.status = 0, 0
 	return x

@@ -178,6 +178,7 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l, began: time.Now()}
 	r.attempts = append(r.attempts, a)
 	a.flow.Key, a.patience = r.key(), r.exitPatience(a)
+	a.flow.Key.Country = r.countryOn(l.Lease)
 	return a, nil
 }
 

@@ -49,7 +49,7 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	}
 	err := r.run(ctx, func(ctx context.Context, a *attempt) (retry bool) {
 		a.flow.Usage = &t.usage
-		t.usage.Limit(r.rt.allowance(a.Proxy))
+		t.usage.Limit(r.rt.allowance(a))
 		began := time.Now()
 		if failure = t.dial(ctx, a.lease.Proxy, hostPort); failure != nil {
 			r.weighSign(a, failure)

@@ -78,12 +78,12 @@ func (l *Lane[P]) countsAs(want *Lane[P]) bool {
 }
 
 func (l *Lane[P]) isCurrent(e *entry[P], now time.Time) bool {
-	o, free := e.node.Proxy.Obstacle(l.target, now)
+	o, free := e.node.State(l.selector, l.target, now)
 	ready, blocked := l.at[e.index] > 0, e.Position != timeline.Position{}
 	if l.withholds(e) {
 		return o == e.obstacle && !ready && !blocked
 	}
-	return o == e.obstacle && e.prospect == e.node.Proxy.Prospect(l.target) && ready == (o == None) && blocked != free.IsZero() && (!blocked || e.free.Equal(free))
+	return o == e.obstacle && e.prospect == e.node.prospect(o, l.target) && ready == (o == None) && blocked != free.IsZero() && (!blocked || e.free.Equal(free))
 }
 
 func (l *Lane[P]) isInOrder(e *entry[P]) bool {

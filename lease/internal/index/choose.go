@@ -96,7 +96,7 @@ func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now
 
 // prefers reports whether a proxy would be among the first ones in the lane of the query.
 func (q *Query[P]) prefers(p *Node[P], now time.Time) bool {
-	return p.Matches(q.Selector) && p.IsFree(q.Target, now) && !q.Order.putsLast(p.Proxy, q.Target)
+	return p.Suits(q.Selector, q.Target, now) && !q.Order.putsLast(p.Proxy, q.Target)
 }
 
 // mayJoin reports whether a free proxy can be added to x.chosen.
@@ -120,7 +120,7 @@ func (x *Index[P]) census(l *Lane[P], exclude []string, now time.Time) Census {
 	for _, name := range exclude {
 		for p := x.names[name]; p != nil; p = p.namesake.next {
 			if p.fallback == l.fallback && p.Matches(l.selector) {
-				o, _ := p.Proxy.Obstacle(l.target, now)
+				o, _ := p.State(l.selector, l.target, now)
 				c.Counts[o]--
 				c.Excluded++
 			}

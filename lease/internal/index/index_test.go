@@ -39,8 +39,9 @@ func (p *proxy) Prospect(target string) index.Prospect {
 	return index.Able
 }
 
-func (*proxy) Demoted() bool                   { return false }
-func (*proxy) Conflicts([]*proxy, string) bool { return false }
+func (*proxy) ClosedIn(string) (time.Time, bool) { return time.Time{}, false }
+func (*proxy) Demoted() bool                     { return false }
+func (*proxy) Conflicts([]*proxy, string) bool   { return false }
 
 type query = index.Query[*proxy]
 

@@ -100,13 +100,13 @@ func (l *Lane[P]) count(e *entry[P], n int) {
 
 // update moves an entry to where the state of its proxy puts it.
 func (l *Lane[P]) update(e *entry[P], now time.Time) {
-	o, free := e.node.Proxy.Obstacle(l.target, now)
+	o, free := e.node.State(l.selector, l.target, now)
 	if l.withholds(e) {
 		e.obstacle = o
 		return
 	}
 	l.count(e, -1)
-	e.obstacle, e.prospect = o, e.node.Proxy.Prospect(l.target)
+	e.obstacle, e.prospect = o, e.node.prospect(o, l.target)
 	l.count(e, 1)
 	if o == None {
 		l.blocked.Drop(e)

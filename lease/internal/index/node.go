@@ -10,6 +10,8 @@ type Proxy[P any] interface {
 	comparable
 	// Obstacle returns what keeps the proxy from a lease for a target, and when that ends, or the zero time if that is unknown.
 	Obstacle(target string, now time.Time) (Obstacle, time.Time)
+	// ClosedIn reports whether the proxy is closed to the selectors with a country, and until when. That comes before any obstacle.
+	ClosedIn(country string) (until time.Time, closed bool)
 	// Prospect returns what can be expected of the proxy for a target.
 	Prospect(target string) Prospect
 	// Demoted reports whether its rank is a penalty, and so says nothing about the front of an order.
@@ -99,6 +101,33 @@ func (p *Node[P]) Among(names []string) bool {
 func (p *Node[P]) IsFree(target string, now time.Time) bool {
 	o, _ := p.Proxy.Obstacle(target, now)
 	return o == None
+}
+
+// State returns the obstacle of the proxy for the requests with a selector and a target, and when that ends.
+func (p *Node[P]) State(selector map[string]string, target string, now time.Time) (Obstacle, time.Time) {
+	if country := selector[Country]; country != "" {
+		if until, closed := p.Proxy.ClosedIn(country); closed {
+			return Closed, until
+		}
+	}
+	return p.Proxy.Obstacle(target, now)
+}
+
+// Suits reports whether the proxy matches a selector, and is free for it and a target.
+func (p *Node[P]) Suits(selector map[string]string, target string, now time.Time) bool {
+	if !p.Matches(selector) {
+		return false
+	}
+	o, _ := p.State(selector, target, now)
+	return o == None
+}
+
+// prospect returns the prospect of a proxy with an obstacle. A closure counts as a lack of capacity.
+func (p *Node[P]) prospect(o Obstacle, target string) Prospect {
+	if o == Closed {
+		return Able
+	}
+	return p.Proxy.Prospect(target)
 }
 
 // Lanes yields the lanes that have the proxy.

@@ -30,9 +30,15 @@ func (l Limit) id() string { return l.Name + "/" + l.Per }
 // thus what a crash can lose.
 func (l Limit) step() int64 { return min(l.Bytes/100, maxStep) }
 
-// Covers reports whether the limit applies to a proxy with these attributes.
-func (l Limit) Covers(attributes map[string]string) bool {
-	return lease.Closure{Selector: l.Selector}.Covers(attributes)
+// use is a proxy, and the country that a request has chosen on it, if any.
+type use struct {
+	attributes map[string]string
+	country    string
+}
+
+// covers reports whether the limit applies to a use. It counts exactly what its closure closes.
+func (l Limit) covers(u use) bool {
+	return lease.Closure{Selector: l.Selector}.CoversIn(u.country, u.attributes)
 }
 
 // String names the limit within a sentence.

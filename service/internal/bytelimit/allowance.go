@@ -22,18 +22,19 @@ var errNotRunning = fmt.Errorf("%w: byte limits are not counted", lease.ErrNotRe
 // allowance connects the transfers through one proxy to its limits.
 type allowance struct {
 	*Limiter
-	attributes map[string]string
+	use
 }
 
-// Allowance returns what the connections through the proxy namespace/name spend from, or nil if it has no limit.
-func (l *Limiter) Allowance(proxy string) dial.Allowance {
-	if a, ok := l.allowanceOf(proxy); ok {
+// Allowance returns what the connections through the proxy namespace/name spend from, or nil if it has no limit. The country is
+// that of a [traffic.Key].
+func (l *Limiter) Allowance(proxy, country string) dial.Allowance {
+	if a, ok := l.allowanceOf(proxy, country); ok {
 		return a
 	}
 	return nil
 }
 
-func (l *Limiter) allowanceOf(proxy string) (a allowance, limited bool) {
+func (l *Limiter) allowanceOf(proxy, country string) (a allowance, limited bool) {
 	if !l.limited.Load() {
 		return a, false
 	}
@@ -42,7 +43,7 @@ func (l *Limiter) allowanceOf(proxy string) (a allowance, limited bool) {
 		attributes = l.seen.Get(proxy)
 	}
 	l.seen.Set(proxy, attributes, memory, func(map[string]string) bool { return true })
-	a = allowance{l, attributes}
+	a = allowance{l, use{attributes, country}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return a, a.has(func(*watched) bool { return true })
@@ -50,14 +51,14 @@ func (l *Limiter) allowanceOf(proxy string) (a allowance, limited bool) {
 
 // has reports whether one of its accounts meets a condition. The caller holds the lock.
 func (a allowance) has(condition func(*watched) bool) bool {
-	return slices.ContainsFunc(a.accounts, func(w *watched) bool { return condition(w) && w.Covers(a.attributes) })
+	return slices.ContainsFunc(a.accounts, func(w *watched) bool { return condition(w) && w.covers(a.use) })
 }
 
 // add counts bytes. The caller holds the lock.
 func (a allowance) add(n int64) {
 	now := time.Now()
 	for _, w := range a.accounts {
-		if w.Covers(a.attributes) {
+		if w.covers(a.use) {
 			w.account = w.at(now)
 			w.spent += n
 		}
@@ -75,7 +76,7 @@ func (a allowance) await() {
 // closure returns the closure of the proxy that ends last, and reports whether there is one. The caller holds the lock.
 func (a allowance) closure() (last lease.Closure, closed bool) {
 	for _, w := range a.accounts {
-		if w.shown < unstored || !w.Covers(a.attributes) {
+		if w.shown < unstored || !w.covers(a.use) {
 			continue
 		}
 		if c := w.closure(w.shown); !closed || c.Until.After(last.Until) {
@@ -126,13 +127,13 @@ func (l *Limiter) Charge(b traffic.Batch) (r traffic.Receipt, err error) {
 	if !l.limited.Load() {
 		return r, nil
 	}
-	bytes, limited := map[string]int64{}, map[string]allowance{}
+	bytes, limited := map[traffic.Key]int64{}, map[traffic.Key]allowance{}
 	for _, e := range b.Entries {
-		bytes[e.Proxy] += e.Sent + e.Received
+		bytes[traffic.Key{Proxy: e.Proxy, Country: e.Country}] += e.Sent + e.Received
 	}
-	for proxy := range bytes {
-		if a, ok := l.allowanceOf(proxy); ok && proxy != "" {
-			limited[proxy] = a
+	for key := range bytes {
+		if a, ok := l.allowanceOf(key.Proxy, key.Country); ok && key.Proxy != "" {
+			limited[key] = a
 		}
 	}
 	l.mu.Lock()
@@ -141,26 +142,26 @@ func (l *Limiter) Charge(b traffic.Batch) (r traffic.Receipt, err error) {
 		return r, errNotRunning
 	}
 	if b.ID == "" || l.charged.Set(b.ID, true, memory, func(known bool) bool { return !known }) {
-		for proxy, a := range limited {
-			a.add(bytes[proxy])
+		for key, a := range limited {
+			a.add(bytes[key])
 		}
 	}
 	return receipt(limited), nil
 }
 
 // receipt waits for the reservations of some proxies, and describes their limits. The caller holds the lock.
-func receipt(limited map[string]allowance) traffic.Receipt {
+func receipt(limited map[traffic.Key]allowance) traffic.Receipt {
 	r := traffic.Receipt{Closed: map[string]traffic.Closure{}}
-	for proxy, a := range limited {
+	for key, a := range limited {
 		a.await()
-		r.Limited = append(r.Limited, proxy)
+		r.Limited = append(r.Limited, key.ReceiptKey())
 		for _, w := range a.accounts {
-			if w.Covers(a.attributes) && (r.GraceBytes == 0 || w.step() < r.GraceBytes) {
+			if w.covers(a.use) && (r.GraceBytes == 0 || w.step() < r.GraceBytes) {
 				r.GraceBytes = w.step()
 			}
 		}
 		if c, closed := a.closure(); closed {
-			r.Closed[proxy] = traffic.Closure{Reason: c.Reason, Until: c.Until}
+			r.Closed[key.ReceiptKey()] = traffic.Closure{Reason: c.Reason, Until: c.Until}
 		}
 	}
 	return r
@@ -173,7 +174,7 @@ func (l *Limiter) Prober(next health.Prober) health.Prober {
 		next = health.HTTPProber{}
 	}
 	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
-		a, limited := l.allowanceOf(t.Key)
+		a, limited := l.allowanceOf(t.Key, "")
 		if !limited {
 			return next.Probe(ctx, t)
 		}

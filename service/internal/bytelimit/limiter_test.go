@@ -91,7 +91,7 @@ func (p *process) isClosed() bool { synctest.Wait(); return len(*p.closed.Load()
 func (p *process) load(transfers *sync.WaitGroup, passed *atomic.Int64) {
 	for range 8 {
 		transfers.Go(func() {
-			for n := 1000; p.Allowance(paid).Spend(n) == nil; n = 1 + rand.IntN(4000) {
+			for n := 1000; p.Allowance(paid, "").Spend(n) == nil; n = 1 + rand.IntN(4000) {
 				passed.Add(int64(n))
 				time.Sleep(100 * time.Microsecond)
 			}
@@ -147,7 +147,7 @@ func TestRestartsLoseNothingAndCrashesNoMoreThanWasSpent(t *testing.T) {
 			var d disk
 			for range 100 {
 				p := start(t, &d, "day")
-				if err := p.Allowance(paid).Spend(500); err != nil {
+				if err := p.Allowance(paid, "").Spend(500); err != nil {
 					t.Fatal(err)
 				}
 				c.end(p)
@@ -164,7 +164,7 @@ func TestWarningClosureAndNextPeriod(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(90*time.Minute + time.Second)
 			p := start(t, &disk{}, per)
-			a := p.Allowance(paid)
+			a := p.Allowance(paid, "")
 			for _, step := range []struct {
 				spend   int
 				warning string
@@ -192,7 +192,7 @@ func TestWarningClosureAndNextPeriod(t *testing.T) {
 func TestEditsKeepTheCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, &disk{}, "day")
-		_ = p.Allowance(paid).Spend(size / 2)
+		_ = p.Allowance(paid, "").Spend(size / 2)
 		for _, step := range []struct {
 			limits []bytelimit.Limit
 			closed bool
@@ -202,7 +202,7 @@ func TestEditsKeepTheCount(t *testing.T) {
 				t.Fatalf("with %+v: %+v", step.limits, p.Status())
 			}
 		}
-		if p.Allowance(free) != nil {
+		if p.Allowance(free, "") != nil {
 			t.Error("a proxy outside of the selector is limited")
 		}
 	})
@@ -215,7 +215,7 @@ func TestProxiesCloseWhileTheCountCannotBeStored(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var d disk
 			p := start(t, &d, "day")
-			a := p.Allowance(paid)
+			a := p.Allowance(paid, "")
 			_ = a.Spend(1000) // reserves as much again
 			fault(&d).Store(true)
 			if err := a.Spend(999); err != nil {
@@ -272,7 +272,7 @@ func TestNoLimitNeedsNoStore(t *testing.T) {
 		l.SetLimits(nil)
 		l.Load(t.Context())
 		go l.Run(t.Context())
-		if allocs := testing.AllocsPerRun(10, func() { _ = l.Allowance(paid) }); allocs > 0 || l.Allowance(paid) != nil {
+		if allocs := testing.AllocsPerRun(10, func() { _ = l.Allowance(paid, "") }); allocs > 0 || l.Allowance(paid, "") != nil {
 			t.Errorf("%v allocations, or an allowance", allocs)
 		}
 	})
