@@ -1,11 +1,14 @@
 package fleet
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -111,15 +114,19 @@ func TestUnusedFallbackIsSparedDuringACrawl(t *testing.T) {
 			t.Errorf("%d probes in an hour, want at most 12", n)
 		}
 		s.setFailing("192.0.2.1:1", true)
-		s.until("entry-1", "Unhealthy", 2*time.Minute, func(p *proxy.Proxy) bool { return p.Status.Phase != proxy.Ready })
-		if n := s.probesDuring(10*time.Minute, ""); n < 40 {
-			t.Errorf("%d probes of both in ten minutes in which the fallback proxy is leased, want at least 40", n)
+		if ports, _ := s.crawl(1, 30*time.Second, ""); ports[0] != 2 {
+			t.Errorf("got port %d after the death of the ordinary proxy", ports[0])
+		}
+		if n := s.probesDuring(10*time.Minute, ""); n < 20+15 {
+			t.Errorf("%d probes of both in ten minutes in which the fallback proxy is leased, want one in 30s and one in 40s", n)
 		}
 	})
 }
 
 func TestFirstRequestAfterIdleTimeGetsNoDeadProxy(t *testing.T) {
-	for name, c := range map[string]struct{ hangs, waits time.Duration }{"refusing": {0, 0}, "silent": {10 * time.Second, 2 * time.Second}} {
+	for name, c := range map[string]struct{ hangs, waits time.Duration }{
+		"refusing": {0, 0}, "refusing slowly": {200 * time.Millisecond, 1800 * time.Millisecond}, "silent": {10 * time.Second, 3 * time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSite(t, nil).run()
@@ -138,8 +145,115 @@ func TestFirstRequestAfterIdleTimeGetsNoDeadProxy(t *testing.T) {
 						t.Errorf("got port %d and %v, want the only proxy that works", l.Proxy.Port, err)
 					}
 				}
-				if waited := time.Since(began); waited != c.waits {
-					t.Errorf("the requests have waited for %v, want %v", waited, c.waits)
+				if waited := time.Since(began); waited > c.waits {
+					t.Errorf("the requests have waited for %v, want at most %v", waited, c.waits)
+				}
+			})
+		})
+	}
+}
+
+// crawl fetches pages one after another, and returns the ports of their proxies and the time that it has waited for them.
+func (s *site) crawl(pages int, gap time.Duration, outcome lease.Outcome) (ports []int, waited time.Duration) {
+	s.t.Helper()
+	for range pages {
+		time.Sleep(gap)
+		began := time.Now()
+		l, err := s.acquire()
+		s.check(err)
+		if ports, waited = append(ports, l.Proxy.Port), waited+time.Since(began); outcome != "" {
+			s.check(s.Leases().Report(s.t.Context(), l.ID, lease.Report{Outcome: outcome}))
+		}
+		s.check(s.Leases().Release(s.t.Context(), l.ID))
+	}
+	return ports, waited
+}
+
+// idleList returns a fleet of listed proxies that has been idle for an hour.
+func idleList(t *testing.T, proxies int, change func(*Config)) *site {
+	s := newSite(t, change).run()
+	for port := range int32(proxies) {
+		s.list(port+1, nil)
+	}
+	time.Sleep(time.Hour)
+	synctest.Wait()
+	return s
+}
+
+func TestCrawlPaysAtMostOneProbeForAPage(t *testing.T) {
+	const pages = 60
+	spread := lease.Spread{}
+	for _, c := range []struct {
+		proxies int
+		gap     time.Duration
+		outcome lease.Outcome
+		policy  LeasePolicy
+	}{
+		{3, 100 * time.Second, lease.OK, spread}, {3, 100 * time.Second, "", spread}, {3, 100 * time.Second, lease.OK, lease.Random{}},
+		{1, 40 * time.Second, lease.OK, spread}, {3, 20 * time.Second, lease.OK, spread}, {30, 5 * time.Second, lease.OK, spread},
+		{30, 2 * time.Second, "", spread}, {3, time.Second, "", spread},
+	} {
+		t.Run(fmt.Sprintf("%d proxies, %v, %q, %T", c.proxies, c.gap, c.outcome, c.policy), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := idleList(t, c.proxies, func(cfg *Config) { cfg.LeasePolicy = c.policy })
+				before := s.probed()
+				ports, _ := s.crawl(pages, c.gap, c.outcome)
+				ahead := int(30 * time.Second / c.gap / 3) // for pages that the crawl has not asked for any more
+				if n := s.probed() - before; n > pages+ahead+1 {
+					t.Errorf("%d probes for %d pages", n, pages)
+				}
+				if first := slices.Sorted(slices.Values(ports[:c.proxies])); c.policy != (lease.Random{}) && len(slices.Compact(first)) != c.proxies {
+					t.Errorf("the crawl does not rotate: %v", ports)
+				}
+			})
+		})
+	}
+}
+
+func TestSteadyCrawlRarelyWaitsForAProbe(t *testing.T) {
+	const latency = 300 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s := idleList(t, 40, func(c *Config) {
+			probe := c.Health.Prober
+			c.LeasePolicy = lease.Spread{}
+			c.Health.Prober = health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
+				time.Sleep(latency)
+				return probe.Probe(ctx, t)
+			})
+		})
+		if _, waited := s.crawl(120, time.Second, lease.OK); waited > 3*latency {
+			t.Errorf("120 pages have waited for %v, want three probes at the start", waited)
+		}
+	})
+}
+
+func TestSlowCrawlGetsNoProxyThatHasDiedBetweenPages(t *testing.T) {
+	for _, hangs := range []time.Duration{0, 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := idleList(t, 5, func(c *Config) { c.LeasePolicy = lease.Spread{} })
+			s.sickFor = hangs
+			for dead := 1; dead < 5; dead++ {
+				s.setFailing(fmt.Sprint("192.0.2.1:", dead), true)
+				if ports, _ := s.crawl(5, 100*time.Second, lease.OK); slices.Min(ports) <= dead {
+					t.Errorf("with probes that hang for %v, the pages got %v after the death of %d", hangs, ports, dead)
+				}
+			}
+		})
+	}
+}
+
+func TestIdleProbesAreAsStated(t *testing.T) {
+	for name, c := range map[string]struct {
+		exitURL string
+		month   int
+	}{"idle": {"", 1500}, "with an exit URL that fails": {"https://ip.example/", 3000}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := idleList(t, 1, func(cfg *Config) { cfg.ExitURL = c.exitURL })
+				before := s.probed()
+				time.Sleep(24 * time.Hour)
+				if month := 30 * (s.probed() - before); month < c.month*9/10 || month > c.month*11/10 {
+					t.Errorf("%d requests in 30 days, want about %d", month, c.month)
 				}
 			})
 		})

@@ -22,6 +22,7 @@ type entry struct {
 	confirm  uint8     // successful probes that send an event even if nothing has changed
 	hurried  bool      // Hurry was called since the last probe started
 	stale    bool      // see Snapshot.Stale
+	wanted   bool      // it is stale, and a request waits for its probe
 	removed  bool      // Remove was called during the running probe
 }
 

@@ -24,7 +24,8 @@ type Snapshot struct {
 	Suspect string
 	// Exit is the last address that [Target.ExitURL] saw, or empty. For an IPv6 address of another host it is the /64 prefix.
 	Exit string
-	// Stale reports whether probes have been spared for lack of requests, and none has confirmed the verdict since there are some.
+	// Stale reports whether probes have been spared for lack of requests, and none has confirmed the verdict since [Engine.Active] or
+	// [Engine.Confirm] was called.
 	Stale bool
 }
 

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// idleShare is the part of an idle time that passes between two probes, up to maxIdleGap.
-	idleShare, maxIdleGap = 2, 30 * time.Minute
+	// idleQuarters is how many quarters of an idle time pass between two probes, up to maxIdleGap.
+	idleQuarters, maxIdleGap = 3, 30 * time.Minute
 	// maxServedGap is how long pages may stand in for probes. A vendor's error page can look like one, and the latency ages.
 	maxServedGap = time.Hour
 )
@@ -37,10 +37,28 @@ func (e *Engine) Active(fallback bool) {
 	}
 	for _, known := range e.entries {
 		if known.stale && known.target.check.Fallback == fallback {
-			e.plan(known, now)
+			e.want(known, now)
 		}
 	}
-	signal(e.wake)
+}
+
+// Confirm probes the target with a key if it is stale, until its verdict is certain. It is then fresh for one interval, and the probes
+// of other targets stay spared. It ignores an unknown key.
+func (e *Engine) Confirm(key string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if known, ok := e.lookup(key); ok && known.stale {
+		e.want(known, time.Now())
+	}
+}
+
+// want makes the probe of a stale target due.
+func (e *Engine) want(known *entry, now time.Time) {
+	if !known.wanted {
+		known.wanted = true
+		e.plan(known, now)
+		signal(e.wake)
+	}
 }
 
 // Served records that the proxy with a key has just served a page, which makes a probe needless for one interval; see [Target.Sparing]. It ignores
@@ -74,13 +92,13 @@ func (e *Engine) plan(known *entry, due time.Time) {
 
 // maySpare reports whether nothing casts doubt on a target whose probes are to be spared.
 func (e *entry) maySpare() bool {
-	return e.target.check.Sparing && e.tally.verdict == Healthy && e.tally.passed > 0 && !e.hurried && e.confirm == 0
+	return e.target.check.Sparing && e.tally.verdict == Healthy && e.tally.passed > 0 && !e.hurried && !e.wanted && e.confirm == 0
 }
 
 // idleGap returns the time between two probes of a target that no request wants, or 0 if its interval applies.
 func (e *Engine) idleGap(known *entry, now time.Time) time.Duration {
 	check := known.target.check
-	if gap := min(now.Sub(e.demandOf(check.Fallback).latest)/idleShare, maxIdleGap); check.Sparing && gap > check.Interval {
+	if gap := min(now.Sub(e.demandOf(check.Fallback).latest)/4*idleQuarters, maxIdleGap); check.Sparing && gap > check.Interval {
 		return gap
 	}
 	return 0
@@ -103,10 +121,14 @@ func (e *Engine) spareIdle(now time.Time) {
 // reviewStale follows a counted probe. Once requests want a stale target, it is probed without a pause until its verdict is certain.
 func (e *Engine) reviewStale(known *entry, now time.Time) {
 	switch {
-	case !known.stale:
+	case !known.stale: // a failure while no request wants the target casts more doubt than a spared probe
+		if known.tally.verdict == Healthy && known.tally.failed > 0 && known.confirm == 0 && e.idleGap(known, now) > 0 {
+			e.demandOf(known.target.check.Fallback).spared = true
+			e.setStale(known, true)
+		}
 	case known.tally.verdict != Healthy:
 		e.setStale(known, false)
-	case e.idleGap(known, now) > 0:
+	case !known.wanted:
 		e.demandOf(known.target.check.Fallback).spared = true
 	case known.tally.failed == 0:
 		e.setStale(known, false)
@@ -117,7 +139,7 @@ func (e *Engine) reviewStale(known *entry, now time.Time) {
 
 func (e *Engine) setStale(known *entry, stale bool) {
 	if known.stale != stale {
-		known.stale = stale
+		known.stale, known.wanted = stale, false
 		e.events.push(known.target.key, false)
 	}
 }

@@ -12,7 +12,8 @@ import (
 //
 //  1. Under the store's one lock, advance applies what is due: it ends leases, cooldowns, penalties and intervals.
 //  2. A request whose ID already has leases gets them again.
-//  3. If the rate of the target allows it, the index chooses the first free proxies in the order of the policy.
+//  3. If the rate of the target allows it, the index chooses the first free proxies in the order of the policy. Stale ones are
+//     probed first: see stale.go.
 //  4. If there are enough, grant opens the leases. Otherwise the request gets a NoMatch, or becomes a waiter, for which steps 2
 //     to 4 are repeated after each change that concerns it. A call of Admit is a waiter that is pinned to one proxy.
 //  5. Without the lock, confirm waits until the log has stored the grant.
@@ -21,6 +22,7 @@ import (
 type answer struct {
 	grant    Grant
 	previous *session // the request's session before the grant, or nil
+	check    *check   // instead of a grant: the request waits for it, and asks again
 	err      error
 }
 
@@ -39,19 +41,22 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
-	m.activity.rouse(ctx)
-	a, w := m.answerOrEnqueue(&r)
-	if w != nil {
-		begun := time.Now()
-		a = m.await(ctx, w)
-		m.config.Recorder.LeaseWaited(time.Since(begun))
-		m.config.Observer.WaitEnded(r.Target)
-	}
+	recent := m.activity.note(false, int(m.counts.proxies.Load()))
+	a := m.answerOrWait(ctx, &r)
 	if a.err != nil {
 		return Grant{}, a.err
 	}
-	m.activity.noteLease(&a.grant.Leases[0])
+	m.noteGrant(&r, &a.grant.Leases[0], recent)
 	return m.confirm(ctx, a, r.Transient)
+}
+
+// awaitRecorded is await for a request, with the events of its wait.
+func (m *Memory) awaitRecorded(ctx context.Context, w *waiter) answer {
+	begun := time.Now()
+	a := m.await(ctx, w)
+	m.config.Recorder.LeaseWaited(time.Since(begun))
+	m.config.Observer.WaitEnded(w.request.Target)
+	return a
 }
 
 // answerOrEnqueue answers a request at once, or puts it into the wait queue.
@@ -87,6 +92,9 @@ func (m *Memory) tryGrant(r *Request, now time.Time) (answer, *NoMatch) {
 	proxies, refusal := m.choose(r, now)
 	if refusal != nil {
 		return answer{}, refusal
+	}
+	if c := m.checkFor(proxies); c != nil {
+		return answer{check: c}, nil
 	}
 	return m.grant(proxies, r, now), nil
 }

@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -9,88 +8,65 @@ import (
 const (
 	// activeInterval is the least time between two calls of Config.Active for a level, and of Config.Served for a proxy.
 	activeInterval = 10 * time.Second
-	// After idleTime without a request, the first ones wait for at most staleWait until no proxy is stale.
-	idleTime, staleWait = 30 * time.Second, 2 * time.Second
+	// A crawl with busyRequests for each proxy within busyWindow pays little for the usual probes of all proxies.
+	busyRequests, busyWindow = 10, 30 * time.Second
 )
 
-// activity tells the owner of the store that there are requests, so that it can spare its probes while there are none. Its lock is
+// activity tells the owner of the store that there are requests, so that it can spare its probes while there are few. Its lock is
 // taken after that of the store, or alone.
 type activity struct {
-	tell func(fallback bool) // or nil
+	tell   func(fallback bool) // or nil
+	always bool                // the owner probes no single proxies, so it hears of any request
 
-	mu           sync.Mutex
-	told         time.Time
-	toldFallback time.Time
-	stale        int           // healthy ordinary proxies
-	verified     chan struct{} // closed when stale falls to 0
-	waitEnd      time.Time
+	mu                 sync.Mutex
+	ordinary, fallback requestCount
 }
 
-// rouse records a request, and holds it back while the owner probes the stale proxies after an idle time.
-func (a *activity) rouse(ctx context.Context) {
-	verified, wait := a.note(false)
-	if wait <= 0 {
-		return
-	}
-	timeout := time.NewTimer(wait)
-	defer timeout.Stop()
-	select {
-	case <-verified:
-	case <-timeout.C:
-	case <-ctx.Done():
-	}
+// requestCount counts the requests for the proxies of a level.
+type requestCount struct {
+	since, told      time.Time
+	latest, previous int // in the busyWindow that has begun at since, and in the one before it
 }
 
-// noteLease records the use of a fallback proxy, if a lease is on one.
-func (a *activity) noteLease(l *Lease) {
-	if l.Fallback {
-		a.note(true)
+func (c *requestCount) add(now time.Time) {
+	switch age := now.Sub(c.since); {
+	case age >= 2*busyWindow:
+		c.since, c.latest, c.previous = now, 0, 0
+	case age >= busyWindow:
+		c.since, c.latest, c.previous = c.since.Add(busyWindow), 0, c.latest
 	}
+	c.latest++
 }
 
-// note records a use of a level, and returns what a request should wait for, and for how long.
-func (a *activity) note(fallback bool) (verified <-chan struct{}, wait time.Duration) {
+// note records a request for a level of a store with so many proxies, and returns the number of recent ones.
+func (a *activity) note(fallback bool, proxies int) (recent int) {
 	if a.tell == nil {
-		return nil, 0
+		return 0
 	}
-	now, told := time.Now(), &a.told
+	now, c := time.Now(), &a.ordinary
 	if fallback {
-		told = &a.toldFallback
+		c = &a.fallback
 	}
 	a.mu.Lock()
-	since := now.Sub(*told)
-	if since >= activeInterval {
-		*told = now
+	c.add(now)
+	recent = max(c.latest, c.previous)
+	if (a.always || c.latest >= busyRequests*proxies) && now.Sub(c.told) >= activeInterval {
+		c.told = now
 		defer a.tell(fallback)
 	}
-	defer a.mu.Unlock()
-	if a.stale == 0 || fallback {
-		return nil, 0
-	}
-	if since >= idleTime {
-		a.waitEnd = now.Add(staleWait)
-	}
-	return a.verified, a.waitEnd.Sub(now)
+	a.mu.Unlock()
+	return recent
 }
 
-// update counts a proxy that is about to be set, or to be removed if next is nil.
-func (a *activity) update(p *member, next *Candidate) {
-	was, is := p.known && p.candidate.awaitsProbe(), next != nil && next.awaitsProbe()
-	if was == is {
+// noteRenewal records that a lease is still in use. That is no request for other proxies.
+func (a *activity) noteRenewal(l *Lease) {
+	if !a.always {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if is {
-		if a.stale++; a.stale == 1 {
-			a.verified = make(chan struct{})
-		}
-	} else if a.stale--; a.stale == 0 {
-		close(a.verified)
+	if a.note(false, 0); l.Fallback {
+		a.note(true, 0)
 	}
 }
-
-func (c *Candidate) awaitsProbe() bool { return c.Stale && c.Healthy && !c.Fallback }
 
 // served returns the key to call Config.Served with for a report, if any.
 func (m *Memory) served(id string, r Report, now time.Time) (key string) {

@@ -30,8 +30,8 @@ type Candidate struct {
 	Failure string
 	// Starting marks a proxy that is not Healthy only because it is new. No fallback proxy takes its place. Defaults to false.
 	Starting bool
-	// Stale marks a Healthy proxy that has not been probed lately, because there were no requests. It is offered last, and the first
-	// requests after an idle time wait for up to 2 seconds until no ordinary proxy is stale. See Config.Active. Defaults to false.
+	// Stale marks a Healthy proxy that has not been probed lately, because there were few requests. A request that would get it waits
+	// for a probe, even without Request.Wait: see Config.Confirm. From then on it is offered last. Defaults to false.
 	Stale bool
 	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
 	Draining bool

@@ -34,8 +34,14 @@ type Config struct {
 	// 4 proxies a second, each at most every 2 seconds. Probe runs on another goroutine, without any lock. Defaults to none.
 	Probe func(key string)
 	// Active is called at a request or a renewal, at most once per 10 seconds; and likewise with true while fallback proxies are
-	// leased. The owner should then probe the stale proxies. It runs on the calling goroutine, without any lock. Defaults to none.
+	// leased. With Confirm, it is called so only while there are ten requests for each proxy in 30 seconds. It is also called when
+	// requests wait for all stale proxies, which they do for up to 2 seconds. The owner should then probe those. It runs without any
+	// lock, possibly concurrently. Defaults to none.
 	Active func(fallback bool)
+	// Confirm is called with the key of a stale proxy that a request is about to get, possibly several times. The owner should probe it,
+	// and set it again as not stale or not healthy. The request waits for that for 1 to 3 seconds, by Candidate.Latency, and then for
+	// all stale proxies. It runs like Active. Defaults to none, which makes the request wait for all at once.
+	Confirm func(key string)
 	// Served is called with the key of a proxy whose open lease reports [OK], at most once per 10 seconds and proxy. A lease with
 	// Request.Spread must also report Took. It runs like Failed. Defaults to none.
 	Served func(key string)

@@ -104,8 +104,7 @@ func (m *Memory) Renew(ctx context.Context, id string, ttl time.Duration) (Lease
 	}
 	var l Lease
 	transient := m.withLease(id, func(now time.Time) { l, err = m.renew(id, ttl, now) })
-	m.activity.note(false)
-	m.activity.noteLease(&l)
+	m.activity.noteRenewal(&l)
 	if err := m.commit(ctx, transient); err != nil {
 		return Lease{}, err
 	}

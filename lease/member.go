@@ -19,6 +19,7 @@ type member struct {
 	indexed   *Candidate        // the one that the index has
 	closure   *Closure          // nil unless it is closed
 	failures  *failures         // nil if there are none
+	check     *check            // nil unless it is stale, and a request has wanted it
 	usage     map[string]*usage // by target
 	lags      map[string]*lag   // by target
 	known     bool              // false once it was removed
@@ -62,7 +63,7 @@ func (p *member) rerank(policy Policy, front Rank) {
 	if !p.drawn {
 		p.front, p.random = front, rand.Float64()
 	}
-	p.drawn = !p.Demoted()
+	p.drawn = !p.Demoted() || p.check.running() && !p.penalized() // after its probe it is first again
 	p.node.Rank = p.rankBy(policy, p.front, p.random)
 }
 

@@ -31,6 +31,7 @@ type Memory struct {
 	jitter    func(interval time.Duration) time.Duration
 
 	activity activity
+	counts   staleCount
 
 	mu        sync.Mutex
 	now       time.Time // of the operation that holds the lock
@@ -100,7 +101,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
 	m.gates = gateTable{byTarget: map[string]*gate{}, touched: &m.touched}
-	m.activity.tell = c.Active
+	m.activity.tell, m.activity.always = c.Active, c.Confirm == nil
 	m.paces.Save = m.log.pace
 	m.usage = usageTable{index: m.index, touched: &m.touched}
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
@@ -136,7 +137,7 @@ func (m *Memory) Set(c Candidate) {
 		m.lags.forget(p)
 	}
 	m.failures.update(p, &c, now)
-	m.activity.update(p, &c)
+	m.updateStale(p, &c)
 	p.candidate, p.known = &c, true
 	p.setClosures(&m.closures)
 	m.cooldowns.setExits(p)
@@ -152,7 +153,7 @@ func (m *Memory) Remove(key string) {
 	m.advance()
 	if p := m.members[key]; p != nil && p.known {
 		m.cooldowns.leaveExits(p)
-		m.activity.update(p, nil)
+		m.updateStale(p, nil)
 		m.failures.forget(p)
 		m.lags.forget(p)
 		p.known, p.drawn = false, false

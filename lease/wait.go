@@ -66,8 +66,11 @@ func (m *Memory) try(w *waiter, now time.Time) bool {
 	if w.queue.pinned != nil {
 		return m.tryTurn(w, now)
 	}
+	if w.check.running() {
+		return false
+	}
 	a, refusal := m.tryGrant(&w.request, now)
-	if refusal != nil {
+	if w.check = a.check; refusal != nil || a.check != nil {
 		m.watchSession(w.queue)
 		return false
 	}

@@ -1,0 +1,99 @@
+package lease_test
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func stale(name string, maxLeases int) lease.Candidate {
+	c := proxy(name, maxLeases)
+	c.Stale = true
+	return c
+}
+
+func TestWaitersKeepTheirOrderDuringAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		confirmed := make(chan string, 9)
+		m := newMemory(t, lease.Config{Confirm: func(key string) { confirmed <- key }}, proxy("a", 1))
+		c := crawler{t, m}
+		held := c.gets(anyProxy, "a")
+		m.Set(stale("a", 1))
+		served := make(chan int, 3)
+		for i := range 3 {
+			go func() {
+				if g, err := m.Acquire(t.Context(), lease.Request{Wait: time.Minute}); err == nil {
+					served <- i
+					_ = m.Release(t.Context(), g.Leases[0].ID)
+				}
+			}()
+			time.Sleep(time.Millisecond)
+		}
+		_ = m.Release(t.Context(), held.ID)
+		if synctest.Wait(); len(served) > 0 || len(confirmed) != 1 {
+			t.Fatalf("%d leases and %d probes, want only one probe", len(served), len(confirmed))
+		}
+		m.Set(proxy("a", 1))
+		for want := range 3 {
+			if got := <-served; got != want {
+				t.Errorf("waiter %d is served in place of %d", got, want)
+			}
+		}
+	})
+}
+
+func TestWaiterGoesOnWhenItsStaleProxyIsDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m *lease.Memory
+		m = newMemory(t, lease.Config{Confirm: func(string) {
+			dead := proxy("a", 1)
+			dead.Healthy = false
+			m.Set(proxy("b", 1))
+			m.Set(dead)
+		}})
+		time.AfterFunc(time.Second, func() { m.Set(stale("a", 1)) })
+		began := time.Now()
+		if (crawler{t, m}).gets(lease.Request{Wait: time.Minute}, "b"); time.Since(began) != time.Second {
+			t.Errorf("the request has waited for %v", time.Since(began))
+		}
+	})
+}
+
+func TestBurstSpreadsOverStaleProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m *lease.Memory
+		names := map[string]string{}
+		m = newMemory(t, lease.Config{Confirm: func(key string) {
+			time.Sleep(100 * time.Millisecond)
+			m.Set(proxy(names[key], 9))
+		}})
+		for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
+			names[proxy(name, 9).Key] = name
+			m.Set(stale(name, 9))
+		}
+		var burst sync.WaitGroup
+		for range 4 {
+			burst.Go(func() { _, _ = m.Acquire(t.Context(), anyProxy) })
+		}
+		if burst.Wait(); len(m.Counts()) != 4 {
+			t.Errorf("four requests have got %v", m.Counts())
+		}
+		time.Sleep(time.Second) // for the last probes
+	})
+}
+
+func TestOwnerWithoutConfirmProbesAllStaleProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m *lease.Memory
+		m = newMemory(t, lease.Config{Active: func(bool) {
+			time.AfterFunc(time.Second, func() { m.Set(proxy("b", 9)) })
+		}}, stale("a", 9), stale("b", 9))
+		began := time.Now()
+		if (crawler{t, m}).gets(anyProxy, "b"); time.Since(began) > 2*time.Second {
+			t.Errorf("the request has waited for %v", time.Since(began))
+		}
+	})
+}
