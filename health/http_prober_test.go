@@ -3,6 +3,7 @@ package health_test
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -179,6 +180,18 @@ func TestTLS(t *testing.T) {
 				t.Errorf("got %+v, want party %q and a message with %q", r, c.party, c.message)
 			}
 		})
+	}
+}
+
+func TestRootsOfTheProberYieldToThoseOfTheTarget(t *testing.T) {
+	one := through(t, "http", forwardProxy(t, false, "", ""), newOrigin(t, true).URL)
+	prober := health.HTTPProber{Roots: one.TLS.RootCAs}
+	for want, configs := range map[health.Party][]*tls.Config{"": {nil, {}}, health.PartyTLS: {{RootCAs: x509.NewCertPool()}}} {
+		for _, one.TLS = range configs {
+			if r := prober.Probe(t.Context(), one); r.Party != want {
+				t.Errorf("got %+v, want party %q", r, want)
+			}
+		}
 	}
 }
 

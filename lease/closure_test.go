@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/secret"
 )
 
 func ofVendor(vendor, name string) lease.Candidate {
@@ -38,6 +39,49 @@ func TestClosedProxiesGetNoLeaseAndRefusalsSayWhy(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestClosureOfACountryLeavesTheOthersOnARotatingProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		vendor := proxy("a", 99)
+		vendor.Endpoint.Rotating, vendor.Endpoint.User = true, secret.New("me-country-{country}")
+		m := newMemory(t, lease.Config{}, vendor)
+		c := crawler{t, m}
+		in := func(country, session string) lease.Request {
+			return lease.Request{Selector: map[string]string{"country": country}, Session: session}
+		}
+		american, german := c.gets(in("US", "s"), "a"), c.gets(in("DE", ""), "a")
+		m.SetClosures([]lease.Closure{
+			{Selector: map[string]string{"country": "FR"}, Reason: "FR", Until: time.Now().Add(2 * time.Hour)},
+			{Selector: map[string]string{"country": "US"}, Reason: "US", Until: time.Now().Add(time.Hour)},
+		})
+		for _, r := range []lease.Request{in("US", ""), in("us", ""), in("US", "s")} {
+			c.getsNone(r, lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: "US", RetryAfter: time.Hour})
+		}
+		_, err := m.Renew(t.Context(), american.ID, 0)
+		c.failsWith(lease.ErrProxyGone, err)
+		c.renews(german, 0)
+		c.gets(in("DE", ""), "a")
+		c.gets(anyProxy, "a")
+		if err := m.Flaw(); err != nil {
+			t.Error(err)
+		}
+
+		time.AfterFunc(time.Second, func() { m.SetClosures(nil) })
+		waiting := in("US", "")
+		waiting.Wait = time.Minute
+		if began := time.Now(); c.gets(waiting, "a").ID == "" || time.Since(began) != time.Second {
+			t.Errorf("the request has waited for %v", time.Since(began))
+		}
+	})
+}
+
+func TestClosedProxyCallsForNoFallback(t *testing.T) {
+	dear := ofVendor("y", "b")
+	dear.Fallback = true
+	m := newMemory(t, lease.Config{}, ofVendor("x", "a"), dear)
+	m.SetClosures([]lease.Closure{{Selector: map[string]string{"vendor": "x"}, Reason: "x"}})
+	crawler{t, m}.getsNone(forShop, lease.NoMatch{Considered: 1, Unhealthy: 1, Closed: 1, ClosedReason: "x"})
 }
 
 func TestRefusalNamesTheClosureOfAFallbackProxy(t *testing.T) {

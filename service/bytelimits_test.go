@@ -119,9 +119,9 @@ func serveGateway(t *testing.T, store lease.Store) (address string) {
 	return listener.Addr().String()
 }
 
-func TestByteLimitEndsTransfersAndRequestsGoOn(t *testing.T) {
-	testenv.Long(t)
-	for name, storeOf := range map[string]func(*testing.T, *service.Service) lease.Store{
+// gatewayStores returns the two ways in which the bytes of a gateway reach a service.
+func gatewayStores() map[string]func(*testing.T, *service.Service) lease.Store {
+	return map[string]func(*testing.T, *service.Service) lease.Store{
 		"gateway in this process": func(_ *testing.T, s *service.Service) lease.Store { return s.Leases() },
 		"gateway over the API": func(t *testing.T, s *service.Service) lease.Store {
 			api := httptest.NewServer(s.Handler())
@@ -130,7 +130,26 @@ func TestByteLimitEndsTransfersAndRequestsGoOn(t *testing.T) {
 			check(t, err)
 			return c
 		},
-	} {
+	}
+}
+
+// getter returns a function that fetches the start of a page through a gateway.
+func getter(t *testing.T, address string) func(user, path string) (http.Header, string, error) {
+	return func(user, path string) (_ http.Header, page string, _ error) {
+		via := &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", User: url.User(user), Host: address}), DisableKeepAlives: true}
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://site.example"+path, http.NoBody)
+		resp, err := (&http.Client{Transport: via, Timeout: poll.Patience}).Do(req)
+		check(t, err)
+		defer resp.Body.Close()
+		head, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
+		_, err = io.Copy(io.Discard, resp.Body)
+		return resp.Header, string(head), err
+	}
+}
+
+func TestByteLimitEndsTransfersAndRequestsGoOn(t *testing.T) {
+	testenv.Long(t)
+	for name, storeOf := range gatewayStores() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, list := listConfig(t)
@@ -144,16 +163,7 @@ func TestByteLimitEndsTransfersAndRequestsGoOn(t *testing.T) {
 			}
 			healthy(1)
 			address := serveGateway(t, storeOf(t, s))
-			get := func(user, path string) (_ http.Header, page string, _ error) {
-				via := &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", User: url.User(user), Host: address}), DisableKeepAlives: true}
-				req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://site.example"+path, http.NoBody)
-				resp, err := (&http.Client{Transport: via, Timeout: poll.Patience}).Do(req)
-				check(t, err)
-				defer resp.Body.Close()
-				head, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
-				_, err = io.Copy(io.Discard, resp.Body)
-				return resp.Header, string(head), err
-			}
+			get := getter(t, address)
 
 			tunnel, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 			check(t, err)
@@ -187,6 +197,43 @@ func TestByteLimitEndsTransfersAndRequestsGoOn(t *testing.T) {
 			if !strings.Contains(reason, "byte limit for vendor") || off.Abs() > poll.Patience {
 				t.Errorf("Retry-After %d and %q", seconds, reason)
 			}
+		})
+	}
+}
+
+func TestByteLimitOfACountryOnARotatingProxy(t *testing.T) {
+	testenv.Long(t)
+	for name, storeOf := range gatewayStores() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, list := listConfig(t)
+			fields := strings.Split(streamingProxy(t, "vendor"), ",")
+			write(t, list, "http://me-country-{country}:sesame@"+fields[0]+":"+fields[1])
+			c.Documents.Sources.Lists.Rotating = true
+			for _, country := range []string{"US", "DE"} {
+				c.ByteLimits = append(c.ByteLimits, manifest.ByteLimit{Selector: map[string]string{"country": country}, Bytes: 1e6, Per: "month"})
+			}
+			s := started(t, c)
+			poll.Until(t, "the proxy is healthy", func() bool { return s.Fleet().Leases().Availability().Healthy == 1 })
+			get := getter(t, serveGateway(t, storeOf(t, s)))
+			open := func() {
+				for _, user := range []string{"country=DE", "country=DE,session=a", ""} {
+					if _, page, _ := get(user, "/"); page != "vendor" {
+						t.Errorf("%q gets %q", user, page)
+					}
+				}
+			}
+			open()
+			if _, _, err := get("country=us,session=b", "/endless"); !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("the download ends with %v", err)
+			}
+			for _, user := range []string{"country=US", "country=us,session=b"} {
+				if _, reason, _ := get(user, "/"); !strings.Contains(reason, "byte limit for country=US") {
+					t.Errorf("%q gets %q", user, reason)
+				}
+			}
+			open()
+			poll.Until(t, "DE has the count of its small pages", func() bool { used := s.ByteLimits()[1].Used; return used > 0 && used < 10_000 })
 		})
 	}
 }

@@ -60,6 +60,23 @@ func TestReleasedServerGetsTheCountsThatItKnows(t *testing.T) {
 	}
 }
 
+func TestCountriesWithReleasedServer(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "country") || !strings.Contains(string(body), "pageless") {
+			http.Error(w, `{"error":"invalid_request","message":"unknown field \"country\""}`, http.StatusBadRequest)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"limited":["default/one"],"closed":{"default/one":{"reason":"used up"}}}`)
+	}))
+	defer server.Close()
+	entry := traffic.Entry{Key: traffic.Key{Proxy: "default/one", Country: "us"}, Counts: traffic.Counts{Requests: 1, Successes: 1, Pageless: 1}}
+	r, err := newClient(t, client.Config{BaseURL: server.URL}).DeliverTraffic(t.Context(), traffic.Batch{Entries: []traffic.Entry{entry}})
+	if err != nil || len(r.Limited) != 2 || r.Closed[entry.ReceiptKey()].Reason != "used up" {
+		t.Errorf("got %+v and %v, want the closure for the country too", r, err)
+	}
+}
+
 func TestPacingWithReleasedServer(t *testing.T) {
 	reports := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
