@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,8 +47,14 @@ type byteLimits struct {
 func (s *Service) connectByteLimits() {
 	s.limits.fixed, s.documents.targets.limits = s.cfg.ByteLimits, &s.limits
 	s.limits.unmatched.Store(new([]string))
+	warnOnce := sync.OnceFunc(func() {
+		if s.cfg.ByteCounts == nil && s.cfg.LeaseFile == "" && s.cfg.Lease.Log == nil {
+			s.cfg.Logger.Warn("the counts of byte limits start at zero in each process: set LeaseFile or ByteCounts")
+		}
+	})
 	s.limits.Limiter = bytelimit.New(bytelimit.Config{
 		Amend: func(ctx context.Context, change func(string) (string, error)) error {
+			warnOnce()
 			return cmp.Or[NoteStore](s.cfg.ByteCounts, s.fleet.Leases()).AmendNote(ctx, change)
 		},
 		Attributes: s.attributesOf,

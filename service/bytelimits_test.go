@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -88,6 +90,20 @@ func TestByteLimitWithoutProxiesGetsAWarning(t *testing.T) {
 			t.Errorf("want one warning in %q", ready)
 		}
 	})
+}
+
+func TestByteLimitWithoutStorageGetsAWarning(t *testing.T) {
+	for file, want := range map[string]int{"": 1, filepath.Join(t.TempDir(), "leases.db"): 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var log double.Log
+			c, _ := listConfig(t)
+			c.ByteLimits, c.LeaseFile, c.Logger = []manifest.ByteLimit{{Bytes: 1e9, Per: "day"}}, file, slog.New(slog.NewTextHandler(&log, nil))
+			started(t, c)
+			if time.Sleep(time.Second); strings.Count(log.String(), "ByteCounts") != want {
+				t.Errorf("want %d warnings with the lease file %q:\n%s", want, file, &log)
+			}
+		})
+	}
 }
 
 // streamingProxy answers each request with its name. It sends the page /endless without end, and keeps tunnels open in silence.
