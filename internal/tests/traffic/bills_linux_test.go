@@ -60,10 +60,18 @@ func testCountIsTheBill(u *user) {
 			u.Fatalf("%s: %v: %s", page, err, output)
 		}
 	}
-	poll.Until(u, "the count is within 1% of the bill", func() bool {
-		counted, bill := f.Metric(`proxyfleet_byte_limit_used_bytes{limit="all proxies",per="day"}`), float64(billed(u.proxies[0], socks))
-		return counted > 0.99*bill && counted < 1.01*bill
-	})
+	for _, metrics := range [][]string{
+		{`byte_limit_used_bytes{limit="all proxies",per="day"}`},
+		{`gateway_bytes_total{direction="sent"}`, `gateway_bytes_total{direction="received"}`, "healthcheck_bytes_total"},
+	} {
+		poll.Until(u, fmt.Sprint(metrics, " is within 1% of the bill"), func() bool {
+			counted, bill := 0.0, float64(billed(u.proxies[0], socks))
+			for _, name := range metrics {
+				counted += f.Metric("proxyfleet_" + name)
+			}
+			return counted > 0.99*bill && counted < 1.01*bill
+		})
+	}
 	if limit := f.Metric(`proxyfleet_byte_limit_bytes{limit="all proxies",per="day"}`); limit != 1<<30 {
 		u.Errorf("1GiB is %v bytes", limit)
 	}
