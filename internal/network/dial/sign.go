@@ -67,8 +67,10 @@ func standardSign(status int, h http.Header) Sign {
 		return ""
 	case aboutTraffic.MatchString(text):
 		return NoTraffic
-	case status == http.StatusProxyAuthRequired, status == http.StatusTooManyRequests:
-		return signOfMarked(status)
+	case status == http.StatusProxyAuthRequired: // some proxies refuse single destinations in that way
+		return ""
+	case status == http.StatusTooManyRequests:
+		return Busy
 	}
 	return Denied
 }
