@@ -104,8 +104,7 @@ func (m *Memory) Renew(ctx context.Context, id string, ttl time.Duration) (Lease
 	}
 	var l Lease
 	transient := m.withLease(id, func(now time.Time) { l, err = m.renew(id, ttl, now) })
-	m.activity.note(false)
-	m.activity.noteLease(&l)
+	m.activity.noteRenewal(&l)
 	if err := m.commit(ctx, transient); err != nil {
 		return Lease{}, err
 	}
@@ -139,7 +138,7 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	if err != nil {
 		return Lease{}, err
 	}
-	if h.proxy.closure != nil || h.proxy.candidate.drained(now) {
+	if h.proxy.closureIn(h.country) != nil || h.proxy.candidate.drained(now) {
 		return Lease{}, ErrProxyGone
 	}
 	p := h.proxy

@@ -19,6 +19,7 @@ type member struct {
 	indexed   *Candidate        // the one that the index has
 	closure   *Closure          // nil unless it is closed
 	failures  *failures         // nil if there are none
+	check     *check            // nil unless it is stale, and a request has wanted it
 	usage     map[string]*usage // by target
 	lags      map[string]*lag   // by target
 	known     bool              // false once it was removed
@@ -38,6 +39,7 @@ type member struct {
 	node    index.Node[*member]
 
 	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
+	closedIn    *closureList      // nil unless it is closed for some countries
 	turns       map[string]*queue // pinned to it, by target
 	failedExits int               // of a rotating proxy: those that have failed since a success, less the leases that have not
 	notified    time.Time         // when Config.Failed was last called
@@ -61,7 +63,7 @@ func (p *member) rerank(policy Policy, front Rank) {
 	if !p.drawn {
 		p.front, p.random = front, rand.Float64()
 	}
-	p.drawn = !p.Demoted()
+	p.drawn = !p.Demoted() || p.check.running() && !p.penalized() // after its probe it is first again
 	p.node.Rank = p.rankBy(policy, p.front, p.random)
 }
 
@@ -128,7 +130,7 @@ func (p *member) Obstacle(target string, now time.Time) (index.Obstacle, time.Ti
 
 // suits reports whether the proxy matches a request and is free for it.
 func (p *member) suits(r *Request, now time.Time) bool {
-	return p.node.Matches(r.Selector) && !r.excludes(p) && p.node.IsFree(r.Target, now)
+	return !r.excludes(p) && p.node.Suits(r.Selector, r.Target, now)
 }
 
 // vacancy returns when a proxy at capacity comes free by itself, given until when other obstacles block it.
