@@ -38,9 +38,9 @@ func Run(ctx context.Context, cmd *exec.Cmd) error { return run(ctx, cmd, func(*
 
 // RunBound is like [Run], for a command that must not outlive this process. If the process is killed, so are the command and its
 // descendants. If ctx ends for another reason than a signal, the command gets SIGTERM, and is killed after grace.
-// In any case the file temp is removed at the end, unless the name is empty.
+// In any case the folder temp is removed at the end, unless the name is empty.
 func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration, temp string) error {
-	defer func() { _ = os.Remove(temp) }()
+	defer func() { _ = os.RemoveAll(temp) }()
 	runtime.LockOSThread() // the kernel's signal for the death of a parent follows the thread that has started the child
 	defer runtime.UnlockOSThread()
 	guard := startGuard(cmd, temp)

@@ -79,14 +79,14 @@ func (w *witness) saw(s os.Signal) bool {
 }
 
 // guardScript reads the ID of a process, and kills it with its descendants unless a second line follows. It stops each one first,
-// so that none starts another meanwhile. At the end it removes the file that its argument names.
+// so that none starts another meanwhile. At the end it removes the folder that its argument names.
 const guardScript = `end() {
 	kill -STOP "$1"
 	for p in $(cat /proc/"$1"/task/*/children || pgrep -P "$1"); do end "$p"; done
 	kill -KILL "$1"
 }
 read -r child && [ "$child" ] && { read -r _ || end "$child"; }
-rm -f -- "$1"`
+rm -rf -- "$1"`
 
 // guard kills a child when this process dies. It is a process of its own session, so that signals to the job do not reach it.
 type guard struct{ shell }
