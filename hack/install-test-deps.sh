@@ -33,6 +33,11 @@ need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need redis-server redis-server
 need /usr/lib/python3/dist-packages/requests python3-requests
 need /usr/lib/python3/dist-packages/aiohttp python3-aiohttp
+need /usr/lib/python3/dist-packages/selenium python3-selenium
+need wget wget
+need php php-cli
+need /usr/share/doc/php-curl php-curl
+need /usr/share/perl5/LWP/Protocol/https.pm liblwp-protocol-https-perl
 need node nodejs
 need npm npm
 need javac default-jdk-headless
