@@ -69,8 +69,11 @@ type Config struct {
 	// *.example.com, which includes example.com, or *. Defaults to none.
 	Inspect []string
 	// RelayBrowsers exempts a tunnel from Inspect if its ClientHello has GREASE values. Browsers and their imitations send those, and
-	// depend on the site seeing their own handshake. Defaults to false.
+	// depend on the site seeing their own handshake. It does not exempt a host that Inspect names beside *. Defaults to false.
 	RelayBrowsers bool
+	// OnObstacle is told what keeps tunnels from being inspected, possibly once for each. It is called concurrently, and the tunnel
+	// waits for it. Defaults to warnings in Logger about failed inspections.
+	OnObstacle func(Obstacle)
 	// CA signs the certificates of inspected hosts. Clients must trust it. Required with Inspect.
 	CA tls.Certificate
 	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -39,6 +38,7 @@ type fitness int
 
 const (
 	untried fitness = iota
+	silent          // the client has waited for the site
 	doubted         // a connection has ended unused, which is how some clients reject a certificate
 	working         // a connection was used
 	unfit
@@ -46,8 +46,9 @@ const (
 
 // exemptions are the pairings whose tunnels are relayed although their hosts are inspected.
 type exemptions struct {
-	log   *slog.Logger
-	known recent.Map[pairing, fitness]
+	log      *slog.Logger
+	listener func(Obstacle) // replaces the warnings, unless it is nil
+	known    recent.Map[pairing, fitness]
 
 	mu       sync.Mutex
 	opening  map[pairing]int // connections that have sent a ClientHello, and may still send their first bytes
@@ -66,21 +67,13 @@ func (e *exemptions) countOpening(p pairing, by int) int {
 	return n
 }
 
-func (e *exemptions) has(p pairing) bool {
-	f := e.known.Get(p)
-	return f == doubted || f == unfit
-}
-
 func (e *exemptions) confirm(p pairing) {
 	e.known.Set(p, working, trustTime, func(f fitness) bool { return f <= working })
 }
 
-// add exempts a pairing that is doubted or unfit.
-func (e *exemptions) add(p pairing, to fitness, reason string) {
-	if e.known.Set(p, to, exemptTime, func(f fitness) bool { return f < to }) {
-		e.log.Log(context.Background(), e.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
-			"client", p.client, "host", p.site().String(), "reason", reason, "for", exemptTime.String())
-	}
+// add exempts a pairing, and reports whether that is news.
+func (e *exemptions) add(p pairing, to fitness) bool {
+	return e.known.Set(p, to, exemptTime, func(f fitness) bool { return f < to })
 }
 
 // level returns the level for another line of the log.

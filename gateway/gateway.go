@@ -67,7 +67,7 @@ func New(c Config) (*Gateway, error) {
 	recorder := c.Recorder // without one, the router need not read open connections
 	c = c.withDefaults()
 	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
-	g.inspector.exempt.log = c.Logger
+	g.inspector.exempt.log, g.inspector.exempt.listener = c.Logger, c.OnObstacle
 	g.workers = workers.New()
 	routing := c.routing()
 	routing.Recorder = recorder

@@ -61,3 +61,17 @@ func TestHellosThatAreRelayed(t *testing.T) {
 		})
 	}
 }
+
+func TestBrowserIsInspectedAtHostThatIsNamedBesideAll(t *testing.T) {
+	for named, want := range map[string]string{"shop.test": "", "*.shop.test": "", "other.test": "browser shop.test:7 shop.test"} {
+		t.Run(named, func(t *testing.T) {
+			var told events
+			f := inspect(t, tellObstacles(&told), func(c *gateway.Config) { c.RelayBrowsers, c.Inspect = true, []string{"*", named} })
+			f.proxy("a", f.relayTo(status(http.StatusOK)))
+			tunnel := f.ask("", "CONNECT shop.test:7")
+			tunnel.Write(greased())
+			f.equal("the gateway answers the ClientHello", must(tunnel.in.ReadByte()) == 22, want == "")
+			f.equal("obstacles", &told, want)
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"strings"
@@ -22,16 +23,21 @@ const helloTimeout = 2 * time.Second
 
 // inspector has the hosts for which the gateway ends TLS, and their certificates.
 type inspector struct {
-	hosts     destination.Hosts
-	authority *authority.Authority
-	exempt    exemptions
-	buffers   sync.Pool // of corks
+	hosts      destination.Hosts
+	singledOut destination.Hosts // those that are named beside *
+	authority  *authority.Authority
+	exempt     exemptions
+	buffers    sync.Pool // of corks
 }
 
 func newInspector(c Config) (_ *inspector, err error) {
 	in := &inspector{exempt: exemptions{opening: map[pairing]int{}}}
 	if in.hosts, err = destination.ParseHosts("gateway: Inspect", c.Inspect); len(c.Inspect) == 0 {
 		return in, nil
+	}
+	if in.hosts["*"] {
+		in.singledOut = maps.Clone(in.hosts)
+		delete(in.singledOut, "*")
 	}
 	var problem error
 	if in.authority, problem = authority.New(c.CA); problem != nil {
@@ -111,8 +117,11 @@ func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspec
 		in.name = destination.Canonical(hello.ServerName)
 	}
 	in.user.target = cmp.Or(u.target, in.site().domain()) // once for all requests
-	listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil
-	if !listed || in.browser && g.cfg.RelayBrowsers || in.exemptions.has(in.pairing) {
+	switch listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil; {
+	case !listed, in.isExempt():
+		return nil, errDeclined
+	case in.browser && g.cfg.RelayBrowsers && !g.inspector.singledOut.Has(in.name):
+		in.tell(ObstacleBrowser, "")
 		return nil, errDeclined
 	}
 	in.exemptions.countOpening(in.pairing, 1)
@@ -132,7 +141,7 @@ func (g *Gateway) serveDecrypted(c *client, protocol string) {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		in.noteHangUp(g.ctx)
 	case protocol == "" && in.to.port != 443:
-		in.exemptions.add(in.pairing, doubted, "the client waits for the site to speak first")
+		in.exempt(silent, ObstacleProtocol, "the client waits for the site to speak first")
 	}
 	_ = c.SetDeadline(time.Time{})
 	if in.http2 = protocol == "h2"; in.http2 {

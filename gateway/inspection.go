@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -31,15 +32,44 @@ type inspection struct {
 // fail has the next tunnels of the client relayed.
 func (in *inspection) fail(reason string) {
 	in.failed.Store(true)
-	in.exemptions.add(in.pairing, unfit, reason)
+	in.exempt(unfit, ObstacleProtocol, reason)
+}
+
+// exempt has the next tunnels of the client relayed, unless more is known about it.
+func (in *inspection) exempt(f fitness, kind ObstacleKind, reason string) {
+	if e := in.exemptions; e.add(in.pairing, f) && !in.tell(kind, reason) {
+		e.log.Log(context.Background(), e.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
+			"client", in.client, "host", in.site().String(), "reason", cmp.Or(reason, rejectedCA), "for", exemptTime.String())
+	}
+}
+
+// tell passes an obstacle to [Config.OnObstacle], and reports whether that is set.
+func (in *inspection) tell(kind ObstacleKind, reason string) bool {
+	listener := in.exemptions.listener
+	if listener != nil {
+		listener(Obstacle{Kind: kind, Host: in.site().String(), Target: strings.Clone(in.user.target), Reason: reason})
+	}
+	return listener != nil
+}
+
+// isExempt reports whether an earlier connection has shown that this one must be relayed.
+func (in *inspection) isExempt() bool {
+	f := in.exemptions.known.Get(in.pairing)
+	if f == doubted { // the client has come back, as one does after a rejection
+		in.tell(ObstacleCA, "")
+	}
+	return f != untried && f != working
 }
 
 // noteRejection records that the client has not accepted the certificate, or may not have. A browser that is told to ignore errors
 // rejects a certificate too, before it connects again and accepts it.
 func (in *inspection) noteRejection(f fitness) {
-	if !in.browser {
-		in.exemptions.add(in.pairing, f, rejectedCA)
-	} else if f == unfit {
+	switch {
+	case !in.browser && f == unfit:
+		in.exempt(f, ObstacleCA, "")
+	case !in.browser:
+		in.exempt(f, ObstacleHangUp, "")
+	case f == unfit && !in.tell(ObstacleHangUp, ""):
 		in.exemptions.log.Log(context.Background(), in.exemptions.level(), "a browser has rejected the CA",
 			"client", in.client, "host", in.site().String(), "reason", rejectedCA)
 	}
