@@ -57,7 +57,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 
 	c := &commandRun{stdin: cmd.InOrStdin(), started: time.Now()}
 	c.stdout, c.stderr = cli.Synchronize(cmd.OutOrStdout(), cmd.ErrOrStderr())
-	c.say("%s", describeInspection(o.gateway.inspect.hosts))
+	c.say("%s%s", describeInspection(o.gateway.inspect.hosts), describeDirect(o.direct))
 	if err := c.open(cmd.Context(), o); err != nil {
 		return err
 	}
@@ -194,6 +194,8 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 func (c *commandRun) printSummary() {
 	leases := c.service.Fleet().Leases()
 	targets, diagnoses := c.service.Traffic().Summary().Targets, c.service.Diagnoses()
+	c.relays.warnOfHangUps(targets)
+	diagnoses = c.relays.explain(targets, diagnoses)
 	switch {
 	case len(targets) > 0, slices.ContainsFunc(diagnoses, func(d traffic.Diagnosis) bool { return d.Requests > 0 }):
 		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses}.Print(c.stderr)

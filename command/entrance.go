@@ -6,33 +6,39 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 // entrance is how the command of a run reaches the gateway.
 type entrance struct {
 	environment child.Environment
 	roots       *child.Bundle // nil without inspection
-	used        atomic.Bool   // a client has connected
+	relays      *relays
+	used        atomic.Bool // a client has connected
 }
 
 // openEntrance fits the gateway to the command, and the environment to the gateway.
 func (c *commandRun) openEntrance() error {
 	config, inherited := &c.gateway.config, child.Environment(os.Environ())
-	config.RelayBrowsers = true
+	config.RelayBrowsers = slices.Contains(config.Inspect, "*") // a host that the flag names is inspected for every client
+	c.relays = newRelays(config, c.say)
+	config.OnObstacle = c.relays.note
 	config.Drain = 0 // the command has ended by then
 	for i, p := range config.Ports {
 		config.Ports[i].Listener = watchedListener{p.Listener, &c.used}
 	}
-	if found := inherited.Exemptions(); len(found) > 0 {
-		c.say(`ignoring %s, so that every request uses a proxy; to exempt hosts, run "-- env no_proxy=HOSTS COMMAND"`, strings.Join(found, " and "))
+	direct := c.options.directHosts()
+	if found := inherited.Exemptions(direct); len(found) > 0 {
+		c.say("ignoring %s: --direct names the hosts that need no proxy", strings.Join(found, " and "))
 	}
-	c.environment = c.withLogin(inherited, &config.Ports[0]).Set(c.apiServer.URL(), cli.ServerVariable)
+	c.environment = c.withLogin(inherited, &config.Ports[0], direct).Set(c.apiServer.URL(), cli.ServerVariable)
 	if len(config.Inspect) == 0 {
 		return nil
 	}
@@ -40,18 +46,20 @@ func (c *commandRun) openEntrance() error {
 }
 
 // withLogin returns an environment with the URL of a port, and with the token if there is one.
-func (c *commandRun) withLogin(e child.Environment, port *gateway.Port) child.Environment {
+func (c *commandRun) withLogin(e child.Environment, port *gateway.Port, direct destination.Set) child.Environment {
 	proxy, user := url.URL{Scheme: "http", Host: port.Listener.Addr().String()}, c.options.user
 	switch {
 	case c.access.tokens != nil:
 		token := c.access.tokens()[0].Reveal()
 		proxy.User = url.UserPassword(cmp.Or(user, "proxyfleet"), token)
 		e = e.Set(token, cli.TokenVariable)
+	case c.options.gateway.askLogin: // each context of a browser has a login of its own
+		proxy.User = url.UserPassword(cmp.Or(user, "proxyfleet"), "none")
 	case user != "":
 		proxy.User = url.UserPassword(user, "none") // some clients send no login without a password
 		port.User = user                            // browsers send none at all
 	}
-	return e.WithProxy(proxy.String())
+	return e.WithProxy(&proxy, direct)
 }
 
 // shareRoots makes the command trust the gateway, and both trust the same sites: the gateway verifies the inspected ones, and the
@@ -67,21 +75,16 @@ func (c *commandRun) shareRoots(config *gateway.Config) error {
 		}
 	}
 	config.SiteRoots = roots.Pool()
-	roots.Add([]byte(c.gateway.ca()))
-	c.roots = roots
+	c.roots = roots.After([]byte(c.gateway.ca())) // tools such as openssl and certutil read only the first certificate
 	return nil
 }
 
-// writeBundle gives the environment a temporary file with the roots, and returns its path. That is empty without inspection.
-func (e *entrance) writeBundle() (path string, err error) {
-	if e.roots == nil {
-		return "", nil
+// writeBundle gives the environment a temporary folder with the roots and the settings of clients, and returns its path, if any.
+func (e *entrance) writeBundle() (dir string, err error) {
+	if e.environment, dir, err = e.environment.WithFiles(e.roots); err != nil {
+		return "", fmt.Errorf("the CA bundle and the settings of clients cannot be written: %w; set TMPDIR to a writable directory", err)
 	}
-	if path, err = e.roots.WriteTemp(); err != nil {
-		return "", fmt.Errorf("the CA bundle cannot be written: %w; set TMPDIR to a writable directory", err)
-	}
-	e.environment = e.environment.WithBundle(path)
-	return path, nil
+	return dir, nil
 }
 
 // watchedListener notes that it has accepted a connection.

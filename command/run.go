@@ -20,9 +20,10 @@ import (
 const runHelp = `run keeps the fleet that lists or YAML documents declare.
 
 With a COMMAND after "--", it waits for a healthy proxy, runs COMMAND through the fleet, prints a table of the sites, and
-exits with the code of COMMAND. COMMAND gets http_proxy, https_proxy and a CA bundle, and no no_proxy. HTTPS to all hosts
-is inspected, so that each request has its own proxy; --gateway-inspect names fewer hosts, or off. Cooldowns and paces are
-kept for the next run. A crawler that logs in needs --gateway-user session=me.
+exits with the code of COMMAND. COMMAND gets http_proxy, https_proxy and a CA bundle. Loopback and the hosts of --direct
+get no proxy. HTTPS to all hosts is inspected, so that each request has its own proxy; --gateway-inspect names fewer hosts,
+or off. Cooldowns and paces are kept for the next run.
+A crawler that logs in needs --gateway-user session=me.
 
 A client that ignores the variables connects directly, without a proxy: aiohttp without trust_env=True, and the fetch of
 Node before 22.21 and 24, which know NODE_USE_ENV_PROXY.

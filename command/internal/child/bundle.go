@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -13,21 +14,28 @@ import (
 
 // Bundle is a set of trusted certificates. The zero value is empty.
 type Bundle struct {
-	text []byte
-	has  map[string]bool // by DER
+	certificates [][]byte // in DER
+	has          map[string]bool
 }
 
-// Roots returns the certificates that the clients in an environment trust: those of the system, and those that its variables
-// name. The error lists the variables that cannot be read; the bundle has the others.
+// Roots returns the certificates that the clients in an environment trust: those of the system, and those that its variables and
+// the settings of wget name. The error lists the ones that cannot be read; the bundle has the others.
 func (e Environment) Roots() (b *Bundle, err error) {
 	b = &Bundle{}
-	for _, name := range e.bundleVariables() {
-		if path := e.get(name); path != "" {
-			if problem := b.AddPath(path); problem != nil {
-				err = errors.Join(err, fmt.Errorf("%s: %w", name, problem))
-			}
+	note := func(source string, problem error) {
+		if problem != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", source, problem))
 		}
 	}
+	for _, name := range e.bundleVariables() {
+		if path := e.get(name); path != "" {
+			note(name, b.AddPath(path))
+		}
+	}
+	if system, user := e.wgetrcs(); system.roots+user.roots != "" {
+		note("ca_certificate of wget", b.AddPath(cmp.Or(user.roots, system.roots)))
+	}
+	note(javaOptions, b.addJavaRoots(e))
 	for _, dir := range filepath.SplitList(e.get("SSL_CERT_DIR")) {
 		_ = b.AddPath(dir) // OpenSSL and Go skip a missing one too
 	}
@@ -68,15 +76,29 @@ func (b *Bundle) AddPath(path string) error {
 
 // Add adds the certificates in PEM text. It leaves out all else, such as a private key.
 func (b *Bundle) Add(text []byte) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			b.add(block.Bytes)
+		}
+	}
+}
+
+func (b *Bundle) add(der []byte) {
 	if b.has == nil {
 		b.has = map[string]bool{}
 	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" && !b.has[string(block.Bytes)] {
-			b.has[string(block.Bytes)] = true
-			b.text = append(b.text, pem.EncodeToMemory(block)...)
-		}
+	if !b.has[string(der)] {
+		b.has[string(der)] = true
+		b.certificates = append(b.certificates, der)
 	}
+}
+
+// text returns the certificates in PEM, in the order in which they were added.
+func (b *Bundle) text() (text []byte) {
+	for _, der := range b.certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return text
 }
 
 // Pool returns the certificates together with those by which this process verifies servers.
@@ -85,20 +107,14 @@ func (b *Bundle) Pool() *x509.CertPool {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	pool.AppendCertsFromPEM(b.text)
+	pool.AppendCertsFromPEM(b.text())
 	return pool
 }
 
-// WriteTemp writes the certificates to a new temporary file, which the caller removes. All users may read it, because a child may
-// change its user.
-func (b *Bundle) WriteTemp() (path string, err error) {
-	f, err := os.CreateTemp("", "proxyfleet-ca-*.pem")
-	if err != nil {
-		return "", err
-	}
-	_, err = f.Write(b.text)
-	if err := errors.Join(err, f.Chmod(0o644), f.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(f.Name()))
-	}
-	return filepath.Abs(f.Name())
+// After returns a bundle with the certificates in PEM text, and then those of b.
+func (b *Bundle) After(text []byte) *Bundle {
+	var both Bundle
+	both.Add(text)
+	both.Add(b.text())
+	return &both
 }

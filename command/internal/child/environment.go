@@ -1,8 +1,11 @@
 package child
 
 import (
+	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 // Environment is a list of variables, as [os.Environ] returns it.
@@ -24,40 +27,69 @@ func (e Environment) without(names ...string) Environment {
 	})
 }
 
-// Exemptions returns the variables, with their values, that exempt hosts from the proxy.
-func (e Environment) Exemptions() (found []string) {
+// Exemptions returns the variables, with their values, that exempt other hosts from the proxy than the direct ones.
+func (e Environment) Exemptions(direct destination.Set) (found []string) {
+	kept := noProxy(direct)
+	other := func(host string) bool { return !slices.Contains(kept, host) }
 	for _, variable := range e {
-		if name, value, _ := strings.Cut(variable, "="); strings.EqualFold(name, "no_proxy") && strings.TrimSpace(value) != "" {
+		name, value, _ := strings.Cut(variable, "=")
+		if strings.EqualFold(name, "no_proxy") && slices.ContainsFunc(strings.Fields(strings.ReplaceAll(value, ",", " ")), other) {
 			found = append(found, variable)
 		}
 	}
 	return found
 }
 
-// WithProxy returns the environment in which all requests go to the proxy at a URL, without exemptions.
-func (e Environment) WithProxy(url string) Environment {
-	return e.without("no_proxy", "npm_config_noproxy", "npm_config_proxy", "npm_config_https_proxy"). // some Node clients prefer those of npm
-														Set(url, "http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY").
-														Set(url, "ws_proxy", "wss_proxy"). // for the WebSockets of aiohttp
-														Set("1", "NODE_USE_ENV_PROXY")
+// WithProxy returns the environment in which all requests go to a proxy, except those for the direct hosts.
+func (e Environment) WithProxy(proxy *url.URL, direct destination.Set) Environment {
+	e = e.without("no_proxy", "npm_config_noproxy", "npm_config_proxy", "npm_config_https_proxy") // some Node clients prefer those of npm
+	if hosts := noProxy(direct); len(hosts) > 0 {
+		e = e.Set(strings.Join(hosts, ","), "no_proxy", "NO_PROXY")
+	}
+	e = e.Set(proxy.String(), "http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
+	// aiohttp, wget and LWP ignore all_proxy. The gateway refuses the schemes that it cannot serve, so these do not leave directly.
+	e = e.Set(proxy.String(), "ws_proxy", "wss_proxy", "ftp_proxy", "ftps_proxy", "gopher_proxy", "nntp_proxy")
+	return e.Set("1", "NODE_USE_ENV_PROXY", "PERL_LWP_ENV_PROXY").withJavaProxy(proxy, direct)
 }
 
-// WithBundle returns the environment in which clients trust the certificates in a file.
-func (e Environment) WithBundle(path string) Environment { return e.Set(path, e.bundleVariables()...) }
+// noProxy returns the entries of no_proxy for a set, in the forms that most clients read.
+func noProxy(direct destination.Set) (hosts []string) {
+	for _, name := range direct.Names {
+		if domain, isSuffix := strings.CutPrefix(name, "*."); isSuffix {
+			hosts = append(hosts, domain)
+			name = "." + domain
+		}
+		hosts = append(hosts, name)
+	}
+	for _, network := range direct.Networks {
+		if network.IsSingleIP() {
+			hosts = append(hosts, network.Addr().String())
+		} else {
+			hosts = append(hosts, network.String())
+		}
+	}
+	return hosts
+}
 
-// bundleVariables name the roots of OpenSSL and Go, requests, curl, git and Node. Those of further clients count only if they are set,
-// because they would take precedence.
+// bundleVariables name the roots of OpenSSL and Go, requests, curl, git, Node, Deno and LWP. Those of further clients count only if
+// they are set, because they would take precedence.
 func (e Environment) bundleVariables() []string {
-	further := []string{"AWS_CA_BUNDLE", "HTTPLIB2_CA_CERTS", "NIX_SSL_CERT_FILE", "PIP_CERT"}
+	further := []string{"AWS_CA_BUNDLE", "HTTPLIB2_CA_CERTS", "HTTPS_CA_FILE", "NIX_SSL_CERT_FILE", "PIP_CERT"}
 	further = slices.DeleteFunc(further, func(name string) bool { return e.get(name) == "" })
-	return append([]string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}, further...)
+	return append([]string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS", "DENO_CERT",
+		"PERL_LWP_SSL_CA_FILE"}, further...)
 }
 
 func (e Environment) get(name string) string {
+	value, _ := e.lookup(name)
+	return value
+}
+
+func (e Environment) lookup(name string) (value string, ok bool) {
 	for _, variable := range slices.Backward(e) {
 		if value, ok := strings.CutPrefix(variable, name+"="); ok {
-			return value
+			return value, true
 		}
 	}
-	return ""
+	return "", false
 }

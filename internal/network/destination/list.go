@@ -31,6 +31,11 @@ func (l List) HasPort(where netip.AddrPort) bool {
 	return slices.ContainsFunc(l, func(e entry) bool { return e.port != 0 && e.has(where) })
 }
 
+// Overlaps reports whether an entry matches some address of a network, at some port.
+func (l List) Overlaps(network netip.Prefix) bool {
+	return slices.ContainsFunc(l, func(e entry) bool { return e.prefix.Overlaps(network) })
+}
+
 // ParseList reads entries such as 10.1.0.0/16 and 127.0.0.1:8080. The error has all problems, each under the name of the field.
 func ParseList(field string, texts []string) (List, error) {
 	var list List

@@ -1,0 +1,132 @@
+package command
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/network/destination"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// maxRelayed bounds the targets whose obstacles are kept.
+const maxRelayed = 4096
+
+const (
+	kindTunnels = "tunnels" // of the finding that a server has for relayed traffic
+	trustAdvice = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which leaves refusals unseen."
+)
+
+// relays knows why traffic of a command is not inspected, and gives advice that works in a run.
+type relays struct {
+	inspect  []string
+	askLogin bool
+	say      func(format string, args ...any)
+
+	mu        sync.Mutex
+	obstacles map[string]gateway.Obstacle // by target
+	said      map[gateway.ObstacleKind]bool
+}
+
+func newRelays(c *gateway.Config, say func(string, ...any)) *relays {
+	return &relays{inspect: c.Inspect, askLogin: c.AskLogin || c.Tokens != nil, say: say, obstacles: map[string]gateway.Obstacle{}, said: map[gateway.ObstacleKind]bool{}}
+}
+
+// note keeps an obstacle, and warns of the first one of each kind that costs a request.
+func (r *relays) note(o gateway.Obstacle) {
+	if !r.keep(o) {
+		return
+	}
+	switch o.Kind {
+	case gateway.ObstacleCA:
+		r.say("warning: a client of %s rejects the CA of this run\nmake it trust $SSL_CERT_FILE, or use --gateway-inspect off", o.Host)
+	case gateway.ObstacleProtocol:
+		r.say("warning: %s cannot be inspected:\n%s", o.Host, o.Reason)
+	case gateway.ObstacleBrowser, gateway.ObstacleHangUp:
+	}
+}
+
+// keep reports whether an obstacle is the first of its kind.
+func (r *relays) keep(o gateway.Obstacle) (first bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if earlier, ok := r.obstacles[o.Target]; earlier.Kind == gateway.ObstacleHangUp || !ok && len(r.obstacles) < maxRelayed {
+		r.obstacles[o.Target] = o
+	}
+	first, r.said[o.Kind] = !r.said[o.Kind], true
+	return first
+}
+
+// explain replaces the findings about tunnels, whose remedy is that of a server, by one for each cause. It names the busiest target.
+func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (all []traffic.Diagnosis) {
+	for _, d := range diagnoses {
+		d.Findings = slices.DeleteFunc(slices.Clone(d.Findings), func(f traffic.Finding) bool { return f.Kind == kindTunnels })
+		all = append(all, d)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var own traffic.Diagnosis
+	byTunnels := func(a, b traffic.Row) int { return cmp.Compare(b.Total.Tunneled, a.Total.Tunneled) }
+	for _, t := range slices.SortedStableFunc(slices.Values(targets), byTunnels) {
+		if t.Total.Tunneled == 0 || t.Name == traffic.Other {
+			continue
+		}
+		if f := r.finding(t.Name); !slices.ContainsFunc(own.Findings, func(have traffic.Finding) bool { return have.Remedy == f.Remedy }) {
+			own.Findings = append(own.Findings, f)
+		}
+	}
+	return append(all, own)
+}
+
+func (r *relays) finding(target string) traffic.Finding {
+	f := traffic.Finding{Kind: kindTunnels, Cause: "The traffic to " + target + " was relayed without inspection"}
+	hosts, _ := destination.ParseHosts("", r.inspect)
+	switch o := r.obstacles[target]; {
+	case o.Kind == gateway.ObstacleBrowser:
+		f.Evidence = "The client has the TLS handshake of a browser, which a site may check."
+		f.Remedy = "Report its blocks to the gateway. Or make it trust the first certificate in $SSL_CERT_FILE, and name the site to inspect it."
+		if !r.askLogin {
+			f.Evidence += " A browser sends the session of a context only with --gateway-ask-login."
+		}
+		f.Flag = inspectFlag(target)
+	case o.Kind == gateway.ObstacleCA:
+		f.Evidence, f.Remedy = "The client has rejected the CA of this run.", trustAdvice
+	case len(r.inspect) == 0:
+		f.Evidence, f.Remedy = "Inspection is off.", "Remove --gateway-inspect off, so that the fleet sees refusals and chooses a proxy for each request."
+	case o.Kind != gateway.ObstacleProtocol && !hosts.Has("*."+target):
+		f.Evidence, f.Remedy = "--gateway-inspect names other hosts.", "Name this site too, so that the fleet sees refusals and chooses a proxy for each request."
+		f.Flag = inspectFlag(target)
+	default:
+		f.Evidence = "It cannot be inspected: " + cmp.Or(o.Reason, "the tunnels carry no HTTPS that the gateway can answer") + "."
+		f.Remedy = "Close connections more often, because each one stays with its proxy."
+	}
+	return f
+}
+
+// inspectFlag returns the flag that inspects the hosts of a target, or "" for a target that a client has named.
+func inspectFlag(target string) string {
+	switch {
+	case net.ParseIP(target) != nil:
+		return "--gateway-inspect " + target
+	case destination.IsName(target) && strings.Contains(target, "."):
+		return "--gateway-inspect '*." + target + "'"
+	}
+	return ""
+}
+
+// warnOfHangUps names a site that has got no request after a hang-up, which was then probably a rejection of the CA.
+func (r *relays) warnOfHangUps(targets []traffic.Row) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for target, o := range r.obstacles {
+		asked := func(t traffic.Row) bool { return t.Name == target || t.Name == traffic.Other }
+		if o.Kind == gateway.ObstacleHangUp && !r.said[gateway.ObstacleCA] && !slices.ContainsFunc(targets, asked) {
+			r.say("warning: a client of %s has hung up before its first request\n"+
+				"if it rejects the CA of this run, make it trust $SSL_CERT_FILE,\nor use --gateway-inspect off", o.Host)
+			return
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package command
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+func TestEachCauseOfRelayingIsNamedOnce(t *testing.T) {
+	var said []string
+	r := newRelays(&gateway.Config{Inspect: []string{"*.a.test", "*.b.test"}}, func(format string, args ...any) {
+		said = append(said, fmt.Sprintf(format, args...))
+	})
+	var targets []traffic.Row
+	for i, name := range []string{"a.test", "b.test", "c.test", "d.test"} {
+		targets = append(targets, traffic.Row{Name: name, Total: traffic.Counts{Tunneled: int64(1 + i)}})
+	}
+	for _, o := range []gateway.Obstacle{
+		{Kind: gateway.ObstacleHangUp, Target: "b.test"}, {Kind: gateway.ObstacleCA, Target: "b.test"}, {Kind: gateway.ObstacleCA, Target: "a.test"},
+	} {
+		r.note(o)
+	}
+	var got []string
+	for _, d := range r.explain(targets, []traffic.Diagnosis{{Findings: []traffic.Finding{{Kind: kindTunnels}, {Cause: "another"}}}}) {
+		for _, f := range d.Findings {
+			got = append(got, f.Cause+f.Flag)
+		}
+	}
+	if len(got) != 3 || got[0] != "another" || !strings.HasSuffix(got[1], "--gateway-inspect '*.d.test'") || !strings.Contains(got[2], "b.test") {
+		t.Errorf("the findings are %q", got)
+	}
+	if len(said) != 1 {
+		t.Errorf("the warnings are %q", said)
+	}
+}
+
+func TestHangUpMattersOnlyWithoutRequests(t *testing.T) {
+	for _, targets := range [][]traffic.Row{nil, {{Name: "b.test"}}, {{Name: "a.test"}}} {
+		warned := false
+		r := newRelays(&gateway.Config{}, func(string, ...any) { warned = true })
+		r.note(gateway.Obstacle{Kind: gateway.ObstacleHangUp, Target: "a.test"})
+		if r.warnOfHangUps(targets); warned == slices.ContainsFunc(targets, func(t traffic.Row) bool { return t.Name == "a.test" }) {
+			t.Errorf("with requests to %v, warned is %t", targets, warned)
+		}
+	}
+}
