@@ -19,7 +19,8 @@ type Sites struct {
 	addresses map[string]string // of the listeners, by the port that clients ask for
 
 	mu       sync.Mutex
-	limits   map[string]Limit // by host
+	limits   map[string]Limit                    // by host
+	html     map[string]func(path string) string // by host
 	visitors map[visitor]standing
 	hits     []Hit
 }
@@ -68,7 +69,7 @@ func (w *World) startSites() *Sites {
 	plain, secure := w.net.Listen(mocknet.AnyPort), w.net.Listen(mocknet.AnyPort)
 	s := &Sites{
 		addresses: map[string]string{"80": plain.Addr().String(), "443": secure.Addr().String()},
-		limits:    map[string]Limit{}, visitors: map[visitor]standing{},
+		limits:    map[string]Limit{}, html: map[string]func(string) string{}, visitors: map[visitor]standing{},
 	}
 	settings := w.tls.Clone()
 	settings.NextProtos = []string{"h2", "http/1.1"}
@@ -95,6 +96,19 @@ func (s *Sites) Limit(host string, l Limit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limits[host] = l
+}
+
+// SetHTML gives the pages of a site another text than the visitor's address.
+func (s *Sites) SetHTML(host string, page func(path string) string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.html[host] = page
+}
+
+func (s *Sites) htmlOf(host string) func(path string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.html[host]
 }
 
 // Ban makes a site answer 403 to an address.
@@ -144,6 +158,11 @@ func (s *Sites) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	if s.mannerFor(host, exit) == Challenge {
 		w.Header().Set("Cf-Mitigated", "challenge")
+	}
+	if page := s.htmlOf(host); page != nil && status == http.StatusOK {
+		w.Header().Set("Content-Type", "text/html")
+		fmt.Fprint(w, page(r.URL.Path))
+		return
 	}
 	w.WriteHeader(status)
 	fmt.Fprint(w, exit)

@@ -61,22 +61,28 @@ func TestCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			u := &user{T: t, world: world.New(t), program: program, home: t.TempDir()}
-			var list strings.Builder
-			for range 4 {
-				p := u.world.StartProxy(world.ProxyConfig{})
-				u.proxies = append(u.proxies, p)
-				fmt.Fprintln(&list, strings.Replace(p.URL, "://", "://ann:sesame@", 1))
-			}
-			u.list = u.world.Write("proxies.txt", list.String())
-			u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home, "REQUESTS_CA_BUNDLE=" + u.world.Write("ca.pem", u.world.CA)}
-			test(u)
+			test(newUser(t, program, 4))
 		})
 	}
 }
 
-func (u *user) clients() string {
-	path, err := filepath.Abs("testdata/clients.py")
+func newUser(t *testing.T, program world.Program, proxies int) *user {
+	u := &user{T: t, world: world.New(t), program: program, home: t.TempDir()}
+	var list strings.Builder
+	for range proxies {
+		p := u.world.StartProxy(world.ProxyConfig{})
+		u.proxies = append(u.proxies, p)
+		fmt.Fprintln(&list, strings.Replace(p.URL, "://", "://ann:sesame@", 1))
+	}
+	u.list = u.world.Write("proxies.txt", list.String())
+	u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home, "REQUESTS_CA_BUNDLE=" + u.world.Write("ca.pem", u.world.CA)}
+	return u
+}
+
+func (u *user) clients() string { return u.testdata("clients.py") }
+
+func (u *user) testdata(name string) string {
+	path, err := filepath.Abs(filepath.Join("testdata", name))
 	testenv.Check(u, err)
 	return path
 }
@@ -151,7 +157,7 @@ func testExitCodes(u *user) {
 
 func testSessionFlag(u *user) {
 	token := []string{"--token-file", u.world.Write("token", "a/b+c")}
-	for _, flags := range [][]string{nil, token} {
+	for _, flags := range [][]string{nil, token, {"--gateway-ask-login"}} {
 		j := u.startWhenHealthy(append(flags, "--gateway-user", "session=me"), append([]string{"curl", "-fsS"}, pages(8, 2)...)...)
 		u.finish(j, 0)
 	}

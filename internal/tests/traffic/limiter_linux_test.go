@@ -2,10 +2,12 @@ package traffic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,17 +20,30 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
-// startExpress starts a site behind express-rate-limit, which allows each address some requests in a window. It returns its URL.
-func startExpress(t *testing.T, quota int, window time.Duration) string {
-	node, npm, dir := testenv.Installed(t, "node", "nodejs"), testenv.Installed(t, "npm", "npm"), t.TempDir()
-	testenv.Check(t, os.CopyFS(dir, os.DirFS("testdata/express")))
+// npmInstall returns a copy of a folder, with the packages of its lock file.
+func npmInstall(t *testing.T, folder string) (dir string) {
+	npm, dir := testenv.Installed(t, "npm", "npm"), t.TempDir()
+	entries, err := os.ReadDir(folder)
+	testenv.Check(t, err)
+	for _, e := range entries {
+		if e.Type().IsRegular() { // not the packages that a developer has installed there
+			text, err := os.ReadFile(filepath.Join(folder, e.Name()))
+			testenv.Check(t, errors.Join(err, os.WriteFile(filepath.Join(dir, e.Name()), text, 0o600)))
+		}
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*poll.Patience)
 	defer cancel()
 	install := exec.CommandContext(ctx, npm, "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund")
 	install.Dir = dir
 	if output, err := install.CombinedOutput(); err != nil {
-		testenv.Unavailable(t, fmt.Errorf("npm cannot install express-rate-limit: %w\n%s", err, output))
+		testenv.Unavailable(t, fmt.Errorf("npm cannot install the packages of %s: %w\n%s", folder, err, output))
 	}
+	return dir
+}
+
+// startExpress starts a site behind express-rate-limit, which allows each address some requests in a window. It returns its URL.
+func startExpress(t *testing.T, quota int, window time.Duration) string {
+	node, dir := testenv.Installed(t, "node", "nodejs"), npmInstall(t, "testdata/express")
 	site := exec.CommandContext(t.Context(), node, "site.js", fmt.Sprint(quota), fmt.Sprint(window.Milliseconds()))
 	site.Dir, site.Stderr, site.SysProcAttr = dir, t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stdout, err := site.StdoutPipe()

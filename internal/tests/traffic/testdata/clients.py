@@ -4,6 +4,7 @@ The proxy and the CA come from the environment.
 """
 
 import asyncio
+import os
 import sys
 
 
@@ -46,5 +47,21 @@ def with_scrapy(urls):
     process.start()
 
 
-CLIENTS = {"requests": with_requests, "aiohttp": with_aiohttp, "scrapy": with_scrapy}
+def with_selenium(urls):
+    """Prints titles, because Selenium knows no status."""
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+
+    options = webdriver.ChromeOptions()
+    options.binary_location = os.environ["CHROMIUM"]
+    options.add_argument("--headless")
+    if os.geteuid() == 0:
+        options.add_argument("--no-sandbox")
+    with webdriver.Chrome(options=options, service=Service(os.environ["CHROMEDRIVER"])) as driver:
+        for url in urls:
+            driver.get(url)
+            print(driver.title)
+
+
+CLIENTS = {"requests": with_requests, "aiohttp": with_aiohttp, "scrapy": with_scrapy, "selenium": with_selenium}
 CLIENTS[sys.argv[1]](sys.argv[2:])

@@ -1,0 +1,79 @@
+package traffic
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+)
+
+// chromium returns a script that starts Chromium without its background traffic. It trusts the sites, and the key in $SPKI.
+func (u *user) chromium() string {
+	block, _ := pem.Decode([]byte(u.world.CA))
+	ca, err := x509.ParseCertificate(block.Bytes)
+	testenv.Check(u, err)
+	hash := sha256.Sum256(ca.RawSubjectPublicKeyInfo)
+	path := u.world.Write("chromium", fmt.Sprintf(`#!/bin/sh
+exec %s "$@" --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync \
+	--host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' --ignore-certificate-errors-spki-list=%s,"$SPKI"
+`, testenv.Installed(u, "chromium", "chromium"), base64.StdEncoding.EncodeToString(hash[:])))
+	testenv.Check(u, os.Chmod(path, 0o700))
+	return path
+}
+
+// pageWithParts has a script and an image from two further hosts, under its own path.
+func pageWithParts(path string) string {
+	return fmt.Sprintf(`<title>page %s</title><link rel="icon" href="data:,"><script src="https://%s%[1]s"></script><img src="https://%[3]s%[1]s">`,
+		path, world.Host(1), world.Host(2))
+}
+
+// Selenium reaches its driver on localhost. The browser is relayed, and inspected once the printed remedy is followed.
+func testSelenium(u *user) {
+	u.world.Sites.SetHTML(world.Host(0), pageWithParts)
+	u.env = append(u.env, "CHROMIUM="+u.chromium(), "CHROMEDRIVER="+testenv.Installed(u, "chromedriver", "chromium-driver"))
+	client := []string{testenv.Python(u, "selenium"), u.clients(), "selenium", pages(1, 1)[0]}
+	if got := u.finish(u.start(append([]string{"--"}, client...)...), 0, `--gateway-ask-login`, `--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
+		u.Errorf("the title is %q", got)
+	}
+	const trust = `export SPKI=$(openssl x509 -in "$SSL_CERT_FILE" -pubkey -noout | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)`
+	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--", "sh", "-c", trust + `; exec "$@"`, "sh"}, client...)...)
+	if got := u.finish(j, 0, `\nsite0.test +1 +0 +0 `); got != "page /0\n" {
+		u.Errorf("with inspection the title is %q", got)
+	}
+}
+
+// The example gets 20 pages of a site that gives each address 3, and loads each page from one address.
+func testPlaywright(u *user) {
+	dir := npmInstall(u.T, "../../../examples/playwright")
+	u.world.Sites.SetHTML(world.Host(0), pageWithParts)
+	u.world.Sites.Limit(world.Host(0), threePages())
+	u.env = append(u.env, "CHROMIUM="+u.chromium(), "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables
+	j := u.startWhenHealthy([]string{"--gateway-ask-login"}, append([]string{"node", filepath.Join(dir, "crawl.mjs")}, pages(20, 1)...)...)
+	if output := u.finish(j, 0, `\nsite0.test +\S+ +[1-9]`); strings.Count(output, "200 https://") != 20 {
+		u.Errorf("got:\n%s", output)
+	}
+	exits, parts, refused := map[string]string{}, 0, map[string]bool{}
+	for _, h := range u.world.Sites.Hits() {
+		switch {
+		case h.Host != world.Host(0):
+			if parts++; exits[h.Path] != h.Exit {
+				u.Errorf("page %s came from %s, and its part from %s", h.Path, exits[h.Path], h.Exit)
+			}
+		case h.Status == http.StatusOK:
+			exits[h.Path] = h.Exit
+		default:
+			refused[h.Exit] = true
+		}
+	}
+	if len(exits) != 20 || parts != 40 || len(refused) == 0 {
+		u.Errorf("the sites have served %d pages and %d parts, and refused %v", len(exits), parts, refused)
+	}
+}
