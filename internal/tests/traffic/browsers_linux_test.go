@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -56,8 +57,9 @@ func testPlaywright(u *user) {
 	u.world.Sites.SetHTML(world.Host(0), pageWithParts)
 	u.world.Sites.Limit(world.Host(0), threePages())
 	u.env = append(u.env, "CHROMIUM="+u.chromium(), "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables
-	j := u.startWhenHealthy([]string{"--gateway-ask-login"}, append([]string{"node", filepath.Join(dir, "crawl.mjs")}, pages(20, 1)...)...)
-	if output := u.finish(j, 0, `\nsite0.test +\S+ +[1-9]`); strings.Count(output, "200 https://") != 20 {
+	crawl := []string{"sh", "-c", `node "$@" && "$0" get targets -o json`, string(u.program), filepath.Join(dir, "crawl.mjs")}
+	output := u.finish(u.startWhenHealthy([]string{"--gateway-ask-login"}, append(crawl, pages(20, 1)...)...), 0)
+	if reported := regexp.MustCompile(`"rateLimits": *[1-9]`); strings.Count(output, "200 https://") != 20 || !reported.MatchString(output) {
 		u.Errorf("got:\n%s", output)
 	}
 	exits, parts, refused := map[string]string{}, 0, map[string]bool{}
