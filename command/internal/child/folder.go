@@ -62,5 +62,5 @@ func (f *folder) create() error {
 	if f.dir, err = os.MkdirTemp(parent, "proxyfleet-"); err != nil {
 		return err
 	}
-	return os.Chmod(f.dir, 0o755)
+	return os.Chmod(f.dir, 0o755) //nolint:gosec // a child may change its user, and PHP lists the folder
 }
