@@ -59,6 +59,7 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
+	m.sessions.recall(r)
 	a, refusal := m.tryGrant(r, now)
 	switch {
 	case refusal == nil:
@@ -139,7 +140,7 @@ func (m *Memory) chooseAtLevel(r *Request, fallback bool, now time.Time) ([]*mem
 
 // preferred returns the proxy that the session of a request gets at a level, or a refusal that makes it wait for its proxy, or neither.
 func (m *Memory) preferred(r *Request, fallback bool, now time.Time) (*index.Node[*member], *NoMatch) {
-	s := m.sessions.byName[r.Session]
+	s := m.sessions.of(r)
 	if s == nil {
 		return r.followed(m.leases.find(r.Follows), m.members, fallback, now)
 	}
@@ -188,9 +189,10 @@ func (m *Memory) orderFor(r *Request) *order {
 
 // grant opens a lease on each proxy, and records the session and the ID of the request.
 func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
-	s := m.sessions.byName[r.Session]
+	s := m.sessions.of(r)
 	detour := r.detours(m.members.ofSession(s), now)
 	moved := s != nil && !detour && m.members.ofSession(s) != proxies[0]
+	s = m.sessions.ensure(r)
 	gated := m.beginLevel(proxies[0], r, s, now)
 	leases := m.scratch[:0]
 	for _, p := range proxies {
@@ -204,8 +206,8 @@ func (m *Memory) grant(proxies []*member, r *Request, now time.Time) answer {
 	if detour {
 		leases[0].detour = true
 		m.sessions.attach(s, leases[0], now)
-	} else if r.Session != "" {
-		previous = m.sessions.join(r.Session, leases[0], now)
+	} else if s != nil {
+		previous = m.sessions.join(s, leases[0], now)
 	}
 	m.chooseExit(leases[0], r, now)
 	if r.ID != "" {

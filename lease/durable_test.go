@@ -530,18 +530,18 @@ func TestCallerGoesWhileTheLogIsWritten(t *testing.T) {
 func TestRevokedRepetitionMovesNoSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, a, b := &ledger{}, proxy("a", 5), proxy("b", 5)
-		b.Attributes = map[string]string{"name": "b"}
 		m := newMemory(t, lease.Config{Log: log}, a, b)
 		c := crawler{t, m}
 		c.gets(lease.Request{Session: "s"}, "a")
 
+		m.Set(proxy("a", 1))
 		log.sync = func(ctx context.Context, _ uint64) error { <-ctx.Done(); return ctx.Err() }
 		var callers sync.WaitGroup
 		for _, patience := range []time.Duration{time.Second, 2 * time.Second} {
 			callers.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
 				defer cancel()
-				if _, err := m.Acquire(ctx, lease.Request{ID: "r", Session: "s", Selector: b.Attributes}); !errors.Is(err, context.DeadlineExceeded) {
+				if _, err := m.Acquire(ctx, lease.Request{ID: "r", Session: "s"}); !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("Acquire: %v, want the deadline", err)
 				}
 			})
@@ -550,6 +550,7 @@ func TestRevokedRepetitionMovesNoSession(t *testing.T) {
 		callers.Wait()
 
 		log.sync = nil
+		m.Set(a)
 		c.gets(lease.Request{Session: "s"}, "a")
 	})
 }

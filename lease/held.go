@@ -53,11 +53,11 @@ func (h *held) lease() Lease {
 		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing}
 }
 
-// leastRequest returns the parts of its request that outlast the grant.
+// leastRequest returns the parts of its request that outlast the grant. It names the session by its ID.
 func (h *held) leastRequest() *Request {
 	r := new(Request)
 	if h.session != nil {
-		r.Session = h.session.name
+		r.Session = h.session.id
 	}
 	if h.country != "" {
 		r.Selector = map[string]string{index.Country: h.country}
@@ -154,9 +154,7 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 		h.usage.open.Put(counted{h})
 	}
 	m.log.lease(h)
-	if h.session != nil && m.sessions.byName[h.session.name] == h.session {
-		m.sessions.extend(h.session, h.transient, now)
-	}
+	m.sessions.renew(h, now)
 	m.touched.load(p) // the proxy now comes free at another time
 	for _, c := range h.trials {
 		m.touched.exit(c.exit)
@@ -198,6 +196,7 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	}
 	m.cooldowns.endTrial(h, at, true)
 	m.gates.end(h, at)
+	m.sessions.release(h)
 	m.requests.remove(h, &m.log)
 	m.log.end(h, at)
 	m.leases.end(h, at.Add(m.config.CooldownWindow))

@@ -42,7 +42,8 @@ type RemoteLog interface {
 // Record is the stored state of a lease, a session or a cooldown. It holds no credentials. Fields that do not apply are zero.
 type Record struct {
 	// Lease is the ID of the lease that the record is about, and Session the name of the session. Both are empty in a record
-	// about a cooldown, which is named by Key and Target.
+	// about a cooldown, which is named by Key and Target. In a session, Target is a digest of its selector, and Steps is 1 if it
+	// is in regular use. Further sessions of one name have that digest appended to Session.
 	Lease, Session string
 	// Gone deletes the record. Only the fields that name it are set.
 	Gone bool

@@ -84,7 +84,11 @@ func recordOf(t *slot) Record {
 }
 
 func (b *logBuffer) session(s *session) {
-	b.add(Record{Session: s.name, Key: s.key, Incarnation: s.incarnation, Until: s.logged})
+	r := Record{Session: s.id, Target: s.selector, Key: s.key, Incarnation: s.incarnation, Until: s.logged}
+	if s.loggedRegular = s.regular; s.regular {
+		r.Steps = 1
+	}
+	b.add(r)
 }
 
 func (b *logBuffer) cooldown(c *cooldown) {

@@ -24,6 +24,9 @@ import (
 // an index, which each change of a proxy in it must update. The memory for these indexes is bounded; beyond the bound, requests
 // take longer. A proxy that comes free may be offered to one waiting request of each selector and target. A change of a
 // cooldown updates each proxy with that exit.
+//
+// It forgets a session Config.MaxTTL after its last grant or renewal. Of the sessions without an open lease it keeps the latest 65,536
+// that were asked for again or have renewed a lease for two minutes, and the latest 65,536 others.
 type Memory struct {
 	config    Config
 	spread    *order // for Request.Spread; nil if the configuration names a policy
@@ -95,7 +98,7 @@ func NewMemory(c Config) (*Memory, error) {
 		log:       logBuffer{log: c.Log},
 	}
 	m.rules = m.newRuleSet(c.Targets)
-	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
+	m.sessions = sessionTable{byID: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}

@@ -37,6 +37,7 @@ func (m *Memory) restore() error {
 	if err != nil {
 		return fmt.Errorf("lease: the log cannot be read: %w", err)
 	}
+	m.sessions.ready()
 	if err := m.restoreLeases(leases, now); err != nil {
 		return err
 	}
@@ -102,8 +103,13 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 		return
 	}
 	h.country = strings.ToLower(r.Request.Selector[index.Country])
-	if s := m.sessions.byName[r.Request.Session]; s != nil && r.Place == 0 {
-		h.session, h.vendor = s, s.vendorIn(h.country)
+	s := m.sessions.byID[r.Request.Session] // see leastRequest
+	if r.Request.ID != "" {
+		s = m.sessions.of(r.Request)
+	}
+	if s != nil && r.Place == 0 {
+		m.sessions.hold(s, h)
+		h.vendor = s.vendorIn(h.country)
 	}
 	if r.Request.ID == "" {
 		return

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"container/list"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -9,7 +10,9 @@ import (
 
 // session is a series of requests that should go through one proxy.
 type session struct {
+	id               string // unique; the name, or for further selectors the name and the selector
 	name             string
+	selector         string // see selectorDigest
 	key, incarnation string // of its proxy
 	left             string // key of the last proxy that it has left for one of the other level; not logged
 	last             string // ID of its latest lease
@@ -17,6 +20,11 @@ type session struct {
 	logged           time.Time // when to forget it according to the log; not before forget
 	timeline.Position
 	vendors map[string]*vendorSession // by country; nil until it uses a rotating proxy
+
+	leases        int           // that are open
+	regular       bool          // it was asked for more than once, or has kept a lease for longUse
+	loggedRegular bool          // the same according to the log
+	unused        *list.Element // in one of sessionTable.unused, while it has no leases
 }
 
 // offerToSession decides what a request gets of the proxy of its session: the proxy, or a refusal that makes it wait for the proxy.
@@ -90,100 +98,3 @@ func (c *cooldown) waitedOutBy(h *held) bool {
 }
 
 func (s *session) Due() time.Time { return s.forget }
-
-// sessionTable holds the sessions.
-type sessionTable struct {
-	byName  map[string]*session
-	expiry  timeline.Timeline[*session]
-	rests   timeline.Timeline[*exitRest]
-	ttl     time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
-	touched *touched
-	log     *logBuffer
-}
-
-// join binds a session to the proxy of a lease, and returns a copy of its previous state.
-func (t *sessionTable) join(name string, h *held, now time.Time) *session {
-	s := t.byName[name]
-	if s == nil {
-		s = &session{name: name}
-		t.byName[name] = s
-	}
-	previous := *s
-	t.move(s, h)
-	t.attach(s, h, now)
-	return &previous
-}
-
-// move gives a session the proxy of a lease.
-func (t *sessionTable) move(s *session, h *held) {
-	if s.key != h.granted.Key || s.incarnation != h.granted.Incarnation {
-		s.logged = time.Time{}
-		t.touched.session(s.name)
-	}
-	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
-}
-
-// attach makes a lease one of a session, without moving the session.
-func (t *sessionTable) attach(s *session, h *held, now time.Time) {
-	h.session = s
-	t.extend(s, h.transient, now)
-}
-
-// follow moves a session to the proxy of a lease that has succeeded, if that is an open detour. h may be nil.
-func (t *sessionTable) follow(h *held, now time.Time) {
-	if h == nil || !h.detour || t.byName[h.session.name] != h.session {
-		return
-	}
-	h.detour = false
-	t.move(h.session, h)
-	t.extend(h.session, h.transient, now)
-}
-
-// undoJoin restores the state of a session before a lease, unless a later lease has joined it.
-func (t *sessionTable) undoJoin(previous *session, id string) {
-	s := t.byName[previous.name]
-	switch {
-	case s == nil || s.last != id:
-	case previous.key == "":
-		t.remove(s)
-	default:
-		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
-		t.touched.session(s.name)
-		t.log.session(s)
-	}
-}
-
-// extend keeps a session for longer. For a transient lease it logs a later time, so that most renewals write nothing.
-func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
-	s.forget = now.Add(t.ttl)
-	t.expiry.Put(s)
-	switch {
-	case !transient:
-		s.logged = s.forget
-	case s.logged.Before(s.forget):
-		s.logged = s.forget.Add(t.ttl / 4)
-	default:
-		return
-	}
-	t.log.session(s)
-}
-
-func (t *sessionTable) expire(now time.Time) {
-	t.endRests(now)
-	for s := range t.expiry.Until(now) {
-		t.remove(s)
-	}
-}
-
-func (t *sessionTable) remove(s *session) {
-	t.expiry.Drop(s)
-	delete(t.byName, s.name)
-	t.touched.session(s.name)
-	t.log.add(Record{Session: s.name, Gone: true})
-}
-
-func (t *sessionTable) restore(r Record, now time.Time) {
-	s := &session{name: r.Session, key: r.Key, incarnation: r.Incarnation, forget: onThisClock(r.Until, now, t.ttl)}
-	t.byName[s.name] = s
-	t.expiry.Put(s)
-}

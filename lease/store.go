@@ -34,6 +34,8 @@ import (
 //
 // A session is a name for requests that should go through one proxy. It keeps the proxy of its last grant while that is free.
 // If only a [Rule] holds the proxy back, a request for one lease waits for it instead of moving. Request.Stay adds other obstacles.
+// The same name with another selector is another session, which begins on the proxy of the first if that matches. A store may forget
+// a session that has no open lease.
 //
 // A fallback proxy is granted only while all ordinary proxies that match a request are unhealthy or refused by its target, or for
 // Request.Fallback. A cooldown after a rate limit is no refusal. Unless all are unhealthy, a target gets one such grant a minute until

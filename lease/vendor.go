@@ -58,6 +58,14 @@ func (s *session) vendorIn(country string) *vendorSession {
 	return s.vendors[country]
 }
 
+// copyExits makes a new session begin at the exits of another one.
+func (s *session) copyExits(from *session) {
+	for country, v := range from.vendors {
+		own := s.vendorIn(country)
+		own.name, own.served, own.refused = v.name, v.served, v.refused
+	}
+}
+
 // excludesExit reports whether a request excludes a lease of a vendor session.
 func (m *Memory) excludesExit(r *Request, v *vendorSession) bool {
 	return slices.ContainsFunc(r.Exclude, func(id string) bool {
@@ -97,7 +105,7 @@ func (m *Memory) awaitExit(p *member, r *Request, now time.Time) *NoMatch {
 	if !p.candidate.Endpoint.Rotating {
 		return nil
 	}
-	v := m.sessions.byName[r.Session].vendors[r.countryOn(p.candidate)]
+	v := m.sessions.of(r).vendors[r.countryOn(p.candidate)]
 	if v == nil || v.refused || m.excludesExit(r, v) {
 		return nil
 	}
@@ -157,6 +165,15 @@ func (t *sessionTable) endRests(now time.Time) {
 	for r := range t.rests.Until(now) {
 		t.rests.Drop(r)
 		t.touched.session(r.session)
+	}
+}
+
+// dropRests forgets the rests of a session.
+func (t *sessionTable) dropRests(s *session) {
+	for _, v := range s.vendors {
+		for _, r := range v.rests {
+			t.rests.Drop(r)
+		}
 	}
 }
 

@@ -79,11 +79,11 @@ func (m *Memory) try(w *waiter, now time.Time) bool {
 // watchSession makes a refused queue wake with the session of its first request. The lanes offer it only proxies that come free, but
 // a session may also get its proxy during a trial, or cease to wait for it.
 func (m *Memory) watchSession(q *queue) {
-	name, key := q.head().request.Session, ""
-	if s := m.sessions.byName[name]; s != nil {
+	r, key := &q.head().request, ""
+	if s := m.sessions.of(r); s != nil {
 		key = s.key
 	}
-	m.waiting.watch(q, name, key)
+	m.waiting.watch(q, r.Session, key)
 }
 
 // answerRepetitions answers the waiting requests with an ID, if that has leases.

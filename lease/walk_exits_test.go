@@ -73,10 +73,10 @@ func (m *model) oneTrialEach(proxies []*modelProxy, target string) (kept []*mode
 
 // detours reports whether the session of a request would keep its proxy without the exclusions and limits.
 func (m *model) detours(r lease.Request, now time.Time) bool {
-	if s := m.sessions[r.Session]; s == nil || !slices.Contains(r.Exclude, s.key) {
+	if s := m.session(r); s == nil || !slices.Contains(r.Exclude, s.key) {
 		return false
 	}
-	own := m.sessions[r.Session].key
+	own := m.session(r).key
 	r.Exclude, r.Count = slices.DeleteFunc(slices.Collect(maps.Keys(m.proxies)), func(key string) bool { return key == own }), 1
 	best, refusal, _ := m.chooseAt(r, m.proxies[own].Fallback, now)
 	return (best != nil || refusal.AtCapacity > 0) && !m.moved(r, m.proxies[own])

@@ -76,7 +76,7 @@ func (m *model) stays(r lease.Request, now time.Time) bool {
 
 // prefers reports whether a proxy is that of a request's session at its level.
 func (m *model) prefers(r lease.Request, p *modelProxy) bool {
-	s := m.sessions[r.Session]
+	s := m.session(r)
 	if own := m.ofSession(s); own != nil && own.Fallback == p.Fallback {
 		return own == p
 	}
@@ -152,8 +152,8 @@ func (m *model) changeLevel(id string, p *modelProxy, r lease.Request, now time.
 		}
 		m.gates[r.Target].needed = now
 	}
-	if own := m.ofSession(m.sessions[r.Session]); own != nil && own.Fallback != p.Fallback {
-		m.sessions[r.Session].left = own.Key
+	if own := m.ofSession(m.session(r)); own != nil && own.Fallback != p.Fallback {
+		m.ownSession(r).left = own.Key
 	}
 }
 

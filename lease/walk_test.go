@@ -44,6 +44,7 @@ type modelProxy struct {
 }
 
 type modelSession struct {
+	id, selector     string
 	key, incarnation string
 	last             time.Time // grant or renewal
 	left             string    // its proxy at the other level
@@ -178,7 +179,7 @@ func (m *model) chooseAt(r lease.Request, fallback bool, now time.Time) (best []
 		}
 		open, blocked := m.open(p.Key), m.blocked(p.Key, r.Target, now)
 		paced := m.paced(p.Key, r.Target)
-		own := m.sessions[r.Session] != nil && !m.moved(r, p)
+		own := m.session(r) != nil && !m.moved(r, p)
 		refusal.Considered++
 		switch {
 		case !p.Healthy:
@@ -219,9 +220,27 @@ func (m *model) chooseAt(r lease.Request, fallback bool, now time.Time) (best []
 	return nil, refusal, false
 }
 
+// session returns the session of a name and a selector, or else the first one of the name.
+func (m *model) session(r lease.Request) *modelSession {
+	return cmp.Or(m.sessions[r.Session+fmt.Sprint(r.Selector)], m.sessions[r.Session])
+}
+
+// ownSession returns the session of a name and a selector, which begins as a copy of the first one.
+func (m *model) ownSession(r lease.Request) *modelSession {
+	s, selector := m.session(r), fmt.Sprint(r.Selector)
+	if s == nil {
+		s = &modelSession{id: r.Session, selector: selector}
+	} else if s.selector != selector {
+		s = new(*s)
+		s.id, s.selector = r.Session+selector, selector
+	}
+	m.sessions[s.id] = s
+	return s
+}
+
 // moved reports whether a session has another proxy than it is about to get.
 func (m *model) moved(r lease.Request, p *modelProxy) bool {
-	s := m.sessions[r.Session]
+	s := m.session(r)
 	return s != nil && (s.key != p.Key || s.incarnation != p.Incarnation)
 }
 
@@ -248,11 +267,7 @@ func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, n
 		}
 	}
 	if r.Session != "" {
-		s := m.sessions[r.Session]
-		if s == nil {
-			s = new(modelSession)
-			m.sessions[r.Session] = s
-		}
+		s := m.ownSession(r)
 		if s.last = now; !detour {
 			s.key, s.incarnation = proxies[0].Key, proxies[0].Incarnation
 		}
@@ -323,7 +338,7 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 			return cmp.Or(of.target, target) == target && (c.trial == l.ID || c.opened && (of.key == exit || of.key == private))
 		})
 		if live && l.detour && l.ended.IsZero() {
-			*l.session, l.detour = modelSession{l.key, l.incarnation, now, l.session.left}, false
+			l.session.key, l.session.incarnation, l.session.last, l.detour = l.key, l.incarnation, now, false
 		}
 	case lease.Banned, lease.RateLimited:
 		if live && p.FormerExit != p.Exit && p.FormerExit != p.PresumedExit {
@@ -628,7 +643,7 @@ func (w *walker) renew() {
 		if l.Draining = w.model.unneeded(l, now); l.Draining {
 			w.seen["fallback drained"]++
 		}
-		if s := l.session; s != nil && w.model.sessions[l.request.Session] == s {
+		if s := l.session; s != nil && w.model.sessions[s.id] == s {
 			s.last = now
 		}
 		if diff := gocmp.Diff(w.model.shown(l.Lease), got, withoutPacing()); diff != "" {

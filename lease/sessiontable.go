@@ -1,0 +1,243 @@
+package lease
+
+import (
+	"container/list"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+const (
+	// maxUnused bounds the sessions without a lease: the regular ones, and separately the others. A crawler that uses a new name for
+	// each page thus displaces no regular session.
+	maxUnused = 1 << 16
+	// longUse exceeds the minute for which a gateway keeps the lease of a session after one page.
+	longUse = 2 * time.Minute
+	// selectorMark separates name and selector in the ID of a session.
+	selectorMark = "\x1f"
+)
+
+// sessionTable holds the sessions. A name has one for each selector. The first has the name as its ID, under which earlier releases
+// log and find it. Further ones begin on its proxy, if that matches.
+type sessionTable struct {
+	byID    map[string]*session
+	unused  struct{ regular, other list.List } // the longest unused first
+	expiry  timeline.Timeline[*session]
+	rests   timeline.Timeline[*exitRest]
+	ttl     time.Duration // after a grant or renewal; the maximum for leases, so that a session outlasts them
+	touched *touched
+	log     *logBuffer
+}
+
+// selectorDigest returns a short text for a selector, which is empty if that is.
+func selectorDigest(selector map[string]string) string {
+	if len(selector) == 0 {
+		return ""
+	}
+	var all [8]byte
+	for key, value := range selector {
+		one := sha256.Sum256([]byte(key + selectorMark + value))
+		subtle.XORBytes(all[:], all[:], one[:])
+	}
+	return hex.EncodeToString(all[:])
+}
+
+// find returns the session of a request, or else the first one of its name, or nil. own reports the former.
+func (t *sessionTable) find(r *Request) (s *session, own bool) {
+	if r.Session == "" {
+		return nil, false
+	}
+	first, selector := t.byID[r.Session], selectorDigest(r.Selector)
+	if first != nil && first.selector == selector {
+		return first, true
+	}
+	if s := t.byID[r.Session+selectorMark+selector]; s != nil {
+		return s, true
+	}
+	return first, false
+}
+
+// of returns the session whose proxy a request should get, or nil.
+func (t *sessionTable) of(r *Request) *session {
+	s, _ := t.find(r)
+	return s
+}
+
+// ensure returns the session of a request that is about to get a lease, or nil if it names none. A new name has no proxy yet.
+func (t *sessionTable) ensure(r *Request) *session {
+	found, own := t.find(r)
+	if own || r.Session == "" {
+		return found
+	}
+	name := strings.Clone(r.Session) // it may be part of a longer text
+	s := &session{id: name, name: name, selector: selectorDigest(r.Selector)}
+	if found != nil {
+		s.id += selectorMark + s.selector
+		s.key, s.incarnation, s.left = found.key, found.incarnation, found.left
+		s.copyExits(found)
+	}
+	t.byID[s.id] = s
+	t.touched.session(name)
+	return s
+}
+
+// has reports whether a session, which may be nil, has not been forgotten.
+func (t *sessionTable) has(s *session) bool { return s != nil && t.byID[s.id] == s }
+
+// join binds a session to the proxy of a lease, and returns a copy of its previous state.
+func (t *sessionTable) join(s *session, h *held, now time.Time) *session {
+	previous := *s
+	t.move(s, h)
+	t.attach(s, h, now)
+	return &previous
+}
+
+// move gives a session the proxy of a lease.
+func (t *sessionTable) move(s *session, h *held) {
+	if s.key != h.granted.Key || s.incarnation != h.granted.Incarnation {
+		s.logged = time.Time{}
+		t.touched.session(s.name)
+	}
+	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
+}
+
+// attach makes a lease one of a session, without moving the session.
+func (t *sessionTable) attach(s *session, h *held, now time.Time) {
+	t.hold(s, h)
+	t.extend(s, h.transient, now)
+}
+
+func (t *sessionTable) hold(s *session, h *held) {
+	h.session = s
+	s.leases++
+	t.unlist(s)
+}
+
+// follow moves a session to the proxy of a lease that has succeeded, if that is an open detour. h may be nil.
+func (t *sessionTable) follow(h *held, now time.Time) {
+	if h == nil || !h.detour || !t.has(h.session) {
+		return
+	}
+	h.detour = false
+	t.move(h.session, h)
+	t.extend(h.session, h.transient, now)
+}
+
+// undoJoin restores the state of a session before a lease, unless a later lease has joined it.
+func (t *sessionTable) undoJoin(previous *session, id string) {
+	s := t.byID[previous.id]
+	switch {
+	case s == nil || s.last != id:
+	case previous.key == "":
+		t.remove(s)
+	default:
+		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
+		t.touched.session(s.name)
+		t.log.session(s)
+	}
+}
+
+// recall notes a request, whatever its answer, so that a session that waits for its proxy is not the next to be forgotten.
+func (t *sessionTable) recall(r *Request) {
+	if s, own := t.find(r); own {
+		t.unlist(s)
+		s.regular = true
+		t.listIfUnused(s)
+	}
+}
+
+// renew extends the session of a lease, if any.
+func (t *sessionTable) renew(h *held, now time.Time) {
+	if s := h.session; t.has(s) {
+		s.regular = s.regular || now.Sub(h.since) >= longUse
+		t.extend(s, h.transient, now)
+	}
+}
+
+// extend keeps a session for longer. For a transient lease it logs a later time, so that most renewals write nothing.
+func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
+	s.forget = now.Add(t.ttl)
+	t.expiry.Put(s)
+	switch {
+	case !transient:
+		s.logged = s.forget
+	case s.logged.Before(s.forget), s.regular != s.loggedRegular:
+		s.logged = s.forget.Add(t.ttl / 4)
+	default:
+		return
+	}
+	t.log.session(s)
+}
+
+// release notes the end of a lease.
+func (t *sessionTable) release(h *held) {
+	if s := h.session; t.has(s) {
+		s.leases--
+		t.listIfUnused(s)
+	}
+}
+
+func (t *sessionTable) listOf(s *session) *list.List {
+	if s.regular {
+		return &t.unused.regular
+	}
+	return &t.unused.other
+}
+
+// listIfUnused lists a session without leases, and makes room for it. The log of an earlier release may exceed the bound by far,
+// so the excess goes a little at a time.
+func (t *sessionTable) listIfUnused(s *session) {
+	if s.leases > 0 {
+		return
+	}
+	l := t.listOf(s)
+	s.unused = l.PushBack(s)
+	for range min(2, l.Len()-maxUnused) {
+		t.remove(l.Front().Value.(*session))
+	}
+}
+
+func (t *sessionTable) unlist(s *session) {
+	if s.unused != nil {
+		t.listOf(s).Remove(s.unused)
+		s.unused = nil
+	}
+}
+
+func (t *sessionTable) expire(now time.Time) {
+	t.endRests(now)
+	for s := range t.expiry.Until(now) {
+		t.remove(s)
+	}
+}
+
+func (t *sessionTable) remove(s *session) {
+	t.unlist(s)
+	t.expiry.Drop(s)
+	t.dropRests(s)
+	delete(t.byID, s.id)
+	t.touched.session(s.name)
+	t.log.add(Record{Session: s.id, Gone: true})
+}
+
+// restore loads a session. Call ready after the last.
+func (t *sessionTable) restore(r Record, now time.Time) {
+	s := &session{
+		id: r.Session, name: strings.TrimSuffix(r.Session, selectorMark+r.Target), selector: r.Target, key: r.Key, incarnation: r.Incarnation,
+		forget: onThisClock(r.Until, now, t.ttl), regular: r.Steps > 0,
+	}
+	t.byID[s.id] = s
+	t.expiry.Put(s)
+}
+
+// ready lists the restored sessions in the order of their last use.
+func (t *sessionTable) ready() {
+	for _, s := range slices.SortedFunc(slices.Values(t.expiry.Items()), func(a, b *session) int { return a.forget.Compare(b.forget) }) {
+		s.unused = t.listOf(s).PushBack(s)
+	}
+}
