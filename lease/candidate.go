@@ -11,8 +11,11 @@ type Candidate struct {
 	Key string
 	// Incarnation distinguishes successive instances with the same key. A new one deletes the cooldowns that belong to no exit, and
 	// leases on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the
-	// same address.
+	// same address, unless the proxy is Disposable.
 	Incarnation string
+	// Disposable marks a proxy whose instance is gone once it has another Incarnation, as a machine is. The leases and intervals of
+	// earlier instances then do not hold back the new one. Defaults to false.
+	Disposable bool
 	// Endpoint is copied into each lease, with its Attributes replaced by those below.
 	Endpoint Endpoint
 	// Attributes are what selectors match.

@@ -69,13 +69,22 @@ func (e *expiry) drop(h *held) {
 	}
 }
 
+// all yields the open leases.
+func (e *expiry) all(yield func(*held) bool) {
+	for _, l := range e.lists {
+		for h := l.first; h != nil; h = h.next {
+			if !yield(h) {
+				return
+			}
+		}
+	}
+}
+
 // countBy returns the number of open leases for each value of a property.
 func (e *expiry) countBy(property func(*held) string) map[string]int {
 	counts := map[string]int{}
-	for _, l := range e.lists {
-		for h := l.first; h != nil; h = h.next {
-			counts[property(h)]++
-		}
+	for h := range e.all {
+		counts[property(h)]++
 	}
 	return counts
 }

@@ -128,7 +128,7 @@ func (m *Memory) usable(id string) (*held, error) {
 		return nil, m.stopped
 	case h == nil:
 		return nil, ErrUnknown
-	case m.members.ofLease(h.slot) == nil:
+	case m.members.ofLease(h.slot) != h.proxy:
 		return nil, ErrProxyGone
 	}
 	return h, nil

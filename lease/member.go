@@ -153,9 +153,12 @@ func (t memberTable) ensure(key string) *member {
 	return p
 }
 
+// has reports whether a member is in the table. That of disinherited leases is not.
+func (t memberTable) has(p *member) bool { return t[p.candidate.Key] == p }
+
 // forgetIfUnused deletes a removed proxy once nothing refers to it.
 func (t memberTable) forgetIfUnused(p *member) {
-	if p.open.Len() == 0 && p.exits[privateExit].exit == nil && len(p.usage) == 0 {
+	if t.has(p) && p.open.Len() == 0 && p.exits[privateExit].exit == nil && len(p.usage) == 0 {
 		delete(t, p.candidate.Key)
 	}
 }

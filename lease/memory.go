@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -138,6 +139,9 @@ func (m *Memory) Set(c Candidate) {
 		m.cooldowns.dropPrivate(p)
 		m.lags.forget(p)
 	}
+	if c.Disposable && (!p.known || p.candidate.Incarnation != c.Incarnation) {
+		m.disinherit(p, c.Incarnation, now)
+	}
 	m.failures.update(p, &c, now)
 	m.activity.update(p, &c)
 	p.candidate, p.known, p.closure = &c, true, m.closures.of(&c)
@@ -146,8 +150,32 @@ func (m *Memory) Set(c Candidate) {
 	m.touched.proxy(p)
 }
 
-// Remove removes a proxy. Its open leases cannot be renewed, but count towards MaxLeases if the key is set again before they
-// end. A proxy that is set again with the same incarnation keeps its leases and cooldowns. Those of its exit stay in any case.
+// disinherit frees a proxy of what its other incarnations have left. Their leases move to a member outside the table, so that their
+// holders still get ErrProxyGone and can report.
+func (m *Memory) disinherit(p *member, incarnation string, now time.Time) {
+	var gone *member
+	for _, h := range slices.Clone(p.open.Items()) {
+		if h.granted.Incarnation == incarnation {
+			continue
+		}
+		if gone == nil {
+			gone = &member{candidate: &Candidate{Key: p.candidate.Key}}
+		}
+		m.cooldowns.endTrial(h, now, false)
+		m.usage.uncount(h)
+		p.open.Drop(h)
+		h.proxy, h.usage = gone, nil
+		gone.open.Put(h)
+	}
+	if p.candidate.Incarnation != incarnation {
+		for _, u := range p.usage {
+			m.usage.endInterval(u)
+		}
+	}
+}
+
+// Remove removes a proxy. Its open leases cannot be renewed, but count as Candidate.Incarnation says if the key is set again before
+// they end. A proxy that is set again with the same incarnation keeps its leases and cooldowns. Those of its exit stay in any case.
 func (m *Memory) Remove(key string) {
 	m.mu.Lock()
 	defer m.unlock()

@@ -527,3 +527,52 @@ func crawlOnce(t *testing.T, s lease.Store, round int, lend func(string, int)) {
 		t.Error(err)
 	}
 }
+
+func TestNewMachineInheritsNothing(t *testing.T) {
+	for _, between := range []string{"nothing", "removal", "restart"} {
+		t.Run(between, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				config := lease.Config{Log: &ledger{}, Targets: []lease.Rule{{Name: "shop", MaxPerProxy: 1, Interval: time.Hour}}}
+				p := proxy("a", 2)
+				p.Disposable, p.Exit = true, "192.0.2.1"
+				m := newMemory(t, config, p)
+				c := crawler{t, m}
+				banned := c.gets(forNews, "a")
+				c.reports(banned, lease.Banned, "")
+				c.releases(banned)
+				time.Sleep(window)
+				trial, old := c.gets(forNews, "a"), c.gets(forShop, "a")
+				m.Remove(p.Key)
+				m.Set(p)
+				c.getsNone(anyProxy, lease.NoMatch{Considered: 1, AtCapacity: 1, RetryAfter: ttl}) // it is the same machine
+
+				switch between {
+				case "removal":
+					m.Remove(p.Key)
+				case "restart":
+					m = newMemory(t, config)
+					c.store = m
+				}
+				p.Incarnation = "second"
+				m.Set(p)
+				if m.Active(p.Key) != 0 || len(m.Counts()) != 0 {
+					t.Errorf("the new machine has %d leases, and the counts are %v", m.Active(p.Key), m.Counts())
+				}
+				fresh := c.gets(forShop, "a")
+				c.gets(forNews, "a")
+				_, err := m.Renew(t.Context(), old.ID, 0)
+				c.failsWith(lease.ErrProxyGone, err)
+				c.releases(old)
+				c.releases(trial)
+				c.getsNone(anyProxy, lease.NoMatch{Considered: 1, AtCapacity: 1, RetryAfter: ttl})
+				c.renews(fresh, 0)
+
+				m.Remove(p.Key)
+				time.Sleep(24 * time.Hour)
+				if n := m.Remembered(); n != 0 {
+					t.Errorf("the store remembers %d things", n)
+				}
+			})
+		})
+	}
+}

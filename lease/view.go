@@ -116,5 +116,11 @@ func (m *Memory) Counts() map[string]int {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
-	return m.expiry.countBy(func(h *held) string { return h.granted.Key })
+	counts := map[string]int{}
+	for h := range m.expiry.all {
+		if m.members.has(h.proxy) {
+			counts[h.granted.Key]++
+		}
+	}
+	return counts
 }

@@ -186,6 +186,7 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 	return lease.Candidate{
 		Key:         p.Key.String(),
 		Incarnation: p.Status.Instance.Incarnation,
+		Disposable:  p.Spec.Mode != proxy.External,
 		Endpoint:    endpoint(p, in),
 		Attributes:  p.Spec.Attributes,
 		Fallback:    p.Spec.Fallback,
