@@ -32,7 +32,7 @@ func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (c
 	r, err := g.router.Begin(request)
 	if err != nil {
 		if g.crowded.due() {
-			g.cfg.Logger.Warn("the gateway refuses new sessions: reuse their names, or start further gateways", "client", u.name(), "err", err)
+			g.cfg.Logger.Warn("the gateway refuses new sessions: close connections, or start further gateways", "client", u.name(), "err", err)
 		}
 		full := refusalOf(err)
 		full.cause = "session_limit"

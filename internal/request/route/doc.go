@@ -49,6 +49,7 @@
 //	comparing  the site answers through the detour              leased, on that proxy
 //	           the routes of the detour end without an answer   leased, as before
 //	any        a minute passes without a route                  forgotten here, but not by the store
+//	           the table is full, and it is the longest idle    the same
 //
 // To give up a lease is not to move: the store grants the same proxy again if it can. Routes keep the lease that they have.
 //

@@ -23,14 +23,12 @@ const (
 // sessionHost is a session, with its selector, and a destination.
 type sessionHost struct{ session, host string }
 
-func (r *Route) exitKey(a *attempt) sessionProxy { return sessionProxy{sessionKey(r.request), a.Proxy} }
-
 // tiedTo reports whether a site knows the session by the exit of an attempt, and that has not failed for several requests since.
 func (r *Route) tiedTo(a *attempt) bool {
 	if r.request.Session == "" {
 		return false
 	}
-	known, p := r.rt.exits.Get(r.exitKey(a)), &a.lease.Proxy
+	known, p := r.rt.exits.Get(r.keyOn(a)), &a.lease.Proxy
 	return known != nil && known.User.Equal(p.User) && known.Password.Equal(p.Password) && !r.doubts(a)
 }
 
@@ -38,7 +36,7 @@ func (r *Route) tiedTo(a *attempt) bool {
 func (r *Route) tie(a *attempt, host string) {
 	r.rt.reached.Set(host, time.Now(), settleMemory, always)
 	if p := &a.lease.Proxy; r.request.Session != "" {
-		r.rt.exits.Set(r.exitKey(a), &lease.Endpoint{User: p.User, Password: p.Password}, settleMemory, always)
+		r.rt.exits.Set(r.keyOn(a), &lease.Endpoint{User: p.User, Password: p.Password}, settleMemory, always)
 	}
 }
 

@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"errors"
 	"slices"
@@ -26,8 +27,9 @@ type Session struct {
 
 	starting atomic.Bool // that route waits for a pool to start
 
-	routes atomic.Int32 // changed by the table
-	expiry *time.Timer  // guarded by the table; runs while there are no routes
+	routes atomic.Int32  // changed by the table
+	expiry *time.Timer   // guarded by the table; runs while there are no routes
+	idle   *list.Element // likewise; in sessionTable.idle
 
 	mu sync.Mutex
 	tenure

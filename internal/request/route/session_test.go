@@ -308,3 +308,43 @@ func TestPaceRisesForClientThatReports(t *testing.T) {
 		}
 	}
 }
+
+func TestEachSelectorOfASessionKeepsItsProxyOverAPause(t *testing.T) {
+	in := func(country, session string) route.Request {
+		r := shop(session)
+		r.Selector = map[string]string{"country": country}
+		return r
+	}
+	eachFront(t, func(f *rig) {
+		for _, name := range []string{"de0", "de1", "us0", "us1", "us2"} {
+			f.site(name, status(http.StatusOK), func(c *lease.Candidate) { c.Attributes["country"] = name[:2] })
+		}
+		for range 3 {
+			f.equal("answers", []string{f.get(in("us", "s")), f.get(in("de", "s")), f.get(in("us", "t"))}, "[200 us0 200 de0 200 us1]")
+			advance(2 * time.Minute)
+		}
+	})
+}
+
+func TestIdleSessionsMakeRoomForNewNames(t *testing.T) {
+	const limit = 65_536
+	asGateway(t, func(f *rig) {
+		f.working("a", "b", "c")
+		f.equal("idle session", f.get(shop("idle")), "200 a")
+		tunnel := f.used(shop("busy"))
+		var open []*route.Route
+		for i := range limit - 1 {
+			open = append(open, f.begin(shop(fmt.Sprint(i))))
+		}
+		f.equal("leases", f.openLeases(), 1)
+		_, err := f.Begin(shop("one too many"))
+		f.equal("refused while all have connections", err != nil, true)
+
+		for _, way := range open {
+			way.Close()
+		}
+		f.equal("a new name", f.get(shop("new")), "200 c")
+		f.equal("the displaced session", f.get(shop("idle")), "200 a")
+		f.equal("the busy session", tunnel.get(), "200 b")
+	})
+}

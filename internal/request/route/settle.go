@@ -21,6 +21,9 @@ type (
 	clientTarget struct{ client, target string }
 )
 
+// keyOn identifies the session of a route on the proxy of an attempt.
+func (r *Route) keyOn(a *attempt) sessionProxy { return sessionProxy{sessionKey(r.request), a.Proxy} }
+
 func always[V any](V) bool { return true }
 
 // streak is a series of requests of a session that have not reached their site.
@@ -55,7 +58,7 @@ func (r *Route) settleTunnel(to string, opened bool) {
 
 // doubts reports whether an unanswered attempt completes a series of its session.
 func (r *Route) doubts(a *attempt) bool {
-	return r.request.Session != "" && r.rt.unanswered.Get(sessionProxy{r.request.Session, a.Proxy}).length >= maxUnanswered-1
+	return r.request.Session != "" && r.rt.unanswered.Get(r.keyOn(a)).length >= maxUnanswered-1
 }
 
 // countUnanswered counts a request that has not reached its host. After a whole series the next request begins another.
@@ -63,7 +66,7 @@ func (r *Route) countUnanswered(a *attempt, host string) {
 	if a.Rotating {
 		r.doubtExit(a, host)
 	}
-	key := sessionProxy{r.request.Session, a.Proxy}
+	key := r.keyOn(a)
 	s := r.rt.unanswered.Get(key)
 	if s.length == 0 {
 		s.began = time.Now()
@@ -88,7 +91,7 @@ func (r *Route) follow(host string) {
 	if r.request.Session == "" {
 		return
 	}
-	r.rt.unanswered.Take(sessionProxy{r.request.Session, a.Proxy})
+	r.rt.unanswered.Take(r.keyOn(a))
 	if a.lease.Fallback && !a.Evidence.Succeeded() { // it is worth its price only with a page, so the store decides anew
 		if r.session != nil {
 			r.session.giveUp(a.lease)
