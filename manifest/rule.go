@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,7 +12,8 @@ import (
 )
 
 // ParseRule reads a rule from one line: its name, and other fields of [Target] after commas, as in
-// "example.com,interval=200ms,maxPerProxy=2". The warning is set if clients with their default settings never match the name.
+// "example.com,interval=200ms,maxPerProxy=2". The warning is set if clients with their default settings never match the name,
+// or if a sign is unlikely to match as it is written.
 //
 // The values of blockedHeader, blockedRedirect and blockedText may have spaces, commas and equals signs. Such a value ends before
 // the next ",WORD=", unless it is in double quotes, with the escapes of Go.
@@ -32,8 +32,8 @@ func ParseRule(text string) (rule lease.Rule, warning string, err error) {
 		}
 		return rule, "", errors.New(message)
 	}
-	for _, w := range c.targetWarnings() {
-		warning = withoutPath.Replace(fmt.Sprint(w))
+	if all := errors.Join(c.targetWarnings()...); all != nil {
+		warning = withoutPath.Replace(all.Error())
 	}
 	return c.Rules()[0], warning, nil
 }
@@ -48,7 +48,7 @@ func ruleFields(line string) (map[string]any, error) {
 	for rest := "name=" + line; rest != ""; rest = strings.TrimPrefix(rest, ",") {
 		var name, value string
 		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
-		isText := slices.Contains([]string{"blockedHeader", "blockedRedirect", "blockedText"}, name)
+		isText := slices.Contains([]string{headerSign, redirectSign, textSign}, name)
 		value, rest = cutValue(rest, isText)
 		if value == "" || !isText && holdsFields(name, value) || fields[name] != nil {
 			return nil, errors.New("want NAME,FIELD=VALUE,... with each field once, such as example.com,interval=200ms")

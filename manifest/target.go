@@ -69,11 +69,15 @@ func (c *Configuration) validateTargets() (problems []error) {
 	return problems
 }
 
-// targetWarnings returns a warning for each rule that clients with their default settings never match.
+// targetWarnings returns a warning for each rule that clients with their default settings never match, and for each such sign.
 func (c *Configuration) targetWarnings() (warnings []error) {
+	mistakes := signMistakes()
 	for i, t := range c.Targets {
 		if err := nameWarning(t.Name); err != nil {
 			warnings = append(warnings, fmt.Errorf("targets[%d].name: %w", i, err))
+		}
+		for _, err := range t.signWarnings(mistakes) {
+			warnings = append(warnings, fmt.Errorf("targets[%d].%w", i, err))
 		}
 	}
 	return warnings

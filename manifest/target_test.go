@@ -138,3 +138,49 @@ func TestInvalidSigns(t *testing.T) {
 		}
 	}
 }
+
+func TestSignThatCannotMatch(t *testing.T) {
+	for field, signs := range map[string]map[string]string{
+		"blockedText": {
+			"Robot Check\n": "line break", "'Robot Check'": "quotes", "“Robot Check”": "quotes", "[captcha, robot]": "a list", "captcha|robot": "a list",
+			"Access.*denied": "regular expression", `Error \d+`: "regular expression", "(?i)captcha": "regular expression", "^Sorry": "regular expression",
+			"*captcha*": "pattern", "/access denied/": "pattern", "/captcha/i": "pattern",
+			"Attention Required! | Cloudflare": "", "Are you a robot?": "", `<div id="captcha">`: "", `"error":"blocked"`: "", "/cdn-cgi/": "",
+			"Just a moment...": "", "you've been blocked": "", "a || b": "", "[blocked]": "", "/* challenge */": "",
+		},
+		"blockedHeader": {
+			"X-Block-*": "a *", "X-Block: *": "a *", "X-A|X-B": "a list", "X-A: 1, X-B: 2": "a list", "'X-Block: yes'": "quotes", "X-Block: 'yes'": "quotes",
+			"403": "blockedStatus", "Transfer-Encoding: chunked": "removed", "Connection: close": "removed",
+			"X-Block": "", "Set-Cookie: bot=1; Secure": "", "Expires: Thu, 01 Jan 1970 00:00:00": "", `ETag: "blocked"`: "",
+		},
+		"blockedRedirect": {
+			"/captcha*": "a *", "/sorry/.*": "regular expression", "/captcha$": "regular expression", "/captcha, /login": "a list",
+			"//shop.test/captcha": "host", "/captcha ": "blank",
+			"/captcha": "", "/errors/validateCaptcha.html": "", "/a%20b": "",
+		},
+	} {
+		for sign, want := range signs {
+			set, err := loadTarget(t, fmt.Sprintf("name: a, %s: %q", field, sign))
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, ofLine, err := manifest.ParseRule(fmt.Sprintf("a,%s=%q", field, sign))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, said := range []string{strings.Trim(fmt.Sprint(set.Warnings), "[]"), ofLine} {
+				if (said != "") != (want != "") || said != "" && (!strings.Contains(said, want) || !strings.Contains(said, field)) {
+					t.Errorf("%s %q: got the warning %q, want one of %q", field, sign, said, want)
+				}
+			}
+		}
+	}
+}
+
+func TestListOfSignsIsRefused(t *testing.T) {
+	for _, field := range []string{"blockedStatus", "blockedHeader", "blockedRedirect", "blockedText"} {
+		if _, err := loadTarget(t, "name: a, "+field+": [a, b]"); !strings.Contains(fmt.Sprint(err), field) || !strings.Contains(fmt.Sprint(err), "not a list") {
+			t.Errorf("%s: got %v", field, err)
+		}
+	}
+}
