@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+const ownYAML = "a YAML document: name it with -f"
+
+var errYAMLList = errors.New("is a list in YAML: write one proxy on each line, without a dash, or export the list as CSV or JSON")
+
 // Foreign returns an error that names the kind of a file if it begins like something other than a list.
 func Foreign(data []byte) error {
 	head := trim(string(data[:min(len(data), 512)]))
@@ -16,11 +20,29 @@ func Foreign(data []byte) error {
 		{`{\rtf`, "an RTF document: save it as plain text"},
 		{"<?xml", "an XML document: export the list as text, CSV or JSON"},
 		{"<", "an HTML page, such as a login or an error: download the raw list"},
-		{"apiVersion:", "a YAML document: name it with -f"},
+		{"apiVersion:", ownYAML},
 	} {
 		if strings.HasPrefix(head, kind[0]) {
 			return errors.New("is " + kind[1])
 		}
 	}
 	return nil
+}
+
+// refuseYAML returns an error if a text consists of the keys and items of YAML. Some of its lines could pass for proxies, with a dash
+// or a key as a part of the login.
+func refuseYAML(text string) error {
+	var problem error
+	for line := range strings.Lines(text) {
+		switch line = trim(line); {
+		case isComment(line), line == "---", line == "...":
+		case strings.HasPrefix(line, "apiVersion:"):
+			return errors.New("is " + ownYAML)
+		case line == "-", strings.HasPrefix(line, "- "):
+			problem = errYAMLList
+		case !strings.Contains(line, ": ") && !strings.HasSuffix(line, ":"):
+			return nil
+		}
+	}
+	return problem
 }

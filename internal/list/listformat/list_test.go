@@ -302,3 +302,20 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) { describe(t, text) })
 }
+
+func TestYAMLIsRefusedByName(t *testing.T) {
+	for text, want := range map[string]string{
+		"- 192.0.2.1:80\n- http://u:sesame@192.0.2.2:80\n":                                "list in YAML",
+		"# export\r\n---\r\n- host: h\r\n  port: 80\r\n  url: http://u:sesame@h:80\r\n":   "list in YAML",
+		"port: 7890\nproxies:\n  - {name: a, server: h, port: 80, password: sesame}\n...": "list in YAML",
+		"# my fleet\n---\nkind: Proxy\napiVersion: v1\n":                                  "name it with -f",
+	} {
+		_, err := (&Scanner{}).Scan([]byte(text))
+		if said := fmt.Sprint(err); !strings.Contains(said, want) || strings.Contains(said, "sesame") {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+	if got := describe(t, "Proxies:\n- bought in May\na:1\n"); !strings.HasSuffix(got, "http a 1 /") {
+		t.Errorf("a list with notes is %q", got)
+	}
+}

@@ -92,6 +92,9 @@ func (s *Scanner) Scan(data []byte) (Summary, error) {
 }
 
 func (s *scan) readLines() error {
+	if err := refuseYAML(s.Text); err != nil {
+		return err
+	}
 	var l Line
 	for l.text = range strings.SplitSeq(s.Text, "\n") {
 		if l.Number++; isComment(l.text) {
