@@ -16,6 +16,8 @@ import (
 //	down   do not fall                  the next step down
 //	down   fall                         the members return
 //
+// The first step is up, unless members that were bought for a queue of requests have brought no pages. These go in one step down.
+//
 // The controller keeps this in memory. A new leader begins with the members that it finds.
 const (
 	// minGain is the factor by which pages must rise to be more than chance.
@@ -76,6 +78,7 @@ func (p *pacer) judge(r reading, b bounds) {
 	default:
 		p.judgeCut(r, b)
 	}
+	p.meter.glimpse = reading{}
 }
 
 // relax keeps the members that the pages need, now that clients no longer wait.
@@ -100,11 +103,24 @@ func (p *pacer) plan(r reading, b bounds) {
 	}
 	p.size, p.perAddress = r.members, cmp.Or(p.perAddress, r.perAddress())
 	switch {
+	case p.takeBack(r, b):
 	case r.perAddress() < p.perAddress/2 && p.stepDown(r, r.members, b): // the target has changed its limit
 	case r.at.Before(p.resume), p.stepUp(p.best, b, 2):
 	case !p.proven && p.size != p.needed: // there is no room to find out by growing
 		p.stepDown(r, r.members, b)
 	}
+}
+
+// takeBack steps down to the members of the glimpse if twice as many get no more pages, and reports whether it did. Doubling them
+// once more would cost most where a reading takes longest.
+func (p *pacer) takeBack(r reading, b bounds) bool {
+	few := p.meter.glimpse
+	useless := r.members >= 2*few.members && r.addresses() >= 2*few.addresses() && r.total() < minGain*few.total()
+	if !useless || !p.stepDown(r, 2*few.members, b) {
+		return false
+	}
+	p.giveUp(few, r)
+	return true
 }
 
 // stepUp multiplies the addresses, and reports whether there is room. It leaves no remainder that is too small to be judged.
@@ -141,10 +157,18 @@ func (p *pacer) judgeGrowth(r reading, b bounds) {
 		p.pause = 0
 		return
 	}
-	p.pause = min(max(2*p.pause, firstPause), lastPause)
-	p.resume, p.cut, p.owed = r.at.Add(p.pause), true, &r
+	p.giveUp(from, r)
 	if (large || !p.proven) && p.size != p.needed {
 		p.doubt(from, r, b)
+	}
+}
+
+// giveUp begins the pause after a growth that has not paid. The members that stay should get the pages of the better reading: the
+// refusals that new members cause may have slowed all addresses.
+func (p *pacer) giveUp(from, r reading) {
+	p.pause = min(max(2*p.pause, firstPause), lastPause)
+	if p.resume, p.cut, p.owed = r.at.Add(p.pause), true, &r; from.total() > r.total() {
+		p.owed = &from
 	}
 }
 

@@ -204,6 +204,16 @@ func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
 	})
 }
 
+// The queue at the start buys eight members, and each reading of so many takes minutes.
+func TestPoolGivesBackWhatAQueueHasBoughtForASlowSite(t *testing.T) {
+	testenv.Simulation(t)
+	s := scene{shop: &shop{all: 0.7, burst: 1.4, latency: time.Second}, places: 16, clients: 57, boot: 35 * time.Second}
+	s.run(t, growsOnPace(16), gateway, 8, func(w *world, _ func()) {
+		members, _ := w.means(s.shop)
+		w.atMost("mean members", members, 3)
+	})
+}
+
 func TestPoolStopsAtTheCommonLimit(t *testing.T) {
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
 		enough := 3 + r.IntN(s.places-2)

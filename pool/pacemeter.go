@@ -77,6 +77,9 @@ type paceMeter struct {
 	window   window
 	previous window // of the same reading
 	windows  int    // that the reading has had
+
+	booting window  // the starved samples in a row while members are on their way
+	glimpse reading // of the last such window; too short for a step up, but a sign that those members bring nothing
 }
 
 // window is a series of samples.
@@ -90,6 +93,7 @@ type window struct {
 // add takes a sample, and reports whether it completes a reading.
 func (m *paceMeter) add(s paceSample) (_ reading, done bool) {
 	m.press(s)
+	m.watchBoot(s)
 	w := &m.window
 	resized := 8*max(s.members-w.first.members, w.first.members-s.members) > w.first.members
 	if w.pages == nil || resized || m.limited && 8*s.coming > s.members {
@@ -124,13 +128,34 @@ func (m *paceMeter) press(s paceSample) {
 	m.limited = m.pressure >= limitedAfter || m.limited && m.pressure > 0
 }
 
-// begin begins a window, after some others of the same reading.
-func (m *paceMeter) begin(s paceSample, windows int) {
-	m.window, m.windows = window{first: s, last: s, pages: map[string]float64{}, waiting: map[string]int{}}, windows
+// watchBoot measures the members that are Ready first. A queue of requests may have bought the others before any pace was known.
+func (m *paceMeter) watchBoot(s paceSample) {
+	switch w := &m.booting; {
+	case s.coming == 0, !s.starved():
+		*w = window{}
+	case w.pages == nil, s.members != w.first.members:
+		*w = newWindow(s)
+	default:
+		if w.add(s); w.length() >= minWindow && sum(w.pages) >= pagesPerAddress*float64(s.members+s.others) {
+			m.glimpse = m.read(s, true, *w)
+		}
+	}
 }
+
+func newWindow(s paceSample) window {
+	return window{first: s, last: s, pages: map[string]float64{}, waiting: map[string]int{}}
+}
+
+// begin begins a window, after some others of the same reading.
+func (m *paceMeter) begin(s paceSample, windows int) { m.window, m.windows = newWindow(s), windows }
 
 // end returns the reading of some windows, and begins the next.
 func (m *paceMeter) end(s paceSample, starved bool, windows ...window) reading {
+	m.begin(s, 0)
+	return m.read(s, starved, windows...)
+}
+
+func (m *paceMeter) read(s paceSample, starved bool, windows ...window) reading {
 	r := reading{at: s.at, members: s.members, others: m.others, starved: starved, rates: map[string]float64{}, waiting: map[string]int{}}
 	length := s.at.Sub(windows[0].first.at).Seconds()
 	for _, w := range windows {
@@ -141,7 +166,6 @@ func (m *paceMeter) end(s paceSample, starved bool, windows ...window) reading {
 			r.waiting[target] += n
 		}
 	}
-	m.begin(s, 0)
 	return r
 }
 
