@@ -2,6 +2,7 @@ package lease_test
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -160,5 +161,37 @@ func TestRegularSessionsAreBoundedToo(t *testing.T) {
 		if got := c.visit("old0") + c.visit("old1101") + c.visit("old1100"); got != "aab" {
 			t.Errorf("the one that was used, the oldest that is kept and the one before it have the proxies %s, want aab", got)
 		}
+	})
+}
+
+func TestMillionNamesStayWithinTheBound(t *testing.T) {
+	testenv.Simulation(t)
+	const names, reportable, most = 1_000_000, 262_144, 80 << 20 // the ended leases take most of that
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		before, m := heap(), newMemory(t, lease.Config{}, proxy("a", 1))
+		var forgotten, oldest string
+		for i := range names {
+			g, err := m.Acquire(t.Context(), lease.Request{Session: fmt.Sprintf("%036d", i), Transient: true})
+			if err != nil || m.Release(t.Context(), g.Leases[0].ID) != nil {
+				t.Fatalf("name %d is not served: %v", i, err)
+			}
+			if i <= names-reportable {
+				forgotten, oldest = oldest, g.Leases[0].ID
+			}
+		}
+		if used := heap() - before; used > most {
+			t.Errorf("the store takes %d MiB", used>>20)
+		} else {
+			t.Logf("%d MiB", used>>20)
+		}
+		c := crawler{t, m}
+		c.reports(lease.Lease{ID: oldest}, lease.OK, "")
+		c.failsWith(lease.ErrUnknown, m.Report(t.Context(), forgotten, lease.Report{Outcome: lease.OK}))
 	})
 }

@@ -498,3 +498,13 @@ func TestFeedNotesEditsThatAreNotAppliedAndFailures(t *testing.T) {
 		}
 	})
 }
+
+// A new login of an External proxy reaches the same machine, on which the earlier leases still take their places.
+func TestOnlyManagedProxiesAreDisposable(t *testing.T) {
+	for mode, want := range map[proxy.Mode]bool{proxy.Managed: true, proxy.External: false} {
+		p := &proxy.Proxy{Spec: proxy.Spec{Mode: mode, Endpoint: &proxy.Endpoint{}}}
+		if got := candidate(p, proxy.Inputs{}, true).Disposable; got != want {
+			t.Errorf("%s: Disposable is %t", mode, got)
+		}
+	}
+}

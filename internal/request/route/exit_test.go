@@ -207,6 +207,20 @@ func TestCookiesStayAtTheirExitUntilTheThirdFailure(t *testing.T) {
 	})
 }
 
+func TestPagesInOneCountryHideNoDeadExitInAnother(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		v := f.vendor(status(200), func(c *lease.Candidate) { c.Endpoint.Password = secret.New("{country}") })
+		us, de := shop("s"), shop("s")
+		us.Selector, de.Selector = map[string]string{"country": "us"}, map[string]string{"country": "de"}
+		f.get(us)
+		v.kill("s:us", status(502))
+		for i, want := range []string{"502 a", "502 a", "200 a"} {
+			f.equal("answer", f.send(us, http.MethodGet, fmt.Sprint("/", i), "Cookie: cart=1"), want)
+			f.equal("answer in the other country", f.get(de), "200 a")
+		}
+	})
+}
+
 func TestSessionWaitsOutRateLimitAtItsExit(t *testing.T) {
 	for retryAfter, want := range map[string]time.Duration{"": 2 * time.Second, "20": 20 * time.Second, "600": 0} {
 		eachFront(t, func(f *rig) {

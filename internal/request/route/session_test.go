@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -346,5 +347,27 @@ func TestIdleSessionsMakeRoomForNewNames(t *testing.T) {
 		f.equal("a new name", f.get(shop("new")), "200 c")
 		f.equal("the displaced session", f.get(shop("idle")), "200 a")
 		f.equal("the busy session", tunnel.get(), "200 b")
+	})
+}
+
+func TestReportedFailureGivesNewConnectionsAnotherLease(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		tunnel := f.used(shop("s"))
+		f.report("s", lease.Failed)
+		f.equal("new tunnel", f.tunnelOnce(shop("s")), "200 b")
+		f.equal("old tunnel", tunnel.get(), "200 a")
+	})
+}
+
+func TestAnotherProcessGetsTheProxyOfASession(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		f.used(shop("s"))
+		g, err := f.store.Acquire(f.Context(), lease.Request{Session: "s", Target: "shop.test", Spread: true})
+		testenv.Check(f, err)
+		f.equal("proxy", g.Leases[0].Proxy.Name, "a")
+		f.equal("leases", f.openLeases(), 2)
+		testenv.Check(f, f.store.Release(f.Context(), g.Leases[0].ID))
 	})
 }
