@@ -35,7 +35,7 @@ func TestCrowd(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range crawlers {
 			all.Go(func() {
-				c := &crowdCrawler{crowd: w, Rand: rand.New(rand.NewPCG(5, uint64(i))), session: fmt.Sprint("session ", i)}
+				c := &crowdCrawler{crowd: w, Rand: rand.New(rand.NewPCG(5, uint64(i))), session: fmt.Sprint("session ", i), visits: map[string]*sessionVisit{}}
 				for range steps {
 					if c.step(); t.Failed() {
 						break
@@ -117,8 +117,13 @@ type crowdCrawler struct {
 	*rand.Rand
 	mine    []lease.Lease
 	session string
-	proxy   string // that the session has
-	last    time.Time
+	visits  map[string]*sessionVisit // the last one of its session, by selector
+	first   *sessionVisit            // under the first selector, from which further ones begin
+}
+
+type sessionVisit struct {
+	proxy string
+	at    time.Time
 }
 
 // seen is what was certain when a request began.
@@ -272,11 +277,18 @@ func (c *crowdCrawler) granted(r lease.Request, g lease.Grant, before seen) {
 	}
 	c.mine = append(c.mine, g.Leases...)
 	if r.Session != "" {
-		first := g.Leases[0].Proxy.Name
-		if moved := c.proxy != "" && c.proxy != first; moved != g.Moved && now.Sub(c.last) < time.Hour {
-			c.Errorf("moved is %v, from %s to %s", g.Moved, c.proxy, first)
+		first, selector := g.Leases[0].Proxy.Name, fmt.Sprint(r.Selector)
+		last := c.visits[selector]
+		if last == nil {
+			if last = new(sessionVisit); c.first == nil {
+				c.first = last
+			}
+			*last, c.visits[selector] = *c.first, last
 		}
-		c.proxy, c.last = first, now
+		if moved := last.proxy != "" && last.proxy != first; moved != g.Moved && now.Sub(last.at) < time.Hour {
+			c.Errorf("moved is %v, from %s to %s", g.Moved, last.proxy, first)
+		}
+		*last = sessionVisit{first, now}
 	}
 }
 

@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -177,7 +178,9 @@ type linear struct {
 	proxies map[string]lease.Candidate
 	leases  map[string]linearLease
 	cooling map[pair]bool
-	session string // the key of its proxy
+
+	sessions map[string]string // the key of its proxy, by selector
+	first    string            // the selector from whose proxy further ones begin
 }
 
 type linearLease struct {
@@ -279,10 +282,13 @@ func (s *linear) acquired(r lease.Request, a reply) bool {
 	}
 	first := "default/" + a.grant.Leases[0].Proxy.Name
 	if r.Session != "" {
-		if free[s.session] && first != s.session || a.grant.Moved != (s.session != "" && first != s.session) {
+		selector := fmt.Sprint(r.Selector)
+		s.first = cmp.Or(s.first, selector)
+		own := cmp.Or(s.sessions[selector], s.sessions[s.first])
+		if free[own] && first != own || a.grant.Moved != (own != "" && first != own) {
 			return false
 		}
-		s.session = first
+		s.sessions = with(s.sessions, selector, first)
 	}
 	for _, l := range a.grant.Leases {
 		key := "default/" + l.Proxy.Name

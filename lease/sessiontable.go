@@ -133,7 +133,7 @@ func (t *sessionTable) undoJoin(previous *session, id string) {
 	s := t.byID[previous.id]
 	switch {
 	case s == nil || s.last != id:
-	case previous.key == "":
+	case previous.forget.IsZero(): // the lease has created it
 		t.remove(s)
 	default:
 		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
