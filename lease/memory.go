@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,9 @@ import (
 // an index, which each change of a proxy in it must update. The memory for these indexes is bounded; beyond the bound, requests
 // take longer. A proxy that comes free may be offered to one waiting request of each selector and target. A change of a
 // cooldown updates each proxy with that exit.
+//
+// It forgets a session Config.MaxTTL after its last grant or renewal. Of the sessions without an open lease it keeps the latest 65,536
+// that were asked for again or have renewed a lease for two minutes, and the latest 65,536 others.
 type Memory struct {
 	config    Config
 	spread    *order // for Request.Spread; nil if the configuration names a policy
@@ -96,7 +100,7 @@ func NewMemory(c Config) (*Memory, error) {
 		log:       logBuffer{log: c.Log},
 	}
 	m.rules = m.newRuleSet(c.Targets)
-	m.sessions = sessionTable{byName: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
+	m.sessions = sessionTable{byID: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
@@ -136,6 +140,9 @@ func (m *Memory) Set(c Candidate) {
 		m.cooldowns.dropPrivate(p)
 		m.lags.forget(p)
 	}
+	if c.Disposable && (!p.known || p.candidate.Incarnation != c.Incarnation) {
+		m.disinherit(p, c.Incarnation, now)
+	}
 	m.failures.update(p, &c, now)
 	m.updateStale(p, &c)
 	p.candidate, p.known = &c, true
@@ -145,8 +152,32 @@ func (m *Memory) Set(c Candidate) {
 	m.touched.proxy(p)
 }
 
-// Remove removes a proxy. Its open leases cannot be renewed, but count towards MaxLeases if the key is set again before they
-// end. A proxy that is set again with the same incarnation keeps its leases and cooldowns. Those of its exit stay in any case.
+// disinherit frees a proxy of what its other incarnations have left. Their leases move to a member outside the table, so that their
+// holders still get ErrProxyGone and can report.
+func (m *Memory) disinherit(p *member, incarnation string, now time.Time) {
+	var gone *member
+	for _, h := range slices.Clone(p.open.Items()) {
+		if h.granted.Incarnation == incarnation {
+			continue
+		}
+		if gone == nil {
+			gone = &member{candidate: &Candidate{Key: p.candidate.Key}}
+		}
+		m.cooldowns.endTrial(h, now, false)
+		m.usage.uncount(h)
+		p.open.Drop(h)
+		h.proxy, h.usage = gone, nil
+		gone.open.Put(h)
+	}
+	if p.candidate.Incarnation != incarnation {
+		for _, u := range p.usage {
+			m.usage.endInterval(u)
+		}
+	}
+}
+
+// Remove removes a proxy. Its open leases cannot be renewed, but count as Candidate.Incarnation says if the key is set again before
+// they end. A proxy that is set again with the same incarnation keeps its leases and cooldowns. Those of its exit stay in any case.
 func (m *Memory) Remove(key string) {
 	m.mu.Lock()
 	defer m.unlock()

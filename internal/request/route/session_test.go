@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -307,4 +308,66 @@ func TestPaceRisesForClientThatReports(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestEachSelectorOfASessionKeepsItsProxyOverAPause(t *testing.T) {
+	in := func(country, session string) route.Request {
+		r := shop(session)
+		r.Selector = map[string]string{"country": country}
+		return r
+	}
+	eachFront(t, func(f *rig) {
+		for _, name := range []string{"de0", "de1", "us0", "us1", "us2"} {
+			f.site(name, status(http.StatusOK), func(c *lease.Candidate) { c.Attributes["country"] = name[:2] })
+		}
+		for range 3 {
+			f.equal("answers", []string{f.get(in("us", "s")), f.get(in("de", "s")), f.get(in("us", "t"))}, "[200 us0 200 de0 200 us1]")
+			advance(2 * time.Minute)
+		}
+	})
+}
+
+func TestIdleSessionsMakeRoomForNewNames(t *testing.T) {
+	const limit = 65_536
+	asGateway(t, func(f *rig) {
+		f.working("a", "b", "c")
+		f.equal("idle session", f.get(shop("idle")), "200 a")
+		tunnel := f.used(shop("busy"))
+		var open []*route.Route
+		for i := range limit - 1 {
+			open = append(open, f.begin(shop(fmt.Sprint(i))))
+		}
+		f.equal("leases", f.openLeases(), 1)
+		_, err := f.Begin(shop("one too many"))
+		f.equal("refused while all have connections", err != nil, true)
+
+		for _, way := range open {
+			way.Close()
+		}
+		f.equal("a new name", f.get(shop("new")), "200 c")
+		f.equal("the displaced session", f.get(shop("idle")), "200 a")
+		f.equal("the busy session", tunnel.get(), "200 b")
+	})
+}
+
+func TestReportedFailureGivesNewConnectionsAnotherLease(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		tunnel := f.used(shop("s"))
+		f.report("s", lease.Failed)
+		f.equal("new tunnel", f.tunnelOnce(shop("s")), "200 b")
+		f.equal("old tunnel", tunnel.get(), "200 a")
+	})
+}
+
+func TestAnotherProcessGetsTheProxyOfASession(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		f.working("a", "b")
+		f.used(shop("s"))
+		g, err := f.store.Acquire(f.Context(), lease.Request{Session: "s", Target: "shop.test", Spread: true})
+		testenv.Check(f, err)
+		f.equal("proxy", g.Leases[0].Proxy.Name, "a")
+		f.equal("leases", f.openLeases(), 2)
+		testenv.Check(f, f.store.Release(f.Context(), g.Leases[0].ID))
+	})
 }
