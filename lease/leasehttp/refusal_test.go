@@ -406,7 +406,7 @@ func TestClientIsHeldBackForRetryAfter(t *testing.T) {
 		const key = "X-Api-Key: 1"
 		s.mustCrawl(16, key)
 		s.refuse(reply(429, "Retry-After: 3600"), with(key))
-		s.crawl(3, key) // the first URLs may be the cause
+		s.crawl(4, key) // the first URLs may be the cause
 		before := s.requests.Load()
 		_, err := s.fetch("/", key)
 		if e, ok := errors.AsType[*leasehttp.Error](err); !ok || e.By != leasehttp.Fleet || s.requests.Load() != before {
