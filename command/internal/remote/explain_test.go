@@ -222,10 +222,12 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-func TestLeasesWithoutTargetHaveNoName(t *testing.T) {
+func TestRowsThatSumUpHaveNoName(t *testing.T) {
 	c := api(t)
-	c.Diagnoses = func() []traffic.Diagnosis { return []traffic.Diagnosis{{Target: "shop.test"}, {}} }
-	if got := calling(t, c, "get", "targets").stdout; !strings.Contains(got, "\n(none) ") {
+	c.Diagnoses = func() []traffic.Diagnosis {
+		return []traffic.Diagnosis{{Target: "shop.test"}, {}, {Target: traffic.Other}}
+	}
+	if got := calling(t, c, "get", "targets").stdout; !strings.Contains(got, "\n(none) ") || !strings.Contains(got, "\n(other) ") {
 		t.Errorf("the table: %q", got)
 	}
 	if got := calling(t, c, "get", "targets", "-o", "name").stdout; got != "shop.test\n" {

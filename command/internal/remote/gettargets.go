@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 func newGetTargets(c *connection) *cobra.Command {
@@ -29,7 +30,7 @@ proxy has under way.
 The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
 is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it. SIGNS are the
 marks of block pages in the rule. STATE and FINDING sum up the last minute; "explain target/NAME" has the evidence and
-the remedy. The row "(none)" is about the leases without a target; -o name leaves it out.`,
+the remedy. The row "(none)" is about the leases without a target. -o name leaves out "(none)" and "(other)".`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -64,9 +65,9 @@ func targetListing(list client.TargetList) listing {
 	return l
 }
 
-// targetName returns the name by which other commands know a target. The row of the leases without a target has none.
+// targetName returns the name by which other commands know a target. The rows that sum up others have none.
 func targetName(t client.TargetInfo) string {
-	if t.Name == "(none)" {
+	if t.Name == "(none)" || t.Name == traffic.Other {
 		return ""
 	}
 	return t.Name
