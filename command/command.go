@@ -10,8 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/trace"
@@ -54,17 +52,18 @@ type ClusterMode = clustermode.Mode
 type Tracing func(ctx context.Context, version string, log *slog.Logger) (spans trace.TracerProvider, shutdown func(context.Context) error, err error)
 
 // Main runs the program with the arguments of the process, and exits. The first interrupt or SIGTERM begins a clean shutdown;
-// the second ends the process at once. Unless GOGC or GOMEMLIMIT is set, Main lowers GOGC once the heap has 132 MiB of live data.
+// the second ends the process at once. A signal that has ended the COMMAND of "run" or "lease run" ends the process, too.
+// Unless GOGC or GOMEMLIMIT is set, Main lowers GOGC once the heap has 132 MiB of live data.
 func Main(p Program) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // restores the default action for the second signal
+	ctx := cli.NotifyContext()
 	go limitHeapGrowth(ctx)
-	os.Exit(p.Run(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	cli.Result(ctx, newRoot(p), os.Args[1:], os.Stdout, os.Stderr).Exit()
 }
 
 // Run runs the command that args name, until it is done or ctx ends. It returns the exit code: 0 for success, 1 for a failure,
 // and 2 for wrong flags or arguments. With "run -- COMMAND" it is the code of COMMAND, which gets the standard input and the signals of
-// the process, and SIGTERM if ctx ends without a signal.
+// the process, and SIGTERM if ctx ends without a signal. While COMMAND runs, the first process of a container reaps all its
+// children that have ended.
 func (p Program) Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return cli.Execute(ctx, newRoot(p), args, stdout, stderr)
 }

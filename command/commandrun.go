@@ -77,7 +77,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	}
 	if err != nil {
 		stopFleet()
-		return errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0]))
+		return cli.Interrupted(ctx, errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0])))
 	}
 	err = c.runCommand(ctx, bundle)
 	stopFleet()

@@ -21,8 +21,10 @@ import (
 const (
 	exitNotExecutable = 126
 	exitNotFound      = 127
-	exitSignaled      = 128 // plus the number of the signal
 )
+
+// ErrTerminate is a cause for the context of [RunBound]. It says that no signal has ended the context, so none is waited for.
+var ErrTerminate = errors.New("the command must end")
 
 // Find returns the error that [Run] would return for a program that cannot be started, so that a caller can fail early.
 func Find(program string) error {
@@ -33,11 +35,11 @@ func Find(program string) error {
 }
 
 // Run runs a command to its end, and passes on each signal that has not reached it anyway. It starts nothing if ctx has ended.
-// A [cli.ExitError] has the exit code as a shell would report it.
+// A [cli.ExitError] has the exit code as a shell would report it. The first process of a container reaps orphans meanwhile.
 func Run(ctx context.Context, cmd *exec.Cmd) error { return run(ctx, cmd, func(*relay) {}) }
 
 // RunBound is like [Run], for a command that must not outlive this process. If the process is killed, so are the command and its
-// descendants. If ctx ends for another reason than a signal, the command gets SIGTERM, and is killed after grace.
+// descendants. If ctx ends for another reason than a signal, they get SIGTERM, and are killed after grace.
 // In any case the file temp is removed at the end, unless the name is empty.
 func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration, temp string) error {
 	defer func() { _ = os.Remove(temp) }()
@@ -47,6 +49,7 @@ func RunBound(ctx context.Context, cmd *exec.Cmd, grace time.Duration, temp stri
 	defer guard.dismiss()
 	return run(ctx, cmd, func(r *relay) {
 		guard.watch(cmd.Process.Pid)
+		r.guard = guard
 		r.running.Go(func() { r.terminateAfter(ctx, grace) })
 	})
 }
@@ -63,7 +66,7 @@ func run(ctx context.Context, cmd *exec.Cmd, started func(*relay)) error {
 	r := &relay{witness: startWitness(), ended: make(chan struct{})}
 	defer func() { r.witness.dismiss() }()
 	if err := ctx.Err(); err != nil {
-		return err
+		return cli.Interrupted(ctx, err)
 	}
 	if err := cmd.Start(); err != nil {
 		return startError(err)
@@ -94,7 +97,7 @@ func exitError(err error) error {
 		return err
 	}
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return &cli.ExitError{Code: exitSignaled + int(status.Signal())}
+		return cli.Signaled(status.Signal())
 	}
 	return &cli.ExitError{Code: exit.ExitCode()}
 }

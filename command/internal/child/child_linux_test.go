@@ -164,8 +164,39 @@ func TestEndOfContextEndsTheChild(t *testing.T) {
 			output.Read(make([]byte, 1))
 			cancel()
 		}()
-		if err := RunBound(ctx, cmd, time.Second, ""); codeOf(err) != exitSignaled+int(want) {
+		if err := RunBound(ctx, cmd, time.Second, ""); codeOf(err) != cli.Signaled(want).Code {
 			t.Errorf("%q: got %v, want death by %v", script, err, want)
 		}
+	}
+}
+
+// A shell passes no signal on. Its descendants hold the pipe open for as long as they live.
+func TestTerminationReachesDescendants(t *testing.T) {
+	for name, c := range map[string]struct {
+		trap, want string
+		grace      time.Duration
+	}{
+		"by SIGTERM, once": {"echo term; left=2", "term\n", poll.Patience},
+		"by force":         {"", "", time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			output, input, err := os.Pipe()
+			testenv.Check(t, err)
+			defer output.Close()
+			output.SetDeadline(time.Now().Add(poll.Patience))
+			crawler := `left=-1; trap "$0" TERM; echo; while [ $left != 0 ]; do sleep 0.05; left=$((left-1)); done`
+			cmd := exec.Command("sh", "-c", `(sh -c "$0" "$1"; echo survived); echo survived`, crawler, c.trap)
+			cmd.Stdout = input
+			ctx, cancel := context.WithCancelCause(t.Context())
+			go func() {
+				output.Read(make([]byte, 1))
+				cancel(ErrTerminate)
+			}()
+			RunBound(ctx, cmd, c.grace, "")
+			input.Close()
+			if got, err := io.ReadAll(output); string(got) != c.want || err != nil {
+				t.Errorf("got %q, %v", got, err)
+			}
+		})
 	}
 }

@@ -2,6 +2,7 @@ package child
 
 import (
 	"context"
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -12,10 +13,14 @@ import (
 // signalLag is how long after the end of a context the signal that has ended it may be noticed.
 const signalLag = time.Second
 
+// reapInterval is how often the first process of a container reaps the orphans that it has inherited.
+const reapInterval = 250 * time.Millisecond
+
 // relay passes signals to a running child.
 type relay struct {
 	child       *os.Process
 	witness     *witness
+	guard       guard
 	running     sync.WaitGroup
 	ended       chan struct{} // closed when the child has ended
 	interrupted atomic.Bool   // a signal has asked the child to end
@@ -24,17 +29,26 @@ type relay struct {
 // forward passes signals on until the child has ended. None may reach it twice, because many crawlers take a second Ctrl-C as an
 // order to quit without saving.
 func (r *relay) forward(signals <-chan os.Signal) {
+	toGroup := map[os.Signal]bool{} // two signals may be noticed in another order than they were sent
+	var reaping <-chan time.Time    // in this loop, because it replaces the witness
+	if os.Getpid() == 1 {
+		reaping = time.Tick(reapInterval)
+	}
 	for {
 		select {
+		case <-reaping:
+			reapOrphans(r.child.Pid, r.witness.pid(), r.guard.pid())
 		case s := <-signals:
 			if s == os.Interrupt || s == syscall.SIGTERM {
 				r.interrupted.Store(true)
 			}
 			asked := r.witness
 			r.witness = startWitness()
-			if !asked.saw(s) || !inOwnGroup(r.child) {
+			toGroup[asked.seen(s)] = true
+			if !toGroup[s] || !inOwnGroup(r.child) {
 				_ = r.child.Signal(s) // it may have just ended
 			}
+			delete(toGroup, s)
 		case <-r.ended:
 			return
 		}
@@ -48,12 +62,12 @@ func (r *relay) terminateAfter(ctx context.Context, grace time.Duration) {
 		return
 	case <-ctx.Done():
 	}
-	if r.endsWithin(signalLag) || r.interrupted.Load() {
+	if !errors.Is(context.Cause(ctx), ErrTerminate) && r.endsWithin(signalLag) || r.interrupted.Load() {
 		return
 	}
-	if r.child.Signal(syscall.SIGTERM) != nil || !r.endsWithin(grace) {
-		_ = r.child.Kill()
-	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
+	defer cancel()
+	terminate(ctx, r.child)
 }
 
 func (r *relay) endsWithin(d time.Duration) bool {

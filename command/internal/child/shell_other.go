@@ -14,9 +14,10 @@ func inOwnGroup(*os.Process) bool { return true }
 // witness sees every signal: the console sends Ctrl-C to all of its processes.
 type witness struct{}
 
-func startWitness() *witness        { return nil }
-func (*witness) saw(os.Signal) bool { return true }
-func (*witness) dismiss()           {}
+func startWitness() *witness                { return nil }
+func (*witness) seen(s os.Signal) os.Signal { return s }
+func (*witness) dismiss()                   {}
+func (*witness) pid() int                   { return 0 }
 
 // guard does nothing here.
 type guard struct{}
@@ -24,3 +25,4 @@ type guard struct{}
 func startGuard(*exec.Cmd, string) guard { return guard{} }
 func (guard) watch(int)                  {}
 func (guard) dismiss()                   {}
+func (guard) pid() int                   { return 0 }

@@ -18,7 +18,7 @@ import (
 const shellPatience = 5 * time.Second
 
 func forwardedSignals() []os.Signal {
-	return []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2}
+	return []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM}
 }
 
 // inOwnGroup reports whether a process is in the process group of this one. Programs such as timeout leave it.
@@ -42,6 +42,14 @@ func startShell(script string, attributes *syscall.SysProcAttr, args ...string) 
 		return shell{}
 	}
 	return shell{cmd, input}
+}
+
+// pid returns the ID of the process, or 0.
+func (s shell) pid() int {
+	if s.cmd == nil {
+		return 0
+	}
+	return s.cmd.Process.Pid
 }
 
 func (s shell) send(line any) {
@@ -68,14 +76,16 @@ func startWitness() *witness { return &witness{startShell("ulimit -c 0; exec cat
 
 func (w *witness) dismiss() { w.end() }
 
-// saw ends the witness, and reports whether the process group has received a signal.
-func (w *witness) saw(s os.Signal) bool {
+// seen ends the witness after this process has received s. It returns the signal that the process group has received, or nil.
+func (w *witness) seen(s os.Signal) os.Signal {
 	if w.end(); w.cmd == nil {
-		_, err := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)
-		return err == nil && (s == unix.SIGINT || s == unix.SIGQUIT) // probably from the keyboard
+		if _, err := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP); err == nil && (s == unix.SIGINT || s == unix.SIGQUIT) {
+			return s // probably from the keyboard
+		}
+	} else if status, ok := w.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return status.Signal()
 	}
-	status, ok := w.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	return ok && status.Signaled() && status.Signal() == s
+	return nil
 }
 
 // guardScript reads the ID of a process, and kills it with its descendants unless a second line follows. It stops each one first,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"syscall"
 	"unicode"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,11 @@ const prefix = "proxyfleet: "
 
 // Execute runs the command that args name, prints its error, and returns the exit code.
 func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
+	return Result(ctx, root, args, stdout, stderr).Code
+}
+
+// Result is like [Execute], and returns how the process is to end.
+func Result(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) *ExitError {
 	parsed := false
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		parsed = true
@@ -37,21 +43,21 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return 0
+		return &ExitError{}
 	}
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		if exit.Err != nil {
 			PrintError(stderr, hideArguments(exit.Err, args))
 		}
-		return exit.Code
+		return exit
 	}
 	if _, ok := errors.AsType[*UsageError](err); ok || !parsed {
 		line := strings.Join(strings.Fields(misplaced.Hide(hideArguments(err, args).Error())), " ") // cobra's suggestions span several lines
 		PrintError(stderr, fmt.Errorf("%s (see '%s --help')", line, command.CommandPath()))
-		return ExitUsage
+		return &ExitError{Code: ExitUsage}
 	}
 	PrintError(stderr, hideArguments(err, args))
-	return ExitFailure
+	return &ExitError{Code: ExitFailure}
 }
 
 // PrintError prints an error, one line for each of its problems.
@@ -76,6 +82,8 @@ func Printable(text string) string {
 type ExitError struct {
 	Code int
 	Err  error
+	// Signal is the one that Code stands for, or 0.
+	Signal syscall.Signal
 }
 
 // Error names the exit code.

@@ -64,7 +64,7 @@ func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.
 	}
 	grant, err := acquire(cmd.Context(), fleet, r)
 	if err != nil {
-		return err
+		return cli.Interrupted(cmd.Context(), err)
 	}
 	l := grant.Leases[0]
 	uninterrupted := context.WithoutCancel(cmd.Context()) // the command may outlast a signal

@@ -227,7 +227,7 @@ var house = rules{
 			"the client commands know a server by its HTTP API only"},
 		{"./command/internal/check", "./internal/file/misplaced ./proxy ./proxylist ./health ./command/internal/cli github.com/spf13/... golang.org/x/term",
 			"it joins the parser and the probes, without a fleet"},
-		{"./command/internal/child", "./command/internal/cli ./internal/file/smallfile golang.org/x/sys/unix",
+		{"./command/internal/child", "./command/internal/cli ./internal/file/smallfile ./internal/pause golang.org/x/sys/unix",
 			"it runs a command for the server and for a client, so it knows neither"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
