@@ -27,6 +27,7 @@ need chromium chromium
 need chromedriver chromium-driver
 need curl curl
 need jq jq
+need tmux tmux
 need /usr/lib/python3/dist-packages/scrapy python3-scrapy
 need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
