@@ -2,10 +2,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"syscall"
 	"unicode"
@@ -39,6 +41,7 @@ func Result(ctx context.Context, root *cobra.Command, args []string, stdout, std
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
 	root.SetFlagErrorFunc(suggestFlags)
+	fitHelp(root)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
@@ -60,10 +63,13 @@ func Result(ctx context.Context, root *cobra.Command, args []string, stdout, std
 	return &ExitError{Code: ExitFailure}
 }
 
-// PrintError prints an error, one line for each of its problems.
+// PrintError prints an error, one line for each of its problems. At a terminal, long lines are broken between words.
 func PrintError(w io.Writer, err error) {
+	width := cmp.Or(Columns(w), math.MaxInt)
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintln(w, prefix+Printable(strings.TrimRight(line, "\n")))
+		line = Printable(strings.TrimRight(line, "\n"))
+		text := strings.TrimLeft(line, " ")
+		fmt.Fprintln(w, hang(prefix+line[:len(line)-len(text)], text, width))
 	}
 }
 

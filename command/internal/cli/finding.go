@@ -3,14 +3,17 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// PrintFinding prints a finding after an empty line.
+// PrintFinding prints a finding after an empty line, within [Width]. Its flag stays on one line, so that it can be copied.
 func PrintFinding(w io.Writer, f traffic.Finding) {
-	fmt.Fprintf(w, "\n%s\n  Evidence   %s\n  Remedy     %s\n", Printable(f.Cause), Printable(f.Evidence), Printable(f.Remedy))
+	const evidence, remedy = "  Evidence   ", "  Remedy     "
+	fmt.Fprintf(w, "\n%s\n%s\n%s\n", hang("", Printable(f.Cause), Width), hang(evidence, Printable(f.Evidence), Width), hang(remedy, Printable(f.Remedy), Width))
 	if f.Flag != "" {
-		fmt.Fprintf(w, "             %s\n", Printable(f.Flag))
+		indent := max(0, min(len(remedy), Width-length(f.Flag)))
+		fmt.Fprintln(w, strings.Repeat(" ", indent)+Printable(f.Flag))
 	}
 }
