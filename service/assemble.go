@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/provider"
@@ -92,6 +93,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic, map[string]bool{}}, m
 	c.Health.Prober = s.limits.Prober(c.Health.Prober)
 	c.Lease.Observer = &s.journal
+	s.journal.Labels = func(proxies ...string) []string { return label.In(context.Background(), s.cfg.Store, proxies...) }
 	c.API.Traffic.Watch(s.journal.Add)
 	var writers int
 	if c.StateFile != "" {

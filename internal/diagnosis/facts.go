@@ -87,6 +87,8 @@ type Proxy struct {
 	Until time.Time
 	// Served reports whether the site has answered through it before.
 	Served bool
+
+	label string // for people, if it differs from Name
 }
 
 // Series is the refusals and errors since the site has last accepted a request.

@@ -51,8 +51,23 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 		f.Healthy, f.Cooling, f.Rule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
+		j.label(f.Banned)
+		j.label(f.Unreached)
 	}
 	return all
+}
+
+// label sets the labels of the proxies that a sentence names.
+func (j *Journal) label(proxies []Proxy) {
+	var keys []string
+	for _, p := range proxies[:min(len(proxies), maxNamed)] {
+		keys = append(keys, p.Name)
+	}
+	if j.Labels != nil && len(keys) > 0 {
+		for i, label := range j.Labels(keys...) {
+			proxies[i].label = label
+		}
+	}
 }
 
 // outOfService returns a function that reports whether a proxy is missing from the healthy ones. It asks the store once for each.

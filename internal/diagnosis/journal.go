@@ -21,6 +21,9 @@ const (
 // Journal collects the recent past of the targets, in bounded memory. It is a [lease.Observer], and watches a [traffic.Ledger]. The
 // zero value is ready, and safe for concurrent use.
 type Journal struct {
+	// Labels returns the names by which people know some proxies, each given as namespace/name. Defaults to those names.
+	Labels func(proxies ...string) []string
+
 	mu      sync.Mutex
 	targets map[string]*list.Element
 	order   list.List // of *record, least recently used first

@@ -83,7 +83,7 @@ func enumerate(parts []string) string {
 func names(proxies []Proxy) string {
 	var parts []string
 	for _, p := range proxies[:min(len(proxies), maxNamed)] {
-		parts = append(parts, strings.TrimPrefix(p.Name, "default/"))
+		parts = append(parts, cmp.Or(p.label, strings.TrimPrefix(p.Name, "default/")))
 	}
 	if more := len(proxies) - len(parts); more > 0 {
 		parts = append(parts, fmt.Sprint(more, " more"))

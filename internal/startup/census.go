@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/text/causes"
+	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -41,7 +43,9 @@ func (c *Census) add(p *proxy.Proxy, message string, final bool) {
 	if final {
 		c.failed++
 	}
-	c.reasons.Add(p.Name, message)
+	if message != "" {
+		c.reasons.Add(cmp.Or(label.Address(p), p.Name), message)
+	}
 }
 
 // problem returns why a proxy does not work, if that is known, and reports whether waiting is unlikely to help.
