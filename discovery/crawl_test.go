@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -245,4 +246,37 @@ func TestLongTargetNameShiftsNothing(t *testing.T) {
 	b.looksWell("long-target")
 	b.holds(`document.querySelector('#targets').offsetTop === document.querySelector('#worst').offsetTop`)
 	b.holds(`document.querySelector('.target').offsetHeight < 30`)
+}
+
+func TestChartFitsTheCrawl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 1)
+		time.Sleep(3 * time.Hour)
+		began := time.Now()
+		for _, want := range []struct {
+			after time.Duration
+			axis  string
+		}{
+			{55 * time.Second, "1 min ago 30 s ago now"}, {3 * time.Minute, "4 min ago 2 min ago now"}, {9 * time.Minute, "10 min ago 5 min ago now"},
+			{20 * time.Minute, "30 min ago 15 min ago now"}, {2 * time.Hour, "1 h ago 30 min ago now"},
+		} {
+			for ; time.Since(began) < want.after; time.Sleep(time.Second) {
+				c.count(0, "shop.test", traffic.Counts{Requests: 1, Successes: 1})
+			}
+			c.says("/", want.axis)
+			if filled := len(regexp.MustCompile(`ago: [1-9]\d* answered`).FindAllString(c.page("/").Body.String(), -1)); filled < 20 {
+				t.Errorf("after %v, %d columns are filled", want.after, filled)
+			}
+		}
+	})
+}
+
+func TestListedProxiesAreShownByTheirAddress(t *testing.T) {
+	c := newCrawling(t, 2)
+	for i, p := range c.Proxies.(records).all {
+		p.Annotations, p.Spec.Endpoint = map[string]string{proxy.ListedAnnotation: "true"}, &proxy.Endpoint{Host: "gate.test", Port: 8001 + int32(i)}
+	}
+	c.ban(0, "shop.test")
+	c.says("/", "Requests gate.test:8001 Cooldown: shop.test", "gate.test:8002 Ready")
+	c.says("/proxies/"+c.keys[0], "default / gate.test:8001", "Name "+strings.TrimPrefix(c.keys[0], "default/"))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
+	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -61,6 +62,7 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 		Proxies: all, Show: show, Leasable: leasable, ShowPool: showPool, Active: a.active(), Cooldowns: a.Cooldowns, Targets: a.Targets,
 		Traffic: a.Traffic, Diagnoses: a.diagnoses(), Warnings: a.warnings(), Sources: a.sources(), Providers: a.Providers, Held: a.Held,
 		LeaderIsSilent: a.Leader != nil, NotReady: a.Ready(ctx),
+		Labels: func(proxies ...string) []string { return label.In(ctx, a.Proxies, proxies...) },
 	}
 	if store, ok := a.Leases.(coolingStore); ok {
 		f.Available, f.View = store.Availability(), store.View

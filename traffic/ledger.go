@@ -20,6 +20,9 @@ const (
 // period is the step by which recent counts are forgotten. They cover one or two of them.
 const period = 5 * time.Minute
 
+// Moment is the time that each element of [Summary.Moments] covers.
+const Moment = 2 * time.Second
+
 // Ledger is a [Sink] that sums up counts in memory. It has rows for up to 2,048 targets, 512 clients and 131,072 proxies. At a limit,
 // the less busy half moves into the row [Other]. It is safe for concurrent use.
 type Ledger struct {
@@ -31,6 +34,8 @@ type Ledger struct {
 	targets, clients, proxies table
 	minutes                   [60]Counts
 	minute                    int64 // of the last element, from since
+	moments                   [300]Counts
+	moment                    int64 // like minute
 	seen, seenBefore          map[string]bool
 	watcher                   func(Batch)
 }
@@ -50,9 +55,9 @@ func (l *Ledger) AddTraffic(_ context.Context, b Batch) error {
 	if b.ID != "" && l.repeated(b.ID) {
 		return nil
 	}
-	now, minute := l.advance(), &l.minutes[len(l.minutes)-1]
+	now, minute, moment := l.advance(), &l.minutes[len(l.minutes)-1], &l.moments[len(l.moments)-1]
 	for _, e := range b.Entries {
-		l.total, *minute = l.total.Plus(e.Counts), minute.Plus(e.Counts)
+		l.total, *minute, *moment = l.total.Plus(e.Counts), minute.Plus(e.Counts), moment.Plus(e.Counts)
 		l.targets.add(cmp.Or(e.Target, Other), e.Counts, now)
 		l.clients.add(cmp.Or(e.Client, "(unnamed)"), e.Counts, now)
 		if e.Proxy != "" {
@@ -86,15 +91,21 @@ func (l *Ledger) repeated(id string) bool {
 	return known
 }
 
-// advance moves the minutes on, and returns the current period.
+// advance moves the minutes and the moments on, and returns the current period.
 func (l *Ledger) advance() int64 {
 	age := time.Since(l.since)
-	if passed := int64(age/time.Minute) - l.minute; passed > 0 {
-		kept := copy(l.minutes[:], l.minutes[min(passed, int64(len(l.minutes))):])
-		clear(l.minutes[kept:])
-		l.minute += passed
-	}
+	shift(l.minutes[:], &l.minute, int64(age/time.Minute))
+	shift(l.moments[:], &l.moment, int64(age/Moment))
 	return int64(age / period)
+}
+
+// shift moves a series on, so that the number of its last element is now.
+func shift(series []Counts, last *int64, now int64) {
+	if passed := now - *last; passed > 0 {
+		kept := copy(series, series[min(passed, int64(len(series))):])
+		clear(series[kept:])
+		*last = now
+	}
 }
 
 // Summary is the state of a ledger, without its proxies.
@@ -106,6 +117,8 @@ type Summary struct {
 	ProbeBytes int64
 	// Minutes is the last hour, oldest first. Minutes count from Since, and the last one is incomplete.
 	Minutes [60]Counts
+	// Moments is like Minutes for the last ten minutes, in steps of [Moment].
+	Moments []Counts
 	// Targets and Clients are sorted by name.
 	Targets, Clients []Row
 }
@@ -117,7 +130,7 @@ func (l *Ledger) Summary() Summary {
 	now := l.advance()
 	return Summary{
 		Since: l.since, RecentSince: l.since.Add(time.Duration(max(now-1, 0)) * period), Total: l.total, ProbeBytes: l.probes.Load(),
-		Minutes: l.minutes, Targets: l.targets.list(now), Clients: l.clients.list(now),
+		Minutes: l.minutes, Moments: slices.Clone(l.moments[:]), Targets: l.targets.list(now), Clients: l.clients.list(now),
 	}
 }
 

@@ -49,11 +49,14 @@ func (f *Fleet) crawl() (c crawl) {
 		return c
 	}
 	if hour := sum(s.Minutes[:]); hour != (traffic.Counts{}) {
-		c.Chart, c.Figures = new(chartOf(s.Minutes[:])), figuresOf(hour)
+		c.Chart, c.Figures = new(chartOf(fitted(s))), figuresOf(hour)
 	}
 	targets := f.crawlTargets(s)
 	c.Window, c.Targets, c.MoreTargets = span(time.Since(s.RecentSince)), firstN(targets, crawlRows), max(0, len(targets)-crawlRows)
-	c.Worst = showEach(f.Traffic.Worst(crawlRows-1), f.worstProxy)
+	worst := f.Traffic.Worst(crawlRows - 1)
+	for i, name := range f.Labels(showEach(worst, func(r traffic.Row) string { return r.Name })...) {
+		c.Worst = append(c.Worst, f.worstProxy(worst[i], name))
+	}
 	return c
 }
 
@@ -151,10 +154,10 @@ func limitsOf(p lease.LearnedPace) (lines []string) {
 	return lines
 }
 
-func (f *Fleet) worstProxy(r traffic.Row) worstProxy {
+func (f *Fleet) worstProxy(r traffic.Row, label string) worstProxy {
 	namespace, name, _ := strings.Cut(r.Name, "/")
 	return worstProxy{
-		Name: strings.TrimPrefix(r.Name, "default/"), Href: "./proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name),
+		Name: label, Href: "./proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name),
 		Success: amount.Share(r.Recent.Successes, r.Recent.Attempts()), Attempts: grouped(r.Recent.Attempts()), Why: f.whyHeld(r.Name),
 	}
 }

@@ -61,6 +61,8 @@ type Fleet struct {
 	Proxies proxy.Listing
 	// Show converts a record as the API does, with the open leases of Active or of nil. Required.
 	Show func(p *proxy.Proxy, active map[string]int) wire.Proxy
+	// Labels returns the names by which people know some proxies, each given as namespace/name. Required.
+	Labels func(proxies ...string) []string
 	// Leasable reports whether a record allows leases. Required.
 	Leasable func(*proxy.Proxy) bool
 	// Active has the number of open leases by proxy. It is nil if only the leader has them.

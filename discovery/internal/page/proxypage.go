@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -71,9 +72,13 @@ func (r *Renderer) Proxy(w http.ResponseWriter, root string, record *proxy.Proxy
 	view := &proxyPage{frame: frame{Root: root, Refresh: 15}, Explained: explained}
 	p := e.Proxy
 	p.Phase = phaseOf(record)
-	view.Title = p.Name + ": " + p.Phase
-	view.Namespace, view.Proxy, view.Phase, view.Tone, view.Why = p.Namespace, p.Name, p.Phase, tone(p.Phase), whyOf(p)
+	name := cmp.Or(label.Address(record), p.Name)
+	view.Title = name + ": " + p.Phase
+	view.Namespace, view.Proxy, view.Phase, view.Tone, view.Why = p.Namespace, name, p.Phase, tone(p.Phase), whyOf(p)
 	view.Facts = factsOf(p, record.Status.Instance)
+	if name != p.Name { // commands take the name
+		view.Facts = slices.Insert(view.Facts, 0, fact{Name: "Name", Value: p.Name})
+	}
 	for _, c := range p.Conditions {
 		view.Conditions = append(view.Conditions, conditionRowOf(c))
 	}

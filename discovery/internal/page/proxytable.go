@@ -11,6 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/internal/text/amount"
+	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -29,8 +30,8 @@ type proxyTable struct {
 	Previous, Next string // links
 	// Namespace and Provider are set if all rows have the same, and then replace their column.
 	Namespace, Provider string
-	// Counted and Explained report whether any row has traffic, or a reason.
-	Counted, Explained bool
+	// Addressed, Counted and Explained report whether any row has a cell for its address, traffic, or a reason.
+	Addressed, Counted, Explained bool
 }
 
 // proxyRow is a proxy in the table.
@@ -39,6 +40,7 @@ type proxyRow struct {
 	Phase, Tone           string
 	Provider, Address     string
 	Exit                  string
+	Listed                bool // its name is its address
 	Latency, Leases       string
 	Success, Bytes        string
 	Why                   why
@@ -104,6 +106,7 @@ func (f *Fleet) proxyTable(q Query) proxyTable {
 	page := min(q.page, pages)
 	first, last := (page-1)*tableRows, min(page*tableRows, len(matching))
 	t := proxyTable{Phase: q.phase, Text: q.text, Everything: Query{}.href(), Range: rangeOf(first, last, len(matching))}
+	var keys []string
 	for _, i := range matching[first:last] {
 		p := f.Proxies.At(i)
 		shown := f.show(p, f.Active)
@@ -114,8 +117,10 @@ func (f *Fleet) proxyTable(q Query) proxyTable {
 		if state := stateOf(p, f.Available.Held); state != row.Phase {
 			row.Phase, row.Tone, row.Why = state, tone(state), f.whyHeld(p.Key.String())
 		}
-		t.Rows = append(t.Rows, row)
+		row.Listed = label.Address(p) != ""
+		t.Rows, keys = append(t.Rows, row), append(keys, p.Key.String())
 	}
+	t.label(f.Labels(keys...))
 	t.chooseColumns()
 	if page > 1 {
 		t.Previous = Query{q.phase, q.text, page - 1}.href()
@@ -124,6 +129,17 @@ func (f *Fleet) proxyTable(q Query) proxyTable {
 		t.Next = Query{q.phase, q.text, page + 1}.href()
 	}
 	return t
+}
+
+// label names the listed proxies by their labels. The others have a column for their namespace.
+func (t *proxyTable) label(labels []string) {
+	for i := range t.Rows {
+		row := &t.Rows[i]
+		if row.Listed {
+			row.Name = labels[i]
+		}
+		t.Addressed = t.Addressed || !row.Listed || row.Exit != ""
+	}
 }
 
 // chooseColumns leaves out the columns that would not tell the rows apart.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -33,14 +32,15 @@ func (f *Fleet) targetTable() targetTable {
 		return targetTable{}
 	}
 	all := slices.SortedStableFunc(slices.Values(f.Targets()), func(a, b lease.TargetStats) int { return cmp.Compare(len(b.Cooling), len(a.Cooling)) })
-	rows := showEach(firstN(all, targetRows), targetRowOf)
+	rows := showEach(firstN(all, targetRows), f.targetRow)
 	return targetTable{rows, len(all) - len(rows)}
 }
 
-func targetRowOf(s lease.TargetStats) targetRow {
-	cooling := showEach(firstN(s.Cooling, coolingPerRow), func(key string) proxyLink {
-		return proxyLink{strings.TrimPrefix(key, "default/"), (&url.URL{Path: "proxies/" + key}).String()}
-	})
+func (f *Fleet) targetRow(s lease.TargetStats) targetRow {
+	var cooling []proxyLink
+	for i, label := range f.Labels(firstN(s.Cooling, coolingPerRow)...) {
+		cooling = append(cooling, proxyLink{label, (&url.URL{Path: "proxies/" + s.Cooling[i]}).String()})
+	}
 	return targetRow{
 		Name: clip(s.Name, 256), Grants: grouped(int(s.Grants)), Bans: grouped(int(s.Bans)), RateLimits: grouped(int(s.RateLimits)),
 		Waits: grouped(int(s.Waits)), Cooling: cooling, More: len(s.Cooling) - len(cooling),
