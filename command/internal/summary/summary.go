@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
@@ -19,6 +17,9 @@ import (
 
 // maxSites is the number of sites that have a row of their own, and maxFindings that of the findings below the table.
 const maxSites, maxFindings = 10, 4
+
+// kindTunnels is the kind of the finding about relayed traffic.
+const kindTunnels = "tunnels"
 
 // Crawl is what a fleet knows of its targets.
 type Crawl struct {
@@ -41,9 +42,9 @@ type column struct {
 func (c Crawl) columns() []column {
 	return []column{
 		{"SITE", func(r traffic.Row) any { return cli.Printable(r.Name) }, ""},
-		{"PAGES", func(r traffic.Row) any { return r.Total.Pages() }, ""},
-		{"REFUSALS", func(r traffic.Row) any { return r.Total.Bans + r.Total.RateLimits }, ""},
-		{"FAILED", func(r traffic.Row) any { return r.Total.Requests - r.Total.Successes }, ""},
+		{"PAGES", func(r traffic.Row) any { return seen(r.Total.Pages(), r) }, ""},
+		{"REFUSALS", func(r traffic.Row) any { return seen(r.Total.Bans+r.Total.RateLimits, r) }, ""},
+		{"FAILED", func(r traffic.Row) any { return seen(r.Total.Requests-r.Total.Successes, r) }, ""},
 		{"PACE", func(r traffic.Row) any { return c.pace(r.Name) }, ""},
 		{"BYTES", func(r traffic.Row) any { return amount.Bytes(r.Total.Sent + r.Total.Received) }, ""},
 		{"TUNNELS", func(r traffic.Row) any { return r.Total.Tunneled }, "0"},
@@ -56,36 +57,50 @@ func (c Crawl) columns() []column {
 // Print prints a table of the busiest sites and the sum of the others, and then the most important findings.
 func (c Crawl) Print(w io.Writer) {
 	rows := busiest(c.Targets)
-	lines := make([][]string, 1+len(rows))
+	var columns []cells
 	for _, col := range c.columns() {
-		filled := func(r traffic.Row) bool { return fmt.Sprint(col.cell(r)) != col.empty }
-		if col.empty != "" && !slices.ContainsFunc(rows, filled) {
-			continue
+		all := cells{col.title}
+		for _, r := range rows {
+			all = append(all, fmt.Sprint(col.cell(r)))
 		}
-		lines[0] = append(lines[0], col.title)
-		for i, r := range rows {
-			lines[1+i] = append(lines[1+i], fmt.Sprint(col.cell(r)))
+		if col.empty == "" || slices.ContainsFunc(all[1:], func(cell string) bool { return cell != col.empty }) {
+			columns = append(columns, all)
 		}
 	}
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	for _, cells := range lines {
-		fmt.Fprintln(table, strings.Join(cells, "\t"))
-	}
-	_ = table.Flush() // there is no other place to report it
+	printTable(w, columns[0], columns[1:])
 	c.printFindings(w)
 }
 
+// printFindings prints those about tunnels last and in any case, because they explain the question marks of the table. Sites with
+// the same remedy share one.
 func (c Crawl) printFindings(w io.Writer) {
-	var all []traffic.Finding
+	var all, tunnels []traffic.Finding
 	for _, d := range c.Diagnoses {
-		all = append(all, d.Findings...)
+		for _, f := range d.Findings {
+			if f.Kind != kindTunnels {
+				all = append(all, f)
+			} else if !slices.ContainsFunc(tunnels, func(known traffic.Finding) bool { return known.Remedy == f.Remedy }) {
+				tunnels = append(tunnels, f)
+			}
+		}
 	}
-	for _, f := range all[:min(len(all), maxFindings)] {
+	for _, f := range slices.Concat(all[:min(len(all), maxFindings)], tunnels) {
 		cli.PrintFinding(w, f)
 	}
 	if more := len(all) - maxFindings; more > 0 {
 		fmt.Fprintf(w, "\nFindings that are left out: %d\n", more)
 	}
+}
+
+// seen returns a count that leaves out what has happened inside the tunnels of a site.
+func seen(n int64, r traffic.Row) string {
+	switch {
+	case r.Total.Tunneled == 0:
+		return fmt.Sprint(n)
+	case n == 0:
+		return "?"
+	}
+	return fmt.Sprint(n, "+?")
 }
 
 func busiest(targets []traffic.Row) (rows []traffic.Row) {

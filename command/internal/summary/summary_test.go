@@ -2,6 +2,7 @@ package summary
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -46,10 +47,15 @@ func TestQuotasAndLimitsAtOnceComeLast(t *testing.T) {
 			{Target: "shop.test", AtOnce: 2},
 		},
 	})
-	const want = `SITE        PAGES   REFUSALS   FAILED   PACE   BYTES   AT ONCE   QUOTA
-api.test    1       0          0        -      0 B     -         12 of 100 left, renewed in 1m30s
-key.test    1       0          0        -      0 B     -         0 of 60 left
-shop.test   1       0          0        -      0 B     2         -
+	const want = `SITE        PAGES   REFUSALS   FAILED   PACE   BYTES   AT ONCE
+api.test    1       0          0        -      0 B     -
+key.test    1       0          0        -      0 B     -
+shop.test   1       0          0        -      0 B     2
+
+SITE        QUOTA
+api.test    12 of 100 left, renewed in 1m30s
+key.test    0 of 60 left
+shop.test   -
 `
 	if got != want {
 		t.Errorf("got:\n%swant:\n%s", got, want)
@@ -82,7 +88,45 @@ func TestTableStaysShortAndTunnelsAreNoPages(t *testing.T) {
 		c.Targets = append(c.Targets, traffic.Row{Name: fmt.Sprint(i), Total: traffic.Counts{Requests: 3, Successes: 3, Tunneled: 1}})
 	}
 	got := printed(c)
-	if words := strings.Join(strings.Fields(got), " "); strings.Count(got, "\n") != maxSites+2 || !strings.HasSuffix(words, "(other) 180 0 0 - 0 B 90") {
+	if words := strings.Join(strings.Fields(got), " "); strings.Count(got, "\n") != maxSites+2 || !strings.HasSuffix(words, "(other) 180+? ? ? - 0 B 90") {
 		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestRelayedSitesAreUnknownAndExplainedOnce(t *testing.T) {
+	c := Crawl{Diagnoses: []traffic.Diagnosis{{Findings: make([]traffic.Finding, maxFindings+1)}}}
+	for _, name := range []string{"a.test", "b.test"} {
+		c.Targets = append(c.Targets, traffic.Row{Name: name, Total: traffic.Counts{Requests: 3, Successes: 3, Tunneled: 3}})
+		c.Diagnoses = append(c.Diagnoses, traffic.Diagnosis{Findings: []traffic.Finding{{Kind: kindTunnels, Cause: name + " was relayed"}}})
+	}
+	if got := strings.Join(strings.Fields(printed(c)), " "); !strings.Contains(got, "b.test ? ? ? -") || strings.Count(got, "was relayed") != 1 {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestEverythingFitsTheWidth(t *testing.T) {
+	const many = 123456789
+	for _, name := range []string{"a.test", strings.Repeat("ü", 30), strings.Repeat("x", 250)} {
+		long := strings.Repeat("some words ", 30)
+		got := printed(Crawl{
+			Targets:   []traffic.Row{{Name: name, Total: traffic.Counts{Requests: 9 * many, Successes: 5 * many, Tunneled: many, Pageless: many, Bans: many, Sent: many}}},
+			Paces:     []lease.LearnedPace{{Target: name, Interval: 90500 * time.Millisecond, AtOnce: 2, Quota: lease.Quota{Limit: many, Remaining: many, Reset: 99999 * time.Second}}},
+			Diagnoses: []traffic.Diagnosis{{Findings: []traffic.Finding{{Cause: long, Evidence: long, Remedy: long, Flag: "--rule " + long[:70]}}}},
+		})
+		if regexp.MustCompile(`.{81}`).MatchString(got) || !strings.Contains(got, "left, renewed") || strings.Count(got, "words") != 96 {
+			t.Errorf("got:\n%s", got)
+		}
+	}
+}
+
+func TestProgress(t *testing.T) {
+	for want, total := range map[string]traffic.Counts{
+		"1m30s: 8 pages, 1 refusal, 2 failed, pace 2s per proxy": {Requests: 10, Successes: 8, Bans: 1},
+		"1m30s: 3 relayed requests, pace 2s per proxy":           {Requests: 3, Successes: 3, Tunneled: 3},
+	} {
+		c := Crawl{Targets: []traffic.Row{{Name: "a.test", Total: total}}, Paces: []lease.LearnedPace{{Target: "a.test", Interval: 2 * time.Second}}}
+		if got := c.Progress(90*time.Second + time.Millisecond); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
