@@ -13,9 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/gateway"
 )
 
@@ -29,20 +27,6 @@ func splitArguments(cmd *cobra.Command, args []string) (own, command []string) {
 	return args, nil
 }
 
-// runArguments refuses arguments other than a command after "--".
-func runArguments(cmd *cobra.Command, args []string) error {
-	own, _ := splitArguments(cmd, args)
-	if len(own) > 0 && isProgram(own[0]) {
-		return cli.Usagef("a command must follow \"--\", as in \"%s --proxies proxies.txt -- %s\"", cmd.CommandPath(), own[0])
-	}
-	return filesNeedFlags(cmd, own)
-}
-
-// isProgram reports whether an argument names a program rather than a list or a document.
-func isProgram(arg string) bool {
-	return slices.Contains([]string{"", ".py", ".sh", ".js"}, filepath.Ext(arg)) && !cli.IsURL(arg) && child.Find(arg) == nil
-}
-
 // setCommandDefaults changes the defaults to those of a run with a command.
 func (o *runOptions) setCommandDefaults(flags *pflag.FlagSet) {
 	o.gateway.listen = cmp.Or(o.gateway.listen, freeAddress)
@@ -51,9 +35,6 @@ func (o *runOptions) setCommandDefaults(flags *pflag.FlagSet) {
 	}
 	if !flags.Changed("log-level") {
 		o.logLevel = slog.LevelWarn
-	}
-	if o.logFormat == logging.Auto {
-		o.logFormat = logging.Text
 	}
 	switch hosts := &o.gateway.inspect.hosts; {
 	case len(*hosts) == 0:

@@ -13,6 +13,15 @@ import (
 func TestWrongFlagsOfACommandAreNamed(t *testing.T) {
 	for args, want := range map[string]string{
 		"sh crawl.sh":                               `must follow "--"`,
+		"sh -c true":                                `must follow "--"`,
+		"sh --login":                                `must follow "--"`,
+		"no-such-crawler crawl":                     `must follow "--"`,
+		"crawl.py":                                  `must follow "--"`,
+		"--":                                        `no command follows "--"`,
+		"--gateway-user -- sh -c true":              "--gateway-user needs a value",
+		"--rul x":                                   "did you mean --rule",
+		"me:hunter2@proxy.test:80":                  "with --proxies",
+		"--byte-limit-wait":                         "--byte-limit-wait needs a command",
 		"more.txt -- true":                          "--proxies more.txt",
 		"--gateway-user session=me":                 "--gateway-user needs a command",
 		"--gateway-user session= -- true":           "--gateway-user: part",
@@ -33,11 +42,11 @@ func TestHelpBeginsWithCommonFlags(t *testing.T) {
 	_, help := invoke(t, "run", "--help")
 	_, flags, _ := strings.Cut(help, "\nCommon flags:\n")
 	common, rest, _ := strings.Cut(flags, "\n\n")
-	if !strings.HasPrefix(strings.TrimSpace(common), "--proxies ") || strings.Count(common, "\n") > 10 || !strings.Contains(rest, "\nGateway:\n") {
+	if !strings.HasPrefix(strings.TrimSpace(common), "--proxies ") || strings.Count(common, "\n      --") > 10 || !strings.Contains(rest, "\nGateway:\n") {
 		t.Errorf("got:\n%s", help)
 	}
 	newRun(Program{}).Flags().VisitAll(func(f *pflag.Flag) {
-		if n := len(regexp.MustCompile(`(?m)^  (   |-\w,) --`+f.Name+" ").FindAllString(flags, -1)); n != 1 {
+		if n := len(regexp.MustCompile(`(?m)^  (   |-\w,) --`+f.Name+`\s`).FindAllString(flags, -1)); n != 1 {
 			t.Errorf("--%s is listed %d times", f.Name, n)
 		}
 	})

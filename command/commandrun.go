@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -19,7 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cachelog"
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
-	"github.com/proxyfleet/fleet/command/internal/logging"
+	"github.com/proxyfleet/fleet/command/internal/console"
 	"github.com/proxyfleet/fleet/command/internal/summary"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/startup"
@@ -38,6 +37,8 @@ type commandRun struct {
 	*standalone
 	stdin          io.Reader
 	stdout, stderr io.Writer
+	display
+	exhaustion exhaustion
 
 	started time.Time
 	sources []proxy.Key
@@ -57,6 +58,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 
 	c := &commandRun{stdin: cmd.InOrStdin(), started: time.Now()}
 	c.stdout, c.stderr = cli.Synchronize(cmd.OutOrStdout(), cmd.ErrOrStderr())
+	c.console = console.New(c.stderr)
 	c.say("%s", describeInspection(o.gateway.inspect.hosts))
 	if err := c.open(cmd.Context(), o); err != nil {
 		return err
@@ -85,7 +87,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	if fleetErr != nil {
 		cli.PrintError(c.stderr, fleetErr) // the exit code belongs to the command
 	}
-	return err
+	return c.failIfExhausted(cmd.Context(), err)
 }
 
 func describeInspection(hosts []string) string {
@@ -93,7 +95,7 @@ func describeInspection(hosts []string) string {
 	case "":
 		return "inspecting no HTTPS: refusals stay unseen, and each connection stays with one proxy"
 	case "*":
-		return "inspecting HTTPS to all hosts (--gateway-inspect names fewer, or off)"
+		return "inspecting HTTPS to all hosts (--gateway-inspect changes that)"
 	default:
 		return "inspecting HTTPS to " + list
 	}
@@ -101,7 +103,7 @@ func describeInspection(hosts []string) string {
 
 // say prints a line for the user, beside the output of the command.
 func (c *commandRun) say(format string, args ...any) {
-	cli.PrintError(c.stderr, fmt.Errorf(format, args...))
+	cli.PrintError(c.console, fmt.Errorf(format, args...))
 }
 
 // open makes the server, and the environment of the command.
@@ -123,14 +125,8 @@ func (c *commandRun) open(ctx context.Context, o runOptions) error {
 	if err != nil {
 		return errors.Join(err, c.discard())
 	}
+	c.named.Store(c.service)
 	return nil
-}
-
-func (c *commandRun) logger(o runOptions) *slog.Logger {
-	if o.logFormat == logging.JSON {
-		return logging.New(c.stderr, o.logFormat, o.logLevel)
-	}
-	return logging.New(cli.Prefixed{W: c.stderr}, o.logFormat, o.logLevel)
 }
 
 // chooseStorage avoids the files that only one process can have open, unless flags name them or instances depend on them.
@@ -179,6 +175,9 @@ func (c *commandRun) awaitProxies(ctx context.Context) error {
 }
 
 func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
+	defer c.showProgress(ctx)()
+	ctx, stopWatching := c.watchByteLimits(ctx)
+	defer stopWatching()
 	args := c.options.command
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.environment, c.stdin, c.stdout, c.stderr
@@ -192,6 +191,7 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 }
 
 func (c *commandRun) printSummary() {
+	fmt.Fprintln(c.stderr) // the output of the command may end within a line
 	leases := c.service.Fleet().Leases()
 	targets, diagnoses := c.service.Traffic().Summary().Targets, c.service.Diagnoses()
 	switch {

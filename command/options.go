@@ -49,7 +49,8 @@ type runOptions struct {
 	service service.Config // the fields that flags set directly
 	policy  policy
 
-	ruleWarnings []string
+	ruleWarnings  []string
+	byteLimitWait bool
 }
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
@@ -111,6 +112,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
 	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
 	flags.Func("byte-limit", "`SIZE/PERIOD` that all proxies may carry per day or month (UTC), or those with some attributes, as in 5GB/month,fallback=true; may be repeated", o.addByteLimit)
+	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "let COMMAND go on when a limit per month has closed all proxies; otherwise it is ended, and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
 		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
 }
@@ -182,6 +184,8 @@ func (o *runOptions) validate() error {
 	}
 	checks, intervals := o.service.Checks, o.service.Intervals
 	switch {
+	case o.byteLimitWait && len(o.command) == 0:
+		return cli.Usagef(`--byte-limit-wait needs a command after "--"; a server always goes on`)
 	case o.invalidExitCode == 0:
 		return cli.Usagef("--invalid-exit-code must be 1 to 255")
 	case o.service.Health.Workers < 1:

@@ -97,12 +97,13 @@ func newRun(p Program) *cobra.Command {
 	if p.LeaseEngine != nil {
 		cmd.Long += engineHelp
 	}
+	cmd.SetFlagErrorFunc(explainFlagError)
 	cmd.Flags().SortFlags = false
 	o.addFlags(cmd.Flags())
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
 	cli.GroupFlags(cmd,
 		cli.FlagGroup{Title: "Common flags", Names: "proxies file gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
-		cli.FlagGroup{Title: "Lists and documents", Names: "proxies-* fallback-proxies* byte-limit secrets-dir documents-poll allow-delete invalid-exit-code"},
+		cli.FlagGroup{Title: "Lists and documents", Names: "proxies-* fallback-proxies* byte-limit* secrets-dir documents-poll allow-delete invalid-exit-code"},
 		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
 		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-* max-lease-ttl *cooldown* exit-url"},
 		cli.FlagGroup{Title: "Server", Names: "listen state leases token-file clients-file insecure-no-token allow-host tls-* health-workers shutdown-timeout"},

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 
 	"go.opentelemetry.io/otel/trace"
@@ -47,5 +49,16 @@ func TestFormat(t *testing.T) {
 	}
 	if err := format.UnmarshalText([]byte("xml")); err == nil {
 		t.Error("xml is a format")
+	}
+}
+
+func TestSentences(t *testing.T) {
+	var said []string
+	log := logging.Sentences(func(text string) { said = append(said, text) }, strings.ToUpper, slog.LevelWarn)
+	log.Info("too low")
+	log.With("proxy", "default/one").Error("it has failed", "err", "two\nlines", "tries", 2)
+	log.Warn("a finding has begun", "finding", "outage", "cause", "shop.test is down", "evidence", "long")
+	if want := []string{"error: it has failed (proxy: DEFAULT/ONE, tries: 2): two lines", "shop.test is down"}; !slices.Equal(said, want) {
+		t.Errorf("got %q, want %q", said, want)
 	}
 }

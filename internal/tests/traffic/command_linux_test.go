@@ -58,6 +58,12 @@ func TestCommand(t *testing.T) {
 		"two at once": testRunsKeepCooldowns,
 		"pace":        testRunsKeepPace,
 		"other users": testOtherUsers,
+		"signals":     testEndsBySignal,
+		"container":   testFirstProcess,
+		"limit ends":  testByteLimitEndsCommand,
+		"limit waits": testByteLimitLetsCommandWait,
+		"fallback":    testByteLimitBesideFallback,
+		"terminal":    testTerminal,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -144,7 +150,6 @@ func testExitCodes(u *user) {
 	if got := u.finish(j, 7, "no request has reached the gateway"); got != "input" {
 		u.Errorf("standard output is %q", got)
 	}
-	u.finish(u.start("--", "sh", "-c", "kill -KILL $$"), 128+9)
 	u.finish(u.start("--", "no-such-crawler"), 127, "^proxyfleet: .*no-such-crawler.*not found")
 	u.finish(u.start("--", u.list), 126)
 }
@@ -171,7 +176,7 @@ func testDeadList(u *user) {
 	for _, p := range u.proxies {
 		p.Kill()
 	}
-	if got := u.finish(u.start("--", "echo", "started"), 1, `no proxy works:\n.*4 of 4, such as .*dial: `, "echo was not started"); got != "" {
+	if got := u.finish(u.start("--", "echo", "started"), 1, `no proxy works:\n.*4 of 4, such as [\d.]+:\d+: dial: `, "echo was not started"); got != "" {
 		u.Errorf("standard output is %q", got)
 	}
 }
