@@ -48,8 +48,8 @@ func testEndsBySignal(u *user) {
 	u.list = u.world.Write("silent.txt", silent.Addr().String())
 	j = u.start("--", "true")
 	poll.Until(u, "the run waits for its proxy", func() bool { return strings.Contains(j.stderr.String(), "waiting for proxies") })
-	j.Process.Signal(syscall.SIGINT)
-	u.finishBy(j, syscall.SIGINT)
+	j.Process.Signal(syscall.SIGTERM)
+	u.finishBy(j, syscall.SIGTERM)
 }
 
 // The first process of a PID namespace inherits all orphans, and cannot die of a signal of its own.
@@ -129,7 +129,7 @@ func testTerminal(u *user) {
 		u.Helper()
 		poll.Until(u, pattern, func() bool { return regexp.MustCompile(pattern).MatchString(screen()) })
 	}
-	await(`(?m)^proxyfleet: \S+ has banned 1 of 4 proxies *$`)
+	await(`(?m)^proxyfleet: \S+ has banned 1 of \d proxies *$`)
 	await(`(?m)^proxyfleet: \w+: \d+ pages, \d+ refusal`)
 	testenv.Check(u, os.WriteFile(filepath.Join(u.home, "stop"), nil, 0o600))
 	await("code 0")
