@@ -61,7 +61,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	c.console = console.New(c.stderr)
 	c.say("%s", describeInspection(o.gateway.inspect.hosts))
 	if err := c.open(cmd.Context(), o); err != nil {
-		return err
+		return cli.Interrupted(cmd.Context(), err)
 	}
 
 	ctx, stopCommand := context.WithCancel(cmd.Context())
