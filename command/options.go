@@ -184,8 +184,6 @@ func (o *runOptions) validate() error {
 	}
 	checks, intervals := o.service.Checks, o.service.Intervals
 	switch {
-	case o.byteLimitWait && len(o.command) == 0:
-		return cli.Usagef(`--byte-limit-wait needs a command after "--"; a server always goes on`)
 	case o.invalidExitCode == 0:
 		return cli.Usagef("--invalid-exit-code must be 1 to 255")
 	case o.service.Health.Workers < 1:
@@ -235,6 +233,8 @@ func (o *runOptions) validateLeases() error {
 		return cli.Usagef("--max-cooldown %s is below --cooldown-window %s", cli.FormatDuration(l.MaxCooldown), cli.FormatDuration(l.CooldownWindow))
 	case !(l.CooldownFactor >= 1 && l.CooldownFactor <= 1000): // NaN is neither
 		return cli.Usagef("--cooldown-factor must be 1 to 1000, not %v", l.CooldownFactor)
+	case o.byteLimitWait && len(o.command) == 0:
+		return cli.Usagef(`--byte-limit-wait needs a command after "--"; a server always goes on`)
 	case l.DefaultTTL > l.MaxTTL:
 		return cli.Usagef("--lease-ttl %s is above --max-lease-ttl %s", cli.FormatDuration(l.DefaultTTL), cli.FormatDuration(l.MaxTTL))
 	}
