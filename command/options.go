@@ -50,7 +50,8 @@ type runOptions struct {
 	service service.Config // the fields that flags set directly
 	policy  policy
 
-	ruleWarnings []string
+	ruleWarnings  []string
+	byteLimitWait bool
 }
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
@@ -114,6 +115,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
 	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
 	flags.Func("byte-limit", "`SIZE/PERIOD` that all proxies may carry per day or month (UTC), or those with some attributes, as in 5GB/month,fallback=true; may be repeated", o.addByteLimit)
+	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "let COMMAND go on when a limit per month has closed all proxies; otherwise it is ended, and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
 		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
 }
@@ -234,6 +236,8 @@ func (o *runOptions) validateLeases() error {
 		return cli.Usagef("--max-cooldown %s is below --cooldown-window %s", cli.FormatDuration(l.MaxCooldown), cli.FormatDuration(l.CooldownWindow))
 	case !(l.CooldownFactor >= 1 && l.CooldownFactor <= 1000): // NaN is neither
 		return cli.Usagef("--cooldown-factor must be 1 to 1000, not %v", l.CooldownFactor)
+	case o.byteLimitWait && len(o.command) == 0:
+		return cli.Usagef(`--byte-limit-wait needs a command after "--"; a server always goes on`)
 	case l.DefaultTTL > l.MaxTTL:
 		return cli.Usagef("--lease-ttl %s is above --max-lease-ttl %s", cli.FormatDuration(l.DefaultTTL), cli.FormatDuration(l.MaxTTL))
 	}

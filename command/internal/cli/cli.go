@@ -2,11 +2,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
+	"syscall"
 	"unicode"
 
 	"github.com/spf13/cobra"
@@ -25,6 +28,11 @@ const prefix = "proxyfleet: "
 
 // Execute runs the command that args name, prints its error, and returns the exit code.
 func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) int {
+	return Result(ctx, root, args, stdout, stderr).Code
+}
+
+// Result is like [Execute], and returns how the process is to end.
+func Result(ctx context.Context, root *cobra.Command, args []string, stdout, stderr io.Writer) *ExitError {
 	parsed := false
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		parsed = true
@@ -33,31 +41,35 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, stdout, st
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
 	root.SetFlagErrorFunc(suggestFlags)
+	fitHelp(root)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return 0
+		return &ExitError{}
 	}
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		if exit.Err != nil {
 			PrintError(stderr, hideArguments(exit.Err, args))
 		}
-		return exit.Code
+		return exit
 	}
 	if _, ok := errors.AsType[*UsageError](err); ok || !parsed {
 		line := strings.Join(strings.Fields(misplaced.Hide(hideArguments(err, args).Error())), " ") // cobra's suggestions span several lines
 		PrintError(stderr, fmt.Errorf("%s (see '%s --help')", line, command.CommandPath()))
-		return ExitUsage
+		return &ExitError{Code: ExitUsage}
 	}
 	PrintError(stderr, hideArguments(err, args))
-	return ExitFailure
+	return &ExitError{Code: ExitFailure}
 }
 
-// PrintError prints an error, one line for each of its problems.
+// PrintError prints an error, one line for each of its problems. At a terminal, long lines are broken between words.
 func PrintError(w io.Writer, err error) {
+	width := cmp.Or(Columns(w), math.MaxInt)
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintln(w, prefix+Printable(strings.TrimRight(line, "\n")))
+		line = Printable(strings.TrimRight(line, "\n"))
+		text := strings.TrimLeft(line, " ")
+		fmt.Fprintln(w, hang(prefix+line[:len(line)-len(text)], text, width))
 	}
 }
 
@@ -76,6 +88,8 @@ func Printable(text string) string {
 type ExitError struct {
 	Code int
 	Err  error
+	// Signal is the one that Code stands for, or 0.
+	Signal syscall.Signal
 }
 
 // Error names the exit code.
