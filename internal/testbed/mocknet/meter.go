@@ -1,6 +1,7 @@
 package mocknet
 
 import (
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -37,8 +38,9 @@ func (m *meter) Accept() (net.Conn, error) {
 	return metered, nil
 }
 
+// cut lists the connections before it closes one, because a client may answer that with a new connection, which must stay.
 func (m *meter) cut() {
-	for c := range m.open.Range {
+	for c := range maps.Collect(m.open.Range) {
 		_ = c.(*meteredConn).Close()
 	}
 }
