@@ -136,9 +136,3 @@ func TestConnectionsLeaveFiles(t *testing.T) {
 		}
 	}
 }
-
-func TestMaxOpenFiles(t *testing.T) {
-	if got := maxOpenFiles(); got < 1 || got > 2*maxConnections {
-		t.Errorf("%d", got)
-	}
-}

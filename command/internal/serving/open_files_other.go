@@ -2,5 +2,7 @@
 
 package serving
 
+import "math"
+
 // maxOpenFiles is how many files the process may have open: here, as many as the server could want.
-func maxOpenFiles() int { return 2 * maxConnections }
+func maxOpenFiles() int { return math.MaxInt32 }
