@@ -63,7 +63,7 @@ func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
 
 // classifyResponse returns the verdict and the evidence of a response, and sets the mark of a block page.
 func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, blame.Evidence) {
-	classify, signs, v := x.route.rt.cfg.Classify, x.route.signs, VerdictOnResponse(resp)
+	classify, v := x.route.rt.cfg.Classify, VerdictOnResponse(resp)
 	if classify != nil {
 		v = classify(resp, head, nil)
 	} else if blockpage.IsChallenge(resp.Header) {
@@ -74,12 +74,19 @@ func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, 
 	case x.asksForBlockPage(): // the client follows a redirect that was judged already
 		x.mark = markSign
 		return Verdict{Outcome: lease.Banned}, blame.SiteError
-	case blockpage.HasSign(signs, resp, head):
+	case x.hasSign(resp, head):
 		x.mark, v = markSign, Verdict{lease.Banned, true}
 	case classify == nil && !v.refuses() && x.relayed() && isVendorStatus(resp.StatusCode):
 		v = Verdict{Retry: true}
 	}
 	return v, x.evidenceOf(v)
+}
+
+func (x *exchange) hasSign(resp *http.Response, head []byte) bool {
+	if x.route.signs.Text != "" {
+		defer x.route.rt.decoding.Take(resp.Header)()
+	}
+	return blockpage.HasSign(x.route.signs, resp, head)
 }
 
 // asksForBlockPage reports whether the request is for the page to which its target redirects when it refuses, or the target that has

@@ -59,14 +59,16 @@ func (x *exchange) proxyStatus(h http.Header) []string {
 func (x *exchange) censor() {
 	resp := x.resp
 	q := x.quotes(resp.StatusCode >= http.StatusBadRequest) // a redirect is of no use without its header
-	body := string(blockpage.Decode(resp.Header, x.head))
+	done := x.route.rt.decoding.Take(resp.Header)
+	quoted := q.In(string(blockpage.Decode(resp.Header, x.head)))
+	done()
 	for _, h := range [...]http.Header{resp.Header, resp.Trailer} {
 		maps.DeleteFunc(h, func(name string, values []string) bool { return q.In(name) || slices.ContainsFunc(values, q.In) })
 	}
 	if q.In(resp.Status) {
 		resp.Status = strconv.Itoa(resp.StatusCode) + " " + http.StatusText(resp.StatusCode)
 	}
-	if !q.In(body) {
+	if !quoted {
 		return
 	}
 	if resp.Body != nil {

@@ -75,6 +75,7 @@ type Router struct {
 	workers  *workers.Pool // nil without Gateway
 	signs    blockpage.SignCache
 	pages    blockpage.Watch
+	decoding blockpage.Turns
 	unpaced  warned // targets with tunnels of HTTP/2
 
 	unanswered recent.Map[sessionProxy, streak]
@@ -98,7 +99,7 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: room.New()}
+	rt := &Router{cfg: c, history: blame.NewHistory(), room: room.New(), decoding: blockpage.NewTurns()}
 	rt.signs.Logger = c.Logger
 	rt.signs.Store, _ = c.Store.(lease.SignStore)
 	metering := meter.Config{Closed: rt.leaveClosed, Logger: c.Logger}

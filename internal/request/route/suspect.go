@@ -28,6 +28,7 @@ func (x *exchange) look() (_ blockpage.Look, ok bool) {
 	pages := &x.route.rt.pages
 	if x.sample != nil {
 		if body := x.sample.Bytes(); !blockpage.IsLarge(x.resp.Header, body) || pages.MayReadLarge() {
+			defer x.route.rt.decoding.Take(x.resp.Header)()
 			return blockpage.LookAtPage(x.resp, body), true
 		}
 		return blockpage.Look{}, true
