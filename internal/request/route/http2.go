@@ -51,7 +51,7 @@ func (x *exchange) unfit(err error) *Error {
 	if !x.route.rt.cfg.Gateway || x.request.URL.Scheme != "https" || x.stage.Load() < securing {
 		return nil
 	}
-	reason := unfitReason(err)
+	reason := unfitReason(err, x.stage.Load() > securing)
 	if reason == "" {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (x *exchange) unfit(err error) *Error {
 }
 
 // unfitReason reads the text of an error, because packages http and tls export no types for these.
-func unfitReason(err error) string {
+func unfitReason(err error, secured bool) string {
 	if _, unverified := errors.AsType[*tls.CertificateVerificationError](err); unverified || mentions(err, "x509: ") {
 		return ""
 	}
@@ -71,12 +71,21 @@ func unfitReason(err error) string {
 	case alert && mentions(op.Err, "certificate required", "bad certificate"):
 		return "the site demands a client certificate"
 	case alert && mentions(op.Err, "handshake failure", "protocol version", "insufficient security", "illegal parameter", "no application protocol"),
-		mentions(err, "tls: server selected unsupported", "tls: server chose an unconfigured"):
+		mentions(err, "tls: server selected un", "tls: server chose an unconfigured", "tls: server advertised unrequested"):
 		return "the site does not accept the TLS of the gateway"
+	case secured && breaksTLS(err):
+		return "the TLS of the site fails after the handshake, as in a renegotiation"
 	case mentions(err, "malformed", "transfer encoding", "Content-Length", "headers exceeded", "Trailer", "chunk"):
 		return "the response of the site is malformed"
 	}
 	return ""
+}
+
+// breaksTLS reports whether one side has refused a message of the other. Damaged records and a failure within the site are left out,
+// because the next attempt may not have them.
+func breaksTLS(err error) bool {
+	_, damaged := errors.AsType[tls.RecordHeaderError](err)
+	return !damaged && mentions(err, "tls: ") && !mentions(err, "bad record MAC", "record overflow", "decryption failed", "internal error", "user canceled")
 }
 
 func mentions(err error, words ...string) bool {
