@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
@@ -68,14 +69,18 @@ func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
 	return head, err
 }
 
-// client is the connection of a client. It occupies a slot of the gateway until the goroutine that serves it closes it.
+// client is the connection of a client. It occupies a slot of the gateway until it is closed or dismissed.
 type client struct {
 	peer
 	address   string      // its IP address
 	portUser  string      // the user name of its port, or ""
 	control   *user       // its login, if it is a tunnel to controlHost
 	inspected *inspection // set if its TLS ends here
-	free      func()
+	goAway    func()      // set in HTTP/2: ends the connection after the requests in progress
+	gateway   *Gateway
+	unwatch   func() bool // after it, the end of the gateway does not close the connection
+	vacated   atomic.Bool // it has given up its slot
+	idleness
 
 	mu     sync.Mutex
 	closed bool
@@ -84,14 +89,12 @@ type client struct {
 func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
 	g.clients.Add(1)
 	g.cfg.Recorder.ConnectionsChanged(1)
-	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
-	return &client{peer: peer{Conn: conn}, address: ipOf(conn), portUser: portUser, free: sync.OnceFunc(func() {
-		stop()
-		g.cfg.Recorder.ConnectionsChanged(-1)
-		<-g.slots
-		g.clients.Done()
-	})}
+	unwatch := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
+	return &client{peer: peer{Conn: conn}, address: ipOf(conn), portUser: portUser, gateway: g, unwatch: unwatch}
 }
+
+// multiplexed reports whether the gateway speaks HTTP/2 with the client.
+func (c *client) multiplexed() bool { return c.goAway != nil }
 
 // Write fails if the client stops reading.
 func (c *client) Write(b []byte) (int, error) {
@@ -103,11 +106,18 @@ func (c *client) Write(b []byte) (int, error) {
 }
 
 func (c *client) Close() error {
-	defer c.free()
 	c.mu.Lock()
+	first := !c.closed
 	c.closed = true
 	c.mu.Unlock()
-	return c.Conn.Close()
+	err := c.Conn.Close()
+	if first {
+		c.unwatch()
+		c.gateway.cfg.Recorder.ConnectionsChanged(-1)
+		c.vacate()
+		c.gateway.clients.Done()
+	}
+	return err
 }
 
 // join adds to a group that counts the client, and reports whether the client is still open. In HTTP/2, a request may begin after

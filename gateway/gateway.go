@@ -21,7 +21,7 @@ import (
 
 // A request takes this way through the package:
 //
-//  1. gateway.go accepts the connection and recognises its protocol.
+//  1. gateway.go accepts the connection once slots.go has room for it, and recognises its protocol.
 //  2. login.go checks the token and reads the user name; address.go checks the destination.
 //  3. tunnel.go and plain.go pass it to internal/request/route, which leases, dials, retries and reports, as it does for package leasehttp.
 //     inspect.go turns a tunnel to an inspected host into plain requests.
@@ -44,17 +44,22 @@ type Gateway struct {
 	accessLog *accessLog // or nil
 
 	workers *workers.Pool
-	slots   chan struct{}  // has an element for each client, and for each stream of HTTP/2 beyond its first
+	slots   chan struct{} // has an element for each client, and for each stream of HTTP/2 beyond its first
+	idle    idleClients
 	clients sync.WaitGroup // counts the clients
 	full    minutely       // the warning about the connection limit
 	crowded minutely       // that about the session limit
 	doubted minutely       // that about a user name
 
-	http1, http2 *server // for plain and inspected requests
-	plain        http.Handler
+	http1   *http.Server // for plain and inspected requests
+	handoff *handoff     // its listener
+	plain   http.Handler
 
 	ctx   context.Context // ends after the drain
 	abort context.CancelFunc
+
+	serving     context.Context // ends before the drain
+	stopServing context.CancelFunc
 }
 
 // New makes a gateway. The error names everything that is wrong with the configuration.
@@ -76,7 +81,8 @@ func New(c Config) (*Gateway, error) {
 	}
 	g.router, g.accessLog = route.New(routing), newAccessLog(c)
 	g.ctx, g.abort = context.WithCancel(context.Background())
-	g.http1, g.http2 = g.newServer(g.serveHTTP), g.newHTTP2Server()
+	g.serving, g.stopServing = context.WithCancel(g.ctx)
+	g.http1, g.handoff = g.newHTTP1Server(), newHandoff()
 	g.plain = forward.Handler(routeTransport{}, g.refusePlain, c.Logger)
 	return g, nil
 }
@@ -88,8 +94,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	defer stop()
 	defer g.accessLog.start()()
 	var running, accepting sync.WaitGroup
-	running.Go(func() { _ = forward.Serve(g.http1.Server, g.http1.handoff) })
-	running.Go(func() { _ = g.http2.Serve(g.http2.handoff) })
+	running.Go(func() { _ = forward.Serve(g.http1, g.handoff) })
 	routing, stopRouting := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { g.router.Run(routing) })
 	failures := make([]error, len(g.cfg.Ports))
@@ -116,9 +121,9 @@ func (g *Gateway) drain() {
 	g.http1.SetKeepAlivesEnabled(false)
 	limit := time.AfterFunc(g.cfg.Drain, g.abort)
 	defer limit.Stop()
-	_ = g.http2.Shutdown(g.ctx) // sends GOAWAY
+	g.stopServing()
 	g.clients.Wait()
-	_ = g.http1.handoff.Close()
+	_ = g.handoff.Close()
 }
 
 // accept serves the clients of a port until ctx ends.
@@ -142,40 +147,6 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 	}
 }
 
-// takeSlot waits for room for a client, and reports whether there is some. Each second of waiting closes the connections that
-// are idle between plain requests.
-func (g *Gateway) takeSlot(ctx context.Context) bool {
-	select {
-	case g.slots <- struct{}{}: // the usual case needs no timer
-		return true
-	default:
-	}
-	long := time.NewTicker(time.Second)
-	defer long.Stop()
-	taken := make(chan bool)
-	go func() { // one wait keeps its place among the streams that wait
-		select {
-		case g.slots <- struct{}{}:
-			taken <- true
-		case <-ctx.Done():
-			taken <- false
-		}
-	}()
-	for {
-		select {
-		case ok := <-taken:
-			return ok
-		case <-long.C:
-			if g.full.due() {
-				g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait; raise --gateway-max-connections, or start further gateways",
-					"limit", g.cfg.MaxConnections)
-			}
-			g.http1.SetKeepAlivesEnabled(false)
-			g.http1.SetKeepAlivesEnabled(true)
-		}
-	}
-}
-
 // serve recognises the protocol of a new client. Tunnels bypass the HTTP server, whose buffers and goroutines they do not need.
 func (g *Gateway) serve(c *client) {
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
@@ -187,7 +158,7 @@ func (g *Gateway) serve(c *client) {
 	case bytes.HasPrefix(c.ahead, []byte("CONNECT ")):
 		g.readConnect(c)
 	default:
-		g.http1.pass(c)
+		g.handoff.pass(c)
 	}
 }
 

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"context"
+	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
@@ -16,16 +18,43 @@ const (
 	downloadWindow = 256 << 10
 )
 
-// newHTTP2Server returns the server for inspected tunnels whose clients have chosen HTTP/2. It gets them decrypted.
-func (g *Gateway) newHTTP2Server() *server {
+// serveStreams serves an inspected client that has chosen HTTP/2, in the background. Each has a server of its own, because net/http
+// can send GOAWAY only to all clients of a server.
+func (g *Gateway) serveStreams(c *client) {
 	s := g.newServer(g.serveHTTP2)
 	s.Protocols, s.HTTP2 = new(http.Protocols), &http.HTTP2Config{
 		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame, MaxReceiveBufferPerStream: uploadWindow,
 		MaxReceiveBufferPerConnection: maxStreams * uploadWindow, // streams that wait must not block the upload of another
 	}
 	s.Protocols.SetUnencryptedHTTP2(true)
-	return s
+	var wanted context.Context
+	wanted, c.goAway = context.WithCancel(g.serving)
+	// A shutdown reaches the client only after its preface. With a context that has ended, it sends GOAWAY and waits for nothing.
+	watch := sync.OnceFunc(func() { context.AfterFunc(wanted, func() { _ = s.Shutdown(wanted) }) })
+	s.ConnState = func(_ net.Conn, state http.ConnState) {
+		g.idle.remove(c)
+		if state == http.StateIdle {
+			watch()
+			g.idle.add(c)
+		} else if state == http.StateClosed {
+			c.goAway()
+		}
+	}
+	_ = s.Serve(&single{c})
 }
+
+// single is a listener with one connection.
+type single struct{ conn net.Conn }
+
+func (l *single) Accept() (conn net.Conn, err error) {
+	if conn, l.conn = l.conn, nil; conn == nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+func (*single) Close() error   { return nil }
+func (*single) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	in := clientOf(r).inspected
@@ -40,24 +69,6 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := g.serveInspected(s, r, in); err != nil {
 		g.refuseRequest(s, r, err)
-	}
-}
-
-// streamSlot waits for room for a stream, which needs a connection to a proxy. One stream at a time uses the slot of its client, so
-// each client makes progress. The caller frees the slot by receiving from the result, which is nil if ctx has ended.
-func (g *Gateway) streamSlot(ctx context.Context, in *inspection) <-chan struct{} {
-	select {
-	case in.ownSlot <- struct{}{}:
-		return in.ownSlot
-	default:
-	}
-	select {
-	case in.ownSlot <- struct{}{}:
-		return in.ownSlot
-	case g.slots <- struct{}{}:
-		return g.slots
-	case <-ctx.Done():
-		return nil
 	}
 }
 

@@ -136,9 +136,9 @@ func (g *Gateway) serveDecrypted(c *client, protocol string) {
 	}
 	_ = c.SetDeadline(time.Time{})
 	if in.http2 = protocol == "h2"; in.http2 {
-		g.http2.pass(c)
+		g.serveStreams(c)
 	} else {
-		g.http1.pass(c)
+		g.handoff.pass(c)
 	}
 }
 

@@ -124,7 +124,7 @@ func (g *Gateway) refuse(c *client, p protocol, err error) {
 
 // refuseRequest answers a request with an error. In HTTP/2 the other requests of the client continue.
 func (g *Gateway) refuseRequest(w http.ResponseWriter, req *http.Request, err error) {
-	if req.Context().Value(http.ServerContextKey) != g.http2.Server {
+	if !clientOf(req).multiplexed() {
 		g.refuse(hijack(w, req), httpProtocol{}, err)
 		return
 	}

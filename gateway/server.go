@@ -17,14 +17,9 @@ func clientOf(r *http.Request) *client {
 	return c
 }
 
-// server is an HTTP server for clients that the gateway has accepted.
-type server struct {
-	*http.Server
-	handoff *handoff
-}
-
-func (g *Gateway) newServer(h http.HandlerFunc) *server {
-	return &server{handoff: newHandoff(), Server: &http.Server{
+// newServer returns an HTTP server for clients that the gateway has accepted.
+func (g *Gateway) newServer(h http.HandlerFunc) *http.Server {
+	return &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: headTimeout,
 		IdleTimeout:       keepAlive,
@@ -34,22 +29,27 @@ func (g *Gateway) newServer(h http.HandlerFunc) *server {
 		ErrorLog:          slog.NewLogLogger(g.cfg.Logger.Handler(), slog.LevelWarn),
 
 		DisableGeneralOptionsHandler: true, // it would answer without a token
-	}}
+	}
 }
 
-// pass gives the server a client, or closes it if the server has stopped.
-func (s *server) pass(c *client) {
-	select {
-	case s.handoff.clients <- c:
-	case <-s.handoff.closed:
-		_ = c.Close()
+func (g *Gateway) newHTTP1Server() *http.Server {
+	s := g.newServer(g.serveHTTP)
+	s.ConnState = func(conn net.Conn, state http.ConnState) {
+		if c, _ := conn.(*client); state == http.StateIdle {
+			g.idle.add(c)
+		} else if state == http.StateClosed {
+			g.idle.remove(c)
+		}
 	}
+	return s
 }
 
 func (g *Gateway) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	forward.LimitBody(w, r)
 	var err error
 	switch c := clientOf(r); {
+	case !g.idle.remove(c): // its request has crossed the dismissal, and must not reach the site
+		_ = c.Close()
 	case c.control != nil:
 		err = g.serveControl(w, r, *c.control)
 	case c.inspected != nil:
@@ -83,6 +83,15 @@ type handoff struct {
 func newHandoff() *handoff {
 	closed := make(chan struct{})
 	return &handoff{make(chan *client), closed, sync.OnceFunc(func() { close(closed) })}
+}
+
+// pass gives the server a client, or closes it if the server has stopped.
+func (h *handoff) pass(c *client) {
+	select {
+	case h.clients <- c:
+	case <-h.closed:
+		_ = c.Close()
+	}
 }
 
 func (h *handoff) Accept() (net.Conn, error) {

@@ -13,7 +13,7 @@ func (g *Gateway) serveTunnel(c *client, p protocol, u user, hostPort string) {
 	case to.isControl():
 		c.control = &u
 		_, _ = c.Write(p.opened(lease.Lease{}))
-		g.http1.pass(c)
+		g.handoff.pass(c)
 	case g.inspector.hosts.Has(to.host):
 		g.inspect(c, p, u, to)
 	default:

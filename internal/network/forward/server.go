@@ -17,11 +17,11 @@ const halfCloseWindow = time.Second
 // Serve is [http.Server.Serve] for a forward proxy. It also serves paths that are not valid percent-encoding, such as /100%, and
 // clients that half-close after their request.
 //
-// It changes s, and replaces its ConnState. ConnContext sees the connections of l. A hijacked connection returns that of l from
+// It changes s. ConnContext and ConnState see the connections of l. A hijacked connection returns that of l from
 // its method NetConn.
 func Serve(s *http.Server, l net.Listener) error {
 	type key struct{}
-	handler, connContext := s.Handler, s.ConnContext
+	handler, connContext, connState := s.Handler, s.ConnContext, s.ConnState
 	s.DisableGeneralOptionsHandler = true // every request must pass clientConn.serve
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		c, _ := conn.(*clientConn)
@@ -32,8 +32,12 @@ func Serve(s *http.Server, l net.Listener) error {
 		return context.WithValue(ctx, key{}, c)
 	}
 	s.ConnState = func(conn net.Conn, state http.ConnState) {
-		if c, ok := conn.(*clientConn); ok && state == http.StateIdle {
+		c, _ := conn.(*clientConn)
+		if state == http.StateIdle {
 			c.awaitRequest()
+		}
+		if connState != nil {
+			connState(c.Conn, state)
 		}
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

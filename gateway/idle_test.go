@@ -1,0 +1,183 @@
+package gateway_test
+
+import (
+	"bufio"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/net/http2"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/pause"
+)
+
+// virtualInspection runs a test in virtual time, with a gateway that inspects all hosts. The site speaks HTTP/2.
+func virtualInspection(t *testing.T, limit int, test func(*fixture)) {
+	ca, roots := inspect(t).ca, x509.NewCertPool()
+	virtual(t, func(f *fixture) {
+		site, _, _ := certificate(f.T) // valid in virtual time
+		roots.AddCert(must(x509.ParseCertificate(site.Certificates[0].Certificate[0])))
+		f.siteTLS, site.NextProtos = site, []string{"h2", "http/1.1"}
+		test(f)
+	}, func(c *gateway.Config) {
+		c.Inspect, c.CA, c.SiteRoots, c.MaxConnections = []string{"*"}, ca, roots, limit
+	})
+}
+
+// speaking returns an inspected connection for a protocol.
+func (f *fixture) speaking(protocol string) *tls.Conn {
+	return tls.Client(f.ask("", "CONNECT shop.test:443"), &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true, NextProtos: []string{protocol}})
+}
+
+// sleeper is a client of HTTP/2 that has had a page, and never hangs up.
+type sleeper struct {
+	settings       map[http2.SettingID]uint32
+	warned, closed atomic.Bool
+}
+
+func (f *fixture) sleeper() *sleeper {
+	c, s, served := f.speaking("h2"), &sleeper{settings: map[http2.SettingID]uint32{}}, make(chan struct{})
+	io.WriteString(c, http2.ClientPreface)
+	frames := http2.NewFramer(c, c)
+	go func() {
+		defer s.closed.Store(true)
+		for {
+			switch frame, err := frames.ReadFrame(); frame := frame.(type) {
+			case *http2.SettingsFrame:
+				frame.ForeachSetting(func(v http2.Setting) error { s.settings[v.ID] = v.Val; return nil })
+			case *http2.HeadersFrame:
+				close(served)
+			case *http2.GoAwayFrame:
+				s.warned.Store(true)
+			default:
+				if err != nil {
+					return
+				}
+			}
+		}
+	}()
+	frames.WriteSettings()
+	frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, EndStream: true, EndHeaders: true, BlockFragment: []byte("\x82\x87\x84\x01\x09shop.test")})
+	<-served
+	return s
+}
+
+func (f *fixture) multiplexer() *http.Client {
+	transport := &http.Transport{Protocols: new(http.Protocols), TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DialContext: f.dial,
+		Proxy: http.ProxyURL(must(url.Parse(f.url("http", ""))))}
+	transport.Protocols.SetHTTP2(true)
+	f.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{Transport: transport}
+}
+
+// slowSite takes ten seconds for the page /slow.
+func slowSite(_ http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/slow" {
+		pause.For(r.Context(), 10*time.Second)
+	}
+}
+
+func TestLongestIdleClientMakesRoomAtOnce(t *testing.T) {
+	virtualInspection(t, 3, func(f *fixture) {
+		f.working("a")
+		first := f.sleeper()
+		advance(time.Second)
+		second := f.ask("", get)
+		advance(time.Second)
+		third := f.sleeper()
+		advance(time.Second)
+		f.equal("wait behind HTTP/2", took(func() { f.ask("", get) }), "0s")
+		f.equal("wait behind HTTP/1.1", took(func() { f.ask("", get) }), "0s")
+		f.equal("time to the end of the second", took(func() { second.rest() }), "0s")
+		advance(2 * time.Second)
+		f.equal("the first has got GOAWAY, and is closed", first.warned.Load() && first.closed.Load(), true)
+		f.equal("the third is dismissed", third.warned.Load(), false)
+	})
+}
+
+func TestBroadCrawlIsNotHeldUpByItsIdleConnections(t *testing.T) {
+	virtualInspection(t, 10, func(f *fixture) {
+		f.working("a")
+		f.equal("time for three times the limit", took(func() {
+			for range 30 {
+				f.sleeper()
+			}
+		}), "2s")
+	})
+}
+
+func TestClientWithARequestKeepsItsPlace(t *testing.T) {
+	virtualInspection(t, 1, func(f *fixture) {
+		f.proxy("a", f.relayTo(slowSite))
+		client := f.multiplexer()
+		must(client.Get(shop)).Body.Close()
+		advance(5 * time.Second)
+		go func() { f.equal("slow page", must(client.Get(shop+"slow")).StatusCode, 200) }()
+		advance(time.Second / 2)
+		f.equal("wait", took(func() { f.ask("", get) }), "10s")
+		f.equal("page on a new connection", must(client.Get(shop)).StatusCode, 200)
+	})
+}
+
+func TestIdleClientsMakeRoomForStreams(t *testing.T) {
+	virtualInspection(t, 5, func(f *fixture) {
+		f.proxy("a", f.relayTo(slowSite))
+		for range 4 {
+			f.sleeper()
+		}
+		client := f.multiplexer()
+		must(client.Get(shop)).Body.Close()
+		advance(time.Second)
+		var all sync.WaitGroup
+		for range 5 {
+			all.Go(func() { must(client.Post(shop+"slow", "", nil)).Body.Close() })
+		}
+		f.equal("time for five slow pages", took(all.Wait).Truncate(time.Second), "10s")
+	})
+}
+
+func TestIdleInspectedClientsStayForAMinute(t *testing.T) {
+	virtualInspection(t, 0, func(f *fixture) {
+		f.working("a")
+		s, secured := f.sleeper(), f.speaking("http/1.1")
+		c := (&conn{Conn: secured, in: bufio.NewReader(secured)}).send(head("", "GET "+shop))
+		advance(time.Minute - time.Second)
+		f.equal("GOAWAY before", s.warned.Load(), false)
+		f.equal("rest of the time in HTTP/1.1", took(func() { c.rest() }), "1s")
+		advance(time.Second)
+		f.equal("GOAWAY, and closed", s.warned.Load() && s.closed.Load(), true)
+	})
+}
+
+func TestIdleClientsAreBoundedBelowTheConnectionLimit(t *testing.T) {
+	const request = "GET http://proxyfleet.invalid/"
+	virtual(t, func(f *fixture) {
+		first, second := f.ask("session=s", request), f.open()
+		advance(0)
+		second.send(head("session=s", request))
+		advance(0)
+		for range 2046 {
+			f.ask("session=s", request)
+		}
+		advance(time.Second)
+		f.ask("session=s", request)
+		f.equal("time to the end of the first", took(func() { first.rest() }), "0s")
+		f.equal("time to the end of the second", took(func() { second.rest() }), "59s")
+	})
+}
+
+func TestShutdownDismissesIdleClientsOfHTTP2(t *testing.T) {
+	ca := inspect(t).ca
+	virtual(t, func(f *fixture) {
+		s := f.sleeper()
+		f.equal("time", took(f.stop), "1s")
+		f.equal("GOAWAY", s.warned.Load(), true)
+	}, func(c *gateway.Config) { c.Inspect, c.CA, c.Drain = []string{"*"}, ca, time.Hour })
+}
