@@ -18,7 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/pause"
 )
 
-// These tests have the numbers that docs/gateway.md, docs/inspection.md and docs/crawling.md state.
+// These tests have the numbers that the manual states.
 
 func TestLimitsThatAClientOfHTTP2IsTold(t *testing.T) {
 	virtualInspection(t, 0, func(f *fixture) {

@@ -5,7 +5,7 @@ KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
 # The argument is the default of WALK. The race detector would keep memory for each history. Heaps are small, so GOGC saves time.
 WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
-SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-files slow-crashes slow-kills slow-gcp \
+SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
 	slow-release slow-operator slow-newest
 .PHONY: $(SLOW)
@@ -33,6 +33,10 @@ slow-pools:
 slow-leases:
 	$(call WALKTEST,20000) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Drawn)$$' ./internal/tests/yield -sites 200
+
+# It compares times, so the machine should be idle.
+slow-hosts:
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(BroadCrawl|StalledDownloads)$$' ./internal/tests/traffic -hosts $(or $(HOSTS),20000)
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog
