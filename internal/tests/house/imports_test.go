@@ -147,7 +147,7 @@ var house = rules{
 
 		{"./internal/network/dial", "./secret",
 			"probes and traffic reach a proxy in the same way, and classify its failures alike"},
-		{"./internal/network/forward ./internal/network/destination", "golang.org/x/sys/unix",
+		{"./internal/network/forward ./internal/network/destination", "./internal/workers golang.org/x/sys/unix",
 			"the provider local and the gateway relay and refuse by the same rules"},
 		{"./provider/local", "./secret ./provider ./internal/network/forward ./internal/network/destination",
 			"a provider knows its contract and its backend"},
