@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/workers"
 )
 
 // IdleTimeout ends a tunnel or a body in which no byte has moved.
@@ -22,7 +24,12 @@ const (
 )
 
 // Tunnels makes tunnels and reuses their buffers. The zero value is ready, and safe for concurrent use.
-type Tunnels struct{ buffers sync.Pool }
+type Tunnels struct {
+	// Workers run one direction of each tunnel. Defaults to new goroutines.
+	Workers *workers.Pool
+
+	buffers sync.Pool
+}
 
 // End is one end of a tunnel.
 type End struct {
@@ -42,7 +49,7 @@ type Tunnel struct {
 	Deserted func()
 
 	client, destination side
-	buffers             *sync.Pool
+	shared              *Tunnels
 	since               time.Time
 	moved               atomic.Int64 // time of the last traffic, relative to since
 	asked               atomic.Bool  // the last bytes came from the client
@@ -59,7 +66,7 @@ type side struct {
 
 // New returns a tunnel between two connections, and removes their deadlines.
 func (ts *Tunnels) New(client, destination End) *Tunnel {
-	t := &Tunnel{client: side{End: client}, destination: side{End: destination}, buffers: &ts.buffers, since: time.Now()}
+	t := &Tunnel{client: side{End: client}, destination: side{End: destination}, shared: ts, since: time.Now()}
 	_, _ = client.Conn.SetDeadline(time.Time{}), destination.Conn.SetDeadline(time.Time{})
 	return t
 }
@@ -68,7 +75,9 @@ func (ts *Tunnels) New(client, destination End) *Tunnel {
 // the other. The caller closes the connections.
 func (t *Tunnel) Relay() {
 	var back sync.WaitGroup
-	back.Go(func() {
+	back.Add(1)
+	t.shared.Workers.Go(func() {
+		defer back.Done()
 		if t.copy(&t.client, &t.destination); t.Deserted != nil {
 			t.Deserted()
 		}
@@ -144,11 +153,11 @@ func (t *Tunnel) watch() (cancel func()) {
 
 // copy copies in one direction. An error ends the other direction too.
 func (t *Tunnel) copy(to, from *side) {
-	buffer, ok := t.buffers.Get().(*[shortMessage]byte)
+	buffer, ok := t.shared.buffers.Get().(*[shortMessage]byte)
 	if !ok {
 		buffer = new([shortMessage]byte)
 	}
-	defer t.buffers.Put(buffer)
+	defer t.shared.buffers.Put(buffer)
 	err := t.pass(to, from, from.Ahead)
 	from.Ahead = nil
 	for err == nil {

@@ -114,6 +114,7 @@ func New(c Config) *Router {
 	if c.Gateway {
 		idler, _ = c.Store.(lease.Idler)
 		rt.workers = workers.New()
+		rt.tunnels.Workers = rt.workers
 	}
 	rt.idle = room.NewWatch(idler)
 	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
