@@ -125,7 +125,7 @@ func (l *Lease) Report(r lease.Report) error {
 }
 
 func (l *Lease) call(name string, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(l.values, CallTimeout)
+	ctx, cancel := WithDeadline(l.values, time.Now().Add(CallTimeout))
 	defer cancel()
 	err := do(ctx)
 	if err != nil {

@@ -145,7 +145,7 @@ func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 		s.request.Stay = 0
 	}
 	s.request.Wait = s.nextWait()
-	bounded, cancel := context.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
+	bounded, cancel := keeper.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
 	defer cancel()
 	grant, err := rt.cfg.Store.Acquire(bounded, s.request)
 	if s.route.session != nil { // its lease outlasts the request, whose context refers to the client's connection and buffers
