@@ -17,6 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/network/destination"
 )
 
 const freeAddress = "127.0.0.1:0"
@@ -65,11 +66,12 @@ func (o *runOptions) setCommandDefaults(flags *pflag.FlagSet) {
 
 // validateCommand checks the flags whose meaning depends on whether there is a command.
 func (o *runOptions) validateCommand() error {
-	switch {
-	case len(o.command) == 0 && o.user != "":
-		return cli.Usagef("--gateway-user needs a command after \"--\"; other clients put the user name into their proxy URL")
-	case len(o.command) == 0:
-		return nil
+	if len(o.command) == 0 {
+		return o.refuseCommandFlags()
+	}
+	switch _, err := destination.ParseSet("--direct", o.direct); {
+	case err != nil:
+		return cli.Usagef("%v", err)
 	case o.kubernetes || o.usesEngine():
 		return cli.Usagef("a command runs with a fleet of its own, not with --kubernetes or a URL in --leases: use the gateway of that fleet")
 	case o.gateway.listen == gatewayOff:
@@ -80,6 +82,17 @@ func (o *runOptions) validateCommand() error {
 		return cli.Usagef("standard output belongs to the command: give --access-log a file")
 	}
 	return validateUser(o.user)
+}
+
+// refuseCommandFlags refuses the flags that have no effect without a command.
+func (o *runOptions) refuseCommandFlags() error {
+	switch {
+	case o.user != "":
+		return cli.Usagef("--gateway-user needs a command after \"--\"; other clients put the user name into their proxy URL")
+	case len(o.direct) > 0:
+		return cli.Usagef("--direct needs a command after \"--\"; other clients name such hosts in no_proxy")
+	}
+	return nil
 }
 
 func validateUser(user string) error {

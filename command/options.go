@@ -26,6 +26,7 @@ type runOptions struct {
 
 	command []string // after "--"
 	user    string   // of its proxy URL
+	direct  []string // the hosts that it reaches without a proxy, for [destination.ParseSet]
 
 	documents
 	leases          string
@@ -63,6 +64,8 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.addProcessFlags(flags)
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
 	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a crawler that logs in, or region=eu")
+	flags.StringSliceVar(&o.direct, "direct", nil,
+		"`HOSTS` that COMMAND reaches without a proxy, besides loopback: names, *.example.com, addresses or 10.1.0.0/16, with commas; may be repeated")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)
