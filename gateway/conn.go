@@ -77,6 +77,8 @@ type client struct {
 	inspected *inspection // set if its TLS ends here
 	free      func()
 
+	caught *forward.Caught // set if it sends plain requests as to a site
+
 	mu     sync.Mutex
 	closed bool
 }

@@ -179,6 +179,10 @@ func (g *Gateway) takeSlot(ctx context.Context) bool {
 // serve recognises the protocol of a new client. Tunnels bypass the HTTP server, whose buffers and goroutines they do not need.
 func (g *Gateway) serve(c *client) {
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
+	if caught, ok := c.Conn.(*forward.Caught); ok {
+		g.serveCaught(c, caught)
+		return
+	}
 	switch err := c.readAhead(); {
 	case err != nil:
 		_ = c.Close()

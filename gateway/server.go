@@ -54,6 +54,8 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		err = g.serveControl(w, r, *c.control)
 	case c.inspected != nil:
 		err = g.serveInspected(w, r, c.inspected)
+	case c.caught != nil:
+		err = g.serveCaughtRequest(w, r, c.caught)
 	case r.Method == http.MethodConnect:
 		g.serveConnect(hijack(w, r), r)
 	default:
