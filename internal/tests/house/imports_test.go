@@ -229,6 +229,8 @@ var house = rules{
 			"it joins the parser and the probes, without a fleet"},
 		{"./command/internal/child", "./command/internal/cli ./internal/file/smallfile golang.org/x/sys/unix",
 			"it runs a command for the server and for a client, so it knows neither"},
+		{"./command/internal/catch", "./internal/network/destination ./internal/network/forward ./internal/recent golang.org/x/sys/unix",
+			"it turns the connections of a command into those of a listener, and knows neither the command nor the gateway"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
 		{"./internal/startup", "./internal/text/causes ./proxy ./lease ./health ./listsource ./internal/pause",

@@ -1,0 +1,161 @@
+package catch
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// notice, response and addition are the messages of seccomp_unotify(2).
+type (
+	notice struct {
+		id        uint64
+		thread, _ uint32
+		_, arch   uint32
+		_         uint64
+		arguments [6]uint64
+	}
+	response struct {
+		id    uint64
+		_     int64
+		errno int32 // negative
+		flags uint32
+	}
+	addition struct {
+		id                         uint64
+		flags, source, fd, fdFlags uint32
+	}
+)
+
+// call is a system call whose thread waits for an answer.
+type call struct {
+	notice
+	calls *os.File
+}
+
+// nextCall waits for a call, until the file is closed.
+func nextCall(calls *os.File) (call, error) {
+	c := call{calls: calls}
+	raw, err := calls.SyscallConn()
+	if err != nil {
+		return c, err
+	}
+	var failure error
+	err = raw.Read(func(fd uintptr) bool {
+		for isReadable(fd) { // the ioctl would block in spite of O_NONBLOCK
+			c.notice = notice{}
+			if failure = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, &c.notice); !errors.Is(failure, unix.ENOENT) && !errors.Is(failure, unix.EINTR) {
+				return true
+			}
+		}
+		return false
+	})
+	if err != nil {
+		return c, err
+	}
+	return c, failure
+}
+
+func isReadable(fd uintptr) bool {
+	p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+	for {
+		if _, err := unix.Poll(p, 0); !errors.Is(err, unix.EINTR) {
+			return p[0].Revents&unix.POLLIN != 0
+		}
+	}
+}
+
+func ioctl[T any](fd, request uintptr, message *T) error {
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(message))); errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+// send passes a message to the kernel.
+func send[T any](calls *os.File, request uintptr, message *T) error {
+	raw, err := calls.SyscallConn()
+	if err != nil {
+		return err
+	}
+	failure := error(unix.EINTR)
+	for err == nil && errors.Is(failure, unix.EINTR) {
+		err = raw.Control(func(fd uintptr) { failure = ioctl(fd, request, message) })
+	}
+	return cmp.Or(err, failure)
+}
+
+// proceed lets the kernel execute the call. Like answer, it fails only if the thread no longer waits.
+func (c call) proceed() {
+	_ = send(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
+}
+
+// answer ends the call with an error number, or with success for 0.
+func (c call) answer(errno unix.Errno) {
+	_ = send(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, errno: -int32(errno)})
+}
+
+// waits reports whether the thread still waits. Only then has its ID not passed to another one.
+func (c call) waits() bool { return send(c.calls, unix.SECCOMP_IOCTL_NOTIF_ID_VALID, &c.id) == nil }
+
+// replaceSocket puts a file of this process in the place of the socket of the call.
+func (c call) replaceSocket(source, fdFlags int) error {
+	return send(c.calls, unix.SECCOMP_IOCTL_NOTIF_ADDFD,
+		&addition{c.id, unix.SECCOMP_ADDFD_FLAG_SETFD, uint32(source), uint32(c.fd()), uint32(fdFlags)})
+}
+
+func (c call) fd() int { return int(int32(c.arguments[0])) }
+
+// path returns that of a file about the thread.
+func (c call) path(format string, args ...any) string {
+	return fmt.Sprintf("/proc/%d/", c.thread) + fmt.Sprintf(format, args...)
+}
+
+// program returns the name of the thread.
+func (c call) program() string {
+	name, _ := os.ReadFile(c.path("comm"))
+	return strings.TrimSpace(string(name))
+}
+
+// destination returns the address of a connect, which is not valid if it is none of IP.
+func (c call) destination() (netip.AddrPort, error) {
+	const size4, size6 = unix.SizeofSockaddrInet4, unix.SizeofSockaddrInet6 - 4 // the scope is optional
+	b := make([]byte, min(uint32(c.arguments[2]), size6))
+	if len(b) < size4 {
+		return netip.AddrPort{}, nil
+	}
+	memory, err := os.Open(c.path("mem"))
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	defer memory.Close()
+	const untagged = 1<<56 - 1 // arm64 ignores the top byte of a pointer
+	if _, err := memory.ReadAt(b, int64(c.arguments[1]&untagged)); err != nil {
+		return netip.AddrPort{}, unix.EFAULT
+	}
+	var ip netip.Addr
+	switch family := binary.NativeEndian.Uint16(b); {
+	case family == unix.AF_INET:
+		ip = netip.AddrFrom4([4]byte(b[4:]))
+	case family == unix.AF_INET6 && len(b) == size6:
+		ip = netip.AddrFrom16([16]byte(b[8:])).Unmap()
+	}
+	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(b[2:])), nil
+}
+
+// number returns a field of a file about the thread, in which 0 begins an octal number.
+func (c call) number(field, format string, args ...any) (n int, err error) {
+	text, err := os.ReadFile(c.path(format, args...))
+	if err == nil {
+		_, value, _ := strings.Cut(string(text), "\n"+field+":")
+		_, err = fmt.Sscan(value, &n)
+	}
+	return n, err
+}

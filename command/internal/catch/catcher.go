@@ -1,0 +1,140 @@
+// Package catch leads the TCP connections of a command to a forward proxy, whether or not the command knows about proxies.
+//
+// A seccomp filter makes Linux ask this process about each call of connect. A call for a local address continues. For a public one,
+// the socket is connected to this process instead, which reads the host from the first bytes. Neither root nor a namespace is needed.
+//
+// It is a guard for honest programs and no sandbox: a program can change an address after it was checked.
+package catch
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/proxyfleet/fleet/internal/network/destination"
+)
+
+const (
+	// maxWaiting bounds the connections that the proxy has not accepted yet, as the backlog of a listener does.
+	maxWaiting = 4096
+	// maxWarnings bounds the warnings of a run.
+	maxWarnings = 10
+)
+
+// Config describes a [Catcher].
+type Config struct {
+	// Direct are the public hosts that the command reaches without a proxy. Defaults to none.
+	Direct destination.Set
+	// Own are further such addresses: the listeners of this process. Defaults to none.
+	Own []netip.AddrPort
+	// Warn gets a sentence about each kind of connection that fails because of the catcher. Required.
+	Warn func(text string)
+}
+
+// Catcher is a listener whose connections, each a *forward.Caught, are those that the processes of [Catcher.Run] have made to
+// public addresses.
+type Catcher struct {
+	direct *direct
+	conns  chan net.Conn
+	closed chan struct{}
+	close  func()
+
+	waiting, caught, refused atomic.Int64
+
+	warn   func(string)
+	mu     sync.Mutex
+	warned map[string]bool
+}
+
+// New returns a catcher, or the reason why this system cannot have one.
+func New(c Config) (*Catcher, error) {
+	if err := check(); err != nil {
+		return nil, err
+	}
+	closed := make(chan struct{})
+	return &Catcher{
+		direct: newDirect(c), conns: make(chan net.Conn), closed: closed, close: sync.OnceFunc(func() { close(closed) }),
+		warn: c.Warn, warned: map[string]bool{},
+	}, nil
+}
+
+// Run calls f, and catches the connections of the processes that the goroutine of f starts, and of their descendants. The rest of
+// this process is not affected. Once Run has returned, each connect of such a process fails. An error means that f was not called.
+func (c *Catcher) Run(f func()) error { return supervise(c, f) }
+
+// Counts returns how many connections were accepted, and how many have failed because of the catcher. UDP is not counted.
+func (c *Catcher) Counts() (caught, refused int64) { return c.caught.Load(), c.refused.Load() }
+
+// Accept returns the next caught connection.
+func (c *Catcher) Accept() (net.Conn, error) {
+	select {
+	case conn := <-c.conns:
+		return conn, nil
+	case <-c.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close ends Accept. Caught connections are closed from then on, and local ones still work.
+func (c *Catcher) Close() error {
+	c.close()
+	return nil
+}
+
+// Addr returns loopback without a port, because no other client can connect.
+func (*Catcher) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+// serve takes over a connection that was meant for an address.
+func (c *Catcher) serve(ctx context.Context, conn net.Conn, to netip.AddrPort) {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	c.waiting.Add(1)
+	stopWaiting := sync.OnceFunc(func() { c.waiting.Add(-1) })
+	defer stopWaiting()
+	caught, err := readOpening(conn, to)
+	switch {
+	case len(caught.Ahead) == 0 && isWeb(to): // it was never used
+	case c.direct.hasHost(ctx, caught.Host):
+		stopWaiting()
+		if err := c.direct.relay(ctx, caught, to); err != nil && ctx.Err() == nil {
+			c.warnOnce("%s of --direct cannot be reached: %v", caught.Host, err)
+		}
+	case err != nil:
+		c.refuse("closed a connection to %v: %v. If it needs no proxy, name its host in --direct", to, err)
+	case c.pass(ctx, caught):
+		return
+	}
+	_ = conn.Close()
+}
+
+// pass waits for Accept, and reports whether that has taken the connection.
+func (c *Catcher) pass(ctx context.Context, conn net.Conn) bool {
+	select {
+	case c.conns <- conn:
+		c.caught.Add(1)
+		return true
+	case <-c.closed:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// refuse counts a connection that fails, and says why.
+func (c *Catcher) refuse(format string, args ...any) {
+	c.refused.Add(1)
+	c.warnOnce(format, args...)
+}
+
+func (c *Catcher) warnOnce(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.warned[text] && len(c.warned) < maxWarnings {
+		c.warned[text] = true
+		c.warn(text)
+	}
+}
+
+func isWeb(to netip.AddrPort) bool { return to.Port() == 80 || to.Port() == 443 }
