@@ -91,6 +91,8 @@ func (o *runOptions) refuseCommandFlags() error {
 		return cli.Usagef("--gateway-user needs a command after \"--\"; other clients put the user name into their proxy URL")
 	case len(o.direct) > 0:
 		return cli.Usagef("--direct needs a command after \"--\"; other clients name such hosts in no_proxy")
+	case o.catchDirect:
+		return cli.Usagef("--catch-direct needs a command after \"--\"")
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ func TestWrongFlagsOfACommandAreNamed(t *testing.T) {
 		"--gateway-user session=me":                 "--gateway-user needs a command",
 		"--gateway-user session= -- true":           "--gateway-user: part",
 		"--gateway-user me:hunter2 -- true":         "without a colon",
+		"--catch-direct":                            "--catch-direct needs a command",
 		"--direct db.test":                          "--direct needs a command",
 		"--direct db.test,db.test:5432 -- true":     `--direct "db.test:5432"`,
 		"--direct * -- true":                        `--direct "*"`,

@@ -31,7 +31,7 @@ import (
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
 const quietStart = 5 * time.Second
 
-const bypassHint = `a client that ignores https_proxy connects directly, without a proxy. aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
+const bypassHint = `a client that ignores https_proxy connects directly, without a proxy. On Linux, --catch-direct prevents that. Otherwise aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
 
 // commandRun is a run with a command: a standalone server that lasts as long as the command does.
 type commandRun struct {
@@ -44,6 +44,7 @@ type commandRun struct {
 	pools   bool
 	cache   *cachelog.Log // nil with a lease file, or if it cannot be opened
 	entrance
+	catching
 }
 
 // runWithCommand runs the command of the options through a fleet of its own, and returns its exit code as an error.
@@ -79,9 +80,10 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 		stopFleet()
 		return errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0]))
 	}
-	err = c.runCommand(ctx, bundle)
+	err = c.whileCatching(func() error { return c.runCommand(ctx, bundle) })
 	stopFleet()
 	c.printSummary()
+	c.printCaught()
 	if fleetErr != nil {
 		cli.PrintError(c.stderr, fleetErr) // the exit code belongs to the command
 	}
@@ -118,7 +120,7 @@ func (c *commandRun) open(ctx context.Context, o runOptions) error {
 	c.chooseStorage(set)
 	if err = c.standalone.open(ctx, set); err == nil {
 		c.gateway.config.Store = c.service.Leases()
-		err = c.openEntrance()
+		err = errors.Join(c.openCatcher(), c.openEntrance())
 	}
 	if err != nil {
 		return errors.Join(err, c.discard())

@@ -28,6 +28,8 @@ type runOptions struct {
 	user    string   // of its proxy URL
 	direct  []string // the hosts that it reaches without a proxy, for [destination.ParseSet]
 
+	catchDirect bool
+
 	documents
 	leases          string
 	documentsPoll   time.Duration
@@ -66,6 +68,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a crawler that logs in, or region=eu")
 	flags.StringSliceVar(&o.direct, "direct", nil,
 		"`HOSTS` that COMMAND reaches without a proxy, besides loopback: names, *.example.com, addresses or 10.1.0.0/16, with commas; may be repeated")
+	flags.BoolVar(&o.catchDirect, "catch-direct", false, "lead the connections of COMMAND through the proxies even if it ignores https_proxy; needs Linux, and sudo fails below it")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)

@@ -101,7 +101,7 @@ func newRun(p Program) *cobra.Command {
 	o.addFlags(cmd.Flags())
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
 	cli.GroupFlags(cmd,
-		cli.FlagGroup{Title: "Common flags", Names: "proxies file direct gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
+		cli.FlagGroup{Title: "Common flags", Names: "proxies file catch-direct direct gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
 		cli.FlagGroup{Title: "Lists and documents", Names: "proxies-* fallback-proxies* byte-limit secrets-dir documents-poll allow-delete invalid-exit-code"},
 		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
 		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-* max-lease-ttl *cooldown* exit-url"},
