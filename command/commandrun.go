@@ -31,7 +31,7 @@ import (
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
 const quietStart = 5 * time.Second
 
-const bypassHint = `a client that ignores https_proxy connects directly, without a proxy. On Linux, --catch-direct prevents that. Otherwise aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
+const bypassHint = `a client that ignores https_proxy connects directly, without a proxy, unless the run has --catch-direct (Linux). aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
 
 // commandRun is a run with a command: a standalone server that lasts as long as the command does.
 type commandRun struct {
@@ -186,7 +186,7 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.environment, c.stdin, c.stdout, c.stderr
 	cmd.WaitDelay = time.Second
 	defer inBackground(ctx, func(ctx context.Context) {
-		if pause.For(ctx, quietStart) && !c.used.Load() {
+		if c.catcher == nil && pause.For(ctx, quietStart) && !c.used.Load() {
 			c.say("warning: no request has reached the gateway in %v: %s", quietStart, bypassHint)
 		}
 	})()
@@ -201,7 +201,7 @@ func (c *commandRun) printSummary() {
 		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses}.Print(c.stderr)
 	case c.used.Load():
 		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
-	default:
+	case c.catcher == nil:
 		c.say("no request has reached the gateway: %s", bypassHint)
 	}
 }

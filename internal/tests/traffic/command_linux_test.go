@@ -179,7 +179,7 @@ func testDeadList(u *user) {
 func testNoRequest(u *user) {
 	j := u.start("--", "cat")
 	poll.Until(u, "a warning", func() bool { return strings.Contains(j.stderr.String(), "warning: no request has reached the gateway") })
-	u.finish(j, 0, "trust_env=True")
+	u.finish(j, 0, "trust_env=True", "--catch-direct")
 }
 
 func testGatewayOutlastsSignal(u *user) {
