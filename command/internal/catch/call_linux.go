@@ -132,8 +132,8 @@ func (c call) destination() (netip.AddrPort, error) {
 		return netip.AddrPort{}, nil
 	}
 	memory, err := os.Open(c.path("mem"))
-	if err != nil {
-		return netip.AddrPort{}, err
+	if err != nil { // the path would make each warning a new one
+		return netip.AddrPort{}, fmt.Errorf("its address cannot be read (%w): it has changed its user, or forbids tracing", errors.Unwrap(err))
 	}
 	defer memory.Close()
 	const untagged = 1<<56 - 1 // arm64 ignores the top byte of a pointer

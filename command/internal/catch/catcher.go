@@ -61,8 +61,9 @@ func New(c Config) (*Catcher, error) {
 	}, nil
 }
 
-// Run calls f, and catches the connections of the processes that the goroutine of f starts, and of their descendants. The rest of
-// this process is not affected. Once Run has returned, each connect of such a process fails. An error means that f was not called.
+// Run calls f, and catches the connections of the processes that the goroutine of f starts, and of their descendants. Other
+// goroutines are not affected. This process inherits the orphans meanwhile, and f should reap them. Once Run has returned, each
+// connect of such a process fails. An error means that f was not called.
 func (c *Catcher) Run(f func()) error { return supervise(c, f) }
 
 // Counts returns how many connections were accepted, and how many have failed because of the catcher. UDP is not counted.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -75,6 +76,7 @@ func supervise(c *Catcher, f func()) error {
 	defer l.Close()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
+	defer adoptOrphans()()
 	onSpareThread(func() {
 		var calls *os.File
 		if calls, err = confine(); err != nil {
@@ -85,6 +87,14 @@ func supervise(c *Catcher, f func()) error {
 		f()
 	})
 	return err
+}
+
+// adoptOrphans makes this process the parent of descendants whose own has ended. Yama would hide their addresses otherwise.
+func adoptOrphans() (undo func()) {
+	var before int32
+	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_GET_CHILD_SUBREAPER, uintptr(unsafe.Pointer(&before)), 0)
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	return func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, uintptr(before), 0, 0, 0) }
 }
 
 // receive serves calls until their file is closed. Without the file, the kernel lets each call fail.
