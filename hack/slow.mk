@@ -7,7 +7,7 @@ WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
 SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
-	slow-release slow-operator slow-newest
+	slow-release slow-operator slow-newest slow-crawlee
 .PHONY: $(SLOW)
 
 slow-walk:
@@ -33,6 +33,10 @@ slow-pools:
 slow-leases:
 	$(call WALKTEST,20000) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Drawn)$$' ./internal/tests/yield -sites 200
+
+# npm installs more than 100 packages for it.
+slow-crawlee:
+	CRAWLEE=1 $(SLOWTEST) -run '^Test(CatchDirect)$$' ./internal/tests/traffic
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog

@@ -1,0 +1,54 @@
+package testenv
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// outerNetwork is the variable that names the network namespace of the process that has called Isolate.
+const outerNetwork = "TESTENV_OUTER_NETWORK"
+
+// Isolated reports whether this process is one that [Isolate] has started.
+func Isolated() bool {
+	outer := os.Getenv(outerNetwork)
+	own, err := os.Readlink("/proc/self/ns/net")
+	return outer != "" && err == nil && own != outer
+}
+
+// Isolate runs a test again, in a process with further variables and a network that has only loopback. hosts is the /etc/hosts of
+// that process, besides localhost. Each line begins with an address, which is added to loopback: it may be public, and leads nowhere else.
+func Isolate(t *testing.T, hosts string, env ...string) {
+	t.Helper()
+	Installed(t, "ip", "iproute2")
+	if os.Geteuid() != 0 {
+		Unavailable(t, errors.New("a network namespace takes root"))
+	}
+	outer, err := os.Readlink("/proc/self/ns/net")
+	Check(t, err)
+	file := filepath.Join(t.TempDir(), "hosts")
+	Check(t, os.WriteFile(file, []byte("127.0.0.1 localhost\n"+hosts), 0o644)) //nolint:gosec // the test may change its user
+	script := `set -e; mount --bind "$0" /etc/hosts; ip link set lo up;`
+	for line := range strings.Lines(hosts) {
+		script += fmt.Sprintf(" ip address add %s dev lo;", strings.Fields(line)[0])
+	}
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+` exec "$@"`, file, os.Args[0], "-test.v", "-test.timeout=10m", "-test.run="+pattern)
+	cmd.Env = append(append(os.Environ(), outerNetwork+"="+outer, "GORACE=atexit_sleep_ms=0"), env...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
+	output, err := cmd.CombinedOutput()
+	t.Logf("%s", output)
+	if errors.Is(err, syscall.EPERM) {
+		Unavailable(t, fmt.Errorf("this process may not make a network namespace: %w", err))
+	}
+	Check(t, err)
+	if !strings.Contains(string(output), "--- PASS: "+t.Name()+" ") {
+		t.Skip("the isolated test has not run")
+	}
+}

@@ -1,0 +1,159 @@
+package traffic
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+)
+
+// The public addresses of the first site, and that of a host without a proxy. They exist only in the network of the test.
+const publicSite, publicSite6, publicBucket = "198.51.100.7", "2001:db8::7", "198.51.100.8"
+
+// TestCatchDirect runs clients that ignore the proxy variables, as a user without privileges.
+func TestCatchDirect(t *testing.T) {
+	python, node := testenv.Python(t, "aiohttp", "urllib3"), testenv.Installed(t, "node", "nodejs")
+	testenv.Installed(t, "redis-server", "redis-server")
+	testenv.Installed(t, "curl", "curl")
+	if !testenv.Isolated() {
+		hosts := fmt.Sprintf("%s %s\n%s %s\n%s bucket.test\n", publicSite, world.Host(0), publicSite6, world.Host(0), publicBucket)
+		testenv.Isolate(t, hosts, "DIRECT_CLIENTS="+installDirectClients(t))
+		return
+	}
+	dir := os.Getenv("DIRECT_CLIENTS")
+	direct := servePublicAddresses(t)
+	testenv.Check(t, errors.Join(os.Chdir(dir), os.Setenv("TMPDIR", dir), syscall.Setgid(65534), syscall.Setuid(65534))) //nolint:usetesting // there is no way back
+	tests := map[string]func(*user){
+		"aiohttp": func(u *user) { u.crawlCaught(python, dir+"/crawl.py", "aiohttp") },
+		"urllib3": func(u *user) { u.crawlCaught(python, dir+"/crawl.py", "urllib3") },
+		"fetch":   func(u *user) { u.crawlCaught("env", "-u", "NODE_USE_ENV_PROXY", node, dir+"/fetch.mjs") },
+		"Go":      func(u *user) { u.crawlCaught(dir + "/static") },
+		"plain":   testCaughtPlainRequests,
+		"session": testCaughtSession,
+		"others":  testCaughtOthers,
+	}
+	if os.Getenv("CRAWLEE") != "" {
+		tests["Crawlee"] = func(u *user) { u.crawlCaught(node, dir+"/crawlee.mjs") }
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			u := &user{T: t, world: world.New(t), program: world.Program(dir + "/proxyfleet"), home: t.TempDir()}
+			var list strings.Builder
+			for range 12 {
+				p := u.world.StartProxy(world.ProxyConfig{})
+				u.proxies = append(u.proxies, p)
+				fmt.Fprintln(&list, p.URL)
+			}
+			u.list = u.world.Write("proxies.txt", list.String())
+			u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home, "SSL_CERT_FILE=" + u.world.Write("ca.pem", u.world.CA)}
+			if test(u); direct.Load() > 0 {
+				t.Errorf("%d connections have reached the site directly", direct.Load())
+			}
+		})
+	}
+}
+
+// installDirectClients returns a folder with the program and its clients, which every user may use.
+func installDirectClients(t *testing.T) string {
+	dir := t.TempDir()
+	testenv.Check(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o777), os.CopyFS(dir, os.DirFS("testdata/direct"))))
+	commands := [][]string{
+		{"cp", string(world.Build(t)), dir + "/proxyfleet"},
+		{"env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-buildvcs=false", "-o", dir + "/static", "./testdata/direct"},
+	}
+	if os.Getenv("CRAWLEE") != "" {
+		commands = append(commands, []string{"npm", "ci", "--prefix", dir, "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"})
+	}
+	for _, args := range append(commands, []string{"chmod", "-R", "a+rX", dir}) {
+		if output, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, output)
+		}
+	}
+	return dir
+}
+
+// servePublicAddresses serves the bucket, and counts the connections that reach the site without a proxy.
+func servePublicAddresses(t *testing.T) (direct *atomic.Int32) {
+	direct = new(atomic.Int32)
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "bucket") }),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			if state == http.StateNew && !strings.HasPrefix(conn.LocalAddr().String(), publicBucket) {
+				direct.Add(1)
+			}
+		},
+	}
+	t.Cleanup(func() { server.Close() })
+	for _, address := range []string{":80", ":443", ":6379"} {
+		l, err := net.Listen("tcp", address)
+		testenv.Check(t, err)
+		go server.Serve(l)
+	}
+	return direct
+}
+
+// crawlCaught runs a client on a site at which one address gets three pages. A server of the command on loopback stays usable.
+func (u *user) crawlCaught(client ...string) {
+	const n = 30
+	u.world.Sites.Limit(world.Host(0), world.Limit{Interval: time.Second, Burst: 3})
+	const script = `redis-server --port $0 --save "" >/dev/null & until redis-cli -p $0 ping >/dev/null 2>&1; do sleep 0.1; done
+		"$@"; redis-cli -p $0 ping; redis-cli -p $0 shutdown`
+	j := u.startWhenHealthy([]string{"--catch-direct"}, slices.Concat([]string{"sh", "-c", script, fmt.Sprint(testenv.ReservePort(u))}, client, pages(n, 1))...)
+	if got := u.finish(j, 0, `direct connections: [1-9]\d* caught\n`); got != strings.Repeat("200\n", n)+"PONG\n" {
+		u.Errorf("the output is %q\n%s", got, &j.stderr)
+	}
+	if exits := u.exits(); len(exits) != len(u.proxies) {
+		u.Errorf("the pages came from %v", exits)
+	}
+	u.Log(&j.stderr)
+}
+
+// Each request of one connection takes its own proxy, and keeps its path.
+func testCaughtPlainRequests(u *user) {
+	j := u.startWhenHealthy([]string{"--catch-direct"}, "curl", "-fsS", "--noproxy", "*", "-4", "http://"+world.Host(0)+"/a%2Fb|[1-24]")
+	u.finish(j, 0, `direct connections: 1 caught\n`)
+	if hits, exits := u.world.Sites.Hits(), u.exits(); len(hits) != 24 || hits[0].Path != "/a/b|1" || len(exits) != len(u.proxies) {
+		u.Errorf("the site has seen %v", hits)
+	}
+}
+
+// Caught connections have the user name of the run, need no token, and are relayed where others are.
+func testCaughtSession(u *user) {
+	flags := []string{"--catch-direct", "--gateway-user", "session=me", "--token-file", u.world.Write("token", "a/b+c"), "--gateway-inspect", "off"}
+	j := u.startWhenHealthy(flags, "sh", "-c", `curl -fsS "$0" && curl -fsS --noproxy "*" -6 "$0" && curl -fsS --noproxy "*" -4 "$0" "$1"`,
+		pages(1, 1)[0], "http://"+world.Host(0))
+	u.finish(j, 0, `direct connections: 3 caught\n`)
+	if hits := u.world.Sites.Hits(); len(hits) != 4 || len(u.exits()) != 1 {
+		u.Errorf("the site has seen %v", hits)
+	}
+}
+
+func testCaughtOthers(u *user) {
+	j := u.start("--catch-direct", "--direct", "bucket.test", "--", "sh", "-c",
+		`curl -fsS --noproxy "*" http://bucket.test/; redis-cli -h "$0" ping; cat; exit 7`, publicSite)
+	poll.Until(u, "a warning", func() bool { return strings.Contains(j.stderr.String(), publicSite+":6379") })
+	if got := u.finish(j, 7, `(?s)6379.*--direct`, `0 caught, 1 refused\n`); got != "bucket\n" {
+		u.Errorf("the output is %q", got)
+	}
+	if strings.Contains(j.stderr.String(), "--catch-direct") {
+		u.Errorf("the run advises a flag that it has:\n%s", &j.stderr)
+	}
+	inner := []string{string(u.program), "run", "--catch-direct", "--proxies", u.list, "--", "echo", "started"}
+	if got := u.finish(u.start(append([]string{"--catch-direct", "--"}, inner...)...), 1, "cannot be enforced", "echo was not started"); got != "" {
+		u.Errorf("the output is %q", got)
+	}
+}
