@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"strings"
 	"unsafe"
@@ -16,11 +15,11 @@ import (
 // notice, response and addition are the messages of seccomp_unotify(2).
 type (
 	notice struct {
-		id        uint64
-		thread, _ uint32
-		_, arch   uint32
-		_         uint64
-		arguments [6]uint64
+		id           uint64
+		thread, _    uint32
+		number, arch uint32
+		_            uint64
+		arguments    [6]uint64
 	}
 	response struct {
 		id    uint64
@@ -124,37 +123,45 @@ func (c call) program() string {
 	return strings.TrimSpace(string(name))
 }
 
-// destination returns the address of a connect, which is not valid if it is none of IP.
-func (c call) destination() (netip.AddrPort, error) {
-	const size4, size6 = unix.SizeofSockaddrInet4, unix.SizeofSockaddrInet6 - 4 // the scope is optional
-	b := make([]byte, min(uint32(c.arguments[2]), size6))
-	if len(b) < size4 {
-		return netip.AddrPort{}, nil
-	}
+// pointer returns an argument as an offset in the memory of the thread. arm64 ignores the top byte.
+func (c call) pointer(argument int) int64 { return int64(c.arguments[argument] & (1<<56 - 1)) }
+
+// readAddress returns the address of a connect, or as much of it as IP needs.
+func (c call) readAddress() (sockaddr, error) {
 	memory, err := os.Open(c.path("mem"))
-	if err != nil { // the path would make each warning a new one
-		return netip.AddrPort{}, fmt.Errorf("its address cannot be read (%w): it has changed its user, or forbids tracing", errors.Unwrap(err))
+	if err != nil { // without the path, which would make each warning a new one
+		return nil, fmt.Errorf("its address cannot be read (%w): it has changed its user, or forbids tracing", errors.Unwrap(err))
 	}
 	defer memory.Close()
-	const untagged = 1<<56 - 1 // arm64 ignores the top byte of a pointer
-	if _, err := memory.ReadAt(b, int64(c.arguments[1]&untagged)); err != nil {
-		return netip.AddrPort{}, unix.EFAULT
+	a := make(sockaddr, min(uint32(c.arguments[2]), unix.SizeofSockaddrInet6))
+	if _, err := memory.ReadAt(a, c.pointer(1)); err != nil {
+		return nil, unix.EFAULT
 	}
-	var ip netip.Addr
-	switch family := binary.NativeEndian.Uint16(b); {
-	case family == unix.AF_INET:
-		ip = netip.AddrFrom4([4]byte(b[4:]))
-	case family == unix.AF_INET6 && len(b) == size6:
-		ip = netip.AddrFrom16([16]byte(b[8:])).Unmap()
-	}
-	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(b[2:])), nil
+	return a, nil
 }
 
-// number returns a field of a file about the thread, in which 0 begins an octal number.
-func (c call) number(field, format string, args ...any) (n int, err error) {
+// writeAddress stores the result of a getpeername, and reports whether it has done so.
+func (c call) writeAddress(a sockaddr) bool {
+	memory, err := os.OpenFile(c.path("mem"), os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer memory.Close()
+	room := make([]byte, 4)
+	if _, err := memory.ReadAt(room, c.pointer(2)); err != nil || !c.waits() {
+		return false
+	}
+	if _, err = memory.WriteAt(a[:min(uint32(len(a)), binary.NativeEndian.Uint32(room))], c.pointer(1)); err == nil {
+		_, err = memory.WriteAt(binary.NativeEndian.AppendUint32(nil, uint32(len(a))), c.pointer(2))
+	}
+	return err == nil
+}
+
+// field returns a number from a file about the thread. A leading 0 makes it octal.
+func (c call) field(name, format string, args ...any) (n int, err error) {
 	text, err := os.ReadFile(c.path(format, args...))
 	if err == nil {
-		_, value, _ := strings.Cut(string(text), "\n"+field+":")
+		_, value, _ := strings.Cut(string(text), "\n"+name+":")
 		_, err = fmt.Sscan(value, &n)
 	}
 	return n, err

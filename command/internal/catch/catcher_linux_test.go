@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -116,11 +117,27 @@ func dropPrivileges(t *testing.T) {
 		syscall.Setgid(65534), syscall.Setuid(65534), unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0)))
 }
 
+func TestPeersKeepTheLatest(t *testing.T) {
+	var p peers
+	for inode := range uint64(5 * generation) {
+		p.set(inode, sockaddr{})
+		if inode >= generation && p.get(inode-generation) == nil {
+			t.Fatalf("%d is forgotten at %d", inode-generation, inode)
+		}
+	}
+	if p.get(0) != nil {
+		t.Error("nothing is forgotten")
+	}
+}
+
 // deny makes a system call fail in this process, as the default profile of Docker does.
 func deny(t *testing.T, call uint32) {
-	_, err := install(slices.Concat(load(numberOffset), when(unix.BPF_JEQ, call, fail(unix.EPERM)), end(unix.SECCOMP_RET_ALLOW)),
-		unix.SECCOMP_FILTER_FLAG_TSYNC)
-	testenv.Check(t, err)
+	filter := slices.Concat(load(numberOffset), when(unix.BPF_JEQ, call, fail(unix.EPERM)), end(unix.SECCOMP_RET_ALLOW))
+	poll.Until(t, "all threads have the filter", func() bool {
+		other, err := install(filter, unix.SECCOMP_FILTER_FLAG_TSYNC) // a confined thread may still be ending
+		testenv.Check(t, err)
+		return other == 0
+	})
 }
 
 func newRig(t *testing.T, docker bool) *rig {
@@ -181,7 +198,7 @@ func (r *rig) socket(family, kind int) int {
 	return fd
 }
 
-func sockaddr(host string, port int) unix.Sockaddr {
+func socketAddress(host string, port int) unix.Sockaddr {
 	ip := netip.MustParseAddr(host)
 	if ip.Is4() {
 		return &unix.SockaddrInet4{Addr: ip.As4(), Port: port}
@@ -215,6 +232,10 @@ func testDestinations(r *rig) {
 		} {
 			r.want(address, ask(address, request), want)
 		}
+		fd := r.socket(unix.AF_INET, unix.SOCK_DGRAM)
+		unix.Connect(fd, socketAddress(private, 53))
+		peer, _ := unix.Getpeername(fd)
+		r.want("a local peer", fmt.Sprint(peer), fmt.Sprint(socketAddress(private, 53)))
 		r.want("a Unix socket", unix.Connect(r.socket(unix.AF_UNIX, unix.SOCK_STREAM), &unix.SockaddrUnix{Name: local}), nil)
 	})
 	r.wantCounts(5, 0, 6)
@@ -248,7 +269,7 @@ func testSockets(r *rig) {
 		return func(fd int) error { return unix.SetsockoptInt(fd, level, option, 1) }
 	}
 	bind := func(host string) func(int) error {
-		return func(fd int) error { return unix.Bind(fd, sockaddr(host, 0)) }
+		return func(fd int) error { return unix.Bind(fd, socketAddress(host, 0)) }
 	}
 	only6 := set(unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
 	for name, c := range map[string]struct {
@@ -287,9 +308,11 @@ func testSockets(r *rig) {
 		}
 		before := state()
 		r.confined(func() {
-			r.want(name, unix.Connect(fd, sockaddr(c.to, 80)), answer)
-			r.want(name+", again", unix.Connect(fd, sockaddr(c.to, 80)), nil)
+			r.want(name, unix.Connect(fd, socketAddress(c.to, 80)), answer)
+			r.want(name+", again", unix.Connect(fd, socketAddress(c.to, 80)), nil)
 			r.want(name+", flags and family", state(), before)
+			peer, _ := unix.Getpeername(fd)
+			r.want(name+", peer", fmt.Sprint(peer), fmt.Sprint(socketAddress(c.to, 80)))
 			r.want(name+", answer", askOn(fd), wasCaught)
 		})
 	}
@@ -304,7 +327,7 @@ func testEpoll(r *rig) {
 	defer unix.Close(epoll)
 	testenv.Check(r, unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN}))
 	r.confined(func() {
-		if err := unix.Connect(fd, sockaddr(site, 80)); r.docker {
+		if err := unix.Connect(fd, socketAddress(site, 80)); r.docker {
 			r.want("connect", err, unix.EACCES)
 			r.want("the warning has a remedy", strings.Contains(r.warnings.String(), "SYS_PTRACE"), true)
 			return
@@ -321,17 +344,17 @@ func testEpoll(r *rig) {
 
 func testUDP(r *rig) {
 	r.confined(func() {
-		r.want("QUIC", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), sockaddr(site, 443)), unix.ENETUNREACH)
-		r.want("QUIC over IPv6", unix.Connect(r.socket(unix.AF_INET6, unix.SOCK_DGRAM), sockaddr(site6, 443)), unix.ENETUNREACH)
-		r.want("DNS", unix.Connect(r.socket(unix.AF_INET6, unix.SOCK_DGRAM), sockaddr(site6, 53)), nil)
-		r.want("a private address", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), sockaddr(private, 443)), nil)
-		r.want("a direct host", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), sockaddr(database, 8125)), nil)
+		r.want("QUIC", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), socketAddress(site, 443)), unix.ENETUNREACH)
+		r.want("QUIC over IPv6", unix.Connect(r.socket(unix.AF_INET6, unix.SOCK_DGRAM), socketAddress(site6, 443)), unix.ENETUNREACH)
+		r.want("DNS", unix.Connect(r.socket(unix.AF_INET6, unix.SOCK_DGRAM), socketAddress(site6, 53)), nil)
+		r.want("a private address", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), socketAddress(private, 443)), nil)
+		r.want("a direct host", unix.Connect(r.socket(unix.AF_INET, unix.SOCK_DGRAM), socketAddress(database, 8125)), nil)
 	})
 	r.want("warnings", r.warnings.String(), "")
 }
 
 func testOtherWays(r *rig) {
-	fd, to := r.socket(unix.AF_INET, unix.SOCK_STREAM), sockaddr(site, 80)
+	fd, to := r.socket(unix.AF_INET, unix.SOCK_STREAM), socketAddress(site, 80)
 	r.confined(func() {
 		r.want("sendto", unix.Sendto(fd, []byte(request), unix.MSG_FASTOPEN, to), unix.EOPNOTSUPP)
 		r.want("sendmsg", unix.Sendmsg(fd, []byte(request), nil, to, unix.MSG_FASTOPEN|unix.MSG_NOSIGNAL), unix.EOPNOTSUPP)
@@ -339,7 +362,7 @@ func testOtherWays(r *rig) {
 		r.want("sendmmsg", errno, unix.EOPNOTSUPP)
 		_, _, errno = unix.Syscall(unix.SYS_IO_URING_SETUP, 1, 0, 0)
 		r.want("io_uring", errno, unix.ENOSYS)
-		r.want("an ordinary sendto", unix.Sendto(r.socket(unix.AF_INET, unix.SOCK_DGRAM), nil, unix.MSG_NOSIGNAL, sockaddr(private, 53)), nil)
+		r.want("an ordinary sendto", unix.Sendto(r.socket(unix.AF_INET, unix.SOCK_DGRAM), nil, unix.MSG_NOSIGNAL, socketAddress(private, 53)), nil)
 	})
 	r.wantCounts(0, 0, 0)
 }
@@ -350,10 +373,15 @@ func testWrongCalls(r *rig) {
 	defer file.Close()
 	fd := r.socket(unix.AF_INET, unix.SOCK_STREAM)
 	r.confined(func() {
-		r.want("no file", unix.Connect(-1, sockaddr(site, 80)), unix.EBADF)
-		r.want("no socket", unix.Connect(int(file.Fd()), sockaddr(site, 80)), unix.ENOTSOCK)
+		r.want("no file", unix.Connect(-1, socketAddress(site, 80)), unix.EBADF)
+		r.want("no socket", unix.Connect(int(file.Fd()), socketAddress(site, 80)), unix.ENOTSOCK)
 		_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), 0, unix.SizeofSockaddrInet4)
 		r.want("no address", errno, unix.EFAULT)
+
+		r.want("connect", unix.Connect(fd, socketAddress(site, 80)), nil)
+		peer, room := [16]byte{}, uint32(6)
+		unix.Syscall(unix.SYS_GETPEERNAME, uintptr(fd), uintptr(unsafe.Pointer(&peer)), uintptr(unsafe.Pointer(&room)))
+		r.want("a peer without room", fmt.Sprint(peer, room), fmt.Sprint([16]byte{unix.AF_INET, 0, 0, 80, 198, 51}, 16))
 	})
 	r.wantCounts(0, 0, 0)
 }

@@ -51,7 +51,8 @@ func when(test uint16, value uint32, parts ...program) program {
 	return append(program{{Code: unix.BPF_JMP | test | unix.BPF_K, K: value, Jf: uint8(len(body))}}, body...)
 }
 
-// filter asks about connect. The other ways to a connection fail as on a kernel without them, so that programs fall back to connect.
+// filter asks about connect and getpeername. The other ways to a connection fail as on a kernel without them, so that programs fall
+// back to connect.
 func (a abi) filter() program {
 	allow, ask := end(unix.SECCOMP_RET_ALLOW), end(unix.SECCOMP_RET_USER_NOTIF)
 	noFastOpen := func(call, flagsArgument uint32) program {
@@ -65,7 +66,7 @@ func (a abi) filter() program {
 		load(archOffset),
 		when(unix.BPF_JEQ, a.arch,
 			load(numberOffset),
-			when(unix.BPF_JEQ, unix.SYS_CONNECT, ask),
+			when(unix.BPF_JEQ, unix.SYS_CONNECT, ask), when(unix.BPF_JEQ, unix.SYS_GETPEERNAME, ask),
 			noFastOpen(unix.SYS_SENDTO, 3), noFastOpen(unix.SYS_SENDMSG, 2), noFastOpen(unix.SYS_SENDMMSG, 3),
 			allow),
 		load(numberOffset))

@@ -45,7 +45,7 @@ func socketOf(c call) (s socket, err error) {
 		return s, os.NewSyscallError("getxattr", err)
 	}
 	s = socket{call: c, inode: stat.Ino, device: unix.Minor(stat.Dev), protocol: strings.TrimRight(string(name[:n]), "\x00")}
-	s.flags, err = c.number("flags", "fdinfo/%d", c.fd())
+	s.flags, err = c.field("flags", "fdinfo/%d", c.fd())
 	return s, err
 }
 
@@ -54,7 +54,7 @@ func (s socket) is6() bool   { return strings.HasSuffix(s.protocol, "v6") }
 
 // borrow returns a descriptor of the socket itself, which keeps its options and its place in epoll. Docker denies that.
 func (s socket) borrow() (fd int, ok bool) {
-	pid, err := s.number("Tgid", "status")
+	pid, err := s.field("Tgid", "status")
 	if err != nil {
 		return 0, false
 	}

@@ -11,16 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/proxyfleet/fleet/internal/recent"
 )
-
-// repeatTime is for how long a program may call connect again to learn how the first call has ended.
-const repeatTime = time.Minute
 
 // check returns the reason why connections cannot be caught on this system, or nil.
 func check() (err error) {
@@ -61,9 +55,9 @@ func mayTraceAll() bool {
 // supervisor answers the calls of the confined processes.
 type supervisor struct {
 	*Catcher
-	loopback  loopback
-	connected recent.Map[uint64, bool] // the inodes of caught sockets
-	running   sync.WaitGroup
+	loopback loopback
+	peers    peers
+	running  sync.WaitGroup
 }
 
 func supervise(c *Catcher, f func()) error {
@@ -110,16 +104,36 @@ func (s *supervisor) receive(ctx context.Context, calls *os.File) {
 }
 
 func (s *supervisor) decide(ctx context.Context, c call) {
-	if c.arch != nativeABI().arch {
+	switch {
+	case c.arch != nativeABI().arch:
 		s.fail(c, errors.New("it is a 32-bit program"))
-		return
+	case c.number == unix.SYS_GETPEERNAME:
+		s.servePeerName(c)
+	default:
+		s.serveConnect(ctx, c)
 	}
-	to, err := c.destination()
-	if err == nil && (!to.IsValid() || s.direct.has(ctx, to)) {
-		c.proceed()
-		return
+}
+
+// servePeerName shows a caught socket the address that it was meant for. HTTP/2 in Node takes the port of its origin from there.
+func (s *supervisor) servePeerName(c call) {
+	var stat unix.Stat_t
+	if unix.Stat(c.path("fd/%d", c.fd()), &stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFSOCK {
+		if peer := s.peers.get(stat.Ino); peer != nil && c.writeAddress(peer) {
+			c.answer(0)
+			return
+		}
 	}
+	c.proceed()
+}
+
+func (s *supervisor) serveConnect(ctx context.Context, c call) {
+	address, err := c.readAddress()
 	if err == nil {
+		to := address.parse()
+		if !to.IsValid() || s.direct.has(ctx, to) {
+			c.proceed()
+			return
+		}
 		err = s.divert(ctx, c, to)
 	}
 	if errno, ok := err.(unix.Errno); ok { //nolint:errorlint // a bare number is the answer, and a wrapped one a failure of this process
@@ -145,12 +159,12 @@ func (s *supervisor) divert(ctx context.Context, c call, to netip.AddrPort) erro
 		return err
 	case !sock.isTCP(): // without a warning: getaddrinfo connects UDP sockets to sort addresses
 		return unix.ENETUNREACH
-	case s.connected.Get(sock.inode):
+	case s.peers.get(sock.inode) != nil: // some programs learn the result of a call by repeating it
 		return unix.Errno(0)
 	case s.waiting.Load() >= maxWaiting:
 		return fmt.Errorf("%d connections wait for the gateway", maxWaiting)
 	}
-	conn, err := s.connect(sock)
+	conn, err := s.connect(sock, to)
 	if err != nil {
 		return err
 	}
@@ -162,7 +176,7 @@ func (s *supervisor) divert(ctx context.Context, c call, to netip.AddrPort) erro
 }
 
 // connect connects the socket of a call to this process, and returns the other end.
-func (s *supervisor) connect(sock socket) (conn net.Conn, err error) {
+func (s *supervisor) connect(sock socket, to netip.AddrPort) (conn net.Conn, err error) {
 	fd, borrowed := sock.borrow()
 	if !borrowed {
 		if fd, err = sock.imitate(); err != nil {
@@ -182,6 +196,6 @@ func (s *supervisor) connect(sock socket) (conn net.Conn, err error) {
 			return nil, os.NewSyscallError("seccomp", err)
 		}
 	}
-	s.connected.Update(inodeOf(fd), repeatTime, func(bool) bool { return true })
+	s.peers.set(inodeOf(fd), newSockaddr(to, sock.is6()))
 	return conn, nil
 }
