@@ -1,7 +1,6 @@
 package catch
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -39,74 +38,49 @@ type call struct {
 	calls *os.File
 }
 
-// nextCall waits for a call, until the file is closed.
+// nextCall waits for a call. It blocks a thread, because signals interrupt a call until it is received, and the poller would take longer.
 func nextCall(calls *os.File) (call, error) {
-	c := call{calls: calls}
-	raw, err := calls.SyscallConn()
-	if err != nil {
-		return c, err
-	}
-	var failure error
-	err = raw.Read(func(fd uintptr) bool {
-		for isReadable(fd) { // the ioctl would block in spite of O_NONBLOCK
-			c.notice = notice{}
-			if failure = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, &c.notice); !errors.Is(failure, unix.ENOENT) && !errors.Is(failure, unix.EINTR) {
-				return true
-			}
-		}
-		return false
-	})
-	if err != nil {
-		return c, err
-	}
-	return c, failure
-}
-
-func isReadable(fd uintptr) bool {
-	p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	for {
-		if _, err := unix.Poll(p, 0); !errors.Is(err, unix.EINTR) {
-			return p[0].Revents&unix.POLLIN != 0
+		c := call{calls: calls}
+		if err := ioctl(calls, unix.SECCOMP_IOCTL_NOTIF_RECV, &c.notice); !errors.Is(err, unix.ENOENT) { // or the call has ended
+			return c, err
 		}
 	}
 }
 
-func ioctl[T any](fd, request uintptr, message *T) error {
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(message))); errno != 0 {
+// wakeAtOnce asks Linux 6.6 and later to give the processor of a calling thread to nextCall.
+func wakeAtOnce(calls *os.File) {
+	_ = unix.IoctlSetInt(int(calls.Fd()), unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
+}
+
+func ioctl[T any](calls *os.File, request uintptr, message *T) error {
+	raw, err := calls.SyscallConn()
+	errno := unix.EINTR
+	for err == nil && errno == unix.EINTR {
+		err = raw.Control(func(fd uintptr) { _, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(message))) })
+	}
+	if err == nil && errno != 0 {
 		return errno
 	}
-	return nil
-}
-
-// send passes a message to the kernel.
-func send[T any](calls *os.File, request uintptr, message *T) error {
-	raw, err := calls.SyscallConn()
-	if err != nil {
-		return err
-	}
-	failure := error(unix.EINTR)
-	for err == nil && errors.Is(failure, unix.EINTR) {
-		err = raw.Control(func(fd uintptr) { failure = ioctl(fd, request, message) })
-	}
-	return cmp.Or(err, failure)
+	return err
 }
 
 // proceed lets the kernel execute the call. Like answer, it fails only if the thread no longer waits.
 func (c call) proceed() {
-	_ = send(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
+	_ = ioctl(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 }
 
 // answer ends the call with an error number, or with success for 0.
 func (c call) answer(errno unix.Errno) {
-	_ = send(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, errno: -int32(errno)})
+	_ = ioctl(c.calls, unix.SECCOMP_IOCTL_NOTIF_SEND, &response{id: c.id, errno: -int32(errno)})
 }
 
 // waits reports whether the thread still waits. Only then has its ID not passed to another one.
-func (c call) waits() bool { return send(c.calls, unix.SECCOMP_IOCTL_NOTIF_ID_VALID, &c.id) == nil }
+func (c call) waits() bool { return ioctl(c.calls, unix.SECCOMP_IOCTL_NOTIF_ID_VALID, &c.id) == nil }
 
 // replaceSocket puts a file of this process in the place of the socket of the call.
 func (c call) replaceSocket(source, fdFlags int) error {
-	return send(c.calls, unix.SECCOMP_IOCTL_NOTIF_ADDFD,
+	return ioctl(c.calls, unix.SECCOMP_IOCTL_NOTIF_ADDFD,
 		&addition{c.id, unix.SECCOMP_ADDFD_FLAG_SETFD, uint32(source), uint32(c.fd()), uint32(fdFlags)})
 }
 

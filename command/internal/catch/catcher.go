@@ -64,6 +64,8 @@ func New(c Config) (*Catcher, error) {
 // Run calls f, and catches the connections of the processes that the goroutine of f starts, and of their descendants. Other
 // goroutines are not affected. This process inherits the orphans meanwhile, and f should reap them. Once Run has returned, each
 // connect of such a process fails. An error means that f was not called.
+//
+// f itself must not dial: package net calls getpeername in a way that can stop all goroutines, also the one that would answer.
 func (c *Catcher) Run(f func()) error { return supervise(c, f) }
 
 // Counts returns how many connections were accepted, and how many have failed because of the catcher. UDP is not counted.

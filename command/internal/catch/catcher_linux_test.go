@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"net"
 	"net/netip"
 	"os"
@@ -52,15 +53,28 @@ func TestMain(m *testing.M) {
 
 // ask returns the answer to a message, or an error as text. It connects in the calling goroutine.
 func ask(address, message string) string {
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		return errors.Unwrap(err).Error()
+	to, family := netip.MustParseAddrPort(address), unix.AF_INET6
+	if to.Addr().Is4() {
+		family = unix.AF_INET
 	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(poll.Patience))
-	io.WriteString(conn, message)
-	answer, _ := io.ReadAll(conn)
-	return string(answer)
+	fd, _ := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	defer unix.Close(fd)
+	if err := unix.Connect(fd, socketAddress(to.Addr().String(), int(to.Port()))); err != nil {
+		return "connect: " + err.Error()
+	}
+	return askOn(fd, message)
+}
+
+// peerOf lets other goroutines run during the call, unlike [unix.Getpeername].
+func peerOf(fd int) string {
+	var a unix.RawSockaddrInet6
+	size := uint32(unsafe.Sizeof(a))
+	unix.Syscall(unix.SYS_GETPEERNAME, uintptr(fd), uintptr(unsafe.Pointer(&a)), uintptr(unsafe.Pointer(&size)))
+	ip := netip.AddrFrom16(a.Addr)
+	if a.Family == unix.AF_INET {
+		ip = netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(&a)).Addr)
+	}
+	return fmt.Sprint(ip, " ", bits.ReverseBytes16(a.Port))
 }
 
 // rig is a catcher, and servers at all addresses.
@@ -77,7 +91,7 @@ func TestCatcher(t *testing.T) {
 		t.Run(system, func(t *testing.T) {
 			if !testenv.Isolated() {
 				t.Parallel()
-				testenv.Isolate(t, hosts)
+				testenv.Isolate(t, hosts, map[string]string{"user": "GOMAXPROCS=4", "docker": "GOMAXPROCS=1"}[system])
 				return
 			}
 			if system == "docker" {
@@ -206,14 +220,14 @@ func socketAddress(host string, port int) unix.Sockaddr {
 	return &unix.SockaddrInet6{Addr: ip.As16(), Port: port}
 }
 
-// askOn returns the answer to a request on a socket.
-func askOn(fd int) string {
+// askOn returns the answer to a message on a socket.
+func askOn(fd int, message string) string {
 	own, _ := unix.Dup(fd)
 	unix.SetNonblock(own, true)
 	f := os.NewFile(uintptr(own), "socket")
 	defer f.Close()
 	f.SetDeadline(time.Now().Add(poll.Patience))
-	io.WriteString(f, request)
+	io.WriteString(f, message)
 	answer, _ := io.ReadAll(f)
 	return string(answer)
 }
@@ -234,8 +248,7 @@ func testDestinations(r *rig) {
 		}
 		fd := r.socket(unix.AF_INET, unix.SOCK_DGRAM)
 		unix.Connect(fd, socketAddress(private, 53))
-		peer, _ := unix.Getpeername(fd)
-		r.want("a local peer", fmt.Sprint(peer), fmt.Sprint(socketAddress(private, 53)))
+		r.want("a local peer", peerOf(fd), private+" 53")
 		r.want("a Unix socket", unix.Connect(r.socket(unix.AF_UNIX, unix.SOCK_STREAM), &unix.SockaddrUnix{Name: local}), nil)
 	})
 	r.wantCounts(5, 0, 6)
@@ -311,9 +324,8 @@ func testSockets(r *rig) {
 			r.want(name, unix.Connect(fd, socketAddress(c.to, 80)), answer)
 			r.want(name+", again", unix.Connect(fd, socketAddress(c.to, 80)), nil)
 			r.want(name+", flags and family", state(), before)
-			peer, _ := unix.Getpeername(fd)
-			r.want(name+", peer", fmt.Sprint(peer), fmt.Sprint(socketAddress(c.to, 80)))
-			r.want(name+", answer", askOn(fd), wasCaught)
+			r.want(name+", peer", peerOf(fd), c.to+" 80")
+			r.want(name+", answer", askOn(fd, request), wasCaught)
 		})
 	}
 	r.wantCounts(9, 0, 0)

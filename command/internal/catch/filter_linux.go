@@ -94,7 +94,6 @@ func confine() (*os.File, error) {
 	case err != nil:
 		return nil, fmt.Errorf("it needs seccomp's notifications of Linux 5.9, which this system lacks or denies: %w", err)
 	}
-	_ = unix.SetNonblock(fd, true) // for the poller of package os
 	return os.NewFile(uintptr(fd), "seccomp"), nil
 }
 

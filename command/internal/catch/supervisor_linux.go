@@ -76,8 +76,12 @@ func supervise(c *Catcher, f func()) error {
 		if calls, err = confine(); err != nil {
 			return
 		}
-		defer calls.Close()
+		wakeAtOnce(calls)
 		s.running.Go(func() { s.receive(ctx, calls) })
+		defer func() {
+			stop()
+			_, _, _ = unix.Syscall(unix.SYS_CONNECT, 0, 0, 0) // wakes receive, and fails
+		}()
 		f()
 	})
 	return err
@@ -91,12 +95,12 @@ func adoptOrphans() (undo func()) {
 	return func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, uintptr(before), 0, 0, 0) }
 }
 
-// receive serves calls until their file is closed. Without the file, the kernel lets each call fail.
+// receive serves calls until one comes after the end of ctx. Without the file, the kernel lets each call fail.
 func (s *supervisor) receive(ctx context.Context, calls *os.File) {
 	defer calls.Close()
 	for {
 		c, err := nextCall(calls)
-		if err != nil {
+		if err != nil || ctx.Err() != nil {
 			return
 		}
 		s.running.Go(func() { s.decide(ctx, c) })

@@ -39,7 +39,7 @@ func Isolate(t *testing.T, hosts string, env ...string) {
 		script += fmt.Sprintf(" ip address add %s dev lo;", strings.Fields(line)[0])
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+` exec "$@"`, file, os.Args[0], "-test.v", "-test.timeout=10m", "-test.run="+pattern)
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+` exec "$@"`, file, os.Args[0], "-test.v", "-test.timeout=5m", "-test.run="+pattern)
 	cmd.Env = append(append(os.Environ(), outerNetwork+"="+outer, "GORACE=atexit_sleep_ms=0"), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	output, err := cmd.CombinedOutput()
