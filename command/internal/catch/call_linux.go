@@ -57,7 +57,9 @@ func ioctl[T any](calls *os.File, request uintptr, message *T) error {
 	raw, err := calls.SyscallConn()
 	errno := unix.EINTR
 	for err == nil && errno == unix.EINTR {
-		err = raw.Control(func(fd uintptr) { _, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(message))) })
+		err = raw.Control(func(fd uintptr) {
+			_, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(message)))
+		})
 	}
 	if err == nil && errno != 0 {
 		return errno

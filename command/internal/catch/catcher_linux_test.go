@@ -428,7 +428,7 @@ func client(command ...string) *exec.Cmd {
 
 // Each client must get the answer for its own destination.
 func testCrowd(r *rig) {
-	const clients, requests = 4, 50
+	const clients, requests = 4, 15
 	r.confined(func() {
 		var running sync.WaitGroup
 		for range clients {

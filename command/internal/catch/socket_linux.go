@@ -62,7 +62,7 @@ func (s socket) borrow() (fd int, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	defer unix.Close(process)
+	defer func() { _ = unix.Close(process) }()
 	if fd, err = unix.PidfdGetfd(process, s.fd(), 0); err != nil {
 		return 0, false
 	}

@@ -187,7 +187,7 @@ func (s *supervisor) connect(sock socket, to netip.AddrPort) (conn net.Conn, err
 			return nil, err
 		}
 	}
-	defer unix.Close(fd)
+	defer func() { _ = unix.Close(fd) }()
 	if !sock.waits() {
 		return nil, unix.EINTR
 	}

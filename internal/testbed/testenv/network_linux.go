@@ -34,12 +34,14 @@ func Isolate(t *testing.T, hosts string, env ...string) {
 	Check(t, err)
 	file := filepath.Join(t.TempDir(), "hosts")
 	Check(t, os.WriteFile(file, []byte("127.0.0.1 localhost\n"+hosts), 0o644)) //nolint:gosec // the test may change its user
-	script := `set -e; mount --bind "$0" /etc/hosts; ip link set lo up;`
+	script := []string{"set -e", `mount --bind "$0" /etc/hosts`, "ip link set lo up"}
 	for line := range strings.Lines(hosts) {
-		script += fmt.Sprintf(" ip address add %s dev lo;", strings.Fields(line)[0])
+		script = append(script, "ip address add "+strings.Fields(line)[0]+" dev lo")
 	}
+	script = append(script, `exec "$@"`)
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+` exec "$@"`, file, os.Args[0], "-test.v", "-test.timeout=5m", "-test.run="+pattern)
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Join(script, "; "), file,
+		os.Args[0], "-test.v", "-test.timeout=5m", "-test.run="+pattern)
 	cmd.Env = append(append(os.Environ(), outerNetwork+"="+outer, "GORACE=atexit_sleep_ms=0"), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	output, err := cmd.CombinedOutput()
