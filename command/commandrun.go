@@ -30,7 +30,7 @@ import (
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
 const quietStart = 5 * time.Second
 
-const bypassHint = `a client that ignores https_proxy connects directly, without a proxy. aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
+const bypassHint = `a client that ignores https_proxy connects directly, without a proxy, unless the run has --catch-direct (Linux). aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
 
 // commandRun is a run with a command: a standalone server that lasts as long as the command does.
 type commandRun struct {
@@ -45,6 +45,7 @@ type commandRun struct {
 	pools   bool
 	cache   *cachelog.Log // nil with a lease file, or if it cannot be opened
 	entrance
+	catching
 }
 
 // runWithCommand runs the command of the options through a fleet of its own, and returns its exit code as an error.
@@ -81,9 +82,10 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 		stopFleet()
 		return cli.Interrupted(ctx, errors.Join(fleetErr, fmt.Errorf("%w\n%s was not started", err, o.command[0])))
 	}
-	err = c.runCommand(ctx, bundle)
+	err = c.whileCatching(func() error { return c.runCommand(ctx, bundle) })
 	stopFleet()
 	c.printSummary()
+	c.printCaught()
 	if fleetErr != nil {
 		cli.PrintError(c.stderr, fleetErr) // the exit code belongs to the command
 	}
@@ -120,7 +122,7 @@ func (c *commandRun) open(ctx context.Context, o runOptions) error {
 	c.chooseStorage(set)
 	if err = c.standalone.open(ctx, set); err == nil {
 		c.gateway.config.Store = c.service.Leases()
-		err = c.openEntrance()
+		err = errors.Join(c.openCatcher(), c.openEntrance())
 	}
 	if err != nil {
 		return errors.Join(err, c.discard())
@@ -184,7 +186,7 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.environment, c.stdin, c.stdout, c.stderr
 	cmd.WaitDelay = time.Second
 	defer inBackground(ctx, func(ctx context.Context) {
-		if pause.For(ctx, quietStart) && !c.used.Load() {
+		if c.catcher == nil && pause.For(ctx, quietStart) && !c.used.Load() {
 			c.say("warning: no request has reached the gateway in %v: %s", quietStart, bypassHint)
 		}
 	})()
@@ -202,7 +204,7 @@ func (c *commandRun) printSummary() {
 		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses}.Print(c.stderr)
 	case c.used.Load():
 		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
-	default:
+	case c.catcher == nil:
 		c.say("no request has reached the gateway: %s", bypassHint)
 	}
 }

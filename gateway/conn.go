@@ -82,6 +82,8 @@ type client struct {
 	vacated   atomic.Bool // it has given up its slot
 	idleness
 
+	caught *forward.Caught // set if it sends plain requests as to a site
+
 	mu     sync.Mutex
 	closed bool
 }

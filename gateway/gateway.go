@@ -150,6 +150,10 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 // serve recognises the protocol of a new client. Tunnels bypass the HTTP server, whose buffers and goroutines they do not need.
 func (g *Gateway) serve(c *client) {
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
+	if caught, ok := c.Conn.(*forward.Caught); ok {
+		g.serveCaught(c, caught)
+		return
+	}
 	switch err := c.readAhead(); {
 	case err != nil:
 		_ = c.Close()

@@ -7,7 +7,7 @@ WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
 SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
-	slow-release slow-operator slow-newest
+	slow-release slow-operator slow-newest slow-crawlee
 .PHONY: $(SLOW)
 
 slow-walk:
@@ -37,6 +37,10 @@ slow-leases:
 # It compares times, so the machine should be idle.
 slow-hosts:
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(BroadCrawl|StalledDownloads)$$' ./internal/tests/traffic -hosts $(or $(HOSTS),20000)
+
+# npm installs more than 100 packages for it.
+slow-crawlee:
+	CRAWLEE=1 $(SLOWTEST) -run '^Test(CatchDirect)$$' ./internal/tests/traffic
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog

@@ -233,6 +233,8 @@ var house = rules{
 			"it joins the parser and the probes, without a fleet"},
 		{"./command/internal/child", "./command/internal/cli ./internal/file/smallfile ./internal/network/destination ./internal/pause golang.org/x/sys/unix software.sslmate.com/src/go-pkcs12",
 			"it runs a command for the server and for a client, so it knows neither; Java reads its roots in PKCS #12"},
+		{"./command/internal/catch", "./internal/network/destination ./internal/network/forward ./internal/recent golang.org/x/sys/unix",
+			"it turns the connections of a command into those of a listener, and knows neither the command nor the gateway"},
 		{"./command/internal/cachelog", "./lease ./lease/boltlog ./internal/pause",
 			"its file is a lease file"},
 		{"./internal/startup", "./internal/text/causes ./internal/text/label ./proxy ./lease ./health ./listsource ./internal/pause",
