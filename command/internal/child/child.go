@@ -35,7 +35,7 @@ func Find(program string) error {
 }
 
 // Run runs a command to its end, and passes on each signal that has not reached it anyway. It starts nothing if ctx has ended.
-// A [cli.ExitError] has the exit code as a shell would report it. The first process of a container reaps orphans meanwhile.
+// A [cli.ExitError] has the exit code as a shell would report it. A process that inherits orphans reaps them meanwhile.
 func Run(ctx context.Context, cmd *exec.Cmd) error { return run(ctx, cmd, func(*relay) {}) }
 
 // RunBound is like [Run], for a command that must not outlive this process. If the process is killed, so are the command and its

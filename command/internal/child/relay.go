@@ -13,7 +13,7 @@ import (
 // signalLag is how long after the end of a context the signal that has ended it may be noticed.
 const signalLag = time.Second
 
-// reapInterval is how often the first process of a container reaps the orphans that it has inherited.
+// reapInterval is how often inherited orphans are reaped.
 const reapInterval = 250 * time.Millisecond
 
 // relay passes signals to a running child.
@@ -31,7 +31,7 @@ type relay struct {
 func (r *relay) forward(signals <-chan os.Signal) {
 	toGroup := map[os.Signal]bool{} // two signals may be noticed in another order than they were sent
 	var reaping <-chan time.Time    // in this loop, because it replaces the witness
-	if os.Getpid() == 1 {
+	if inheritsOrphans() {
 		reaping = time.Tick(reapInterval)
 	}
 	for {

@@ -44,6 +44,7 @@ func TestCatchDirect(t *testing.T) {
 		"plain":   testCaughtPlainRequests,
 		"session": testCaughtSession,
 		"others":  testCaughtOthers,
+		"orphans": testCaughtOrphans,
 	}
 	if os.Getenv("CRAWLEE") != "" {
 		tests["Crawlee"] = func(u *user) { u.crawlCaught(node, dir+"/crawlee.mjs") }
@@ -156,4 +157,9 @@ func testCaughtOthers(u *user) {
 	if got := u.finish(u.start(append([]string{"--catch-direct", "--"}, inner...)...), 1, "cannot be enforced", "echo was not started"); got != "" {
 		u.Errorf("the output is %q", got)
 	}
+}
+
+// A script that waits for the end of a daemon would take its zombie for a process that still runs.
+func testCaughtOrphans(u *user) {
+	u.finish(u.start("--catch-direct", "--", "sh", "-c", `p=$(sleep 0.2 & echo $!); while kill -0 $p; do sleep 0.1; done`), 0)
 }
