@@ -11,4 +11,47 @@
 //
 // Without inspection, HTTPS passes through a tunnel whose responses the gateway cannot see. With [Config.Inspect] it rotates,
 // retries and paces each HTTPS request too. The clients must then trust its CA; see [LoadOrCreateCA].
+//
+// # User names
+//
+// A first part without "=" is a label, and has no effect. A name that clearly has another separator than the comma, such as
+// session=a;country=US or session-a-country-US, gets 400. A doubtful one, such as worker-country-us, is served as it is written, with
+// a warning at most once a minute.
+//
+// # Plain requests
+//
+// Path and query arrive byte for byte. The site answers Expect, and its early answer reaches the client. An upstream Proxy-Status is
+// kept, with the gateway's member last. Hop-by-hop headers are dropped. Only tunnels keep the order and spelling of headers.
+//
+//   - A client of HTTP/1.0 gets no 1xx response.
+//   - A client that closes its direction within a second of its request is served. A later close, or a reset, cancels the request.
+//   - A "%" that starts no escape passes, but may get status 400 in a pipelined request.
+//   - Through SOCKS5, the site gets a path that starts with "//" and has a byte such as "^" in absolute form.
+//
+// # Tunnels and sessions
+//
+// Rules pace the requests in a tunnel of HTTP/1.1: a new one begins whenever the client sends after the site has answered. The first
+// is not held, so after slow handshakes several may reach the site together. A site may close an idle connection while its next
+// request is held, and the client must then repeat that. A paced tunnel is closed at its next request if its lease is lost, or its
+// proxy has over 30 seconds of cooldown left. With a store that is no [lease.Pacer], only leases count.
+//
+// For an hour after a reported rate limit, a request in a tunnel counts as served when the next one follows without a report.
+// proxyfleet.invalid also answers in tunnels to port 80. It rejects requests with Origin or a cross-site Sec-Fetch-Site, so that a
+// web page cannot report its own proxy. Each gateway has its own lease for a session, and makes room only among its own clients.
+//
+// # Inspection
+//
+// CONNECT succeeds without a lease, so the gateway's own errors arrive as responses inside TLS. Client and site each choose their
+// version of HTTP.
+//
+//   - A site that demands HTTP/1.1, or breaks the rules of HTTP/2, gets HTTP/1.1 for an hour.
+//   - After CONNECT to an address, certificates and target are those of the name in TLS. A pattern must match the address.
+//   - A request for another host than TLS or CONNECT has named gets 421.
+//   - "GET https://…" without CONNECT takes the same path, for any host and without a CA.
+//   - These are relayed at once: bytes that are not TLS, a ClientHello that the gateway cannot answer, and a name in TLS that no
+//     pattern matches. So is a silent client after 2 seconds, or 10 on port 443.
+//
+// Many clients reject a CA by hanging up before their first request, so the gateway takes that as a rejection. It does not if the
+// client uses another connection to the host, if the handshake has taken over 2 seconds, or if the client is a browser. It tells
+// clients apart by the name of their token, their address and their cipher suites.
 package gateway

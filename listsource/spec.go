@@ -2,6 +2,21 @@
 //
 // A [Controller] declares each entry as an External proxy, keeps the last good list when a read fails, and drains the entries that
 // leave. Package [github.com/proxyfleet/fleet/service] runs one for the documents of kind ProxySource.
+//
+// docs/guides/lists.md is the guide. The rules for rare cases follow.
+//
+//   - A leaving entry serves until all new ones are Ready, or until a minute has passed and one is. A restart ends that for entries
+//     with a login of their own, because the saved list no longer has it.
+//   - The entries of a removed source drain at once, and no deletion limit applies.
+//   - A list from another file, Secret, host or path is not compared with the last one, so it may be shorter.
+//   - SIGHUP, and an edit of the source or its Secrets, cause a read at once.
+//   - Requests honour HTTPS_PROXY. For a list of one page they are conditional, by ETag or Last-Modified.
+//   - A redirect from http to https on the same host and the default ports keeps the key.
+//   - An empty page is an error, unless it follows other pages and is [] or says that it is the last one.
+//   - A wait of over a minute for a page, or the fourth 429 or 503 for it, is shown as a problem. After two hours the download
+//     begins again with the first page.
+//   - The host names in a downloaded list are resolved when the list changes. A name that points at an internal address only later
+//     is not noticed.
 package listsource
 
 import (

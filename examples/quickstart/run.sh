@@ -37,7 +37,7 @@ hints() {
 		    $fetch $1
 		    bin/proxyfleet lease run --wait 30s --target example.com -- curl -sS https://example.com/
 
-		The status page is http://127.0.0.1:8090/, and docs/first-crawl.md has the next steps. Ctrl-C stops the fleet.
+		The status page is http://127.0.0.1:8090/, and examples/quickstart/README.md has the next steps. Ctrl-C stops the fleet.
 
 	EOF
 }

@@ -3,7 +3,22 @@
     DOWNLOADER_MIDDLEWARES = {"proxyfleet.LeaseMiddleware": 740}
     PROXYFLEET_URL = "http://127.0.0.1:8090"
 
-It needs nothing but Scrapy. docs/guides/scrapy.md says what it does, and lists its settings.
+It needs nothing but Scrapy. docs/guides/scrapy.md says when to use it, and lists its settings.
+
+Its number must be between 700 and 750: below HttpProxyMiddleware, which takes the credentials out of
+the proxy's URL, and above the middlewares that answer a response with another request.
+
+- Each attempt takes one lease, before it waits for its turn in the downloader. Redirects, robots.txt
+  and the downloads of pipelines have leases of their own. A cached page takes none.
+- A 429, or a 503 with Retry-After, is a rate limit. A 403 or a challenge is a ban only if another
+  proxy gets the page, this one has just fetched it, or five URLs in a row are refused. A timeout is
+  reported only if another proxy gets the page.
+- A request is sent again if its method is idempotent or it never left. It avoids proxies whose last
+  answer was a refusal, and waits for the pace of another for up to 15 s, or half of PROXYFLEET_WAIT.
+- A session waits out the rate limits of its proxy for up to PROXYFLEET_WAIT.
+- Requests for ftp:// fail with NoProxy, because Scrapy would send them directly.
+- While the server is away, reports and releases are retried until the lease would have expired. A
+  closing spider retries them for 10 more seconds.
 """
 
 import json

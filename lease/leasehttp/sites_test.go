@@ -139,7 +139,7 @@ func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64
 	return reached, refused
 }
 
-// TestSimulatedSites checks that a rule gets what a site allows. With -v it prints the table of docs/guides/targets.md.
+// TestSimulatedSites checks that a rule gets what a site allows. With -v it prints the table of docs/design/measurements.md.
 func TestSimulatedSites(t *testing.T) {
 	testenv.Simulation(t)
 	twoPerSecond := lease.Rule{Interval: time.Second / 2}

@@ -35,7 +35,7 @@ import (
 // the target's [lease.Rule], a reset or silence. It is reported only with others that come too close together for chance, and that
 // neither URL, path nor client explains. After a series of refusals, requests wait while one at a time looks for the end. To tell
 // an outage from bad URLs, the transport may then repeat a small GET without a query that has just been served: at most every 10
-// seconds, and without cookies or keys. Requests stay within a quota that the site states. docs/guides/crawling.md has the rules.
+// seconds, and without cookies or keys. Requests stay within a quota that the site states. docs/design/blame-and-pace.md has the rules.
 //
 // Each transport gathers its own evidence, so share one. [lease.PaceFixed] and [Config.Classify] take refusals at their word.
 //

@@ -30,7 +30,14 @@ func TestMain(m *testing.M) {
 func TestFirstCrawl(t *testing.T) {
 	t.Parallel()
 	needSandbox(t)
-	sandbox(t, clone(t), "bash", script(t, module+"/docs/first-crawl.md", "testdata/hints.md"))
+	testenv.Installed(t, "python3", "python3")
+	sandbox(t, clone(t), "bash", script(t, "testdata/program.md", module+"/docs/first-crawl.md"))
+}
+
+func TestQuickstart(t *testing.T) {
+	t.Parallel()
+	needSandbox(t)
+	sandbox(t, clone(t), "bash", script(t, module+"/examples/quickstart/README.md", "testdata/hints.md"))
 }
 
 func TestQuickstartWithList(t *testing.T) {

@@ -18,14 +18,18 @@ func script(t *testing.T, pages ...string) string {
 	var text strings.Builder
 	text.WriteString(read(t, "testdata/steps.sh"))
 	for _, page := range pages {
-		blocks := regexp.MustCompile("(?s)```\\w*(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
+		blocks := regexp.MustCompile("(?s)(?:Save this as `([\\w.]+)`:\n\n)?```\\w*(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
 			t.Fatalf("%s has no commands", page)
 		}
 		for _, block := range blocks {
-			steps := strings.Split(block[1], "\n$ ")
+			if block[1] != "" {
+				fmt.Fprintf(&text, "printf %%s %s >%s\n", quote(block[2][1:]), block[1])
+				continue
+			}
+			steps := strings.Split(block[2], "\n$ ")
 			if steps[0] != "" {
-				t.Fatalf("%s has a block that does not begin with a command:%s", page, block[1])
+				t.Fatalf("%s has a block that does not begin with a command:%s", page, block[2])
 			}
 			for _, s := range steps[1:] {
 				text.WriteString(step(s))

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
@@ -43,7 +44,7 @@ var (
 )
 `
 
-// The Go snippets of the README and of the page on embedding compile. Those that declare a function are parts of whole programs.
+// The Go snippets of the README and of the page on Go compile. Those that declare a function are parts of whole programs.
 func TestSnippetsCompile(t *testing.T) {
 	testenv.Long(t)
 	var source strings.Builder
@@ -56,7 +57,9 @@ func TestSnippetsCompile(t *testing.T) {
 			t.Fatalf("%s has no snippets", page)
 		}
 		for _, block := range blocks {
-			if !strings.HasPrefix(block[1], "func ") {
+			if strings.HasPrefix(block[1], "type ") {
+				source.WriteString(block[1])
+			} else if !strings.HasPrefix(block[1], "func ") {
 				fmt.Fprintf(&source, "\nfunc _() error {\n%s\nreturn nil\n}\n", block[1])
 			}
 		}
