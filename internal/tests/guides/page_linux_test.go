@@ -12,7 +12,8 @@ import (
 // script writes a shell script that runs the code blocks of pages, and returns its path.
 //
 // A line that begins with "$ " is a command, and the lines after it, if any, are its output. The command must succeed unless that
-// output is an error of proxyfleet. With the comment "# keeps running" it runs in the background.
+// output is an error of proxyfleet. With the comment "# keeps running" it runs in the background. A block after "Save this as `NAME`:"
+// is written to that file.
 func script(t *testing.T, pages ...string) string {
 	t.Helper()
 	var text strings.Builder
