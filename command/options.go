@@ -117,7 +117,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	flags.Func("byte-limit", "`SIZE/PERIOD` that all proxies may carry per day or month (UTC), or those with some attributes, as in 5GB/month,fallback=true; may be repeated", o.addByteLimit)
 	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "let COMMAND go on when a limit per month has closed all proxies; otherwise it is ended, and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
-		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default spread in the gateway, else fewest-active)")
+		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default: spread for the gateway, leasehttp and Scrapy, else fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.

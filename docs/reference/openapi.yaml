@@ -1280,7 +1280,7 @@ components:
           additionalProperties:
             type: string
         session:
-          description: a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise moves. It is forgotten when the maximum TTL has passed since its last grant or renewal.
+          description: a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise moves. It is forgotten when the maximum TTL has passed since its last grant or renewal. Beyond 65,536 unused sessions it may be forgotten sooner. The same name with another selector is another session.
           type: string
         spread:
           description: takes the proxies in turn, unless --lease-policy or the rule of the target names a policy. Since 0.3.0.

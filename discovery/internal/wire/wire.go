@@ -96,6 +96,7 @@ type LeaseRequest struct {
 	RequestID string `json:"requestID,omitempty"`
 	// Session is a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise
 	// moves. It is forgotten when the maximum TTL has passed since its last grant or renewal.
+	// Beyond 65,536 unused sessions it may be forgotten sooner. The same name with another selector is another session.
 	Session string `json:"session,omitempty"`
 	// Count is how many leases to grant, each of another proxy: all or none. Defaults to 1.
 	Count int `json:"count,omitempty"`
