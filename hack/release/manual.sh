@@ -8,7 +8,11 @@ page() {
 	local summary=$1 name help subcommand
 	shift
 	name=$(echo proxyfleet "$@" | tr ' ' -)
-	help=$(env -i "$program" "$@" --help) # the environment would change defaults
+	# The environment would change defaults. The help wraps each entry of a list, and the page wraps it anew.
+	help=$(env -i "$program" "$@" --help | awk '
+		/^[^ ]/ { list = /^(Available Commands|.*[Ff]lags|[A-Z][A-Za-z, ]*):$/ && !/^(Usage|Aliases|Examples):$/ }
+		list && /^        +[^ ]/ { sub(/^ +/, " "); printf "%s", $0; next }
+		{ printf "%s%s", (NR > 1 ? "\n" : ""), $0 }')
 	{
 		printf '.TH %s 1 %s proxyfleet\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n.SH DESCRIPTION\n' "${name^^}" "$date" "$name" "$summary"
 		sed -E "s/\\\\/\\\\e/g; s/-/\\\\-/g; s/'/\\\\(aq/g; s/^\\./\\\\\&./" <<<"$help" | awk '
@@ -16,7 +20,7 @@ page() {
 				sub(/:/, ""); list = /Commands|Flags/; print ".SH " toupper($0); next
 			}
 			/^$/ { print ".PP"; next }
-			/^ / && list {
+			/^ / && list || /^ +\\-.*[^ ]  +[^ ]/ {
 				sub(/^ +/, ""); match($0, /^\\-/ ? "  +" : " +")
 				print ".TP\n\\fB" substr($0, 1, RSTART - 1) "\\fR\n\\&" substr($0, RSTART + RLENGTH); next
 			}
