@@ -440,6 +440,19 @@ func limitKind(t *testing.T, s limitedSite, length time.Duration) (kind string, 
 	return firstFinding(d).Kind, pages
 }
 
+// usualScope returns the first finding that three crawls agree on, with the pages of the last. The scope of a limit rests on a sample
+// of refusals: a crawl may draw too few of them, and a few crawls are misled. TestScopeOfLimits bounds the share of those.
+func usualScope(t *testing.T, s limitedSite) (kind string, pages int) {
+	votes := map[string]int{}
+	for range 24 {
+		kind, pages = limitKind(t, s, 8*time.Minute)
+		if votes[kind]++; kind != "limit" && votes[kind] == 3 {
+			break
+		}
+	}
+	return kind, pages
+}
+
 func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 	testenv.Simulation(t)
 	for want, s := range map[string]limitedSite{
@@ -447,10 +460,7 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
 	} {
 		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = "bucket", "429", 6, 12, time.Second/2
-		kind, before := limitKind(t, s, 8*time.Minute)
-		for tries := 1; kind == "limit" && tries < 8; tries++ { // a crawl may draw too few refusals to show whose requests count
-			kind, before = limitKind(t, s, 8*time.Minute)
-		}
+		kind, before := usualScope(t, s)
 		s.Proxies *= 2
 		_, after := limitKind(t, s, 8*time.Minute)
 		if kind != want || (2*after > 3*before) != (want == "limit_per_address") {
