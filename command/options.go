@@ -76,7 +76,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
-	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most")
+	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most, and the flags of lists and local files are refused")
 	var mode pflag.FlagSet
 	o.program.Cluster.AddFlags(&mode)
 	mode.VisitAll(func(f *pflag.Flag) {
@@ -99,7 +99,7 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 // addServingFlags adds the flags that the command gateway has, too.
 func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.clientsFile, "clients-file", "", "`FILE` with lines NAME ROLE TOKEN; the roles are gateway, lease, read and admin; changes apply at once")
-	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate to serve with, read again when it changes (default: no TLS)")
+	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate to serve with, read again when it changes; an invalid pair leaves the last one in use (default: no TLS)")
 	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
 	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; the gateway has a quarter of it, API requests half")
 
@@ -128,7 +128,7 @@ func (o *runOptions) addProviderFlags(flags *pflag.FlagSet) {
 	checks, gc := &o.service.Checks, &o.service.GC
 	cli.DurationOrOffVar(flags, &checks.Interval, "provider-check-interval", time.Minute, "time from one check of all providers to the next, at least 10s; 0 is off")
 	cli.DurationVar(flags, &checks.Timeout, "provider-check-timeout", 0, "how long a check may take (default: 15s, or the interval if that is shorter)")
-	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "time between two searches for orphans: instances that no proxy holds")
+	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "time until the first search for orphans, and between two: instances that no proxy holds")
 	cli.DurationVar(flags, &gc.MinAge, "gc-min-age", 10*time.Minute, "how old an orphan must be to be deleted")
 }
 

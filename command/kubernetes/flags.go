@@ -35,8 +35,8 @@ func (m *mode) AddFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&m.elect, "leader-elect", true, "take part in the election of a leader; false is for one replica alone")
 	flags.StringVar(&m.electionID, "leader-election-id", "proxyfleet", "`NAME` of the Lease by which replicas elect the leader")
 	flags.StringVar(&m.electionNamespace, "leader-election-namespace", "", "`NAMESPACE` of that Lease (default: the one that this process runs in)")
-	flags.StringVar(&m.advertise, "advertise-address", "", "`ADDRESS` at which the other replicas reach this one's API, with a port or with that of --listen (default: that of --listen)")
-	flags.BoolVar(&m.gcNamespaced, "gc-allow-namespaced", false, "with --namespace, delete instances that no proxy there holds: only if no other process keeps proxies under this fleet ID")
+	flags.StringVar(&m.advertise, "advertise-address", "", "`ADDRESS` at which the other replicas reach this one's API, with a port or with that of --listen (default: that of --listen, which must then name a host)")
+	flags.BoolVar(&m.gcNamespaced, "gc-allow-namespaced", false, "with --namespace, which otherwise turns garbage collection off, delete instances that no proxy there holds: only if no other process keeps proxies under this fleet ID")
 }
 
 // Validate refuses invalid names and addresses.

@@ -950,6 +950,9 @@ components:
         client:
           description: the name of a token, or the address of a gateway's client. It is empty for the sender's own requests.
           type: string
+        country:
+          description: the code, in lower case, that the request has chosen on a proxy that serves any country. Only byte limits read it.
+          type: string
         pageless:
           description: the successes whose status is that of a redirect or of a client error, such as 301, 401 or 404.
           type: integer
@@ -1862,7 +1865,7 @@ components:
           type: integer
           format: int64
         limited:
-          description: the proxies of the batch with a byte limit, as namespace/name. The sender then delivers more often.
+          description: the proxies of the batch with a byte limit, by Key.ReceiptKey. The sender then delivers more often.
           type: array
           items:
             type: string
