@@ -89,6 +89,9 @@ func (a *address) interval() time.Duration {
 // note records the time of a request, and returns that since the previous one. expected is the gap in an even rotation.
 func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	previous := a.sent
+	if sent.Before(previous) { // a later request has overtaken it, and its gap has spanned both
+		a.addGap(0)
+	}
 	if !sent.After(previous) {
 		return 0
 	}
@@ -102,8 +105,12 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	}
 	interval := scale(gap, 1/meanJitter) + 1 // that gives this gap
 	a.mean.length += interval
-	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
+	a.addGap(interval)
 	return gap
+}
+
+func (a *address) addGap(interval time.Duration) {
+	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 }
 
 // estimate returns the learner after a refusal whose rest is short. cost is the length of the target's blocks.

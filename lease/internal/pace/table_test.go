@@ -276,3 +276,25 @@ func TestALargeFleetKeepsItsPaces(t *testing.T) {
 		t.Errorf("%d addresses and the paces %+v", table.addresses, paces)
 	}
 }
+
+// The answers to requests that overlap arrive in any order.
+func TestOrderOfReportsDoesNotChangeTheEstimate(t *testing.T) {
+	const gap, pages = 100 * time.Millisecond, 200
+	estimate := func(request func(report int) int) time.Duration {
+		var table Table
+		visit := func(report int) Visit {
+			began := time.Unix(0, 0)
+			sent := began.Add(time.Duration(request(report)) * gap)
+			return Visit{Pair: Pair{Target: "shop", Proxy: "a"}, Sent: sent, Now: began.Add(time.Duration(report+4) * gap), Proxies: 9}
+		}
+		for report := range pages {
+			table.Served(visit(report), 0, Stated{})
+		}
+		table.Refused(visit(pages), Refusal{MaxRest: time.Hour})
+		return table.sites["shop"].addresses["a"].gap
+	}
+	inOrder, swapped := estimate(func(i int) int { return i }), estimate(func(i int) int { return i ^ 1 })
+	if swapped > scale(inOrder, alike) {
+		t.Errorf("the gap is taken for %v, and for %v if the reports come in order", swapped, inOrder)
+	}
+}
