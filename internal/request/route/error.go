@@ -32,6 +32,7 @@ type Error struct {
 	evidence blame.Evidence
 	sign     dial.Sign
 	shed     bool // the site may have reset the connection, or kept silent
+	inTunnel bool // the sign has come in place of the site's answer
 	final    bool // no other proxy can do better
 }
 

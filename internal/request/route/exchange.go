@@ -209,7 +209,7 @@ func (x *exchange) proxyError(resp *http.Response) *Error {
 	}
 	refusal := dial.Refusal(x.login(), resp.StatusCode, sign)
 	e := x.attempt.dialFailure(refusal)
-	e.ProxyStatus = x.proxyStatus(resp.Header)
+	e.ProxyStatus, e.inTunnel = x.proxyStatus(resp.Header), !x.relayed()
 	return x.route.failed(e, refusal)
 }
 

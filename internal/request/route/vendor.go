@@ -18,15 +18,19 @@ func unset(known bool) bool { return !known }
 // weighSign applies the sign of a failure to its attempt.
 //
 // An error of the account is a failure of the proxy, but only once for each target: some proxies refuse single destinations in that
-// way, and a site can forge the sign. The store suspends a proxy after several failures, and the first has it probed.
+// way, and a site can forge the sign. The store suspends a proxy after several failures, and the first has it probed. Inside a
+// tunnel, which the account has just opened, all targets count as one, so that a site with several hosts causes only that probe.
 func (r *Route) weighSign(a *attempt, e *Error) {
 	a.sign = e.sign
 	a.exitSuspect = a.Rotating && e.evidence == blame.Unanswered && (a.sign == "" || a.sign == dial.NoExit)
 	if !a.sign.OfAccount() {
 		return
 	}
-	rt := r.rt
-	if rt.accountErrors.Set(proxyTarget{a.Proxy, r.request.Target}, true, accountMemory, unset) {
+	rt, source := r.rt, proxyTarget{a.Proxy, r.request.Target}
+	if e.inTunnel {
+		source.target = ""
+	}
+	if rt.accountErrors.Set(source, true, accountMemory, unset) {
 		e.evidence = blame.Unusable
 	}
 	if rt.accountErrors.Set(proxyTarget{proxy: string(a.sign)}, true, accountMemory, unset) { // a list may have many ports of one account
