@@ -21,8 +21,8 @@ import (
 // answer is the result of a request. A grant in it is not durable yet.
 type answer struct {
 	grant    Grant
-	previous *session // the request's session before the grant, or nil
-	check    *check   // instead of a grant: the request waits for it, and asks again
+	previous *session  // the request's session before the grant, or nil
+	probe    probeWait // instead of a grant: the request waits for it, and asks again
 	err      error
 }
 
@@ -41,31 +41,46 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
-	recent := m.activity.note(false, int(m.counts.proxies.Load()))
-	a := m.answerOrWait(ctx, &r)
+	recent := m.activity.note(false, int(m.stale.proxies.Load()))
+	a := m.answerOrWait(ctx, r)
 	if a.err != nil {
 		return Grant{}, a.err
 	}
-	m.noteGrant(&r, &a.grant.Leases[0], recent)
+	fallback := a.grant.Leases[0].Fallback
+	if fallback {
+		recent = m.activity.note(true, int(m.stale.proxies.Load()))
+	}
+	m.stale.probeAhead(&r, fallback, recent)
 	return m.confirm(ctx, a, r.Transient)
 }
 
-// awaitRecorded is await for a request, with the events of its wait.
-func (m *Memory) awaitRecorded(ctx context.Context, w *waiter) answer {
-	begun := time.Now()
-	a := m.await(ctx, w)
-	m.config.Recorder.LeaseWaited(time.Since(begun))
-	m.config.Observer.WaitEnded(w.request.Target)
-	return a
+// answerOrWait returns the answer to a request, after its waits for a free proxy and for the probes of stale ones.
+func (m *Memory) answerOrWait(ctx context.Context, r Request) answer {
+	for probe := (probeWait{}); ; {
+		a, w := m.answerOrEnqueue(&r, probe)
+		if w != nil {
+			begun := time.Now()
+			a = m.await(ctx, w)
+			m.config.Recorder.LeaseWaited(time.Since(begun))
+			m.config.Observer.WaitEnded(r.Target)
+			r.Wait = 0 // a waiter is left with a check only when its wait has passed
+		}
+		if probe = a.probe; probe.check == nil {
+			return a
+		}
+		if err := probe.await(ctx); err != nil {
+			return answer{err: err}
+		}
+	}
 }
 
 // answerOrEnqueue answers a request at once, or puts it into the wait queue.
-func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
+func (m *Memory) answerOrEnqueue(r *Request, probe probeWait) (answer, *waiter) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
 	m.sessions.recall(r)
-	a, refusal := m.tryGrant(r, now)
+	a, refusal := m.tryGrant(r, probe, now)
 	switch {
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)
@@ -82,8 +97,8 @@ func (m *Memory) answerOrEnqueue(r *Request) (answer, *waiter) {
 	return m.refuse(r, refusal), nil
 }
 
-// tryGrant answers a request, or returns why no proxy is free for it.
-func (m *Memory) tryGrant(r *Request, now time.Time) (answer, *NoMatch) {
+// tryGrant answers a request, or returns why no proxy is free for it. probe is that of its last answer.
+func (m *Memory) tryGrant(r *Request, probe probeWait, now time.Time) (answer, *NoMatch) {
 	if m.stopped != nil {
 		return answer{err: m.stopped}, nil
 	}
@@ -94,8 +109,8 @@ func (m *Memory) tryGrant(r *Request, now time.Time) (answer, *NoMatch) {
 	if refusal != nil {
 		return answer{}, refusal
 	}
-	if c := m.checkFor(proxies); c != nil {
-		return answer{check: c}, nil
+	if probe = m.stale.waitFor(proxies, probe, now); probe.check != nil {
+		return answer{probe: probe}, nil
 	}
 	return m.grant(proxies, r, now), nil
 }

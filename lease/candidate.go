@@ -33,8 +33,9 @@ type Candidate struct {
 	Failure string
 	// Starting marks a proxy that is not Healthy only because it is new. No fallback proxy takes its place. Defaults to false.
 	Starting bool
-	// Stale marks a Healthy proxy that has not been probed lately, because there were few requests. A request that would get it waits
-	// for a probe, even without Request.Wait: see Config.Confirm. From then on it is offered last. Defaults to false.
+	// Stale marks a Healthy proxy that has not been probed lately, because there were few requests. It is offered last; with
+	// Config.Confirm, only once a request has wanted it. A request that would get it waits for a probe, even without Request.Wait: see
+	// Config.Active and Config.Confirm. Defaults to false.
 	Stale bool
 	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
 	Draining bool

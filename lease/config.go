@@ -34,13 +34,13 @@ type Config struct {
 	// 4 proxies a second, each at most every 2 seconds. Probe runs on another goroutine, without any lock. Defaults to none.
 	Probe func(key string)
 	// Active is called at a request or a renewal, at most once per 10 seconds; and likewise with true while fallback proxies are
-	// leased. With Confirm, it is called so only while there are ten requests for each proxy in 30 seconds. It is also called when
-	// requests wait for all stale proxies, which they do for up to 2 seconds. The owner should then probe those. It runs without any
-	// lock, possibly concurrently. Defaults to none.
+	// leased. The owner should then probe the stale proxies. A request that would get a stale ordinary one waits for that for up to
+	// 2 seconds. It runs on the calling goroutine, without any lock. Confirm changes when it is called. Defaults to none.
 	Active func(fallback bool)
 	// Confirm is called with the key of a stale proxy that a request is about to get, possibly several times. The owner should probe it,
 	// and set it again as not stale or not healthy. The request waits for that for 1 to 3 seconds, by Candidate.Latency, and then for
-	// all stale proxies. It runs like Active. Defaults to none, which makes the request wait for all at once.
+	// up to 2 seconds for all stale proxies of that level. Active is called only for those, and at requests while there are ten for each
+	// proxy in 30 seconds. Both then run on any goroutine, without any lock. Defaults to none.
 	Confirm func(key string)
 	// Served is called with the key of a proxy whose open lease reports [OK], at most once per 10 seconds and proxy. A lease with
 	// Request.Spread must also report Took. It runs like Failed. Defaults to none.

@@ -32,7 +32,7 @@ type failures struct {
 func (f *failures) Due() time.Time { return f.until }
 
 // Demoted reports whether the proxy is offered last.
-func (p *member) Demoted() bool   { return p.penalized() || p.check != nil }
+func (p *member) Demoted() bool   { return p.penalized() || p.check != nil || p.doubted }
 func (p *member) penalized() bool { return p.failures != nil && p.failures.penalty }
 func (p *member) suspended() bool { return p.penalized() && p.failures.count >= suspendAfter }
 

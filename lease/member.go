@@ -24,6 +24,7 @@ type member struct {
 	lags      map[string]*lag   // by target
 	known     bool              // false once it was removed
 	mark      mark
+	doubted   bool // it is stale, and there is no Config.Confirm
 	offered   bool // it is in waitQueue.offered
 	drawn     bool // front and random are newer than its leases and its penalty
 	open      timeline.Timeline[*held]

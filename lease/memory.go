@@ -17,8 +17,9 @@ import (
 
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
 //
-// It has no goroutines, and timers only while a request waits. Each method first ends what has expired, so its result depends
-// on the monotonic clock and not on a cleanup. Only Acquire and Admit wait for anything other than the log.
+// It has goroutines only for callbacks, and timers only while a request waits or a probe that one has asked for is due. Each method
+// first ends what has expired, so its result depends on the monotonic clock and not on a cleanup.
+// Only Acquire and Admit wait for anything other than the log.
 //
 // A grant, a refusal, a release and a change of health cost O(log n) for n proxies, however many of them are unavailable. The
 // first request with a selector or target may visit every proxy that has the rarest attribute of the selector. Frequent ones get
@@ -35,7 +36,7 @@ type Memory struct {
 	jitter    func(interval time.Duration) time.Duration
 
 	activity activity
-	counts   staleCount
+	stale    staleTable
 
 	mu        sync.Mutex
 	now       time.Time // of the operation that holds the lock
@@ -110,6 +111,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.usage = usageTable{index: m.index, touched: &m.touched}
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
 	m.waiting = newWaitQueue(m.index, &m.rates)
+	m.stale.attach(m)
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {
@@ -144,7 +146,7 @@ func (m *Memory) Set(c Candidate) {
 		m.disinherit(p, c.Incarnation, now)
 	}
 	m.failures.update(p, &c, now)
-	m.updateStale(p, &c)
+	m.stale.update(p, &c)
 	p.candidate, p.known = &c, true
 	p.setClosures(&m.closures)
 	m.cooldowns.setExits(p)
@@ -184,7 +186,7 @@ func (m *Memory) Remove(key string) {
 	m.advance()
 	if p := m.members[key]; p != nil && p.known {
 		m.cooldowns.leaveExits(p)
-		m.updateStale(p, nil)
+		m.stale.update(p, nil)
 		m.failures.forget(p)
 		m.lags.forget(p)
 		p.known, p.drawn = false, false
@@ -200,6 +202,7 @@ func (m *Memory) Stop() {
 	m.advance()
 	m.stopped = ErrStopped
 	m.waiting.fail(ErrStopped)
+	m.stale.stop()
 }
 
 // advance applies all changes that are due, settles, and returns the current time. Every operation calls it first.
@@ -276,5 +279,6 @@ func (m *Memory) stopIfFinal(ctx context.Context, err error) error {
 	defer m.mu.Unlock()
 	m.stopped, m.logFailed = cmp.Or(m.stopped, ErrNotReady), true
 	m.waiting.fail(ErrNotReady)
+	m.stale.stop()
 	return fmt.Errorf("%w: its log failed: %w", ErrNotReady, err)
 }

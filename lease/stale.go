@@ -2,13 +2,18 @@ package lease
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
 // A stale proxy keeps its place in the order, so that a slow crawl rotates like a fast one. A request that is about to get one has it
 // probed first, and other requests pass it over meanwhile. If that probe is late, many proxies may have died together: then all stale
 // ones are probed.
+//
+// An owner without Config.Confirm probes all stale proxies at any request. They are then offered last from the start.
 
 const (
 	// The probe of one proxy is late after three times its latency, within these bounds.
@@ -32,159 +37,213 @@ type check struct {
 // running reports whether requests wait for the check. c may be nil.
 func (c *check) running() bool { return c != nil && !c.over }
 
-// staleCount is what a request reads without the lock of the store.
-type staleCount struct{ stale, proxies atomic.Int32 }
+// probeWait is the wait of one request for one check after another. It is zero while the request needs none.
+type probeWait struct {
+	check *check
+	since time.Time // of the first check
+}
+
+// await waits, without the lock, until the check is over.
+func (w probeWait) await(ctx context.Context) error {
+	select {
+	case <-w.check.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// staleTable runs the checks, which are in member.check.
+type staleTable struct {
+	config  *Config
+	members memberTable
+	index   *index.Index[*member]
+	touched *touched
+	waiting *waitQueue
+	query   func(r *Request, fallback bool) index.Query[*member]
+	locked  func(operation func(now time.Time)) // runs it as one of the store
+
+	// A request reads these without the lock.
+	proxies, staleOrdinary, staleFallback atomic.Int32
+}
+
+func (t *staleTable) attach(m *Memory) {
+	t.config, t.members, t.index, t.touched, t.waiting, t.query = &m.config, m.members, m.index, &m.touched, &m.waiting, m.query
+	t.locked = func(operation func(time.Time)) {
+		m.mu.Lock()
+		defer m.unlock()
+		operation(m.advance())
+	}
+}
 
 func (c *Candidate) isStale() bool { return c != nil && c.Stale && c.Healthy }
 
-// updateStale follows a proxy that is about to be set, or to be removed if next is nil.
-func (m *Memory) updateStale(p *member, next *Candidate) {
-	m.counts.proxies.Add(oneIf(next != nil) - oneIf(p.known))
-	m.counts.stale.Add(oneIf(next.isStale()) - oneIf(p.known && p.candidate.isStale()))
+func (t *staleTable) staleAt(fallback bool) *atomic.Int32 {
+	if fallback {
+		return &t.staleFallback
+	}
+	return &t.staleOrdinary
+}
+
+// count adds a proxy to the numbers n times.
+func (t *staleTable) count(c *Candidate, n int32) {
+	if t.proxies.Add(n); c.isStale() {
+		t.staleAt(c.Fallback).Add(n)
+	}
+}
+
+// update follows a proxy that is about to be set, or to be removed if next is nil.
+func (t *staleTable) update(p *member, next *Candidate) {
+	if next != nil {
+		t.count(next, 1)
+	}
+	if p.known {
+		t.count(p.candidate, -1)
+	}
+	p.doubted = next.isStale() && t.config.Confirm == nil
 	if c := p.check; c != nil && !next.isStale() {
 		if p.check, c.pending = nil, c.pending-1; c.pending == 0 {
-			m.endCheck(c)
+			t.end(c)
 		}
 	}
 }
 
-func oneIf(condition bool) int32 {
-	if condition {
-		return 1
+// awaitsProbe reports whether a request must wait before it gets a proxy.
+func (t *staleTable) awaitsProbe(p *member) bool {
+	if p.check != nil {
+		return p.check.running()
 	}
-	return 0
+	return p.candidate.isStale() && (t.config.Confirm != nil || t.config.Active != nil && !p.candidate.Fallback)
 }
 
-// checkFor returns what a request must wait for before it gets some proxies, or nil.
-func (m *Memory) checkFor(proxies []*member) (wait *check) {
+// waitFor returns what a request must wait for before it gets some proxies, given its wait so far.
+func (t *staleTable) waitFor(proxies []*member, w probeWait, now time.Time) probeWait {
+	switch {
+	case !slices.ContainsFunc(proxies, t.awaitsProbe):
+		return probeWait{}
+	case w.check.running(): // a request pays for one probe at a time
+		return w
+	case w.check == nil:
+		w.since = now
+	}
+	fallback := proxies[0].candidate.Fallback
+	if t.config.Confirm == nil {
+		t.checkAll(fallback)
+	}
+	if w.check = t.checkEach(proxies); !w.check.all && now.Sub(w.since) >= minPatience {
+		t.checkAll(fallback) // one proxy after another is dead; this ends w.check, so the request may choose a fresh one
+	}
+	return w
+}
+
+// checkEach has those of some proxies probed that are stale and without a check. It returns one of their running checks.
+func (t *staleTable) checkEach(proxies []*member) (running *check) {
 	for _, p := range proxies {
 		if p.check == nil && p.candidate.isStale() {
-			m.checkOne(p)
+			t.begin([]*member{p}, min(max(3*p.candidate.Latency, minPatience), maxPatience))
+			go t.config.Confirm(p.candidate.Key)
 		}
 		if p.check.running() {
-			wait = p.check
+			running = p.check
 		}
 	}
-	return wait
-}
-
-// checkOne has a stale proxy probed.
-func (m *Memory) checkOne(p *member) {
-	if m.config.Confirm == nil {
-		m.checkAll(p.candidate.Fallback)
-		return
-	}
-	m.beginCheck([]*member{p}, min(max(3*p.candidate.Latency, minPatience), maxPatience))
-	go m.config.Confirm(p.candidate.Key)
+	return running
 }
 
 // checkAll has the stale proxies of a level probed. It replaces their checks by one, unless they are part of such a check already.
-func (m *Memory) checkAll(fallback bool) {
+func (t *staleTable) checkAll(fallback bool) {
 	var stale []*member
-	for _, p := range m.members {
+	for _, p := range t.members {
 		if !p.isAt(fallback) || !p.candidate.isStale() || p.check != nil && p.check.all {
 			continue
 		}
 		if stale = append(stale, p); p.check != nil {
-			m.endCheck(p.check)
+			t.end(p.check)
 		}
 	}
-	if len(stale) == 0 {
-		return
-	}
-	c := m.beginCheck(stale, staleWait)
-	if c.all = true; m.config.Active == nil {
-		m.endCheck(c)
-	} else {
-		go m.config.Active(fallback)
+	if len(stale) > 0 {
+		t.begin(stale, staleWait).all = true
+		t.probeAll(stale)
 	}
 }
 
-func (m *Memory) beginCheck(proxies []*member, patience time.Duration) *check {
+// probeAll asks for the probes of all stale proxies of a level. An owner without Confirm has heard of the request already.
+func (t *staleTable) probeAll(stale []*member) {
+	switch c := t.config; {
+	case c.Confirm == nil:
+	case c.Active != nil:
+		go c.Active(stale[0].candidate.Fallback)
+	default:
+		keys := make([]string, len(stale))
+		for i, p := range stale {
+			keys[i] = p.candidate.Key
+		}
+		go t.confirm(keys)
+	}
+}
+
+func (t *staleTable) confirm(keys []string) {
+	for _, key := range keys {
+		t.config.Confirm(key)
+	}
+}
+
+func (t *staleTable) begin(proxies []*member, patience time.Duration) *check {
 	c := &check{done: make(chan struct{}), pending: len(proxies), fallback: proxies[0].candidate.Fallback}
 	for _, p := range proxies {
 		p.check = c
-		m.touched.load(p)
+		t.touched.load(p)
 	}
-	c.timer = time.AfterFunc(patience, func() { m.giveUpCheck(c, true) })
+	c.timer = time.AfterFunc(patience, func() { t.locked(func(time.Time) { t.giveUp(c) }) })
 	return c
 }
 
-// giveUpCheck replaces the check of one proxy by that of all. It ends the latter only if it is late.
-func (m *Memory) giveUpCheck(c *check, late bool) {
-	m.mu.Lock()
-	defer m.unlock()
-	if m.advance(); !c.over && !c.all {
-		m.checkAll(c.fallback)
+// giveUp ends a check that is late. That of all proxies follows that of one.
+func (t *staleTable) giveUp(c *check) {
+	if !c.over && !c.all {
+		t.checkAll(c.fallback)
 	}
-	if late {
-		m.endCheck(c)
-	}
+	t.end(c)
 }
 
-func (m *Memory) endCheck(c *check) {
-	if c.over {
+func (t *staleTable) end(c *check) {
+	if !c.running() {
 		return
 	}
 	c.over = true
 	c.timer.Stop()
 	close(c.done)
-	m.waiting.wakeRequests()
+	t.waiting.wakeRequests()
 }
 
-// answerOrWait returns the answer to a request, after its wait for a free proxy and for the probe of a stale one.
-func (m *Memory) answerOrWait(ctx context.Context, r *Request) answer {
-	var firstCheck time.Time
-	for {
-		a, w := m.answerOrEnqueue(r)
-		if w != nil {
-			a = m.awaitRecorded(ctx, w)
-			r = new(*r)
-			r.Wait = 0 // a waiter gets a check only when its wait has passed
-		}
-		switch {
-		case a.check == nil:
-			return a
-		case firstCheck.IsZero():
-			firstCheck = time.Now()
-		case time.Since(firstCheck) >= minPatience: // one proxy after another turns out to be dead
-			m.giveUpCheck(a.check, false)
-		}
-		select {
-		case <-a.check.done:
-		case <-ctx.Done():
-			return answer{err: ctx.Err()}
-		}
+// stop ends all checks, so that their requests learn that the store has stopped.
+func (t *staleTable) stop() {
+	for _, p := range t.members {
+		t.end(p.check)
 	}
 }
 
-// noteGrant records the use of a level, and has the stale proxies probed that the next such requests would get.
-func (m *Memory) noteGrant(r *Request, l *Lease, recent int) {
-	if l.Fallback {
-		recent = m.activity.note(true, int(m.counts.proxies.Load()))
-	}
+// probeAhead has the stale proxies probed that the next requests like one would get at a level. It is called without the lock.
+func (t *staleTable) probeAhead(r *Request, fallback bool, recent int) {
 	n := min(recent/requestsPerAhead, maxAhead)
-	if n == 0 || m.config.Confirm == nil || m.counts.stale.Load() == 0 || r.Session != "" || r.Follows != "" {
-		return
-	}
-	for _, key := range m.staleAhead(r, l.Fallback, n) {
-		m.config.Confirm(key)
+	if n > 0 && t.config.Confirm != nil && t.staleAt(fallback).Load() > 0 && r.Session == "" && r.Follows == "" {
+		t.confirm(t.ahead(*r, fallback, n))
 	}
 }
 
-// staleAhead returns the keys of the stale proxies among the next n that are free for a request.
-func (m *Memory) staleAhead(r *Request, fallback bool, n int) (keys []string) {
-	m.mu.Lock()
-	defer m.unlock()
-	now, q := m.advance(), m.query(r, fallback)
-	var next []*member
-	for q.Count = n; next == nil && q.Count > 0; q.Count /= 2 {
-		next, _ = m.index.Choose(&q, nil, now)
-	}
-	for _, p := range next {
-		if p.check == nil && p.candidate.isStale() {
-			keys = append(keys, p.candidate.Key)
+// ahead returns the keys of the stale proxies among the next n that are free for a request. The copy keeps the caller's request off the heap.
+func (t *staleTable) ahead(r Request, fallback bool, n int) (keys []string) {
+	t.locked(func(now time.Time) {
+		var next []*member
+		q := t.query(&r, fallback)
+		for q.Count = n; next == nil && q.Count > 0; q.Count /= 2 {
+			next, _ = t.index.Choose(&q, nil, now)
 		}
-	}
+		for _, p := range next {
+			if p.check == nil && p.candidate.isStale() {
+				keys = append(keys, p.candidate.Key)
+			}
+		}
+	})
 	return keys
 }

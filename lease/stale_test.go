@@ -1,7 +1,10 @@
 package lease_test
 
 import (
+	"errors"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,4 +99,90 @@ func TestOwnerWithoutConfirmProbesAllStaleProxies(t *testing.T) {
 			t.Errorf("the request has waited for %v", time.Since(began))
 		}
 	})
+}
+
+func TestStopEndsTheWaitForAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{Confirm: func(string) {}}, stale("a", 1))
+		time.AfterFunc(time.Millisecond, m.Stop)
+		began := time.Now()
+		if _, err := m.Acquire(t.Context(), anyProxy); !errors.Is(err, lease.ErrStopped) || time.Since(began) != time.Millisecond {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestWaiterTakesAFreshProxyDuringAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{Confirm: func(string) {}})
+		time.AfterFunc(time.Millisecond, func() { m.Set(stale("a", 1)) })
+		time.AfterFunc(2*time.Millisecond, func() { m.Set(proxy("b", 1)) })
+		began := time.Now()
+		if (crawler{t, m}).gets(lease.Request{Wait: time.Minute}, "b"); time.Since(began) != 2*time.Millisecond {
+			t.Errorf("the request has waited for %v", time.Since(began))
+		}
+		m.Stop()
+	})
+}
+
+func TestDeadStaleProxiesAreNotProbedOneByOne(t *testing.T) {
+	for name, wait := range map[string]time.Duration{"at once": 0, "from the queue": time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var m *lease.Memory
+				probed := map[string]lease.Candidate{}
+				m = newMemory(t, lease.Config{Confirm: func(key string) {
+					time.AfterFunc(400*time.Millisecond, func() { m.Set(probed[key]) })
+				}})
+				for i := range 50 {
+					c := proxy(strconv.Itoa(100+i), 1)
+					c.Healthy = i == 49
+					probed[c.Key] = c
+					m.Set(stale(strconv.Itoa(100+i), 1))
+				}
+				if wait > 0 {
+					m.SetClosures([]lease.Closure{{}})
+					time.AfterFunc(time.Millisecond, func() { m.SetClosures(nil) })
+				}
+				began := time.Now()
+				if (crawler{t, m}).gets(lease.Request{Wait: wait}, "149"); time.Since(began) > 2*time.Second {
+					t.Errorf("the request has waited for %v", time.Since(began))
+				}
+			})
+		})
+	}
+}
+
+func TestWithoutConfirmStaleProxiesComeLast(t *testing.T) {
+	for name, want := range map[string]int32{"without Active": 0, "with Active": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var calls atomic.Int32
+				var config lease.Config
+				if want > 0 {
+					config.Active = func(bool) { calls.Add(1) }
+				}
+				c, began := crawler{t, newMemory(t, config, stale("a", 1), proxy("b", 1))}, time.Now()
+				if c.gets(anyProxy, "b"); time.Since(began) > 0 {
+					t.Errorf("the request has waited for %v beside a fresh proxy", time.Since(began))
+				}
+				if c.gets(anyProxy, "a"); calls.Load() != want {
+					t.Errorf("%d calls of Active within 10 seconds, want %d", calls.Load(), want)
+				}
+			})
+		})
+	}
+}
+
+func TestStaleFallbackProxyCostsOtherGrantsNothing(t *testing.T) {
+	allocations := func(isStale bool) float64 {
+		spare := proxy("spare", 1)
+		spare.Fallback, spare.Stale = true, isStale
+		m := newMemory(t, lease.Config{Active: func(bool) {}, Confirm: func(string) {}}, proxy("a", 1), spare)
+		c := crawler{t, m}
+		return testing.AllocsPerRun(1000, func() { c.releases(c.gets(anyProxy, "a")) })
+	}
+	if fresh, stale := allocations(false), allocations(true); stale > fresh+1 {
+		t.Errorf("%v allocations for a grant, and %v without a stale proxy", stale, fresh)
+	}
 }

@@ -40,7 +40,7 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 		}
 		return answer{err: pair{p, w.request.Target}.refusal(&m.rates, now)}
 	}
-	a, refusal := m.tryGrant(&w.request, now)
+	a, refusal := m.tryGrant(&w.request, w.probe, now)
 	if refusal != nil {
 		return m.refuse(&w.request, refusal)
 	}
@@ -66,11 +66,8 @@ func (m *Memory) try(w *waiter, now time.Time) bool {
 	if w.queue.pinned != nil {
 		return m.tryTurn(w, now)
 	}
-	if w.check.running() {
-		return false
-	}
-	a, refusal := m.tryGrant(&w.request, now)
-	if w.check = a.check; refusal != nil || a.check != nil {
+	a, refusal := m.tryGrant(&w.request, w.probe, now)
+	if w.probe = a.probe; refusal != nil || a.probe.check != nil {
 		m.watchSession(w.queue)
 		return false
 	}

@@ -13,7 +13,7 @@ import (
 
 // waiter is a call of Acquire that waits for any proxy, or a call of Admit that waits for its turn on one.
 type waiter struct {
-	check   *check    // of the stale proxy that it would get, or nil; it keeps its place meanwhile
+	probe   probeWait // for the stale proxy that it would get; it keeps its place meanwhile
 	request Request   // of a turn, only Target and Wait
 	lease   string    // the ID of a turn's lease
 	end     time.Time // of a turn's wait
