@@ -14,6 +14,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
@@ -38,9 +39,10 @@ type NoteStore interface {
 // byteLimits are the limits of the program and of the documents.
 type byteLimits struct {
 	*bytelimit.Limiter
-	fixed     []manifest.ByteLimit // of the program
-	byCountry atomic.Bool          // the selector of a limit names a country
-	unmatched atomic.Pointer[[]string]
+	fixed      []manifest.ByteLimit // of the program
+	byCountry  atomic.Bool          // the selector of a limit names a country
+	anyCountry recent.Map[proxy.Key, *bool]
+	unmatched  atomic.Pointer[[]string]
 }
 
 // connectByteLimits makes the limiter. The fleet is made after it, because the limiter counts its probes.
@@ -77,13 +79,25 @@ func (s *Service) attributesOf(name string) (map[string]string, bool) {
 
 // selectable returns the attributes of a proxy as the lease store has them, so that a limit counts what it closes.
 func (s *Service) selectable(p *proxy.Proxy) map[string]string {
-	if !p.Spec.Rotating || !s.limits.byCountry.Load() || !s.fleet.Leases().View(p.Key.String()).AnyCountry {
+	if !p.Spec.Rotating || !s.limits.byCountry.Load() || !s.servesAnyCountry(p.Key) {
 		return p.Spec.Attributes
 	}
 	attributes := map[string]string{}
 	maps.Copy(attributes, p.Spec.Attributes)
 	attributes["country"] = "*"
 	return attributes
+}
+
+// servesAnyCountry asks the lease store. A view copies and sorts the open leases, which is too much for each request through a busy proxy.
+func (s *Service) servesAnyCountry(k proxy.Key) bool {
+	if known := s.limits.anyCountry.Get(k); known != nil {
+		return *known
+	}
+	v := s.fleet.Leases().View(k.String())
+	if len(v.Leases) > 0 { // or else the store may not know the proxy yet
+		s.limits.anyCountry.Set(k, new(v.AnyCountry), time.Second, func(*bool) bool { return true })
+	}
+	return v.AnyCountry
 }
 
 // apply puts the limits of a configuration in force, beside those of the program.
