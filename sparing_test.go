@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -217,7 +218,7 @@ func TestSteadyCrawlRarelyWaitsForAProbe(t *testing.T) {
 			probe := c.Health.Prober
 			c.LeasePolicy = lease.Spread{}
 			c.Health.Prober = health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
-				time.Sleep(latency)
+				pause.For(ctx, latency)
 				return probe.Probe(ctx, t)
 			})
 		})
