@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -217,7 +218,7 @@ func TestSteadyCrawlRarelyWaitsForAProbe(t *testing.T) {
 			probe := c.Health.Prober
 			c.LeasePolicy = lease.Spread{}
 			c.Health.Prober = health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
-				time.Sleep(latency)
+				pause.For(ctx, latency)
 				return probe.Probe(ctx, t)
 			})
 		})
@@ -258,4 +259,15 @@ func TestIdleProbesAreAsStated(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestActiveOfAnImporterHearsOfASlowCrawl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		s := idleList(t, 3, func(c *Config) { c.Lease.Active = func(bool) { calls++ } })
+		before := calls
+		if s.crawl(5, time.Minute, lease.OK); calls-before != 5 {
+			t.Errorf("%d calls for 5 requests", calls-before)
+		}
+	})
 }
