@@ -21,13 +21,13 @@ func childrenOf(pid int) (children []int) {
 	var list []byte
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, file := range files {
-		text, _ := os.ReadFile(file) //nolint:gosec // a file of the kernel
+		text, _ := os.ReadFile(file)
 		list = append(list, text...)
 	}
 	if len(files) == 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), shellPatience)
 		defer cancel()
-		list, _ = exec.CommandContext(ctx, "pgrep", "-P", strconv.Itoa(pid)).Output() //nolint:gosec // only a number varies
+		list, _ = exec.CommandContext(ctx, "pgrep", "-P", strconv.Itoa(pid)).Output()
 	}
 	for word := range strings.FieldsSeq(string(list)) {
 		if child, err := strconv.Atoi(word); err == nil {

@@ -11,5 +11,5 @@ import (
 // ignores SIGUSR1, and prints its stacks for SIGSEGV. The first process of a container survives its own signals, and exits with
 // the code. raise returns on a system without a shell.
 func raise(s syscall.Signal, code int) {
-	_ = syscall.Exec("/bin/sh", []string{"sh", "-c", fmt.Sprintf("ulimit -c 0; kill -%d $$; exit %d", s, code)}, nil) //nolint:gosec // only numbers vary
+	_ = syscall.Exec("/bin/sh", []string{"sh", "-c", fmt.Sprintf("ulimit -c 0; kill -%d $$; exit %d", s, code)}, nil)
 }

@@ -214,11 +214,7 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 // earned it, and otherwise by the address. That of a 503 is only the site's guess, unless the pace is fixed.
 func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []Refusal {
 	ofKey := h.cause == causeCaller || v.Credentials && countAddresses(series) > 1
-	binding := a.Pacing.Fixed
-	if a.Hard { // bad URLs gather at the front of a crawl that retries them, so only a further URL shows the time to be the key's
-		binding = ofKey && (a.Pacing.Fixed || !v.isRepeated(series))
-	}
-	if binding && a.RetryAfter > 0 && countURLs(series) > 1 {
+	if a.RetryAfter > 0 && (ofKey || !a.Hard) && v.binds(a, series) {
 		h.asked = askedUntil(series, a, now)
 	}
 	if h.cause == causeCaller || ofKey && (a.Pacing.Fixed || v.Keys != "" && a.Hard) { // a spent key rests no proxy for others
@@ -227,9 +223,11 @@ func (v *Visit) prolong(h *hold, series []*refusal, a Answer, now time.Time) []R
 	return v.site.confirmOutage(series, ofKey)
 }
 
-// isRepeated reports whether the visit's URL was refused before its latest refusal in a series.
-func (v *Visit) isRepeated(series []*refusal) bool {
-	return slices.ContainsFunc(series, func(r *refusal) bool { return r.url == v.url && r.repeated })
+// binds reports whether the Retry-After of an answer is more than that of its URL, or a guess. Bad URLs gather at the front of a crawl
+// that retries them, so a URL that the series has had before shows nothing.
+func (v *Visit) binds(a Answer, series []*refusal) bool {
+	repeated := slices.ContainsFunc(series, func(r *refusal) bool { return r.url == v.url && r.repeated })
+	return countURLs(series) > 1 && (a.Pacing.Fixed || a.Hard && !repeated)
 }
 
 // askedUntil returns the earliest end of the Retry-After of an answer and of the latest like it. A later one may be that of a URL.

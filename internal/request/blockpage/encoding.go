@@ -64,7 +64,7 @@ func unpack(encoding string, body []byte, limit int) []byte {
 // narrowBrotli returns a stream with the least window that is larger than limit. The decoder fills its window before it returns a
 // byte, and the size has no effect on the bytes that fit into it. See RFC 7932, section 9.1.
 func narrowBrotli(body []byte, limit int) io.Reader {
-	const base = 17                               // the first four bits are n<<1|1 for a window of 1<<(base+n) bytes; other values mean at most 1<<base
+	const base = 17 // the first four bits are n<<1|1 for a window of 1<<(base+n) bytes; other values mean at most 1<<base
 	n := byte(max(1, bits.Len(uint(limit))-base))
 	if len(body) == 0 || body[0]&1 == 0 || body[0]>>1&7 <= n {
 		return bytes.NewReader(body)
