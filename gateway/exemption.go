@@ -33,6 +33,12 @@ type pairing struct {
 // site returns the destination as the client's TLS names it.
 func (p pairing) site() address { return address{p.name, p.to.port} }
 
+// anyProgram returns the pairing that stands for all programs of the client.
+func (p pairing) anyProgram() pairing {
+	p.program = 0
+	return p
+}
+
 // fitness is what is known about the inspection of a pairing. A higher value replaces a lower one.
 type fitness int
 
@@ -69,6 +75,7 @@ func (e *exemptions) countOpening(p pairing, by int) int {
 
 func (e *exemptions) confirm(p pairing) {
 	e.known.Set(p, working, trustTime, func(f fitness) bool { return f <= working })
+	e.known.Set(p.anyProgram(), working, exemptTime, func(fitness) bool { return true })
 }
 
 // add exempts a pairing, and reports whether that is news.

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -152,6 +153,43 @@ func TestClientsThatNeedATunnel(t *testing.T) {
 		hangUp(f)
 		f.equal("relayed", f.relays("shop.test:443"), false)
 	})
+}
+
+// Crawlee opens a connection only to learn the protocol of a site, and sends its request with other cipher suites.
+func TestClientsThatAskForTheProtocol(t *testing.T) {
+	ca := inspect(t).ca
+	for name, c := range map[string]struct {
+		protocols        []string
+		request, relayed bool
+	}{
+		"a request follows":  {[]string{"h2", "http/1.1"}, true, false},
+		"no request follows": {[]string{"h2", "http/1.1"}, false, true},
+		"nothing was asked":  {[]string{"http/1.1"}, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log events
+			virtual(t, func(f *fixture) {
+				isRelayed := func(tunnel net.Conn) bool {
+					secured := tls.Client(tunnel, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true, NextProtos: c.protocols})
+					defer secured.Close()
+					return secured.Handshake() != nil
+				}
+				f.equal("relayed at first", isRelayed(f.ask("", "CONNECT shop.test:443")), false)
+				advance(time.Millisecond)
+				early, tunnel := make(chan bool), f.ask("", "CONNECT shop.test:443")
+				go func() { early <- isRelayed(tunnel) }()
+				if advance(time.Millisecond); c.request {
+					f.equal("request relayed", (&inspecting{fixture: f, ca: ca}).relays("shop.test:443", tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256), false)
+				}
+				f.equal("relayed before the request", <-early, c.relayed)
+				f.equal("relayed after it", isRelayed(f.ask("", "CONNECT shop.test:443")), c.relayed)
+				advance(3 * time.Second)
+				f.equal("warned", strings.Contains(log.String(), "proxyfleet ca"), c.relayed)
+			}, func(c *gateway.Config) {
+				c.Inspect, c.CA, c.Logger = []string{"*"}, ca, slog.New(slog.NewTextHandler(&log, nil))
+			})
+		})
+	}
 }
 
 // A client of HTTP/2 that begins with several requests opens a connection for each, and closes all but one unused.

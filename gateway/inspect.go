@@ -101,7 +101,7 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 		return
 	case !greeted.accepted, g.ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case isAlert(err):
-		in.noteRejection(unfit)
+		in.noteRejection()
 	case time.Since(opened) < helloTimeout: // later, the client has probably tired of waiting
 		in.noteHangUp(g.ctx)
 	}
@@ -111,14 +111,14 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 // admit returns the inspection that a ClientHello begins, or an error if its tunnel is to be relayed.
 func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspection, error) {
 	to.host = strings.Clone(to.host) // the exemptions must not keep the head of the request
-	in := &inspection{user: u, exemptions: &g.inspector.exempt, browser: fromBrowser(hello), ownSlot: make(chan struct{}, 1)}
+	in := &inspection{user: u, exemptions: &g.inspector.exempt, browser: fromBrowser(hello), choice: len(hello.SupportedProtos) > 1, ownSlot: make(chan struct{}, 1)}
 	in.pairing = pairing{client: u.name(), address: u.address, program: fingerprint(hello), to: to, name: destination.Canonical(to.host)}
 	if destination.IsName(hello.ServerName) {
 		in.name = destination.Canonical(hello.ServerName)
 	}
 	in.user.target = cmp.Or(u.target, in.site().domain()) // once for all requests
 	switch listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil; {
-	case !listed, in.isExempt():
+	case !listed, in.isExempt(g.ctx):
 		return nil, errDeclined
 	case in.browser && g.cfg.RelayBrowsers && !g.inspector.singledOut.Has(in.name):
 		in.tell(ObstacleBrowser, "")

@@ -21,6 +21,7 @@ type inspection struct {
 	user       user
 	exemptions *exemptions
 	browser    bool
+	choice     bool // the ClientHello offers several protocols
 	http2      bool
 	cork       *cork
 
@@ -37,10 +38,14 @@ func (in *inspection) fail(reason string) {
 
 // exempt has the next tunnels of the client relayed, unless more is known about it.
 func (in *inspection) exempt(f fitness, kind ObstacleKind, reason string) {
-	if e := in.exemptions; e.add(in.pairing, f) && !in.tell(kind, reason) {
-		e.log.Log(context.Background(), e.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
-			"client", in.client, "host", in.site().String(), "reason", cmp.Or(reason, rejectedCA), "for", exemptTime.String())
+	if in.exemptions.add(in.pairing, f) && !in.tell(kind, reason) {
+		in.warn(cmp.Or(reason, rejectedCA))
 	}
+}
+
+func (in *inspection) warn(reason string) {
+	in.exemptions.log.Log(context.Background(), in.exemptions.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
+		"client", in.client, "host", in.site().String(), "reason", reason, "for", exemptTime.String())
 }
 
 // tell passes an obstacle to [Config.OnObstacle], and reports whether that is set.
@@ -53,23 +58,33 @@ func (in *inspection) tell(kind ObstacleKind, reason string) bool {
 }
 
 // isExempt reports whether an earlier connection has shown that this one must be relayed.
-func (in *inspection) isExempt() bool {
-	f := in.exemptions.known.Get(in.pairing)
-	if f == doubted { // the client has come back, as one does after a rejection
-		in.tell(ObstacleCA, "")
+func (in *inspection) isExempt(ctx context.Context) bool {
+	switch f := in.exemptions.known.Get(in.pairing); {
+	case f != doubted:
+		return f != untried && f != working
+	case in.asksForProtocol(ctx):
+		return false
+	case in.choice:
+		in.exemptions.add(in.pairing, unfit) // so that its next tunnels do not wait
 	}
-	return f != untried && f != working
+	in.tell(ObstacleCA, "") // the client has come back, as one does after a rejection
+	return true
 }
 
-// noteRejection records that the client has not accepted the certificate, or may not have. A browser that is told to ignore errors
-// rejects a certificate too, before it connects again and accepts it.
-func (in *inspection) noteRejection(f fitness) {
+// asksForProtocol reports whether a program hangs up because it only wants to know the protocol of the site, as Crawlee does. The
+// request then comes with another ClientHello, and gets time for that.
+func (in *inspection) asksForProtocol(ctx context.Context) bool {
+	used := func() bool { return in.exemptions.known.Get(in.anyProgram()) == working }
+	return in.choice && (used() || pause.For(ctx, helloTimeout) && used())
+}
+
+// noteRejection records that the client has not accepted the certificate. A browser that is told to ignore errors rejects a
+// certificate too, before it connects again and accepts it.
+func (in *inspection) noteRejection() {
 	switch {
-	case !in.browser && f == unfit:
-		in.exempt(f, ObstacleCA, "")
 	case !in.browser:
-		in.exempt(f, ObstacleHangUp, "")
-	case f == unfit && !in.tell(ObstacleHangUp, ""):
+		in.exempt(unfit, ObstacleCA, "")
+	case !in.tell(ObstacleHangUp, ""):
 		in.exemptions.log.Log(context.Background(), in.exemptions.level(), "a browser has rejected the CA",
 			"client", in.client, "host", in.site().String(), "reason", rejectedCA)
 	}
@@ -79,8 +94,11 @@ func (in *inspection) noteRejection(f fitness) {
 // are still opening get time to show that.
 func (in *inspection) noteHangUp(ctx context.Context) {
 	e := in.exemptions
-	if e.countOpening(in.pairing, 0) == 0 || e.known.Get(in.pairing) != untried || pause.For(ctx, helloTimeout) {
-		in.noteRejection(doubted)
+	if in.browser || e.countOpening(in.pairing, 0) > 0 && e.known.Get(in.pairing) == untried && !pause.For(ctx, helloTimeout) {
+		return
+	}
+	if e.add(in.pairing, doubted) && !in.tell(ObstacleHangUp, "") && !in.asksForProtocol(ctx) {
+		in.warn(rejectedCA)
 	}
 }
 
