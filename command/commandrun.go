@@ -206,5 +206,7 @@ func (c *commandRun) printSummary() {
 		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
 	case c.catcher == nil:
 		c.say("no request has reached the gateway: %s", bypassHint)
+	default:
+		c.say("no request has reached the gateway: connections to loopback, to private addresses and to the hosts of --direct are not caught")
 	}
 }

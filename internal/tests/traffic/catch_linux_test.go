@@ -147,7 +147,7 @@ func testCaughtOthers(u *user) {
 	j := u.start("--catch-direct", "--direct", "bucket.test", "--", "sh", "-c",
 		`curl -fsS --noproxy "*" http://bucket.test/; redis-cli -h "$0" ping; cat; exit 7`, publicSite)
 	poll.Until(u, "a warning", func() bool { return strings.Contains(j.stderr.String(), publicSite+":6379") })
-	if got := u.finish(j, 7, `(?s)6379.*--direct`, `0 caught, 1 refused\n`); got != "bucket\n" {
+	if got := u.finish(j, 7, `(?s)6379.*--direct`, "no request has reached the gateway", `0 caught, 1 refused\n`); got != "bucket\n" {
 		u.Errorf("the output is %q", got)
 	}
 	if strings.Contains(j.stderr.String(), "--catch-direct") {
