@@ -124,7 +124,7 @@ func (t *sessionTable) exitServed(by *slot, target string, now time.Time) {
 	if v.served = true; v.restLeft(target, now) == 0 {
 		delete(v.rests, target)
 	}
-	if h := by.open; h != nil && v.replaces != nil && h.session.vendors[h.country] == v.replaces {
+	if h := by.open; h != nil && h.session != nil && v.replaces != nil && h.session.vendors[h.country] == v.replaces {
 		h.session.vendors[h.country], v.replaces = v, nil
 		t.touched.session(v.session)
 	}

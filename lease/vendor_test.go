@@ -50,3 +50,14 @@ func TestExcludedExitIsLeftOnlyAfterASuccess(t *testing.T) {
 		t.Error("the session has not followed the success")
 	}
 }
+
+func TestLeaseWithoutASessionMayFollowATrialOfAnExit(t *testing.T) {
+	_, c := vendorStore(t)
+	cart := lease.Request{Session: "cart"}
+	first := c.gets(cart, "a")
+	trial := c.gets(lease.Request{Session: "cart", Exclude: []string{first.ID}}, "a")
+	c.reports(c.gets(lease.Request{Follows: trial.ID}, "a"), lease.OK, "shop")
+	if !c.gets(cart, "a").Proxy.User.Equal(first.Proxy.User) {
+		t.Error("the session has moved for a lease that is not its own")
+	}
+}
