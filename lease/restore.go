@@ -103,7 +103,7 @@ func (m *Memory) restoreRequest(h *held, r Record) {
 		return
 	}
 	h.country = strings.ToLower(r.Request.Selector[index.Country])
-	s := m.sessions.byID[r.Request.Session] // see leastRequest
+	s := m.sessions.withID(r.Request.Session) // see leastRequest
 	if r.Request.ID != "" {
 		s = m.sessions.of(r.Request)
 	}

@@ -21,6 +21,7 @@ type session struct {
 	timeline.Position
 	vendors map[string]*vendorSession // by country; nil until it uses a rotating proxy
 
+	heir          *session      // of a first session: the further one that was used last, or nil
 	leases        int           // that are open
 	regular       bool          // it was asked for more than once, or has kept a lease for longUse
 	loggedRegular bool          // the same according to the log

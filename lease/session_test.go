@@ -60,6 +60,35 @@ func TestSessionKeepsItsProxyUnderAnotherSelectorThatMatches(t *testing.T) {
 	})
 }
 
+// A session from the log of an earlier release has no selector, so its client goes on in a further session.
+func TestNameStaysKnownWhileAFurtherSessionIsInUse(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &ledger{}
+			log.Append(lease.Record{Session: "s", Key: "default/de1", Incarnation: "first", Until: time.Now().Add(time.Minute)})
+			c := crawler{t, twoCountries(t, log)}
+			r := in("de", "s")
+			r.TTL = time.Hour
+			open := c.gets(r, "de1")
+			if restart {
+				c = crawler{t, twoCountries(t, log)}
+			}
+			time.Sleep(2 * time.Minute)
+			c.releases(c.gets(in("us", ""), "us0"))
+			if r := log.after(-1)[name{session: "s"}]; r.Key != "default/de1" || !r.Until.After(time.Now()) {
+				t.Errorf("an earlier release finds %+v under the name", r)
+			}
+
+			c = crawler{t, twoCountries(t, log)}
+			time.Sleep(50 * time.Minute)
+			c.releases(c.renews(open, 0)) // the lease still extends its session
+			time.Sleep(50 * time.Minute)
+			c.gets(lease.Request{Session: "s"}, "de1")
+			c.gets(r, "de1")
+		})
+	}
+}
+
 func TestSessionKeepsItsExitUnderAnotherSelectorThatMatches(t *testing.T) {
 	p := proxy("a", 5)
 	p.Attributes, p.Endpoint.Rotating, p.Endpoint.User = map[string]string{"country": "us"}, true, secret.New("{session}")

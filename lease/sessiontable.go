@@ -23,7 +23,7 @@ const (
 )
 
 // sessionTable holds the sessions. A name has one for each selector. The first has the name as its ID, under which earlier releases
-// log and find it. Further ones begin on its proxy, if that matches.
+// log and find it. Further ones begin on its proxy, if that matches. When it is forgotten, the one that was used last takes its place.
 type sessionTable struct {
 	byID    map[string]*session
 	unused  struct{ regular, other list.List } // the longest unused first
@@ -66,6 +66,19 @@ func (t *sessionTable) find(r *Request) (s *session, own bool) {
 func (t *sessionTable) of(r *Request) *session {
 	s, _ := t.find(r)
 	return s
+}
+
+// withID returns the session that has an ID, or had it before it became the first of its name, or nil.
+func (t *sessionTable) withID(id string) *session {
+	if s := t.byID[id]; s != nil {
+		return s
+	}
+	if i := strings.LastIndex(id, selectorMark); i >= 0 {
+		if s := t.byID[id[:i]]; s != nil && s.selector == id[i+len(selectorMark):] {
+			return s
+		}
+	}
+	return nil
 }
 
 // ensure returns the session of a request that is about to get a lease, or nil if it names none. A new name has no proxy yet.
@@ -163,6 +176,7 @@ func (t *sessionTable) renew(h *held, now time.Time) {
 func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 	s.forget = now.Add(t.ttl)
 	t.expiry.Put(s)
+	t.makeHeir(s)
 	switch {
 	case !transient:
 		s.logged = s.forget
@@ -172,6 +186,16 @@ func (t *sessionTable) extend(s *session, transient bool, now time.Time) {
 		return
 	}
 	t.log.session(s)
+}
+
+// makeHeir notes the use of a further session in the first one of its name.
+func (t *sessionTable) makeHeir(s *session) {
+	if s.id == s.name {
+		return
+	}
+	if first := t.byID[s.name]; first != nil {
+		first.heir = s
+	}
 }
 
 // release notes the end of a lease.
@@ -223,6 +247,13 @@ func (t *sessionTable) remove(s *session) {
 	delete(t.byID, s.id)
 	t.touched.session(s.name)
 	t.log.add(Record{Session: s.id, Gone: true})
+	if heir := s.heir; t.has(heir) {
+		delete(t.byID, heir.id)
+		t.log.add(Record{Session: heir.id, Gone: true})
+		heir.id, heir.logged = heir.name, timeline.Later(heir.logged, heir.forget) // a restored session has no logged time
+		t.byID[heir.id] = heir
+		t.log.session(heir)
+	}
 }
 
 // restore loads a session. Call ready after the last.
@@ -239,5 +270,6 @@ func (t *sessionTable) restore(r Record, now time.Time) {
 func (t *sessionTable) ready() {
 	for _, s := range slices.SortedFunc(slices.Values(t.expiry.Items()), func(a, b *session) int { return a.forget.Compare(b.forget) }) {
 		s.unused = t.listOf(s).PushBack(s)
+		t.makeHeir(s)
 	}
 }

@@ -48,6 +48,8 @@ type modelSession struct {
 	key, incarnation string
 	last             time.Time // grant or renewal
 	left             string    // its proxy at the other level
+	name             string
+	heir             *modelSession // of a first session: the further one that was used last
 }
 
 type modelLease struct {
@@ -104,7 +106,7 @@ func (m *model) tick() time.Time {
 	maps.DeleteFunc(m.cooldowns, func(_ pair, c *modelCooldown) bool {
 		return c.trial == "" && !now.Before(c.quiet.Add(max(c.window, c.retryAfter)))
 	})
-	maps.DeleteFunc(m.sessions, func(_ string, s *modelSession) bool { return !now.Before(s.last.Add(time.Hour)) })
+	m.forgetSessions(now)
 	return now
 }
 
@@ -229,13 +231,31 @@ func (m *model) session(r lease.Request) *modelSession {
 func (m *model) ownSession(r lease.Request) *modelSession {
 	s, selector := m.session(r), fmt.Sprint(r.Selector)
 	if s == nil {
-		s = &modelSession{id: r.Session, selector: selector}
+		s = &modelSession{id: r.Session, name: r.Session, selector: selector}
 	} else if s.selector != selector {
 		s = new(*s)
-		s.id, s.selector = r.Session+selector, selector
+		s.id, s.selector, s.heir = r.Session+selector, selector, nil
 	}
 	m.sessions[s.id] = s
 	return s
+}
+
+func (m *model) useSession(s *modelSession, now time.Time) {
+	if s.last = now; s.id != s.name {
+		m.sessions[s.name].heir = s
+	}
+}
+
+// forgetSessions deletes the sessions that are due. An heir becomes the first session of its name.
+func (m *model) forgetSessions(now time.Time) {
+	all := slices.Collect(maps.Values(m.sessions))
+	maps.DeleteFunc(m.sessions, func(_ string, s *modelSession) bool { return !now.Before(s.last.Add(time.Hour)) })
+	for _, s := range all {
+		if heir := s.heir; heir != nil && m.sessions[s.id] == nil && m.sessions[heir.id] == heir {
+			delete(m.sessions, heir.id)
+			heir.id, m.sessions[s.id] = s.id, heir
+		}
+	}
 }
 
 // moved reports whether a session has another proxy than it is about to get.
@@ -268,7 +288,7 @@ func (m *model) granted(g lease.Grant, proxies []*modelProxy, r lease.Request, n
 	}
 	if r.Session != "" {
 		s := m.ownSession(r)
-		if s.last = now; !detour {
+		if m.useSession(s, now); !detour {
 			s.key, s.incarnation = proxies[0].Key, proxies[0].Incarnation
 		}
 		m.leases[siblings[0]].session = s
@@ -338,7 +358,8 @@ func (m *model) report(l *modelLease, r lease.Report, now time.Time) {
 			return cmp.Or(of.target, target) == target && (c.trial == l.ID || c.opened && (of.key == exit || of.key == private))
 		})
 		if live && l.detour && l.ended.IsZero() {
-			l.session.key, l.session.incarnation, l.session.last, l.detour = l.key, l.incarnation, now, false
+			l.session.key, l.session.incarnation, l.detour = l.key, l.incarnation, false
+			m.useSession(l.session, now)
 		}
 	case lease.Banned, lease.RateLimited:
 		if live && p.FormerExit != p.Exit && p.FormerExit != p.PresumedExit {
@@ -644,7 +665,7 @@ func (w *walker) renew() {
 			w.seen["fallback drained"]++
 		}
 		if s := l.session; s != nil && w.model.sessions[s.id] == s {
-			s.last = now
+			w.model.useSession(s, now)
 		}
 		if diff := gocmp.Diff(w.model.shown(l.Lease), got, withoutPacing()); diff != "" {
 			w.Fatalf("the renewed lease differs (-model +store):\n%s", diff)
