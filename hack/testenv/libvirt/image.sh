@@ -47,7 +47,7 @@ cp -r tinyproxy/usr/bin/tinyproxy root/usr/bin/
 cp -r tinyproxy/usr/share/tinyproxy root/usr/share/ 2>/dev/null || true
 cp /lib/x86_64-linux-gnu/{libc.so.6,libnss_dns.so.2,libnss_files.so.2,libresolv.so.2} root/lib/x86_64-linux-gnu/
 cp /lib64/ld-linux-x86-64.so.2 root/lib64/
-for module in virtio_pci virtio_net virtio_blk virtio_scsi sr_mod sd_mod isofs ata_piix virtio-rng button evdev af_packet; do
+for module in virtio_pci virtio_net virtio_blk sr_mod sd_mod virtio_scsi isofs ata_piix virtio-rng button evdev af_packet; do
 	modprobe --dirname kernel --set-version "$release" --show-depends "$module" 2>/dev/null | awk '/^insmod/ {print $2}'
 done | awk '!seen[$0]++' | while read -r file; do
 	cp "$file" root/m/
@@ -56,8 +56,9 @@ done >root/modules.order
 (cd root && find . | cpio --quiet -o -H newc | gzip -9) >initrd.img
 
 # The disk: one FAT partition, which SeaBIOS boots through syslinux, and OVMF through a kernel image at the removable path.
-# Without no_timer_check, an emulated kernel on a busy host misses its first ticks and panics. Console output is slow to emulate.
-command_line="console=ttyS0,115200 quiet no_timer_check cryptomgr.notests panic=5"
+# An emulated kernel on a busy host misses its first ticks and panics, or measures a wrong rate for the local timer. Console output is slow
+# to emulate.
+command_line="console=ttyS0,115200 quiet no_timer_check nolapic_timer cryptomgr.notests panic=5"
 echo "$command_line" >cmdline
 printf 'ID=tiny\n' >os-release
 objcopy --add-section .osrel=os-release --change-section-vma .osrel=0x20000 \

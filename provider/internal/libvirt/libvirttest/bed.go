@@ -129,9 +129,13 @@ func (b *Bed) Shell(t testing.TB, line string) string {
 	return out
 }
 
-// Clear removes all machines of the host.
+// Clear removes all machines of the host. After a failure it first logs how far they have come.
 func (b *Bed) Clear(t testing.TB) {
 	t.Helper()
+	if t.Failed() {
+		t.Log(b.Shell(t, `cat /proc/loadavg; virsh --quiet net-dhcp-leases default
+			virsh domstats | grep -E 'Domain|state.state|cpu.time|[rt]x.pkts|rd.bytes' || true`))
+	}
 	b.Shell(t, `for d in $(virsh list --all --name); do virsh --quiet destroy $d; virsh --quiet undefine --nvram $d; done
 		rm -f /var/lib/libvirt/images/fleet/proxy-*; virsh --quiet pool-refresh fleet`)
 }
