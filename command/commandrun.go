@@ -30,7 +30,7 @@ import (
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
 const quietStart = 5 * time.Second
 
-const bypassHint = `a client that ignores https_proxy connects directly, without a proxy, unless the run has --catch-direct (Linux). aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24`
+const bypassHint = `a client that ignores https_proxy connects directly, without a proxy, unless the run has --catch-direct (Linux). aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24. A site on loopback needs --gateway-allow-destination`
 
 // commandRun is a run with a command: a standalone server that lasts as long as the command does.
 type commandRun struct {

@@ -51,7 +51,7 @@ func (d *documents) addFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "time between two downloads of a list (default: 10m)")
 	flags.BoolVar(&d.allowInternal, "proxies-allow-internal", false, "accept downloaded entries with loopback or private addresses")
 	d.fallback.addFlags(flags)
-	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db)")
+	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db); providers keep their files in a folder of that name with .d instead")
 	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
 }
 

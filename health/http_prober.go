@@ -252,7 +252,10 @@ func (a *attempt) checkStatus() *failure {
 		return nil
 	}
 	message := fmt.Sprintf("the answer has status %d, expected is %s", a.status, joinOr(a.target.ExpectedStatus))
-	if a.status == http.StatusHTTPVersionNotSupported {
+	switch a.status {
+	case http.StatusOK:
+		message += ": if the probe URL answers so without a proxy too, add 200 to expectedStatus"
+	case http.StatusHTTPVersionNotSupported:
 		message += ": the probe URL does not accept HTTP/1.1"
 	}
 	return &failure{PartyStatus, message}

@@ -38,7 +38,8 @@ func (f *Facts) unreached() finding {
 	if f.cutOff() {
 		one.state = traffic.Failing
 		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy,
-			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the error of a request says which.")
+			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the error of a request says which. "+
+				"A private CA belongs in --gateway-site-ca-file.")
 	}
 	return one
 }

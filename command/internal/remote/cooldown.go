@@ -76,7 +76,9 @@ func newCooldownClear(c *connection) *cobra.Command {
 		Use:   "clear",
 		Short: "End cooldowns at once",
 		Long: `clear ends cooldowns, for example after a crawler has mistaken pages for bans. The next ban then counts as a
-first one. "proxyfleet get cooldowns" with the same --proxy and --target shows what it would end.`,
+first one. "proxyfleet get cooldowns" with the same --proxy and --target shows what it would end.
+
+Without --proxy, it also forgets the learned paces of those targets. The number that it prints does not include them.`,
 		Example: "  proxyfleet cooldown clear --target example.com\n  proxyfleet cooldown clear --proxy one\n  proxyfleet cooldown clear --all",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -15,7 +15,7 @@ type namespace struct {
 }
 
 func (n *namespace) addFlag(flags *pflag.FlagSet) {
-	flags.StringVarP(&n.name, "namespace", "n", "default", "`NAMESPACE` of the proxy")
+	flags.StringVarP(&n.name, "namespace", "n", "default", "`NAMESPACE` in which names are looked up")
 	n.flag = flags.Lookup("namespace")
 }
 
