@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -35,29 +38,42 @@ type AuditEvent struct {
 
 // Audit returns every request to the API server since the cluster was started, in the order of their answers. That includes those
 // of the cluster's components. A client may get a long answer shortly before it appears here.
-func (c *Cluster) Audit() ([]AuditEvent, error) {
-	file, err := os.Open(c.path("audit.log"))
+func (c *Cluster) Audit() ([]AuditEvent, error) { return c.audit.read(c.path("audit.log")) }
+
+// auditLog is what has been read of the log. Tests poll it, so each line is parsed only once.
+type auditLog struct {
+	mu     sync.Mutex
+	offset int64
+	events []AuditEvent
+	seen   map[string]bool // a watch stands there twice
+}
+
+func (a *auditLog) read(path string) ([]AuditEvent, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	file, err := os.Open(path) //nolint:gosec // a file of the cluster
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	var events []AuditEvent
-	seen := map[string]bool{}
-	for lines := bufio.NewReader(file); ; {
+	if a.seen == nil {
+		a.seen = map[string]bool{}
+	}
+	for lines := bufio.NewReader(io.NewSectionReader(file, a.offset, math.MaxInt64-a.offset)); ; {
 		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return events, nil // a line without an end is being written
+			return slices.Clone(a.events), nil // a line without an end is being written
 		}
 		if err != nil {
 			return nil, err
 		}
 		id, event, err := parseAudit(line)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file.Name(), err)
+			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		if !seen[id] { // a watch stands there twice
-			seen[id] = true
-			events = append(events, event)
+		if a.offset += int64(len(line)); !a.seen[id] {
+			a.seen[id] = true
+			a.events = append(a.events, event)
 		}
 	}
 }

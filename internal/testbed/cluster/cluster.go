@@ -43,6 +43,7 @@ type Cluster struct {
 	slot      *slot
 	authority *authority
 	address   string // of the API server
+	audit     auditLog
 
 	etcd, api, controllers, scheduler *process
 	node                              *node

@@ -44,7 +44,7 @@ func Within(t testing.TB, limit time.Duration, missing func() string) {
 		}
 		// Short pauses catch a state that passes. A costly question gets a longer one, to leave CPU for what it waits for.
 		asking := time.Since(began) - waited
-		pause := max(2*time.Millisecond, min(waited/10, 50*time.Millisecond), min(asking, time.Second))
+		pause := max(2*time.Millisecond, min(waited/10, 50*time.Millisecond), min(asking, time.Second), min(waited/10, 4*asking, time.Second))
 		<-time.After(min(pause, limit-waited))
 	}
 }
