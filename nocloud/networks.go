@@ -62,7 +62,12 @@ func translated(outer, inner netip.Prefix) netip.Prefix {
 func without(networks, others []netip.Prefix) []netip.Prefix {
 	var left []netip.Prefix
 	for _, n := range networks {
-		inside := slices.DeleteFunc(slices.Clone(others), func(o netip.Prefix) bool { return !o.Overlaps(n) })
+		var inside []netip.Prefix
+		for _, o := range others {
+			if o.Overlaps(n) {
+				inside = append(inside, o)
+			}
+		}
 		switch {
 		case len(inside) == 0:
 			left = append(left, n)
