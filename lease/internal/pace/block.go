@@ -16,6 +16,7 @@ type block struct {
 	began, last time.Time     // of the first and the latest refusal
 	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
+	due         time.Time     // when that ends for the target, which has counted from the request and not from the report
 	explained   bool          // it says nothing about the pace
 	next        learner       // if the block ends now
 }

@@ -42,7 +42,7 @@ func (s *site) derive(a *address, now time.Time) bool {
 	if a.derived && a.quota.Reset.After(b.began) { // the cycle has had several windows
 		c.began, c.pages = a.quota.Reset.Add(-a.quota.Window), max(a.quota.Limit-a.quota.Left(b.began), 1)
 	}
-	a.quota, a.derived = limit.Quota{Limit: c.pages, Window: min(a.rested.Sub(c.began), maxSavedBlock)}, true
+	a.quota, a.derived = limit.Quota{Limit: c.pages, Window: min(max(b.due.Sub(c.began), minBlock), maxSavedBlock)}, true
 	mean := a.quota.Window / time.Duration(c.pages)
 	a.learner = learner{}.slowed(scale(mean, 1/meanJitter), min(a.gap, mean), a.rested.Sub(b.began))
 	return true

@@ -278,6 +278,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 		s.outage.sent = v.Sent
 	}
 	rest := s.rest(a, r, v.Now)
+	a.block.due = v.Sent.Add(rest)
 	s.count(a)
 	return rest
 }

@@ -171,7 +171,7 @@ func (t *Table) Extend(v Visit, retryAfter time.Duration) {
 	}
 	t.sites[v.Target].atOnce.check(v)
 	if a.strike(v.Now); a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.rested) {
-		a.block.asked, a.rested = true, v.Now.Add(retryAfter)
+		a.block.asked, a.block.due, a.rested = true, v.Sent.Add(retryAfter), v.Now.Add(retryAfter)
 	}
 }
 
