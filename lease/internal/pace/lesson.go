@@ -81,7 +81,10 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 		return
 	}
 	for _, a := range s.addresses {
-		if s.follow(a); a.interval() <= start {
+		if s.follow(a); a.block != nil { // the others may have caused it
+			a.block.explained = true
+		}
+		if a.interval() <= start {
 			continue
 		}
 		l := learner{start: start, edge: scale(start, 1/minSlowdown), horizon: max(a.learner.horizon, minHorizon)}

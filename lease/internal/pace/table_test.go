@@ -298,3 +298,30 @@ func TestOrderOfReportsDoesNotChangeTheEstimate(t *testing.T) {
 		t.Errorf("the gap is taken for %v, and for %v if the reports come in order", swapped, inOrder)
 	}
 }
+
+// The addresses that have left may have used up a common limit, which is no reason to slow the others.
+func TestHastenOutlastsABlock(t *testing.T) {
+	c := newCrawl(1)
+	c.run(5*time.Minute, func(_ int, now time.Time) bool { return now.Second()%30 == 0 || now.Second()%30 > 25 })
+	c.run(40*time.Second, func(int, time.Time) bool { return false })
+	c.Hasten("shop", time.Second)
+	for c.pages[0] == 0 {
+		c.run(time.Second, func(int, time.Time) bool { return true })
+	}
+	if c.run(30*time.Second, func(int, time.Time) bool { return true }); c.pages[0] < 25 {
+		t.Errorf("%d pages in 30 s, want about one a second", c.pages[0])
+	}
+}
+
+func TestALateReportDoesNotLengthenAQuota(t *testing.T) {
+	var table Table
+	visit := func(sent, now int64) Visit {
+		return Visit{Pair: Pair{Target: "shop", Proxy: "one"}, Sent: time.Unix(sent, 0), Now: time.Unix(now, 0), Proxies: 1}
+	}
+	table.Served(visit(0, 0), 0, Stated{})
+	table.Refused(visit(2, 6), Refusal{RetryAfter: 8 * time.Second, MaxRest: time.Hour, Confirmed: true})
+	table.Served(visit(14, 14), 0, Stated{})
+	if got := table.Limits(visit(14, 14)).Interval; got != 10*time.Second {
+		t.Errorf("the interval is %v, want the 10 s from the page to the end of the Retry-After", got)
+	}
+}
