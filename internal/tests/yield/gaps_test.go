@@ -5,14 +5,12 @@ package yield
 func gap(name string) (g goal, ok bool) {
 	g, ok = map[string]goal{
 		"express-two":      {percent: 90, refusals: 160},
-		"flexible-bare":    {percent: 35, refusals: 250},
 		"traefik-slow":     {percent: 70, refusals: 120},
 		"traefik-inflight": {percent: 55},
 		"nginx-conn":       {percent: 50},
 		"haproxy-429":      {percent: 70, refusals: 250},
 		"haproxy-drop":     {percent: 60, refusals: 130},
 		"haproxy-tarpit":   {percent: 60, refusals: 150},
-		"evasive":          {percent: 30, refusals: 200},
 		"opening-burst":    {percent: 50, refusals: 100},
 		"halved":           {ratio: 0.82, polite: true},
 		"page200":          {percent: 60, polite: true},

@@ -45,7 +45,7 @@ func (s *site) mayScout(a *address, v Visit) bool {
 	switch interval := a.learner.interval(); {
 	case a.quota.Interval(0, v.Now) > interval, a.derived:
 		return !v.Now.Before(s.quotasTested)
-	case v.Session:
+	case v.Session, v.Now.Before(s.scout.due.Add(pauseFactor * s.usualBlock)): // a refused scout costs a block
 		return false
 	case interval == 0:
 		return s.atOnce.most > 0
