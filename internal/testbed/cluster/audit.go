@@ -51,7 +51,7 @@ type auditLog struct {
 func (a *auditLog) read(path string) ([]AuditEvent, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	file, err := os.Open(path) //nolint:gosec // a file of the cluster
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
