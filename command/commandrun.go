@@ -201,7 +201,7 @@ func (c *commandRun) printSummary() {
 	diagnoses = c.relays.explain(targets, diagnoses)
 	switch {
 	case len(targets) > 0, slices.ContainsFunc(diagnoses, func(d traffic.Diagnosis) bool { return d.Requests > 0 }):
-		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses}.Print(c.stderr)
+		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses, Limits: c.service.ByteLimits()}.Print(c.stderr)
 	case c.used.Load():
 		c.say("the command has connected to the gateway, but no request has left through a proxy; --log-level debug shows why")
 	case c.catcher == nil:

@@ -23,6 +23,7 @@ func TestDoubtIsOneWarning(t *testing.T) {
 	for text, want := range map[string]string{
 		"socks4://h:1\nh:2\nsocks4a://h:3\nh:4":            "(2 in",
 		"h:1:u:sesame DE\nh:2:u:sesame,DE":                 "remark",
+		"h:1:u:sesame:DE\nh:2:u:sesame:US":                 "user:pass@host:port:DE",
 		"h:1:u:{{sesame}}\nh:2:u:${sesame}":                "placeholder",
 		"a.example:1 u sesame\na.example:2:Sesame":         "ignored",
 		"a.example,1,u,sesame\na.example,2,u,sesame":       "header",

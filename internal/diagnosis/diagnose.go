@@ -20,7 +20,7 @@ func found(state traffic.State, kind, cause, evidence, remedy string) finding {
 // Diagnose returns the findings about a target. It is pure.
 func Diagnose(f Facts) traffic.Diagnosis {
 	d := traffic.Diagnosis{
-		Target: f.Target, State: f.stateWithoutFindings(), Summary: f.summary(), Requests: f.asked(),
+		Target: f.Target, State: f.stateWithoutFindings(), Summary: f.summary() + f.responseTime(), Requests: f.asked(),
 		UsableProxies: f.usable(),
 	}
 	for i, one := range f.findings() {
@@ -108,4 +108,12 @@ func (f *Facts) summary() string {
 		return "The last minute had only requests that wait."
 	}
 	return "The last minute had no request."
+}
+
+// responseTime returns a further sentence for the summary, or "". It lets a user tell a slow site from a slow crawler.
+func (f *Facts) responseTime() string {
+	if f.Minute.Timed == 0 {
+		return ""
+	}
+	return " The mean response time was " + span(mean(f.Minute.Took, f.Minute.Timed)) + "."
 }

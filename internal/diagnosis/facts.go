@@ -55,12 +55,24 @@ type Tally struct {
 	// What the lease store has seen: leases, reports of success and of refusals, and requests that it has finally refused.
 	Grants, Served, Refusals, Refused int64
 	Waited                            time.Duration
+	// Took is the sum of the response times in reports of success, and Timed counts the reports that had one.
+	Took  time.Duration
+	Timed int64
 }
 
 func (t Tally) plus(u Tally) Tally {
 	return Tally{
 		t.Plus(u.Counts), t.Denied + u.Denied, t.Errors + u.Errors, t.Suspected + u.Suspected, t.Late + u.Late,
 		t.Grants + u.Grants, t.Served + u.Served, t.Refusals + u.Refusals, t.Refused + u.Refused, t.Waited + u.Waited,
+		t.Took + u.Took, t.Timed + u.Timed,
+	}
+}
+
+// serve counts a report of success. Its response time is 0 if the client has named none.
+func (t *Tally) serve(took time.Duration) {
+	t.Served++
+	if took > 0 {
+		t.Took, t.Timed = t.Took+took, t.Timed+1
 	}
 }
 

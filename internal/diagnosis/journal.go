@@ -85,7 +85,7 @@ func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent tim
 			r.scope.add(answer{proxy: proxy.Key, sent: sent, served: ok, servedBefore: p.served[reported]}, now)
 		}
 		if ok {
-			t.Served++
+			t.serve(report.Took)
 			r.answered(p, now)
 			r.accept(reported, p)
 			return

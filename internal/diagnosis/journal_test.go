@@ -53,6 +53,27 @@ func TestWorkingNeedsEvidenceFromTheLastMinute(t *testing.T) {
 	})
 }
 
+func TestSummaryHasTheResponseTimeOfTheLastMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, store := observedStore(t)
+		summaryAfter := func(outcome lease.Outcome, took time.Duration) string {
+			j.Reported(&lease.Candidate{Key: "default/one"}, lease.Report{Target: "shop.test", Outcome: outcome, Took: took}, time.Now())
+			time.Sleep(slotLength)
+			return All(j, store)[0].Summary
+		}
+		summaryAfter(lease.OK, 200*time.Millisecond)
+		summaryAfter(lease.OK, 0)
+		summaryAfter(lease.RateLimited, time.Second)
+		if got := summaryAfter(lease.OK, 400*time.Millisecond); !strings.Contains(got, " 300 ms") {
+			t.Errorf("after pages of 200 and 400 ms: %s", got)
+		}
+		time.Sleep(time.Minute)
+		if got := summaryAfter(lease.OK, 0); strings.Contains(got, " ms") {
+			t.Errorf("a minute later: %s", got)
+		}
+	})
+}
+
 func TestJournalIsBounded(t *testing.T) {
 	var j Journal
 	for i := range 3 * maxPairs {

@@ -27,6 +27,7 @@ type Crawl struct {
 	Paces     []lease.LearnedPace
 	Rules     []lease.Rule
 	Diagnoses []traffic.Diagnosis
+	Limits    []traffic.ByteLimit
 }
 
 // none is the cell of a value that a site does not have.
@@ -54,7 +55,7 @@ func (c Crawl) columns() []column {
 	}
 }
 
-// Print prints a table of the busiest sites and the sum of the others, and then the most important findings.
+// Print prints a table of the busiest sites and the sum of the others, and then the byte limits and the most important findings.
 func (c Crawl) Print(w io.Writer) {
 	rows := busiest(c.Targets)
 	var columns []cells
@@ -68,7 +69,23 @@ func (c Crawl) Print(w io.Writer) {
 		}
 	}
 	printTable(w, columns[0], columns[1:])
+	c.printLimits(w)
 	c.printFindings(w)
+}
+
+// printLimits prints the count of each byte limit. Unlike the bytes of the sites, it includes probes and earlier runs.
+func (c Crawl) printLimits(w io.Writer) {
+	if len(c.Limits) == 0 {
+		return
+	}
+	names, used, allowed := cells{"BYTE LIMIT"}, cells{"USED"}, cells{"OF"}
+	for _, l := range c.Limits {
+		names = append(names, cli.Printable(l.Name))
+		used = append(used, amount.Bytes(l.Used))
+		allowed = append(allowed, amount.Bytes(l.Bytes)+" per "+l.Per)
+	}
+	fmt.Fprintln(w)
+	printTable(w, names, []cells{used, allowed})
 }
 
 // printFindings prints those about tunnels last and in any case, because they explain the question marks of the table. Sites with

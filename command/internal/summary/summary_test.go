@@ -37,6 +37,26 @@ a .test     1       0          0        -       0 B
 	}
 }
 
+func TestByteLimitsFollowTheSites(t *testing.T) {
+	got := printed(Crawl{
+		Targets: []traffic.Row{{Name: "shop.test", Total: traffic.Counts{Requests: 1, Successes: 1}}},
+		Limits: []traffic.ByteLimit{
+			{Name: "all proxies", Per: "day", Bytes: 1e9, Used: 14e6},
+			{Name: "fallback=true", Per: "month", Bytes: 5e9},
+		},
+	})
+	const want = `SITE        PAGES   REFUSALS   FAILED   PACE   BYTES
+shop.test   1       0          0        -      0 B
+
+BYTE LIMIT      USED      OF
+all proxies     14.0 MB   1.0 GB per day
+fallback=true   0 B       5.0 GB per month
+`
+	if got != want {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
+
 func TestQuotasAndLimitsAtOnceComeLast(t *testing.T) {
 	one := traffic.Counts{Requests: 1, Successes: 1}
 	got := printed(Crawl{

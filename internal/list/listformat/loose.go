@@ -13,6 +13,7 @@ const (
 	remarkNote      note = "the text after the address is ignored; write credentials as host:port:user:pass"
 	noHeaderNote    note = "without a header, the two cells after the address are read as user and password"
 	remarkDoubt     note = "the password may end in a remark, and is used whole; begin a remark with a blank and #"
+	countryDoubt    note = "the password may end in a country, and is used whole; to set the country, write user:pass@host:port:DE"
 	placeholderNote note = "the password looks like a placeholder, and is used as it is"
 )
 
@@ -20,7 +21,8 @@ var (
 	directive   = regexp.MustCompile(`^(\[ProxyList\]|\w+_chain|proxy_dns\w*|quiet_mode|chain_len|remote_dns_subnet|tcp_\w+_time_out|localnet|dnat)([ =]|$)`)
 	countryName = regexp.MustCompile(`^\p{Lu}[\p{L} .,&'’()-]+$`)
 	placeholder = regexp.MustCompile(`\{\{.*\}\}|\$\{.*\}|^(<.*>|\{\w+\}|\[\w+\]|\$[A-Z_]+|%[A-Z_]+%|\*{3,}|PASSWORD|(?i:your[-_]?pass\w*))$`)
-	countryTail = regexp.MustCompile(`[,;|:][A-Z]{2}([,;|]|$)|[,;]$`)
+	countryTail = regexp.MustCompile(`:[A-Z]{2}$`)
+	remarkTail  = regexp.MustCompile(`[,;|:][A-Z]{2}([,;|]|$)|[,;]$`)
 
 	errRemark = errors.New("has text after the address that may be credentials or another proxy: write host:port:user:pass, one on each line")
 )
@@ -44,7 +46,9 @@ func doubtOf(password string) note {
 	switch {
 	case placeholder.MatchString(password):
 		return placeholderNote
-	case strings.ContainsFunc(password, unicode.IsSpace), countryTail.MatchString(password):
+	case countryTail.MatchString(password):
+		return countryDoubt
+	case strings.ContainsFunc(password, unicode.IsSpace), remarkTail.MatchString(password):
 		return remarkDoubt
 	}
 	return ""

@@ -92,7 +92,8 @@ func testByteLimitLetsCommandWait(u *user) {
 		{"--byte-limit", "20kB/day", "--fallback-proxies", spare, "--byte-limit", "1B/month,fallback=true"},
 	} {
 		flags = append(flags, "--leases", filepath.Join(u.TempDir(), "leases.db"))
-		u.finish(u.start(append(flags, "--", "sh", "-c", spend+"sleep 0.3; exit 7", pages(1, 1)[0])...), 7, "a byte limit is reached")
+		u.finish(u.start(append(flags, "--", "sh", "-c", spend+"sleep 0.3; exit 7", pages(1, 1)[0])...), 7, "a byte limit is reached",
+			`all proxies +\d\d\.\d kB +20\.0 kB per`)
 	}
 }
 
