@@ -60,7 +60,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
 	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns, or the URL of an engine (default: the state file's name with the extension .leases.db)")
 	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
-	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or refused, so that a supervisor need not restart")
+	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor need not restart")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
 	}
@@ -76,7 +76,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
-	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most, and the flags of lists and local files are refused")
+	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most, and the flags of lists and local files are rejected")
 	var mode pflag.FlagSet
 	o.program.Cluster.AddFlags(&mode)
 	mode.VisitAll(func(f *pflag.Flag) {

@@ -20,7 +20,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-const validateHelp = `validate reports what run would refuse, and changes nothing. It also warns of likely mistakes, of skipped
+const validateHelp = `validate reports what run would reject, and changes nothing. It also warns of likely mistakes, of skipped
 lines of a list, and of proxies that could not be created as declared. It checks the files of --token-file
 and --clients-file too, with or without documents.
 

@@ -5,5 +5,5 @@
 // each scrape, through [Sources]: a gauge that is counted up and down drifts.
 //
 // The labels are bounded. The series of a proxy (namespace/name) are removed with it. The target of a lease is not a label,
-// because crawlers choose any number of them. The page docs/operating/monitoring.md describes every series.
+// because crawlers choose any number of them. The page docs/reference/metrics.md describes every series.
 package metrics

@@ -5,7 +5,7 @@ type Diagnosis struct {
 	Target string `json:"target"`
 	// State is "failing", "slowed", "unknown", "working" or "idle".
 	State State `json:"state"`
-	// Summary is a sentence on the requests of the last minute.
+	// Summary describes the requests of the last minute, with their mean response time if that is known.
 	Summary string `json:"summary"`
 	// Requests is the number of requests in the last minute, including those that still wait.
 	Requests int64 `json:"requests"`

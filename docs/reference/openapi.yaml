@@ -890,7 +890,7 @@ components:
           description: '"failing", "slowed", "unknown", "working" or "idle".'
           type: string
         summary:
-          description: a sentence on the requests of the last minute.
+          description: describes the requests of the last minute, with their mean response time if that is known.
           type: string
         target:
           type: string
@@ -2155,7 +2155,7 @@ components:
       required: [warnings]
       properties:
         warnings:
-          description: '`warnings` describe problems of the fleet that need an operator, such as a refused edit.'
+          description: '`warnings` describe problems of the fleet that need an operator, such as a rejected edit.'
           type: array
           items:
             type: string
