@@ -28,7 +28,7 @@ func promtool(t *testing.T, dir string, args ...string) {
 	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, testenv.Installed(t, "promtool", "prometheus"), args...)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(cmd.Environ(), "GOGC=400") // it allocates much, and keeps little
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %v: %v\n%s", args, err, out)
 	}

@@ -41,7 +41,7 @@ func started(t *testing.T, c service.Config) *service.Service {
 
 func TestProbesSpendAByteLimitAndStopAtIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(23 * time.Hour) // the last request waits for the next day, and the fleet reads its files in each second of that
+		time.Sleep(23*time.Hour + 50*time.Minute) // the last request waits for the next day, and the fleet reads its files in each second of that
 		c, list := listConfig(t)
 		documents := filepath.Join(filepath.Dir(list), "fleet.yaml")
 		limit := func(size string) { write(t, documents, header+"byteLimits: [{bytes: "+size+", per: day}]\n") }

@@ -6,9 +6,11 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -56,10 +58,36 @@ func (s *source) at(n ast.Node) string {
 	return fmt.Sprintf("%s:%d", filepath.ToSlash(p.Filename), p.Line)
 }
 
-// loadSource parses every Go file of this module, whatever its build constraints. It reads the files in this process, so
-// that go test knows what it has looked at and never answers from its cache after a change.
+// functions yields each function and method with its folder.
+func (s *source) functions() iter.Seq2[*folder, *ast.FuncDecl] {
+	return func(yield func(*folder, *ast.FuncDecl) bool) {
+		for _, folder := range s.folders {
+			for _, file := range folder.files {
+				for _, decl := range file.Decls {
+					if fn, ok := decl.(*ast.FuncDecl); ok && !yield(folder, fn) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// loadSource returns every Go file of this module, whatever its build constraints. All tests share the result, and must not change it.
 func loadSource(t *testing.T) *source {
 	t.Helper()
+	s, err := parsedOnce()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var parsedOnce = sync.OnceValues(parseModule)
+
+// parseModule reads the files in this process, so that go test knows what it has looked at and never answers from its cache after
+// a change.
+func parseModule() (*source, error) {
 	s := &source{fset: token.NewFileSet()}
 	module := os.DirFS(root)
 	err := fs.WalkDir(module, ".", func(path string, d fs.DirEntry, err error) error {
@@ -71,10 +99,7 @@ func loadSource(t *testing.T) *source {
 		}
 		return s.parseFolder(module, path)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return s, err
 }
 
 // holdsPackages reports whether a folder belongs to the module, by the rules of the go command.
