@@ -127,7 +127,9 @@ func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64
 			workers.Go(func() {
 				for ctx.Err() == nil {
 					r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test/", nil)
-					_, _, _ = send(t, rt, r)
+					if _, _, err := send(t, rt, r); err != nil {
+						time.Sleep(10 * time.Millisecond) // a request may fail at once, and virtual time stands still until all wait
+					}
 				}
 			})
 		}
