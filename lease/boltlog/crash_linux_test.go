@@ -315,14 +315,15 @@ func readTrace(t *testing.T, trace, path string) (events []event) {
 		events = append(events, event{sync: true, synced: n})
 	}
 	for lines.Scan() {
-		if m := resumed.FindStringSubmatch(lines.Text()); m != nil {
+		line, data := cutData(lines.Text())
+		if m := resumed.FindStringSubmatch(line); m != nil {
 			if n, ok := begun[m[1]]; ok && strings.HasSuffix(m[2], "sync") {
 				delete(begun, m[1])
 				synced(n)
 			}
 			continue
 		}
-		m := call.FindStringSubmatch(lines.Text())
+		m := call.FindStringSubmatch(line)
 		if m == nil {
 			if strings.Contains(lines.Text(), "exited") || strings.Contains(lines.Text(), "SIG") {
 				continue
@@ -335,7 +336,7 @@ func readTrace(t *testing.T, trace, path string) (events []event) {
 		file := string(unquote(t, m[4]))
 		switch args := strings.Split(m[5], ", "); {
 		case m[2] == "write" && m[3] == "1":
-			events = append(events, event{said: string(unquote(t, args[0]))})
+			events = append(events, event{said: string(unquote(t, data))})
 		case m[2] == "write" && file != path: // wakes another thread
 		case file != path:
 			t.Fatalf("%s of %s", m[2], file)
@@ -345,7 +346,7 @@ func readTrace(t *testing.T, trace, path string) (events []event) {
 				t.Fatal(err)
 			}
 			written++
-			events = append(events, event{write: write{data: unquote(t, args[0]), at: at}})
+			events = append(events, event{write: write{data: unquote(t, data), at: at}})
 		case m[2] == "ftruncate":
 			size, err := strconv.Atoi(args[0])
 			if err != nil {
@@ -365,6 +366,15 @@ func readTrace(t *testing.T, trace, path string) (events []event) {
 		t.Fatal(err)
 	}
 	return events
+}
+
+// cutData takes the quoted text out of a line. It holds whole pages, on which regular expressions are slow.
+func cutData(line string) (rest, data string) {
+	parts := strings.SplitN(line, `"`, 3)
+	if len(parts) < 3 {
+		return line, ""
+	}
+	return parts[0] + `""` + parts[2], parts[1]
 }
 
 // unquote reads a text in which strace may have written bytes as \x..
