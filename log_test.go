@@ -8,11 +8,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
 // TestLog: each event that an operator would act on is one line, and an idle fleet logs nothing.
 func TestLog(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, func(c *Config) { c.MaxInstances = map[string]int{"memory": 1} }).run()
 		then := func(what string, want ...string) {

@@ -44,6 +44,7 @@ func (s *site) probesDuring(d time.Duration, outcome lease.Outcome) int {
 }
 
 func TestIdleListedProxyCostsUnder50MBAMonth(t *testing.T) {
+	testenv.Simulation(t)
 	const bytesPerRequest = 8_000 // with a TLS handshake
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, func(c *Config) { c.ExitURL = "https://ip.example/" }).run() // which fails, and so follows each probe
@@ -182,6 +183,7 @@ func idleList(t *testing.T, proxies int, change func(*Config)) *site {
 }
 
 func TestCrawlPaysAtMostOneProbeForAPage(t *testing.T) {
+	testenv.Simulation(t)
 	const pages = 60
 	spread := lease.Spread{}
 	for _, c := range []struct {
@@ -244,6 +246,7 @@ func TestSlowCrawlGetsNoProxyThatHasDiedBetweenPages(t *testing.T) {
 }
 
 func TestIdleProbesAreAsStated(t *testing.T) {
+	testenv.Simulation(t)
 	for name, c := range map[string]struct {
 		exitURL string
 		month   int

@@ -249,6 +249,7 @@ func TestLongTargetNameShiftsNothing(t *testing.T) {
 }
 
 func TestChartFitsTheCrawl(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrawling(t, 1)
 		time.Sleep(3 * time.Hour)

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
@@ -171,6 +172,7 @@ func TestFleetPageShowsWhatIsAskedFor(t *testing.T) {
 
 // TestFleetPageIsBounded renders 10,000 proxies of as many providers, with all fields set.
 func TestFleetPageIsBounded(t *testing.T) {
+	testenv.Simulation(t)
 	c := config(t)
 	long := strings.Repeat("what is wrong is a long story. ", 100)
 	var all []*proxy.Proxy

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -125,6 +126,7 @@ func TestAccessLogHasTextAndNoSecrets(t *testing.T) {
 }
 
 func TestStuckAccessLogDelaysNothing(t *testing.T) {
+	testenv.Simulation(t)
 	var o observer
 	var disk *io.PipeReader
 	virtual(t, func(f *fixture) {

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
 )
@@ -278,6 +279,7 @@ func TestADeletionThatNeverReturns(t *testing.T) {
 
 // The sweeper clips the errors of providers.
 func TestErrorsAreClipped(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		page := strings.Repeat("<p>\xff", 2<<20)
 		for _, b := range []*backend{

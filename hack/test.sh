@@ -1,7 +1,8 @@
 #!/bin/bash
 # test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages.
 #
-# Each package is in exactly one half, because the first is what the list of backends leaves. Both run their packages in the same way.
+# Each package is in exactly one half, because the first is what the list of backends leaves. Simulations are divided by their marks:
+# the first half runs the tests that call testenv.Simulation, and the second those that call testenv.LongSimulation.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,12 +18,22 @@ backends=(
 	./command/{kubernetes,tracing} ./internal/tests/released
 )
 
-# The longest packages of "make test" start first, so that neither core idles at the end.
-longest=(./pool ./lease ./gateway ./command)
+# These start no goroutine, so the race detector would find nothing in them. They run whole without it.
+sequential=(
+	./internal/tests/house ./lease/internal/pace ./lease/internal/index ./lease/internal/record ./lease/internal/timeline ./internal/limit
+	./internal/file/boltfile ./internal/file/misplaced ./internal/file/smallfile ./proxylist ./internal/list/listformat ./internal/list/placeholder
+	./internal/text/causes ./internal/text/label ./internal/text/message ./internal/text/safejson
+)
+
+# These start first, so that neither core idles at the end.
+longest=(./internal/tests/yield ./gateway ./lease ./command ./discovery ./store/bolt ./pool ./lease/{leasehttp,valkeylog} ./provider/providertest)
+
+# except PACKAGE… prints the packages of its input that are not among the arguments.
+except() { grep -vxF "$(go list "$@")"; }
 
 half=${1-}
 case $half in
-test) packages=$(go list "${longest[@]}" ./... | grep -vxF "$(go list "${backends[@]}")") ;;
+test) packages=$(go list "${longest[@]}" ./... | except "${backends[@]}" "${sequential[@]}") ;;
 test-backends) packages=$(go list "${backends[@]}") ;;
 *)
 	echo "usage: $0 test|test-backends [FLAG…]" >&2
@@ -31,6 +42,9 @@ test-backends) packages=$(go list "${backends[@]}") ;;
 esac
 shift
 flags=(-vet=off -timeout 40m "$@") # make lint runs vet, which would analyse every dependency again here
+
+# The race detector sleeps for a second before each exit.
+export GORACE="atexit_sleep_ms=0 ${GORACE-}"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -59,11 +73,17 @@ run() {
 	go test "$@" "${flags[@]}" | tee -a "$results" || status=1
 }
 
-# simulations prints those of the packages in which testenv.Simulation skips tests under the race detector.
-simulations() {
-	local folders
-	folders=$(grep -rl --include='*_test.go' '\.Simulation(' . | sed 's|/[^/]*$||' | sort -u)
-	go list $folders | { grep -xF "$packages" || true; }
+# plain NOTE ARGUMENT… is like run, without the race detector. It compiles as make build does, to share its cache. Heaps are small, so
+# rarer collections save time.
+plain() { CGO_ENABLED=0 GOGC=400 run "$1" -trimpath "${@:2}"; }
+
+# simulate MARK runs the tests that call testenv.MARK, which have skipped themselves under the race detector.
+simulate() {
+	local files names folders
+	files=$(grep -rl --include='*_test.go' "testenv\.$1(" .)
+	names=$(awk -F '[ (]' -v mark="testenv.$1(" '/^func / { name = $2 } index($0, mark) { print name }' $files | paste -sd '|')
+	folders=$(go list $(dirname $files) | except "${sequential[@]}")
+	plain simulations -run "^($names)\$" $(go list "${longest[@]}" | grep -xF "$folders") $folders
 }
 
 slowest() {
@@ -74,12 +94,12 @@ slowest() {
 
 build
 run "race detector" -race $packages
-plain=$(simulations)
-if [[ $plain ]]; then
-	CGO_ENABLED=0 run "no race detector" -trimpath $plain # as make build, to share its cache
-fi
-if [[ $half == test-backends ]]; then
-	WALK=300 CGO_ENABLED=0 run "more histories" -trimpath -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
+if [[ $half == test ]]; then
+	simulate Simulation
+	plain "no race detector" "${sequential[@]}"
+else
+	simulate LongSimulation
+	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
 	cd ../..

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/boltlog"
 )
@@ -118,6 +119,7 @@ func (w *restarts) restart() {
 // TestRestarts: a restarted store answers like its predecessor. The walk is the usual one, with restarts between its steps, and
 // the model, which loses only what the log does not store, must agree with every answer.
 func TestRestarts(t *testing.T) {
+	testenv.Simulation(t)
 	walks, steps := 16, 1500
 	if testing.Short() {
 		walks = 4
@@ -283,6 +285,7 @@ func (w *cuts) judge(calls int) {
 // TestCuts: a store that starts from any prefix of the log honours every answer given until then. No proxy exceeds its limit,
 // even when releases pass to waiting requests.
 func TestCuts(t *testing.T) {
+	testenv.Simulation(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -620,6 +623,7 @@ func TestLogFails(t *testing.T) {
 
 // TestDiskHangs: callers that retry while the disk hangs do not fill the memory with queued records.
 func TestDiskHangs(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
 		m := newMemory(t, lease.Config{Log: g, CooldownWindow: time.Second}, proxy("a", 1))

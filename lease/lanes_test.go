@@ -108,6 +108,7 @@ func times(t *testing.T, variable string, otherwise int) int {
 
 // TestNewTargetsAndSelectors checks that ever new targets and selectors do not fill the memory.
 func TestNewTargetsAndSelectors(t *testing.T) {
+	testenv.Simulation(t)
 	requests := 60_000
 	if times(t, "WALK", 0) > 0 {
 		requests = 1_000_000

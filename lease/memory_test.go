@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -283,6 +284,7 @@ func TestSpreadUsesTheWholeFleet(t *testing.T) {
 // Every proxy is as likely as every other, whether leases are given back at once or not, and whatever was granted before;
 // one that joins late is no likelier.
 func TestRandomIsFair(t *testing.T) {
+	testenv.Simulation(t)
 	const proxies, grants = 20, 20_000
 	for _, held := range []int{0, 5} {
 		t.Run(fmt.Sprintf("%d held", held), func(t *testing.T) {

@@ -113,8 +113,8 @@ func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
 }
 
 func TestPaceIsLearned(t *testing.T) {
+	testenv.LongSimulation(t)
 	const fast, slow = 200 * time.Millisecond, 2 * time.Second
-	testenv.Simulation(t)
 	for name, s := range map[string]limitedSite{
 		"minutes: no burst":       {limiter: tokenBucket, size: 1, interval: fast, proxies: 8, period: time.Minute},
 		"minutes: token bucket":   {limiter: tokenBucket, size: 5, interval: fast, proxies: 8, period: time.Minute},

@@ -172,6 +172,7 @@ func TestNewNamesDisplaceNoSessionInUse(t *testing.T) {
 }
 
 func TestRegularSessionsAreBoundedToo(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := &sessionLog{ledger{from: map[name]lease.Record{}}}
 		for i := range maxUnusedSessions + 100 { // more than this release would have written
@@ -194,7 +195,7 @@ func TestRegularSessionsAreBoundedToo(t *testing.T) {
 }
 
 func TestMillionNamesStayWithinTheBound(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	const names, reportable, most = 1_000_000, 262_144, 80 << 20 // the ended leases take most of that
 	heap := func() int {
 		var stats runtime.MemStats

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -194,6 +195,7 @@ func (m *model) unneeded(l *modelLease, now time.Time) bool {
 }
 
 func TestWalkWithFallbackProxies(t *testing.T) {
+	testenv.Simulation(t)
 	seen, levels := map[string]int{}, small
 	levels.fallback, levels.targets = true, []string{"", "shop", "shop"}
 	for n := range uint64(times(t, "WALK", 12)) {

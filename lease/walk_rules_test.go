@@ -259,7 +259,7 @@ func (sinceGrant) Rank(s lease.Standing) lease.Rank {
 }
 
 func TestWalkCatchesBrokenStores(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	for ignored, store := range map[string]walked{
 		"nothing":          {},
 		"maxPerProxy":      {rule: func(r *lease.Rule) { r.MaxPerProxy = 0 }},

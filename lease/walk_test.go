@@ -438,7 +438,7 @@ type walker struct {
 }
 
 func TestRandomWalk(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	walks, steps := 60, 1500
 	if testing.Short() {
 		walks = 6

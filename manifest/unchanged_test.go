@@ -81,7 +81,16 @@ func randomEdit(r *rand.Rand, parts []string, part string) []string {
 // Run skips what an edit has not changed. It must accept, refuse and store the same as an applier that is given whole sets.
 func TestRunAgreesWithWholeSets(t *testing.T) {
 	testenv.Simulation(t)
-	for seed := range uint64(10) {
+	compareSeeds(t, 0, 2)
+}
+
+func TestRunAgreesWithMoreWholeSets(t *testing.T) {
+	testenv.LongSimulation(t)
+	compareSeeds(t, 2, 10)
+}
+
+func compareSeeds(t *testing.T, from, to uint64) {
+	for seed := from; seed < to; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { compareEdits(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -147,7 +147,6 @@ type scene struct {
 }
 
 func eachScene(t *testing.T, test func(*testing.T, scene, *rand.Rand)) {
-	testenv.Simulation(t)
 	for seed := range *sites {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := scene{shop: &shop{each: 0.4 * math.Pow(10, r.Float64()), burst: 1 + 4*r.Float64()}, places: 5 + r.IntN(26), clients: 8 + r.IntN(60)}
@@ -178,6 +177,7 @@ func (s scene) run(t *testing.T, spec pool.Spec, kind client, steps int, test fu
 }
 
 func TestPoolGrowsWhileAddressesBringPages(t *testing.T) {
+	testenv.Simulation(t)
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
 		kind, full := client(r.IntN(3)), 0.0
 		t.Log("client", kind)
@@ -192,6 +192,7 @@ func TestPoolGrowsWhileAddressesBringPages(t *testing.T) {
 }
 
 func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
+	testenv.LongSimulation(t)
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
 		s.each, s.all = 0, s.each*(1+10*r.Float64())
 		s.latency = min(s.latency, time.Duration(4/s.all*float64(time.Second))) // one member has the capacity
@@ -215,6 +216,7 @@ func TestPoolGivesBackWhatAQueueHasBoughtForASlowSite(t *testing.T) {
 }
 
 func TestPoolStopsAtTheCommonLimit(t *testing.T) {
+	testenv.LongSimulation(t)
 	eachScene(t, func(t *testing.T, s scene, r *rand.Rand) {
 		enough := 3 + r.IntN(s.places-2)
 		s.all = s.each * float64(enough)
@@ -305,7 +307,7 @@ func TestRateOfARuleBuysNothing(t *testing.T) {
 }
 
 func TestMembersThatMinAgeKeepsAreNoBaseForGrowth(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	spec := growsOnPace(30)
 	spec.MinAge = proxy.Duration(55 * time.Minute)
 	run(t, spec, func(w *world) {

@@ -437,6 +437,7 @@ func TestDrainWithoutATimeGetsDrainTimeout(t *testing.T) {
 }
 
 func TestHealthCheckGoesToOneMemberFirst(t *testing.T) {
+	testenv.Simulation(t)
 	const right = "http://right.test/"
 	for maxInstances, fewest := range map[int32]int{4: 3, 5: 4} {
 		run(t, fixed(4, maxInstances), func(w *world) {

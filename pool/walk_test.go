@@ -16,11 +16,20 @@ import (
 
 var walks = flag.Uint64("walks", 4, "number of random histories")
 
+func TestFirstWalk(t *testing.T) {
+	testenv.Simulation(t)
+	walkSeeds(t, 0, 1)
+}
+
+func TestWalk(t *testing.T) {
+	testenv.LongSimulation(t)
+	walkSeeds(t, 1, *walks)
+}
+
 // Whatever happens, the checks of the world hold. When the troubles end, the pool reaches its spec, and neither idle leases nor
 // a pace keep it larger.
-func TestWalk(t *testing.T) {
-	testenv.Simulation(t)
-	for seed := range *walks {
+func walkSeeds(t *testing.T, from, to uint64) {
+	for seed := from; seed < to; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			spec := withLogin(fixed(2, 3+r.Int32N(4)))

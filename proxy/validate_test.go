@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -267,6 +268,7 @@ func FuzzValidate(f *testing.F) {
 }
 
 func TestErrorsDoNotRepeatLongValues(t *testing.T) {
+	testenv.Simulation(t)
 	long := strings.Repeat("Ü", 100_000)
 	_, declareErr := proxy.NewMemory(proxy.MemoryConfig{}).Put(t.Context(), proxy.Key{Name: long}, proxy.Declaration{}, "test")
 	for name, err := range map[string]error{

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxy/storetest"
 )
@@ -128,6 +129,7 @@ func TestSecretWithTheNameOfItsProxy(t *testing.T) {
 }
 
 func TestMemoryOfARecord(t *testing.T) {
+	testenv.Simulation(t)
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()

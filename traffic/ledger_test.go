@@ -18,7 +18,7 @@ func batch(id, proxy, target string, requests, successes int64) traffic.Batch {
 }
 
 func TestAMillionTargets(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	l := traffic.NewLedger()
 	for i := range 1_000_000 {
 		name := strconv.Itoa(i)

@@ -344,7 +344,7 @@ func kinds(t *testing.T, site func() http.HandlerFunc) (all string) {
 }
 
 func TestRefusalsWithoutALimitNameNone(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	for name, test := range map[string]struct {
 		refuses func(page int, luck float64, age time.Duration) bool
 		kind    string // that is found at some time
@@ -454,7 +454,7 @@ func usualScope(t *testing.T, s limitedSite) (kind string, pages int) {
 }
 
 func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	for want, s := range map[string]limitedSite{
 		"limit_per_address": {Counts: "address", Interval: 3 * time.Second, Burst: 5},
 		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
@@ -471,7 +471,7 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 
 // TestScopeOfLimits crawls random sites. The diagnosis may leave open whose requests they count, but may hardly ever be wrong.
 func TestScopeOfLimits(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	results, sites := map[string]int{}, 3**drawnSites
 	for seed := range sites {
 		s := drawSite(seed)

@@ -75,6 +75,7 @@ func TestSummaryHasTheResponseTimeOfTheLastMinute(t *testing.T) {
 }
 
 func TestJournalIsBounded(t *testing.T) {
+	testenv.Simulation(t)
 	var j Journal
 	for i := range 3 * maxPairs {
 		j.Granted(fmt.Sprint(i/100), &lease.Candidate{Key: fmt.Sprint(i)})

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/proxyfleet/fleet/internal/file/boltfile"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/record"
 	"github.com/proxyfleet/fleet/secret"
@@ -328,6 +329,7 @@ func TestConcurrentCallers(t *testing.T) {
 
 // TestSize: a file takes no more room than its busiest moment needed, however long it is used.
 func TestSize(t *testing.T) {
+	testenv.Simulation(t)
 	path := newPath(t)
 	l := openTest(t, path)
 	size := func() int64 {
@@ -455,6 +457,7 @@ func TestRefusals(t *testing.T) {
 
 // TestDamagedFile: a file that was cut short, or in which a byte of a page in use was changed, is refused.
 func TestDamagedFile(t *testing.T) {
+	testenv.Simulation(t)
 	made := newPath(t)
 	l := openTest(t, made)
 	var n uint64

@@ -51,7 +51,7 @@ func (s *shop) wantSpeed(c *crowd, percent int, d time.Duration) {
 }
 
 func TestUnsteadySiteIsCrawledAtFullSpeed(t *testing.T) {
-	testenv.Simulation(t)
+	testenv.LongSimulation(t)
 	for _, percent := range []int{2, 5} {
 		inShop(t, fmt.Sprint(percent, " in 100"), func(s *shop) {
 			c := s.crowd(8)
@@ -81,6 +81,7 @@ func TestClientThatLosesItsWelcomeSlowsNoOther(t *testing.T) {
 }
 
 func TestRefusedLoginLeavesTheFleetToLaterClients(t *testing.T) {
+	testenv.Simulation(t)
 	for name, test := range map[string]struct {
 		header  string
 		answer  http.HandlerFunc

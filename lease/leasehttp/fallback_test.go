@@ -30,7 +30,6 @@ type twoLevels struct {
 // eachCrawl runs a test with a static and a rotating fallback proxy, with one worker, eight workers and a session.
 func eachCrawl(t *testing.T, test func(*testing.T, *twoLevels)) {
 	t.Helper()
-	testenv.Simulation(t)
 	for i := range 6 {
 		rotating, workers, session := i >= 3, []int{1, 8, 1}[i%3], []string{"", "", "me"}[i%3]
 		t.Run(fmt.Sprintf("rotating=%v,workers=%d,session=%s", rotating, workers, session), func(t *testing.T) {
@@ -95,6 +94,7 @@ func noAddress(string, string) bool       { return false }
 func cheapAddresses(proxy, _ string) bool { return proxy != "dear" }
 
 func TestCrawlMovesToFallbackAndBack(t *testing.T) {
+	testenv.Simulation(t)
 	for name, before := range map[string]time.Duration{"banned from the start": 0, "banned later": 20 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			eachCrawl(t, func(t *testing.T, c *twoLevels) {
@@ -131,6 +131,7 @@ func limiting(status int) func(proxy, path string) int {
 }
 
 func TestRateLimitNeverReachesFallback(t *testing.T) {
+	testenv.Simulation(t)
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			eachCrawl(t, func(t *testing.T, c *twoLevels) {
@@ -143,6 +144,7 @@ func TestRateLimitNeverReachesFallback(t *testing.T) {
 }
 
 func TestFallbackIsSpared(t *testing.T) {
+	testenv.LongSimulation(t)
 	everyAddress := func(string, string) bool { return true }
 	for name, site := range map[string]struct {
 		status func(proxy, path string) int

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
@@ -334,6 +335,7 @@ func TestTrialNeedsNoComparison(t *testing.T) {
 }
 
 func TestRefusedClientLeavesOthersAlone(t *testing.T) {
+	testenv.Simulation(t)
 	for name, test := range map[string]struct {
 		header string
 		served bool // before

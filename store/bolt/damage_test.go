@@ -32,6 +32,7 @@ func reopened(t *testing.T, path string, content []byte) ([]*proxy.Proxy, error)
 
 // A file that was cut short anywhere is refused, or nothing that is in use was cut off. None of it ends this process.
 func TestTruncatedFiles(t *testing.T) {
+	testenv.Simulation(t)
 	made, want := filled(t, 40)
 	content, err := os.ReadFile(made)
 	if err != nil {
@@ -89,7 +90,7 @@ func inUse(t *testing.T, path string) (n int) {
 // A file with a damaged byte is refused, or the byte did not matter. A damaged newest meta page cannot be distinguished from one
 // whose write a crash cut off: then the state before the last write is there, in which the last record was not yet removed.
 func TestDamagedFiles(t *testing.T) {
-	testenv.Long(t)
+	testenv.Simulation(t)
 	made, want := filled(t, 40)
 	content, err := os.ReadFile(made)
 	if err != nil {

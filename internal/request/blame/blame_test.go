@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -81,6 +82,7 @@ func expect[T comparable](t *testing.T, request int, what string, got T, want *T
 }
 
 func TestHistoryIsBounded(t *testing.T) {
+	testenv.Simulation(t)
 	h := NewHistory()
 	for i := range 3 * generationSize {
 		h.Page("shop", strconv.Itoa(i)).Record([]Attempt{{Proxy: strconv.Itoa(i), Evidence: Forbidden}})

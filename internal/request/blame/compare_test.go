@@ -5,10 +5,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // No test of significance is always right: about one in six crawls of this length has a refusal confirmed.
 func TestChanceRarelyConfirms(t *testing.T) {
+	testenv.Simulation(t)
 	const crawls, requests = 20, 1000
 	statuses := []string{"403", "429", "429/5s", "503"}
 	for _, percent := range []int{2, 5, 10, 20} {

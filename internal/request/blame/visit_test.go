@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -188,6 +189,7 @@ func TestLastStart(t *testing.T) {
 func (r *recent[K, V]) len() int { return len(r.newer) + len(r.older) }
 
 func TestVisitsAreBounded(t *testing.T) {
+	testenv.Simulation(t)
 	inCrawl(t, func(t *testing.T, c *crawl) {
 		for i := range 3 * generationSize {
 			name := strconv.Itoa(i)

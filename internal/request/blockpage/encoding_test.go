@@ -15,6 +15,8 @@ import (
 
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func encoded(encoding string) http.Header { return http.Header{"Content-Encoding": {encoding}} }
@@ -57,6 +59,7 @@ func prose(size int) []byte {
 }
 
 func TestBeginningIsDecodedWhateverTheWindow(t *testing.T) {
+	testenv.Simulation(t)
 	for _, size := range []int{100, 300_000, 2*maxDecoded + 1000} {
 		page := prose(size)
 		for name, body := range map[string][]byte{
@@ -78,6 +81,7 @@ func TestBeginningIsDecodedWhateverTheWindow(t *testing.T) {
 }
 
 func TestSmallBodyThatUnpacksToMuchTakesLittleMemory(t *testing.T) {
+	testenv.Simulation(t)
 	page := bytes.Repeat([]byte("a"), 8<<20)
 	for name, body := range map[string][]byte{
 		"br":          pack(page, brotliWith(24)),

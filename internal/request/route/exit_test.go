@@ -84,6 +84,7 @@ func deaths() map[string]http.HandlerFunc {
 }
 
 func TestDeadExitsCostFewPages(t *testing.T) {
+	testenv.Simulation(t)
 	for name, death := range deaths() {
 		t.Run(name, func(t *testing.T) {
 			eachKind(t, func(f *rig, fetch func(route.Request) string) {

@@ -180,6 +180,7 @@ func TestQuotaOfKeyIsKeptAndSlowsNoOther(t *testing.T) {
 }
 
 func TestOutageTakesNoWorkersFromOtherSites(t *testing.T) {
+	testenv.Simulation(t)
 	eachFront(t, func(f *rig) {
 		var down atomic.Bool
 		var pages, urls atomic.Int32

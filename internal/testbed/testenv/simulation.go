@@ -6,13 +6,21 @@ import (
 	"testing"
 )
 
-// Simulation marks a test that computes for seconds and judges results, not the sharing of memory. It skips the test under the race
-// detector, which makes it ten times slower, and under -short. hack/test.sh runs each package whose test files name this function once
-// more, without the detector. Concurrent code needs other tests beside its simulations.
+// Simulation marks a test that computes much and judges results, not the sharing of memory. It skips the test under the race
+// detector, which makes it ten times slower, and under -short. "make test" runs it without the detector. Concurrent code needs other
+// tests beside its simulations.
+//
+// The test function must call it itself, because hack/test.sh finds the names of these tests in the source.
 func Simulation(t testing.TB) {
 	t.Helper()
 	Long(t)
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("-race: a simulation runs without the race detector")
 	}
+}
+
+// LongSimulation is like [Simulation], but the test runs in "make test-backends". A shorter test of the same kind belongs beside it.
+func LongSimulation(t testing.TB) {
+	t.Helper()
+	Simulation(t)
 }

@@ -13,14 +13,8 @@ import (
 // The parts of make test-slow select tests by name, and go test passes if a name matches nothing, or only a test that skips itself.
 func TestSlowTargetsNameTests(t *testing.T) {
 	declared := map[string]*ast.FuncDecl{} // by package and name
-	for _, folder := range loadSource(t).folders {
-		for _, file := range folder.files {
-			for _, decl := range file.Decls {
-				if fn, ok := decl.(*ast.FuncDecl); ok {
-					declared["./"+folder.path+" "+fn.Name.Name] = fn
-				}
-			}
-		}
+	for folder, fn := range loadSource(t).functions() {
+		declared["./"+folder.path+" "+fn.Name.Name] = fn
 	}
 	text, err := os.ReadFile(filepath.Join(root, "hack", "slow.mk"))
 	if err != nil {
@@ -35,7 +29,7 @@ func TestSlowTargetsNameTests(t *testing.T) {
 		for name := range strings.SplitSeq(run[2], "|") {
 			if !slices.ContainsFunc(strings.Fields(run[3]), func(pkg string) bool {
 				test := declared[pkg+" Test"+name]
-				return test != nil && (!raced || !simulates(test))
+				return test != nil && (!raced || simulationMark(test) == "")
 			}) {
 				t.Errorf("hack/slow.mk: there is no Test%s in %s, or it is a simulation and the target has -race", name, run[3])
 			}

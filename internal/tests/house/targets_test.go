@@ -5,28 +5,65 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
-// hack/test.sh looks for simulations in test files. One that a helper package marked would run nowhere.
-func TestOnlyTestFilesMarkSimulations(t *testing.T) {
-	for _, folder := range loadSource(t).folders {
-		for _, file := range folder.production() {
-			if simulates(file.File) {
-				t.Errorf("%s: call testenv.Simulation from a test file", file.path)
+// hack/test.sh selects simulations by the name of the function that has the mark, in all packages with that mark at once. A mark in
+// a helper would run nowhere, and a test with the name of another package's simulation would run twice.
+func TestSimulationsAreSelectedByName(t *testing.T) {
+	s := loadSource(t)
+	type selection struct{ mark, of string }
+	selected := map[selection]bool{} // of tests and of folders
+	for folder, fn := range s.functions() {
+		if mark := simulationMark(fn); mark != "" {
+			selected[selection{mark, fn.Name.Name}], selected[selection{mark, "./" + folder.path}] = true, true
+			if !strings.HasPrefix(fn.Name.Name, "Test") || fn.Recv != nil {
+				t.Errorf("%s: call testenv.%s from the test function itself", s.at(fn), mark)
+			}
+		}
+	}
+	for folder, fn := range s.functions() {
+		for _, mark := range []string{"Simulation", "LongSimulation"} {
+			if selected[selection{mark, fn.Name.Name}] && selected[selection{mark, "./" + folder.path}] && simulationMark(fn) != mark {
+				t.Errorf("%s: rename %s, which is also the name of a test that calls testenv.%s", s.at(fn), fn.Name.Name, mark)
 			}
 		}
 	}
 }
 
-// simulates reports whether some code names testenv.Simulation.
-func simulates(code ast.Node) bool {
+// simulationMark returns "Simulation" or "LongSimulation" if some code names that function of testenv.
+func simulationMark(code ast.Node) string {
 	for n := range ast.Preorder(code) {
-		if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.Name == "Simulation" {
+		if sel, ok := n.(*ast.SelectorExpr); ok && (sel.Sel.Name == "Simulation" || sel.Sel.Name == "LongSimulation") {
+			return sel.Sel.Name
+		}
+	}
+	return ""
+}
+
+// Concurrent code keeps the race detector. A long simulation in a package that runs whole would run in make test.
+func TestSequentialPackagesStartNoGoroutine(t *testing.T) {
+	s, listed := loadSource(t), strings.Fields(find(t, "hack/test.sh", `sequential=\(([^)]*)\)`))
+	for folder, fn := range s.functions() {
+		if slices.Contains(listed, "./"+folder.path) && (startsGoroutine(fn) || simulationMark(fn) == "LongSimulation") {
+			t.Errorf("%s starts a goroutine or is a long simulation: remove ./%s from sequential in hack/test.sh", s.at(fn), folder.path)
+		}
+	}
+}
+
+func startsGoroutine(code ast.Node) bool {
+	for n := range ast.Preorder(code) {
+		switch n := n.(type) {
+		case *ast.GoStmt:
 			return true
+		case *ast.SelectorExpr:
+			if slices.Contains([]string{"Go", "AfterFunc", "Parallel"}, n.Sel.Name) {
+				return true
+			}
 		}
 	}
 	return false

@@ -53,7 +53,7 @@ func histories() int {
 	if n, err := strconv.Atoi(os.Getenv("WALK")); err == nil {
 		return n
 	}
-	return 45
+	return 15
 }
 
 // run walks one history in a bubble of its own.

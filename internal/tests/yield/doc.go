@@ -6,6 +6,8 @@
 //	go test -v ./internal/tests/yield -run Messy -seed 2              # other chances in the named crawls
 //	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
 //
+// "make test" runs TestSample, and "make test-backends" the others.
+//
 // A line with SHORT misses its goal. gaps_test.go lists the crawls that are known to, with the results that they must keep. The flag
 // -goals fails on those too.
 package yield

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 var (
@@ -15,7 +17,8 @@ var (
 
 // TestDrawn combines the kinds of crawl at random. It judges the worst one and the tenth percentile, because a mean would hide harm.
 func TestDrawn(t *testing.T) {
-	simulation(t)
+	testenv.LongSimulation(t)
+	economize(t)
 	var ratios []float64
 	for seed := *first; seed < *first+*sites; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

@@ -3,11 +3,14 @@ package yield
 import (
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // TestLimiters has models of HAProxy, nginx, Traefik, mod_evasive and limiters for Node.
 func TestLimiters(t *testing.T) {
-	simulation(t)
+	testenv.LongSimulation(t)
+	economize(t)
 	runNamed(t, limiters())
 }
 

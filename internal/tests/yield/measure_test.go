@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -22,11 +21,9 @@ var (
 	trace = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
 )
 
-// simulation begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
+// economize begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
 // hardly two goroutines are ready at once.
-func simulation(t *testing.T) {
-	t.Helper()
-	testenv.Simulation(t)
+func economize(t *testing.T) {
 	percent, threads := debug.SetGCPercent(400), runtime.GOMAXPROCS(1)
 	t.Cleanup(func() {
 		debug.SetGCPercent(percent)

@@ -6,12 +6,19 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // TestMessy has ordinary, untidy crawls. Most of the sites have no limit.
 func TestMessy(t *testing.T) {
-	simulation(t)
-	runNamed(t, slices.Concat(noisyCrawls(), crawlsWithBadURLs(), slowCrawls(), outages(), limitedCrawls(), boundCrawls(), jobs()))
+	testenv.LongSimulation(t)
+	economize(t)
+	runNamed(t, messyCrawls())
+}
+
+func messyCrawls() []named {
+	return slices.Concat(noisyCrawls(), crawlsWithBadURLs(), slowCrawls(), outages(), limitedCrawls(), boundCrawls(), jobs())
 }
 
 // atLeast asks for a share of round-robin's pages, and no more lost ones.

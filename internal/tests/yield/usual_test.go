@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // TestUsualSites has the ways in which sites commonly enforce a limit. Six workers crawl through twelve proxies for ten minutes.
 func TestUsualSites(t *testing.T) {
-	simulation(t)
+	testenv.LongSimulation(t)
+	economize(t)
 	runNamed(t, slices.Concat(usualSites(), fail2banFleets()))
 }
 
