@@ -12,8 +12,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// TestLog: each event that an operator would act on is one line, and an idle fleet logs nothing.
-func TestLog(t *testing.T) {
+// TestLogOfEvents: each event that an operator would act on is one line, and an idle fleet logs nothing.
+func TestLogOfEvents(t *testing.T) {
 	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, func(c *Config) { c.MaxInstances = map[string]int{"memory": 1} }).run()
