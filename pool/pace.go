@@ -111,12 +111,14 @@ func (p *pacer) plan(r reading, b bounds) {
 	}
 }
 
-// takeBack steps down to the members of the glimpse if twice as many get no more pages, and reports whether it did. Doubling them
-// once more would cost most where a reading takes longest.
+// takeBack steps down if half of the members account for the pages beyond those of the glimpse, and reports whether it did. Doubling
+// them once more would cost most where a reading takes longest.
 func (p *pacer) takeBack(r reading, b bounds) bool {
 	few := p.meter.glimpse
-	useless := r.members >= 2*few.members && r.addresses() >= 2*few.addresses() && r.total() < minGain*few.total()
-	if !useless || !p.stepDown(r, 2*few.members, b) {
+	if few.total() == 0 || r.addresses() < 2*few.addresses() {
+		return false
+	}
+	if useful := usefulMembers(few, r); 2*useful > r.members || !p.stepDown(r, 2*useful, b) {
 		return false
 	}
 	p.giveUp(few, r)
