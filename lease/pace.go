@@ -40,12 +40,14 @@ func (l limits) needsTurns(r *rule) bool {
 	return !r.CountLeases && (l.interval > 0 || l.rate > 0 || l.learned.Counted)
 }
 
+// steady returns the interval without the part of a quota, which counts requests however close they come.
+func (l limits) steady(r *rule) time.Duration {
+	return min(l.interval, max(r.Interval, l.learned.Steady))
+}
+
 // pacing describes the limits to the holder of a lease.
 func (l limits) pacing(r *rule) Pacing {
-	p := Pacing{Interval: l.interval, Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter}
-	if l.learned.Counted { // a quota counts requests, however close they come
-		p.Interval = r.Interval
-	}
+	p := Pacing{Interval: l.steady(r), Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter}
 	if r.MaxCooldown != defaultMaxCooldown {
 		p.MaxCooldown = r.MaxCooldown
 	}
@@ -166,7 +168,7 @@ func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool 
 // learnFromRefusal passes a refusal to the pace of its target. It returns the rest, or 0 if the last cooldown covers the request.
 func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown, now time.Time) time.Duration {
 	rule, v := m.rules.of(r.Target), m.visit(p, by, r, now)
-	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown, Confirmed: r.Confirmed}
+	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown, Confirmed: r.Confirmed, Limit: r.Quota.Limit}
 	switch {
 	case last == nil:
 	case v.Sent.Before(last.until):
@@ -176,7 +178,7 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 		refusal.LastRest = last.retryAfter
 	}
 	rest := m.paces.Refused(v, refusal)
-	if p != nil { // the refused request counts, too
+	if p != nil && refusal.RetryAfter == 0 { // the refused request counts, too
 		m.usage.extendInterval(p, r.Target, rule, v.Sent.Add(m.limitsFor(p, r.Target, rule, v.Sent).interval))
 	}
 	return rest

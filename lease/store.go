@@ -216,7 +216,7 @@ type Report struct {
 	// during an outage. [Memory] weighs other refusals itself before they change the pace. A store may ignore it. Defaults to false.
 	Confirmed bool
 	// Quota is what the response says about the target's quota, for [OK]. [Memory] keeps the proxy within it, unless the target has
-	// [PaceFixed]. A store may ignore it. Defaults to none.
+	// [PaceFixed]. With [RateLimited] it is the limit that has refused the request. A store may ignore it. Defaults to none.
 	Quota Quota
 }
 

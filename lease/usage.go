@@ -44,7 +44,7 @@ func (u *usage) blockedUntil() time.Time {
 func (m *Memory) charge(p *member, target string, r *rule, now time.Time) limits {
 	l := m.limitsFor(p, target, r, now)
 	if l.interval > 0 {
-		m.usage.startInterval(p, target, r, now.Add(m.jitter(l.interval))).began = now
+		m.usage.startInterval(p, target, r, now.Add(max(l.interval, m.jitter(l.steady(r))))).began = now
 	}
 	m.rates.charge(target, l.rate, now)
 	m.demand.paced.countRequest(target)

@@ -1891,7 +1891,7 @@ components:
         quota:
           allOf:
             - $ref: '#/components/schemas/Quota'
-          description: what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. Servers up to 0.4.0 do not know it.
+          description: what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With "rate_limited" it is the limit that has refused the request. Servers up to 0.4.0 do not know it.
         result:
           description: '"ok", "rate_limited", "banned", "failed" or "unreachable". Required.'
           type: string

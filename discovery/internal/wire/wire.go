@@ -238,8 +238,8 @@ type ReportRequest struct {
 	// Confirmed marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back
 	// its own requests during an outage. The server weighs other detected refusals itself. Servers up to 0.4.0 do not know it.
 	Confirmed bool `json:"confirmed,omitempty"`
-	// Quota is what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. Servers up to
-	// 0.4.0 do not know it.
+	// Quota is what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With
+	// "rate_limited" it is the limit that has refused the request. Servers up to 0.4.0 do not know it.
 	Quota Quota `json:"quota,omitzero"`
 }
 

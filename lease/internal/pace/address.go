@@ -100,7 +100,9 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	}
 	gap := max(a.sent.Sub(previous), 1)
 	if longest := max(pauseFactor*max(cmp.Or(a.gap, expected), a.learner.interval()), firstRest); gap > longest {
-		a.mean = mean{} // the target has had time to forget
+		if a.mean.length += gap; gap > time.Duration(a.burst/2)*a.learner.interval() {
+			a.mean = mean{} // the target has had time to forget
+		}
 		return longest
 	}
 	interval := scale(gap, 1/meanJitter) + 1 // that gives this gap
@@ -155,16 +157,33 @@ func (a *address) firstEstimate(r Refusal, cost, configured time.Duration) learn
 }
 
 // estimateAfter returns the learner after a long block. If the cycle has had about the pages of a burst, the block belongs to them,
-// as with a quota. After a longer one the pace was nearly right, and the block is only a penalty.
-func (a *address) estimateAfter(blocked time.Duration) learner {
+// as with a quota. After a longer one the pace was nearly right, and the block is only a penalty. doubted reports whether the target
+// has lately served far more than that quota.
+func (a *address) estimateAfter(blocked time.Duration, lately longCycle) (_ learner, doubted bool) {
 	c, next := a.cycle, a.block.next
 	if c.pages > 0 && (a.burst == 0 || isAlike(c.pages, a.burst)) {
-		next.start = max(next.start, scale(a.block.began.Sub(c.began)+blocked, 1/float64(c.pages)/meanJitter))
-		if a.burst > 0 { // a quota refuses at any interval below its mean
+		window := a.block.began.Sub(c.began) + blocked
+		next.start = max(next.start, scale(window, 1/float64(c.pages)/meanJitter))
+		doubted = lately.end.After(c.began.Add(-window)) && next.start > pauseFactor*lately.interval
+		// A quota refuses at any interval below its mean. So does a common limit that leaves the address hardly a page.
+		if a.burst > 0 && (!doubted || c.pages < lonePages) {
 			next.edge = max(next.edge, scale(next.start, 1/alike))
 		}
 	}
-	return a.learner.slowed(next.start, next.edge, blocked)
+	return a.learner.slowed(next.start, next.edge, blocked).outlasting(cmp.Or(a.burst, c.pages)), doubted
+}
+
+// longCycle is a cycle with more pages than a few bursts. No quota has a longer mean interval.
+type longCycle struct {
+	interval time.Duration
+	end      time.Time
+}
+
+// note takes the cycle of an address, if that is long.
+func (l *longCycle) note(a *address) {
+	if c := a.cycle; c.pages > pauseFactor*max(a.burst, 2) {
+		*l = longCycle{a.sent.Sub(c.began) / time.Duration(c.pages), a.sent}
+	}
 }
 
 // restart begins a cycle with the first page after a block. A short rest belongs to the mean, because a bucket has filled meanwhile.

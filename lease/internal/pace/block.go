@@ -7,6 +7,8 @@ const (
 	firstRest = 2 * time.Second
 	// A block below minBlock may be only the wait for the next token of a bucket.
 	minBlock = 5 * time.Second
+	// A first outage within the opening of a crawl is taken for a limit. Limiters often count over 10 seconds.
+	opening = 12 * time.Second
 	// After outageAfter refusals without a page between them, one request looks for the end after each quarter of the outage's age.
 	outageAfter, outageShare, maxOutageSpacing = 3, 4, 30 * time.Second
 )
@@ -90,7 +92,7 @@ func (s *site) reopen(v Visit) (lasted bool) {
 	next, teaches := s.lessonOf(o, v.Sent)
 	s.period, s.periodPages = cycle{began: v.Sent}, s.period.pages
 	if l := &s.lesson; teaches {
-		l.learner, l.number, l.final, l.void, l.forAll = next, l.number+1, false, false, true
+		l.learner, l.number, l.final, l.void, l.forAll = next.outlasting(l.burst), l.number+1, false, false, true
 		if o.length() >= minBlock {
 			s.usualBlock = o.length()
 		}
@@ -117,7 +119,7 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 		return s.fresh.slowed(max(l.learner.start, scale(l.at, alike)), l.at, o.length()), true
 	case l.final:
 		return learner{}, false
-	case before == 0 && open < minBlock && pages > 0:
+	case before == 0 && open < opening && pages > 0:
 		return s.fresh.slowed(whole, l.at, o.length()), true
 	}
 	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0

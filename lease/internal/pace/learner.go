@@ -58,6 +58,13 @@ func (l learner) slowed(start, edge, cost time.Duration) learner {
 	return next
 }
 
+// outlasting returns a learner whose approach takes two bursts or more. A target that allows a burst refuses only after that many
+// pages, so a quicker approach would go far beyond its limit.
+func (l learner) outlasting(burst int) learner {
+	l.horizon = max(l.horizon, min(2*time.Duration(burst)*l.start, time.Minute))
+	return l
+}
+
 // isNarrow reports whether the limit is known well.
 func (l learner) isNarrow() bool { return l.start < scale(l.edge, alike*alike) }
 

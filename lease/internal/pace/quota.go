@@ -33,6 +33,31 @@ func (s *site) noteQuota(a *address, v Visit, q Stated) {
 	}
 }
 
+// shortQuota is a second limit with a shorter window, which only refusals state.
+type shortQuota struct {
+	limit    int
+	interval time.Duration
+}
+
+// noteShort takes the Retry-After of a refusal for the window of its quota, which is at least as long.
+func (s *site) noteShort(a *address, r Refusal) {
+	if r.Limit == 0 || r.Limit == a.quota.Limit {
+		return
+	}
+	if r.Limit != s.short.limit {
+		s.short = shortQuota{limit: r.Limit}
+	}
+	s.short.interval = max(s.short.interval, scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit)))
+}
+
+// within returns the interval for an address whose pages state another quota. It leaves the time to spend all of that.
+func (q shortQuota) within(long limit.Quota) time.Duration {
+	if long.Limit <= q.limit {
+		return 0
+	}
+	return min(q.interval, long.Window/time.Duration(2*long.Limit))
+}
+
 // derive takes the pages of a cycle for a quota, if a Retry-After has named the end of their window.
 func (s *site) derive(a *address, now time.Time) bool {
 	c, b := a.cycle, a.block

@@ -11,7 +11,8 @@ type scout struct {
 	address *address // or nil
 	since   time.Time
 	pages   int
-	refused bool // one has met the limit
+	refused bool   // one has met the limit
+	block   *block // of the last one, or nil
 
 	first, due time.Time // when the target first held a request back, and when the next address may run ahead
 }
@@ -21,7 +22,18 @@ func (c *scout) postpone(now time.Time) {
 	if c.first.IsZero() {
 		c.first = now
 	}
-	c.address, c.due = nil, now.Add(max(now.Sub(c.first)/outageShare, minScoutPause))
+	c.address, c.due = nil, now.Add(c.pause(now))
+}
+
+func (c *scout) pause(now time.Time) time.Duration {
+	return max(now.Sub(c.first)/outageShare, minScoutPause)
+}
+
+// charge postpones the next run for each further refusal that the last one has cost. Refusals that are slow to show come in numbers.
+func (c *scout) charge(a *address, now time.Time) {
+	if a.block != nil && a.block == c.block {
+		c.due = c.due.Add(c.pause(now) / 2)
+	}
 }
 
 // explore applies a page to the scout, and chooses a new one when that is due.
@@ -76,7 +88,7 @@ func (s *site) lift(now time.Time) {
 // scoutInterval returns the interval of the scout. It asks for one request beyond a quota that is not tested yet. It spends a stated
 // one at once, unless its client would then have to wait, so that a penalty for that request falls into the present window.
 func (s *site) scoutInterval(a *address, v Visit) time.Duration {
-	interval := a.learner.interval()
+	interval := max(a.learner.interval(), s.short.within(a.quota))
 	switch {
 	case a.derived:
 		return a.quota.Interval(v.UnderWay-1, v.Now)

@@ -27,7 +27,8 @@ type site struct {
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
-	tolerant  bool // it does not ban for a few refusals
+	tolerant  bool // it has not banned for a few refusals, or names the seconds until its next page
+	common    bool // it has refused an address that has asked less than others, so that it seems to count them together
 	slowdowns int
 	refusedAt time.Duration // the interval of the latest one
 	slowed    time.Time     // its time
@@ -38,10 +39,12 @@ type site struct {
 	outage      outage
 	period      cycle         // since the last one
 	periodPages int           // between the last two
+	longCycle   longCycle     // the latest of any address
 	usualBlock  time.Duration // the length of the last long block, or 0
 
 	stated       Stated
 	statedAt     time.Time
+	short        shortQuota
 	quotasTested time.Time // until when it is known to enforce them
 	quotasFrom   time.Time // when quotas count again that the site has not enforced
 
@@ -138,28 +141,39 @@ func (s *site) limitsOf(v Visit) Limits {
 			l.AtOnce = s.atOnce.next()
 		}
 		if l.Counted {
+			l.Steady = s.short.within(a.quota)
 			return l
 		}
 	}
+	l.Steady = l.Interval
 	if fresh > 0 && l.Interval > 0 {
-		rate := s.rate + float64(max(v.Proxies-s.paced, 0)+2)/fresh.Seconds()
+		rate := s.rate + float64(max(v.Proxies-s.paced, 0))/fresh.Seconds() + s.spareRate()
 		// Long rests lower the rate, but a proxy that joins must not wait for them.
 		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(minSlowdown*rate)), max(fresh, maxOutageSpacing)))
 	}
 	return l
 }
 
+// spareRate returns the requests per second by which the spacing is shorter than the paces need. It keeps addresses from waiting for
+// each other, but lets their requests bunch, which a common limit refuses.
+func (s *site) spareRate() float64 {
+	if s.common {
+		return 1 / (2 * s.meanInterval().Seconds())
+	}
+	return 2 / s.fresh.interval().Seconds()
+}
+
 func (s *site) intervalOf(a *address, v Visit) time.Duration {
 	switch l := &s.lesson; {
 	case a == s.scout.address:
 		return s.scoutInterval(a, v)
-	case a.derived:
-		return a.quota.Interval(v.UnderWay, v.Now)
+	case a.derived: // it may be a bucket, which allows no more at once than it has shown
+		return max(a.quota.Interval(v.UnderWay, v.Now), a.learner.edge/2)
 	case !l.final && a.block == nil && l.concerns(a):
 		return l.learner.start
 	}
 	caution := 1 - s.zeal(a, v.Now)
-	return max(scale(a.interval(), 1+caution*caution*mostCaution), a.quota.Interval(v.UnderWay, v.Now))
+	return max(scale(a.interval(), 1+caution*caution*mostCaution), a.quota.Interval(v.UnderWay, v.Now), s.short.within(a.quota))
 }
 
 // note records the time of a request, and returns that since the previous one, without a pause of the crawl.
@@ -207,6 +221,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	}
 	a.cycle.busy, a.cycle.last = a.cycle.busy+v.Now.Sub(v.Sent), v.Now.Sub(a.cycle.began)
 	if a.served = true; s.limits {
+		s.longCycle.note(a)
 		s.noteQuota(a, v, q)
 		s.explore(a, v)
 		s.count(a)
@@ -250,16 +265,22 @@ func (s *site) recover(a *address, v Visit) {
 		a.adopt(b.next)
 		a.derived = false
 	default:
-		a.learner, a.derived = a.estimateAfter(length), false
-		s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
-		if s.lesson.proxy == a.proxy {
-			s.teach(a, a.learner, v)
-			s.settle(v.Now)
-		}
+		s.learnFromBlock(a, length, v)
 	}
-	s.tolerant = s.tolerant || a.strikes >= banStrikes && length < banMemory/2
+	s.tolerant = s.tolerant || a.strikes >= banStrikes && length < banMemory/2 || b.asked && length == 0
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
+}
+
+// learnFromBlock applies a long block, and corrects the lesson that its first refusal has taught.
+func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
+	next, doubted := a.estimateAfter(length, s.longCycle)
+	a.learner, a.derived = next, false
+	s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
+	if s.lesson.proxy == a.proxy && !doubted {
+		s.teach(a, next, v)
+		s.settle(v.Now)
+	}
 }
 
 // refuse records a refusal, and returns the rest.
@@ -268,7 +289,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
 	}
-	if !r.Confirmed {
+	if s.noteShort(a, r); !r.Confirmed {
 		s.noise.count(v.Sent)
 	}
 	if a.strike(v.Now); a.block == nil {
@@ -291,7 +312,8 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
 		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
 	}
-	a.block = &block{began: v.Now, next: a.learner, explained: s.explains(a, v)}
+	a.block = &block{began: v.Now, next: a.learner}
+	a.block.explained = s.explains(a, v)
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return
 	}
@@ -299,8 +321,17 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return
 	}
-	a.block.next = a.estimate(r, s.usualBlock, v.Configured)
+	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // chance shows neither a burst nor what is counted
+		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
+		s.common = s.common || s.hasAskedLess(a, v)
+	}
 	s.teach(a, a.block.next, v)
+}
+
+// hasAskedLess reports whether a refused address has had no page yet, or has been much slower than the fastest.
+func (s *site) hasAskedLess(a *address, v Visit) bool {
+	fresh := s.fresh.interval()
+	return s.pages > 0 && !a.served && v.UnderWay == 0 || fresh > 0 && a.learner.interval() > scale(fresh, alike)
 }
 
 // explains reports whether a refusal says nothing new about the pace: it is that of a scout, or of a stated quota.
@@ -309,7 +340,7 @@ func (s *site) explains(a *address, v Visit) bool {
 	if a != s.scout.address {
 		return spent
 	}
-	s.scout.refused = true
+	s.scout.refused, s.scout.block = true, a.block
 	if s.scout.postpone(v.Now); spent {
 		s.quotasTested = v.Now.Add(TTL)
 	}

@@ -89,6 +89,8 @@ type Limits struct {
 	AtOnce int
 	// Counted reports whether a quota counts the request, so that the interval changes with each.
 	Counted bool
+	// Steady is the part of Interval that no quota causes. It holds between the moments at which requests are sent.
+	Steady time.Duration
 	// Scout reports whether the proxy runs ahead of its pace.
 	Scout bool
 }
@@ -152,6 +154,8 @@ type Refusal struct {
 	MaxRest time.Duration
 	// Confirmed reports whether the client has shown that it is not chance.
 	Confirmed bool
+	// Limit is that of the quota which the refusal has stated, or 0.
+	Limit int
 }
 
 // Refused records a refusal, and returns how long the address should rest. That is only RetryAfter if the request is older than
@@ -170,6 +174,7 @@ func (t *Table) Extend(v Visit, retryAfter time.Duration) {
 		return
 	}
 	t.sites[v.Target].atOnce.check(v)
+	t.sites[v.Target].scout.charge(a, v.Now)
 	if a.strike(v.Now); a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.rested) {
 		a.block.asked, a.block.due, a.rested = true, v.Sent.Add(retryAfter), v.Now.Add(retryAfter)
 	}
