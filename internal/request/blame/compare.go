@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,6 +13,8 @@ const (
 	maxPages = 32
 	// othersPerRefusal is how many pages the other callers, hosts or paths must get for each refusal, so that those pass for chance.
 	othersPerRefusal = 4
+	// overrunTenths is the share of refusals that is worth one try of a slower pace.
+	overrunTenths = 3
 )
 
 // scope is what a site may limit instead of an address.
@@ -28,6 +31,9 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
 		return s.confirmAll(cluster)
 	}
+	if s.isOverrun() && !s.isOfPart(s.refusals) {
+		return s.confirmAll(s.refusals)
+	}
 	own := s.ownCluster(r.address, c)
 	if len(own) == 0 || s.isOfSection(own) {
 		return nil
@@ -37,6 +43,12 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	}
 	r.address.settled = r.address.attempts
 	return s.confirm(own)
+}
+
+// isOverrun reports whether the site has refused more than chance does for longer than a cluster can show, and no pace was tried yet.
+// A limit on requests at once refuses so evenly.
+func (s *site) isOverrun() bool {
+	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
 }
 
 // hasLimit reports whether the site is asked at a pace that has lowered its refusals.
@@ -198,13 +210,14 @@ func (s *site) review() {
 		return
 	}
 	claim := s.since(s.claimFrom-1, ofSite)
-	if len(s.since(s.confirmed, ofSite)) > 0 { // the refusals go on
+	after := limit.Sample{Refusals: len(s.since(s.confirmed, ofSite)), Attempts: s.served - s.confirmed}
+	if after.Refusals > maxRefusals/4 { // the refusals go on
 		s.claimFrom = 0
 		return
 	}
 	isClaimed := func(r *refusal) bool { return r.claimed && (r.cleared || !r.repeated) }
-	after := limit.Sample{Attempts: s.served - s.confirmed}
-	if after.Attempts <= 0 || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= 1 {
+	// A limit may refuse for a while after the slowdown, but chance must not pass this test as it has passed the first.
+	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= math.Pow10(after.Refusals) {
 		return
 	}
 	s.claimFrom, s.helped = 0, true
@@ -244,7 +257,7 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 			cleared = append(cleared, r)
 		}
 	}
-	if len(cleared) > 0 && s.badURLs {
+	if s.cleared += len(cleared); len(cleared) > 0 && s.badURLs {
 		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
 	}
 	return cleared

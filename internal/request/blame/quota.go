@@ -49,6 +49,12 @@ func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
 	return true
 }
 
+// isStated reports whether a refusal names the quota that has caused it, so that it is neither chance nor due to the URL. The quota may
+// be the caller's all the same, so only a short rest follows without a comparison.
+func (v *Visit) isStated(r *refusal) bool {
+	return r.Limit > 0 && r.RetryAfter > 0 && r.RetryAfter <= 2*firstHold && !v.Credentials && v.who.quota.falls < sharedAfter
+}
+
 // compare takes an answer through another proxy, whose request was sent after the last compared answer had arrived. A quota of the
 // caller has then fallen by at least three quarters of the attempts in between, unless it was renewed. So one exception does not
 // undo a long series.

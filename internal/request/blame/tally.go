@@ -34,6 +34,8 @@ type Refusal struct {
 	Stranger bool
 	// Busy reports whether it has status 503, which a proxy may have sent too.
 	Busy bool
+	// Limit is that of a quota which it states to be spent, or 0.
+	Limit int
 }
 
 // refusal is a Refusal with all that comparisons need.

@@ -17,6 +17,7 @@ type site struct {
 	pages    []page        // the latest
 	reopened int           // the value of attempts when a page has last ended its hold
 	asked    time.Duration // the longest Retry-After of late that was not that of a URL
+	cleared  int           // the refusals whose URL it has served later
 	badURLs  bool          // it has refused a URL at several addresses while it served others
 
 	// The last cluster of the whole site that was confirmed.
@@ -141,6 +142,8 @@ type Answer struct {
 	// only a guess.
 	RetryAfter time.Duration
 	Hard       bool
+	// Spent is the limit of a quota that a refusal states to be spent, or 0.
+	Spent int
 	// Body reports whether the request has a body, which the site may have judged.
 	Body bool
 	// Final reports whether the request cannot be repeated, so that no retry can clear its URL.
@@ -255,7 +258,7 @@ func (v *Visit) countPage(at *address, n Number) {
 func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
-		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: a.Evidence, RetryAfter: a.RetryAfter, Stranger: at.served == 0, Busy: !a.Hard},
+		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: a.Evidence, RetryAfter: a.RetryAfter, Stranger: at.served == 0, Busy: !a.Hard, Limit: a.Spent},
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Evidence == Limited,
 	}
 	if v.Session && v.Credentials && !r.Stranger && a.Evidence.blocks() { // a block may be over in seconds, and a login may not survive a move
@@ -281,7 +284,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		return v.notePassed(h, l, a, now)
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
-	if s.believes(r, a.Pacing.Scout, excused) {
+	if v.isStated(r) || s.believes(r, a.Pacing.Scout, excused) {
 		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0 && !s.helped
 		verdict.Confirmed = s.confirm([]*refusal{r})
 	} else {

@@ -140,10 +140,13 @@ func (x *exchange) send(req *http.Request) {
 	x.arrival = arrival{resp, err, x.waited()}
 }
 
-// noteRetryAfter keeps the time that a refusal asks for, unless the rule of the target ignores it.
+// noteRetryAfter keeps the time that a refusal asks for and its quota, unless the rule of the target ignores them.
 func (x *exchange) noteRetryAfter() {
 	if a := x.attempt; x.verdict.refuses() && !a.lease.Pacing.IgnoreRetryAfter {
 		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
+		if q := quota.Parse(x.resp.Header, time.Now()); a.Evidence == blame.Limited && q.Remaining == 0 {
+			a.spent = q.Limit
+		}
 	}
 }
 

@@ -71,7 +71,7 @@ func (r *Route) compare(ctx context.Context, a *attempt, answer blame.Answer) {
 func (r *Route) answer(a *attempt) blame.Answer {
 	return blame.Answer{
 		Attempt: a.Attempt, Number: a.number, Lease: a.lease.ID, Pacing: a.lease.Pacing, Took: a.took, RetryAfter: a.retryAfter,
-		Hard: a.status != http.StatusServiceUnavailable, Body: r.body, Final: r.final,
+		Hard: a.status != http.StatusServiceUnavailable, Spent: a.spent, Body: r.body, Final: r.final,
 		Fallback: a.lease.Fallback, HasFallback: a.lease.HasFallback,
 	}
 }
@@ -95,7 +95,7 @@ func reportOf(refusal blame.Refusal, target string) lease.Report {
 	report := lease.Report{Outcome: lease.Unreachable, Target: target, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
 	switch e := refusal.Evidence; {
 	case e == blame.Limited:
-		report.Outcome = lease.RateLimited
+		report.Outcome, report.Quota.Limit = lease.RateLimited, refusal.Limit
 	case e.Refuses():
 		report.Outcome = lease.Banned
 	case e == blame.Unanswered && refusal.Stranger:

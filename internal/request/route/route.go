@@ -66,6 +66,7 @@ type attempt struct {
 	took       time.Duration // from having a connection to the header of the response
 	retryAfter time.Duration
 	quota      lease.Quota
+	spent      int            // the limit of the quota that has refused it
 	late       bool           // its answer did not come within the usual time
 	pending    bool           // it is late, and goes on beside further attempts
 	held       bool           // see blame.Verdict

@@ -1,0 +1,48 @@
+package blame
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func TestRefusalThatStatesItsQuota(t *testing.T) {
+	for name, test := range map[string]struct {
+		attempt   string
+		spent     int
+		caller    Caller
+		confirmed int
+	}{
+		"is believed":         {"a429/1s", 10, Caller{}, 1},
+		"without a quota":     {"a429/1s", 0, Caller{}, 0},
+		"with a long wait":    {"a429/1m", 10, Caller{}, 0},
+		"of a key":            {"a429/1s", 10, Caller{Keys: "key", Credentials: true}, 0},
+		"without Retry-After": {"a429", 10, Caller{}, 0},
+	} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			c.run(warm)
+			v := c.h.Visit(Place{Target: "shop", Host: "www", URL: c.newURL()}, test.caller)
+			a := c.begin(v, test.attempt)
+			a.Spent = test.spent
+			got := v.Weigh(a).Confirmed
+			if len(got) != test.confirmed || len(got) > 0 && got[0].Limit != test.spent {
+				t.Errorf("%s: confirmed %+v", name, got)
+			}
+		})
+	}
+}
+
+// A limit on requests at once refuses a steady share, without any cluster.
+func TestSteadyRefusalsGetOneSlowdown(t *testing.T) {
+	for seed := range uint64(10) {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			for range 300 {
+				if line := []string{"*200", "*503 *200"}[random.IntN(2)]; strings.Contains(c.step(line), ":") {
+					return
+				}
+			}
+			t.Errorf("seed %d: a third of the attempts is refused, and none is confirmed", seed)
+		})
+	}
+}
