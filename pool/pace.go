@@ -75,6 +75,8 @@ func (p *pacer) judge(r reading, b bounds) {
 		p.plan(r, b)
 	case p.trying():
 		p.judgeGrowth(r, b)
+	case b.most < r.members: // minAge keeps the members that the step has given back
+		p.owed = p.from
 	default:
 		p.judgeCut(r, b)
 	}
@@ -189,7 +191,7 @@ func (p *pacer) judgeCut(r reading, b bounds) {
 	from := *p.from
 	p.from, p.size, p.perAddress = nil, usefulMembers(r, from), r.perAddress()
 	switch {
-	case r.members >= from.members: // minAge or other work has kept them
+	case r.members >= from.members: // other work has kept them
 		p.resume = r.at.Add(max(p.pause, firstPause))
 	case p.size == r.members:
 		p.stepDown(from, r.members, b)
@@ -208,7 +210,7 @@ func usefulMembers(small, large reading) int {
 	if gain-1 < min(minGain-1, expected/2) {
 		return small.members
 	}
-	return small.members + int(math.Ceil(float64(added)*min(1, (gain-1)/expected/fullShare)))
+	return small.members + int(math.Round(float64(added)*min(1, (gain-1)/expected/fullShare)))
 }
 
 // takeOver returns, once the members that were given back have left, the time between requests with which each remaining address
