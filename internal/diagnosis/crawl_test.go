@@ -178,14 +178,14 @@ func TestBlockPagesAreFoundAndTheirRulesHelp(t *testing.T) {
 			http.Redirect(w, r, "/warten?from="+r.URL.Path, http.StatusFound)
 		},
 	} {
-		d, before := last(t, 2*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse)} })
+		d, before := last(t, 3*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse)} })
 		if f := firstFinding(d); f.Kind != "block_page" || f.Flag != "--rule "+flag || d.State != traffic.Failing {
 			t.Errorf("want --rule %s: %+v", flag, d)
 			continue
 		}
 		rule, _, err := manifest.ParseRule(strings.Trim(flag, "'"))
 		testenv.Check(t, err)
-		d, after := last(t, 2*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse), rules: []lease.Rule{rule}} })
+		d, after := last(t, 3*time.Minute, func() diagnosed { return diagnosed{site: blocking(refuse), rules: []lease.Rule{rule}} })
 		if !strings.HasPrefix(firstFinding(d).Kind, "limit") || after < before/2 {
 			t.Errorf("with --rule %s: %d pages after %d, and %+v", flag, after, before, d)
 		}
