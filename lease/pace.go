@@ -40,7 +40,7 @@ func (l limits) needsTurns(r *rule) bool {
 	return !r.CountLeases && (l.interval > 0 || l.rate > 0 || l.learned.Counted)
 }
 
-// steady returns the interval without the part of a quota, which counts requests however close they come.
+// steady returns the interval between the moments at which requests are sent.
 func (l limits) steady(r *rule) time.Duration {
 	return min(l.interval, max(r.Interval, l.learned.Steady))
 }

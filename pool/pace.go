@@ -113,11 +113,11 @@ func (p *pacer) plan(r reading, b bounds) {
 	}
 }
 
-// takeBack steps down if half of the members account for the pages beyond those of the glimpse, and reports whether it did. Doubling
-// them once more would cost most where a reading takes longest.
+// takeBack steps down if the gain over the glimpse needs at most half of the members, and reports whether it did. Doubling them once
+// more would cost most where a reading takes longest.
 func (p *pacer) takeBack(r reading, b bounds) bool {
 	few := p.meter.glimpse
-	if few.total() == 0 || r.addresses() < 2*few.addresses() {
+	if r.gainOver(few) == 0 || r.addresses() < 2*few.addresses() {
 		return false
 	}
 	if useful := usefulMembers(few, r); 2*useful > r.members || !p.stepDown(r, 2*useful, b) {

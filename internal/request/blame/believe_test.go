@@ -9,23 +9,26 @@ import (
 func TestRefusalThatStatesItsQuota(t *testing.T) {
 	for name, test := range map[string]struct {
 		attempt   string
+		past      script
 		spent     int
 		caller    Caller
 		confirmed int
 	}{
-		"is believed":         {"a429/1s", 10, Caller{}, 1},
-		"without a quota":     {"a429/1s", 0, Caller{}, 0},
-		"with a long wait":    {"a429/1m", 10, Caller{}, 0},
-		"of a key":            {"a429/1s", 10, Caller{Keys: "key", Credentials: true}, 0},
-		"without Retry-After": {"a429", 10, Caller{}, 0},
+		"is believed":         {"a429/2s", warm, 10, Caller{}, 1},
+		"with status 503":     {"a503/1s", warm, 10, Caller{}, 0},
+		"on another path":     {"a429/1s", "200x dir=products *200", 10, Caller{}, 0},
+		"without a quota":     {"a429/1s", warm, 0, Caller{}, 0},
+		"with a long wait":    {"a429/1m", warm, 10, Caller{}, 0},
+		"of a key":            {"a429/1s", warm, 10, Caller{Keys: "key", Credentials: true}, 0},
+		"without Retry-After": {"a429", warm, 10, Caller{}, 0},
 	} {
 		inCrawl(t, func(t *testing.T, c *crawl) {
-			c.run(warm)
+			c.run(test.past)
 			v := c.h.Visit(Place{Target: "shop", Host: "www", URL: c.newURL()}, test.caller)
 			a := c.begin(v, test.attempt)
 			a.Spent = test.spent
 			got := v.Weigh(a).Confirmed
-			if len(got) != test.confirmed || len(got) > 0 && got[0].Limit != test.spent {
+			if len(got) != test.confirmed || len(got) > 0 && (got[0].Limit != test.spent || got[0].RetryAfter != a.RetryAfter) {
 				t.Errorf("%s: confirmed %+v", name, got)
 			}
 		})

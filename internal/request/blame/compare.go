@@ -45,8 +45,8 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	return s.confirm(own)
 }
 
-// isOverrun reports whether the site has refused more than chance does for longer than a cluster can show, and no pace was tried yet.
-// A limit on requests at once refuses so evenly.
+// isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a
+// limit on requests at once are too even to form a cluster.
 func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
 }
@@ -216,7 +216,7 @@ func (s *site) review() {
 		return
 	}
 	isClaimed := func(r *refusal) bool { return r.claimed && (r.cleared || !r.repeated) }
-	// A limit may refuse for a while after the slowdown, but chance must not pass this test as it has passed the first.
+	// A limit may refuse for a while after the slowdown. Chance goes on refusing, so each refusal makes the test ten times stricter.
 	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= math.Pow10(after.Refusals) {
 		return
 	}

@@ -49,10 +49,24 @@ func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
 	return true
 }
 
-// isStated reports whether a refusal names the quota that has caused it, so that it is neither chance nor due to the URL. The quota may
-// be the caller's all the same, so only a short rest follows without a comparison.
+// isStated reports whether a 429 names a spent quota that is likely to be that of its address. It may still be that of the caller or of
+// a path, so a long wait needs a comparison.
 func (v *Visit) isStated(r *refusal) bool {
-	return r.Limit > 0 && r.RetryAfter > 0 && r.RetryAfter <= 2*firstHold && !v.Credentials && v.who.quota.falls < sharedAfter
+	if r.Limit == 0 || r.Busy || r.RetryAfter == 0 || r.RetryAfter > 2*firstHold {
+		return false
+	}
+	return !v.Credentials && v.who.quota.falls < sharedAfter && !r.shared && !v.site.isApart(r)
+}
+
+// isApart reports whether over a third of the latest pages have another host or path than a refusal.
+func (s *site) isApart(r *refusal) bool {
+	others := 0
+	for _, p := range s.pages {
+		if p.host != r.host || p.path != r.path {
+			others++
+		}
+	}
+	return 3*others > len(s.pages)
 }
 
 // compare takes an answer through another proxy, whose request was sent after the last compared answer had arrived. A quota of the

@@ -100,8 +100,10 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	}
 	gap := max(a.sent.Sub(previous), 1)
 	if longest := max(pauseFactor*max(cmp.Or(a.gap, expected), a.learner.interval()), firstRest); gap > longest {
-		if a.mean.length += gap; gap > time.Duration(a.burst/2)*a.learner.interval() {
+		if gap > min(time.Duration(a.burst)*a.learner.interval(), a.mean.length)/2 {
 			a.mean = mean{} // the target has had time to forget
+		} else {
+			a.mean.length += gap
 		}
 		return longest
 	}
@@ -173,15 +175,15 @@ func (a *address) estimateAfter(blocked time.Duration, lately longCycle) (_ lear
 	return a.learner.slowed(next.start, next.edge, blocked).outlasting(cmp.Or(a.burst, c.pages)), doubted
 }
 
-// longCycle is a cycle with more pages than a few bursts. No quota has a longer mean interval.
+// longCycle is a cycle with the pages of several bursts. The target has thus accepted its mean interval for longer than one window.
 type longCycle struct {
 	interval time.Duration
 	end      time.Time
 }
 
-// note takes the cycle of an address, if that is long.
-func (l *longCycle) note(a *address) {
-	if c := a.cycle; c.pages > pauseFactor*max(a.burst, 2) {
+// note takes the cycle of an address, if that is long. burst stands in for that of an address without one.
+func (l *longCycle) note(a *address, burst int) {
+	if c := a.cycle; c.pages > pauseFactor*max(cmp.Or(a.burst, burst), 2) {
 		*l = longCycle{a.sent.Sub(c.began) / time.Duration(c.pages), a.sent}
 	}
 }

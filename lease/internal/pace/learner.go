@@ -58,8 +58,8 @@ func (l learner) slowed(start, edge, cost time.Duration) learner {
 	return next
 }
 
-// outlasting returns a learner whose approach takes two bursts or more. A target that allows a burst refuses only after that many
-// pages, so a quicker approach would go far beyond its limit.
+// outlasting returns a learner whose approach takes two bursts, or a minute if that is less. A target that allows a burst refuses
+// only after that many pages, so a quicker approach would go far beyond its limit.
 func (l learner) outlasting(burst int) learner {
 	l.horizon = max(l.horizon, min(2*time.Duration(burst)*l.start, time.Minute))
 	return l

@@ -33,26 +33,27 @@ func (s *site) noteQuota(a *address, v Visit, q Stated) {
 	}
 }
 
+// A short quota has a window of at most maxShortWindow, and holds for shortMemory after its last refusal.
+const maxShortWindow, shortMemory = 10 * time.Second, 10 * time.Minute
+
 // shortQuota is a second limit with a shorter window, which only refusals state.
 type shortQuota struct {
 	limit    int
 	interval time.Duration
+	until    time.Time
 }
 
-// noteShort takes the Retry-After of a refusal for the window of its quota, which is at least as long.
-func (s *site) noteShort(a *address, r Refusal) {
-	if r.Limit == 0 || r.Limit == a.quota.Limit {
+// noteShort takes the Retry-After of a refusal for the window of its quota. A long one may be a penalty instead.
+func (s *site) noteShort(r Refusal, now time.Time) {
+	if r.Limit <= 0 || r.RetryAfter <= 0 || r.RetryAfter > maxShortWindow || s.stated.Limit > 0 && r.Limit >= s.stated.Limit {
 		return
 	}
-	if r.Limit != s.short.limit {
-		s.short = shortQuota{limit: r.Limit}
-	}
-	s.short.interval = max(s.short.interval, scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit)))
+	s.short = shortQuota{r.Limit, scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit)), now.Add(shortMemory)}
 }
 
-// within returns the interval for an address whose pages state another quota. It leaves the time to spend all of that.
-func (q shortQuota) within(long limit.Quota) time.Duration {
-	if long.Limit <= q.limit {
+// within returns the interval for an address whose pages state a larger quota. It leaves the time to spend all of that.
+func (q shortQuota) within(long limit.Quota, now time.Time) time.Duration {
+	if long.Limit <= q.limit || !now.Before(q.until) {
 		return 0
 	}
 	return min(q.interval, long.Window/time.Duration(2*long.Limit))

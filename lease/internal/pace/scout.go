@@ -29,10 +29,11 @@ func (c *scout) pause(now time.Time) time.Duration {
 	return max(now.Sub(c.first)/outageShare, minScoutPause)
 }
 
-// charge postpones the next run for each further refusal that the last one has cost. Refusals that are slow to show come in numbers.
+// charge postpones the next run for each further refusal that the last one has cost. A scout sends several requests
+// before a slow refusal arrives.
 func (c *scout) charge(a *address, now time.Time) {
 	if a.block != nil && a.block == c.block {
-		c.due = c.due.Add(c.pause(now) / 2)
+		c.due = minTime(c.due.Add(c.pause(now)/2), now.Add(pauseFactor*c.pause(now)))
 	}
 }
 
@@ -88,7 +89,7 @@ func (s *site) lift(now time.Time) {
 // scoutInterval returns the interval of the scout. It asks for one request beyond a quota that is not tested yet. It spends a stated
 // one at once, unless its client would then have to wait, so that a penalty for that request falls into the present window.
 func (s *site) scoutInterval(a *address, v Visit) time.Duration {
-	interval := max(a.learner.interval(), s.short.within(a.quota))
+	interval := max(a.learner.interval(), s.short.within(a.quota, v.Now))
 	switch {
 	case a.derived:
 		return a.quota.Interval(v.UnderWay-1, v.Now)

@@ -141,7 +141,7 @@ func (s *site) limitsOf(v Visit) Limits {
 			l.AtOnce = s.atOnce.next()
 		}
 		if l.Counted {
-			l.Steady = s.short.within(a.quota)
+			l.Steady = s.short.within(a.quota, v.Now)
 			return l
 		}
 	}
@@ -173,7 +173,7 @@ func (s *site) intervalOf(a *address, v Visit) time.Duration {
 		return l.learner.start
 	}
 	caution := 1 - s.zeal(a, v.Now)
-	return max(scale(a.interval(), 1+caution*caution*mostCaution), a.quota.Interval(v.UnderWay, v.Now), s.short.within(a.quota))
+	return max(scale(a.interval(), 1+caution*caution*mostCaution), a.quota.Interval(v.UnderWay, v.Now), s.short.within(a.quota, v.Now))
 }
 
 // note records the time of a request, and returns that since the previous one, without a pause of the crawl.
@@ -221,7 +221,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	}
 	a.cycle.busy, a.cycle.last = a.cycle.busy+v.Now.Sub(v.Sent), v.Now.Sub(a.cycle.began)
 	if a.served = true; s.limits {
-		s.longCycle.note(a)
+		s.longCycle.note(a, s.lesson.burst)
 		s.noteQuota(a, v, q)
 		s.explore(a, v)
 		s.count(a)
@@ -289,7 +289,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
 	}
-	if s.noteShort(a, r); !r.Confirmed {
+	if s.noteShort(r, v.Now); !r.Confirmed {
 		s.noise.count(v.Sent)
 	}
 	if a.strike(v.Now); a.block == nil {
@@ -321,7 +321,7 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return
 	}
-	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // chance shows neither a burst nor what is counted
+	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // an unconfirmed refusal may be chance
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.common = s.common || s.hasAskedLess(a, v)
 	}

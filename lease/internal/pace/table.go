@@ -89,7 +89,8 @@ type Limits struct {
 	AtOnce int
 	// Counted reports whether a quota counts the request, so that the interval changes with each.
 	Counted bool
-	// Steady is the part of Interval that no quota causes. It holds between the moments at which requests are sent.
+	// Steady is the part of Interval that must also lie between the moments at which requests are sent. A quota counts requests
+	// however close they come, so with Counted it is only the interval of a second, shorter limit.
 	Steady time.Duration
 	// Scout reports whether the proxy runs ahead of its pace.
 	Scout bool
