@@ -4,14 +4,9 @@ package yield
 // the fleet: -goals fails on each. Remove an entry when the fleet meets the goal.
 func gap(name string) (g goal, ok bool) {
 	g, ok = map[string]goal{
-		"express-two":      {percent: 90, refusals: 160},
-		"traefik-slow":     {percent: 70, refusals: 120},
-		"traefik-inflight": {percent: 55},
-		"nginx-conn":       {percent: 50},
-		"haproxy-429":      {percent: 70, refusals: 250},
-		"haproxy-drop":     {percent: 60, refusals: 130},
-		"haproxy-tarpit":   {percent: 60, refusals: 150},
-		"opening-burst":    {percent: 50, refusals: 100},
+		"traefik-slow":     {percent: 76, refusals: 120},
+		"haproxy-drop":     {percent: 70, refusals: 70},
+		"opening-burst":    {percent: 57, refusals: 60},
 		"halved":           {ratio: 0.82, polite: true},
 		"page200":          {percent: 60, polite: true},
 		"cf403":            {percent: 60, polite: true},
