@@ -74,7 +74,10 @@ func (p *plan) dropReservations() {
 	}
 	p.status.Reserved = slices.DeleteFunc(p.status.Reserved, func(r Reservation) bool {
 		is, exists := replaced[r.UID]
-		return !is && (!exists || p.now.Sub(r.Since.Std()) >= reservationGrace)
+		if !exists {
+			return p.unseen == 0
+		}
+		return !is && p.now.Sub(r.Since.Std()) >= reservationGrace
 	})
 }
 

@@ -140,7 +140,7 @@ func (c *Controller) pass(ctx context.Context, p *Pool, s *state, r requests) er
 		c.cfg.Leases.Hasten(target, gap)
 	}
 	d := decide(f)
-	if d.acts() {
+	if d.acts() || len(d.status.Reserved) < len(p.Status.Reserved) { // the cache may lack a member
 		if err := c.confirm(ctx, f, s); err != nil {
 			return err
 		}

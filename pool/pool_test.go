@@ -596,6 +596,18 @@ func TestReplacementWaitsForTheBudget(t *testing.T) {
 	})
 }
 
+func TestReservationOutlastsACacheThatLacksItsMember(t *testing.T) {
+	run(t, fixed(1, 1), func(w *world) {
+		w.hold(1, 0)
+		w.image("two")
+		w.wait(10 * time.Second)
+		w.equal("reservations during the drain", len(w.pool().Status.Reserved), 1)
+		w.cause(troubles{uncached: "p-1"})
+		w.wait(10 * time.Second)
+		w.equal("reservations without the member", len(w.pool().Status.Reserved), 1)
+	})
+}
+
 func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
 	testenv.Simulation(t)
 	spec := fixed(2, 2)
