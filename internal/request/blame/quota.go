@@ -49,6 +49,15 @@ func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
 	return true
 }
 
+// takesAtItsWord reports whether a refusal and its Retry-After need no comparison. Under a fixed pace, [Judge] reports it.
+func (v *Visit) takesAtItsWord(r *refusal, a Answer) bool {
+	if a.Pacing.Fixed || !v.isStated(r) {
+		return false
+	}
+	v.site.asked = max(v.site.asked, r.RetryAfter)
+	return true
+}
+
 // isStated reports whether a 429 names a spent quota that is likely to be that of its address. It may still be that of the caller or of
 // a path, so a long wait needs a comparison.
 func (v *Visit) isStated(r *refusal) bool {

@@ -284,11 +284,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		return v.notePassed(h, l, a, now)
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
-	stated := !excused && !a.Pacing.Fixed && v.isStated(r)
-	if stated {
-		s.asked = max(s.asked, r.RetryAfter)
-	}
-	if stated || s.believes(r, a.Pacing.Scout, excused) {
+	if !excused && v.takesAtItsWord(r, a) || s.believes(r, a.Pacing.Scout, excused) {
 		r.claimed = a.Number[ofSite] <= s.confirmed && s.claimFrom > 0 && !s.helped
 		verdict.Confirmed = s.confirm([]*refusal{r})
 	} else {
