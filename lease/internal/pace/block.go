@@ -7,8 +7,8 @@ const (
 	firstRest = 2 * time.Second
 	// A block below minBlock may be only the wait for the next token of a bucket.
 	minBlock = 5 * time.Second
-	// A first outage within the opening of a crawl is taken for a limit. Limiters often count over 10 seconds.
-	opening = 12 * time.Second
+	// Limiters often count over 10 seconds. They then refuse within shortWindow, and for no longer than that.
+	shortWindow = 12 * time.Second
 	// After outageAfter refusals without a page between them, one request looks for the end after each quarter of the outage's age.
 	outageAfter, outageShare, maxOutageSpacing = 3, 4, 30 * time.Second
 )
@@ -35,6 +35,11 @@ func (o outage) length() time.Duration { return o.last.Sub(o.began) }
 
 // lasts reports whether the target has refused for longer than a limit on the rate explains.
 func (o outage) lasts() bool { return o.refusals >= outageAfter && o.length() >= firstRest/2 }
+
+// isOpening reports whether a first outage, after a time of pages, is more likely a limit that the start of the crawl has met.
+func (o outage) isOpening(open time.Duration) bool {
+	return open < minBlock || max(open, o.length()) < shortWindow
+}
 
 // spacing returns the time between two requests of all addresses together.
 func (o outage) spacing() time.Duration {
@@ -119,7 +124,7 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 		return s.fresh.slowed(max(l.learner.start, scale(l.at, alike)), l.at, o.length()), true
 	case l.final:
 		return learner{}, false
-	case before == 0 && open < opening && pages > 0:
+	case before == 0 && pages > 0 && o.isOpening(open):
 		return s.fresh.slowed(whole, l.at, o.length()), true
 	}
 	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0

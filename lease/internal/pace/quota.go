@@ -33,8 +33,8 @@ func (s *site) noteQuota(a *address, v Visit, q Stated) {
 	}
 }
 
-// A short quota has a window of at most maxShortWindow, and holds for shortMemory after its last refusal.
-const maxShortWindow, shortMemory = 10 * time.Second, 10 * time.Minute
+// shortMemory is how long a short quota holds after its last refusal.
+const shortMemory = 10 * time.Minute
 
 // shortQuota is a second limit with a shorter window, which only refusals state.
 type shortQuota struct {
@@ -45,7 +45,7 @@ type shortQuota struct {
 
 // noteShort takes the Retry-After of a refusal for the window of its quota. A long one may be a penalty instead.
 func (s *site) noteShort(r Refusal, now time.Time) {
-	if r.Limit <= 0 || r.RetryAfter <= 0 || r.RetryAfter > maxShortWindow || s.stated.Limit > 0 && r.Limit >= s.stated.Limit {
+	if r.Limit <= 0 || r.RetryAfter <= 0 || r.RetryAfter > shortWindow || s.stated.Limit > 0 && r.Limit >= s.stated.Limit {
 		return
 	}
 	s.short = shortQuota{r.Limit, scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit)), now.Add(shortMemory)}
