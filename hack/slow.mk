@@ -20,7 +20,7 @@ slow-sweeps:
 slow-controller:
 	$(call WALKTEST,200) -run '^Test(Walk)$$' ./controller
 
-# The model compares all proxies at each step, so a history takes a quarter of a second.
+# The model compares all proxies at each step, so a history takes a second.
 slow-lanes:
 	$(call WALKTEST,3000) -run '^Test(WalkOverLanes)$$' ./lease
 
