@@ -121,7 +121,8 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 		// A quota refuses at any interval below its mean.
 		return s.fresh.slowed(whole, max(l.at, scale(whole, 1/alike)), o.length()), true
 	case before > 0 && open < pauseFactor*o.length():
-		return s.fresh.slowed(max(l.learner.start, scale(l.at, alike)), l.at, o.length()), true
+		// The gaps of the refused address may include its wait during the last outage, which the edge leaves out.
+		return s.fresh.slowed(max(l.learner.start, scale(l.learner.edge, alike)), l.learner.edge, o.length()), true
 	case l.final:
 		return learner{}, false
 	case before == 0 && pages > 0 && o.isOpening(open):

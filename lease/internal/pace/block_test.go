@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -26,5 +27,33 @@ func TestAStarvedAddressTeachesNoQuota(t *testing.T) {
 	})
 	if c.pages[0] < 100 {
 		t.Errorf("the first address gets %d pages of 150", c.pages[0])
+	}
+}
+
+// An address that has a page of its quota left divides the block of all into two outages. Its wait in the first is no pace.
+func TestALatePageBetweenTwoOutagesTeachesNoSlowPace(t *testing.T) {
+	table, began := new(Table), time.Unix(0, 0)
+	visit := func(address int, second float64) Visit {
+		now := began.Add(scale(time.Second, second))
+		return Visit{Pair: Pair{Target: "shop", Proxy: fmt.Sprint(address)}, Sent: now, Now: now, Proxies: 6}
+	}
+	refuse := func(address int, second float64) {
+		table.Refused(visit(address, second), Refusal{MaxRest: time.Hour, Confirmed: true})
+	}
+	for round, start := range []float64{0, 35} {
+		for i := range 60 - round {
+			table.Served(visit(i%6, start+float64(i)/6), 0, Stated{})
+		}
+		for address := range 6 - round {
+			refuse(address, start+10+float64(address)/2)
+		}
+	}
+	table.Served(visit(5, 49), 0, Stated{})
+	for i, address := range []int{5, 0, 1, 2, 3} {
+		refuse(address, 52+3*float64(i))
+	}
+	table.Served(visit(4, 67), 0, Stated{})
+	if got := table.Limits(visit(0, 68)).Interval; got < time.Second || got > 3*time.Second {
+		t.Errorf("the interval is %v, after 10 pages of each address in 30 seconds", got)
 	}
 }
