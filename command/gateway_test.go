@@ -21,6 +21,7 @@ import (
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -33,22 +34,19 @@ type vendor struct {
 
 // startVendor returns a proxy that calls midway in the middle of each tunnel's page.
 func startVendor(t *testing.T, midway func()) vendor {
-	ctx, cancel := context.WithCancel(t.Context())
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	p := mocknet.Loopback(t).StartProxy(mocknet.ProxyConfig{Intercept: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method != http.MethodConnect {
 			w.WriteHeader(http.StatusNoContent)
-			return
+			return true
 		}
 		c, _, _ := http.NewResponseController(w).Hijack()
 		defer c.Close()
-		defer context.AfterFunc(ctx, func() { c.Close() })()
-		io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\nbegin ")
-		if midway(); ctx.Err() == nil {
-			io.WriteString(c, "end")
-		}
-	}))
-	t.Cleanup(s.Close)
-	return vendor{s.Listener.Addr().String(), func() { s.Listener.Close(); cancel() }}
+		io.WriteString(c, mocknet.Confirmation+"begin ") // in one piece, so that no kill falls between them
+		midway()
+		io.WriteString(c, "end")
+		return true
+	}})
+	return vendor{p.Address(), p.Kill}
 }
 
 // listFlags returns the flags of run for a list of vendors.

@@ -23,6 +23,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/nocloud"
@@ -231,14 +232,10 @@ func holdTunnels(t *testing.T, proxy, target string, n int) {
 // nothing else, whatever address the request names. The server answers 200.
 func confined(t *testing.T) []string {
 	t.Helper()
-	outlet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.WriteHeader(http.StatusOK)
-		if r.Method == http.MethodConnect {
-			panic(http.ErrAbortHandler) // ends the tunnel
-		}
-	}))
-	t.Cleanup(outlet.Close)
-	port := outlet.Listener.Addr().(*net.TCPAddr).Port
+	network := mocknet.Loopback(t)
+	outlet := network.Listen(mocknet.AnyPort)
+	network.Serve(outlet, mocknet.Raw("HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
+	port := outlet.Addr().(*net.TCPAddr).Port
 	return []string{fmt.Sprintf("cache_peer 127.0.0.1 parent %d 0 no-query no-digest no-netdb-exchange", port), "never_direct allow all"}
 }
 

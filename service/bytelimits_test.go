@@ -23,6 +23,7 @@ import (
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -108,20 +109,14 @@ func TestByteLimitWithoutStorageGetsAWarning(t *testing.T) {
 
 // streamingProxy answers each request with its name. It sends the page /endless without end, and keeps tunnels open in silence.
 func streamingProxy(t *testing.T, name string) string {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodConnect {
-			conn, _, _ := http.NewResponseController(w).Hijack()
-			defer conn.Close()
-			fmt.Fprint(conn, "HTTP/1.1 200 OK\r\n\r\n")
-			_, _ = io.Copy(io.Discard, conn)
-			return
-		}
+	network := mocknet.Loopback(t)
+	listener := network.Listen(mocknet.AnyPort)
+	network.Serve(listener, network.Front(func(w http.ResponseWriter, r *http.Request) {
 		for _, err := io.WriteString(w, name); err == nil && r.URL.Path == "/endless"; {
 			_, err = w.Write(make([]byte, 32<<10))
 		}
-	}))
-	t.Cleanup(server.Close)
-	return strings.Replace(server.Listener.Addr().String(), ":", ",", 1) + "," + name + "\n"
+	}, nil))
+	return strings.Replace(listener.Addr().String(), ":", ",", 1) + "," + name + "\n"
 }
 
 func serveGateway(t *testing.T, store lease.Store) (address string) {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/diagnosis"
-	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -38,14 +38,6 @@ type diagnosed struct {
 type countingStore struct {
 	*lease.Memory
 	*traffic.Ledger
-}
-
-// serve returns a transport to a handler that plays all proxies and the site.
-func serve(t *testing.T, h http.HandlerFunc) *http.Transport {
-	pipes, server := double.NewPipes(0), &http.Server{Handler: h}
-	go server.Serve(pipes)
-	t.Cleanup(func() { server.Close() })
-	return &http.Transport{DialContext: pipes.Dial}
 }
 
 func send(rt http.RoundTripper, r *http.Request) (*http.Response, string, error) {
@@ -71,7 +63,8 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 		e := lease.Endpoint{Namespace: "default", Name: fmt.Sprint("p", i), Scheme: "http", Host: "192.0.2.1", Port: 3128, User: secret.New(fmt.Sprint(i))}
 		store.Set(lease.Candidate{Key: e.FullName(), Endpoint: e, MaxLeases: 10, Healthy: true})
 	}
-	config := leasehttp.Config{Store: countingStore{store, ledger}, Wait: time.Minute, Base: serve(t, c.site)}
+	base := &http.Transport{DialContext: mocknet.InMemory(t).Everywhere(c.site)} // the handler plays all proxies and the site
+	config := leasehttp.Config{Store: countingStore{store, ledger}, Wait: time.Minute, Base: base}
 	if c.sessions {
 		config.Session = func(r *http.Request) string { return r.Header.Get("Worker") }
 	}

@@ -20,37 +20,48 @@ const (
 )
 
 func (p *Proxy) serveSOCKS(ctx context.Context, conn net.Conn) {
-	c := socksClient{conn}
-	a, ok := c.login(*p.admit.Load())
+	var site net.Conn
+	connect := func(a Admission, address string) (err error) {
+		site, err = p.dial(ctx, a, address)
+		return err
+	}
+	if AcceptSOCKS(conn, *p.admit.Load(), connect) {
+		defer context.AfterFunc(ctx, func() { _ = site.Close() })()
+		Splice(conn, site)
+	}
+}
+
+// AcceptSOCKS answers the handshake of a SOCKS5 client, and reports whether connect has opened its tunnel. admit may be nil.
+// A simulation that answers within the tunnel itself thus saves the connection from the proxy to the site.
+func AcceptSOCKS(client io.ReadWriter, admit AdmitFunc, connect func(a Admission, address string) error) bool {
+	c := socksClient{client}
+	a, ok := c.login(admit)
 	if !ok {
-		return
+		return false
 	}
 	address, named := c.destination()
 	if a.Answer != nil {
 		c.refuse(a.Answer, socksReply(socksUnreachable))
-		return
+		return false
 	}
-	site, err := p.dial(ctx, a, address)
+	err := connect(a, address)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		c.send(socksReply(socksRefused)...)
-		return
 	case err != nil:
 		c.send(socksReply(socksUnreachable)...)
-		return
 	case named: // the proxy's own address may be a name too, which clients easily forget
 		c.send(5, socksConnected, 0, socksName, 1, 'x', 0, 0)
 	default:
 		c.send(socksReply(socksConnected)...)
 	}
-	defer context.AfterFunc(ctx, func() { _ = site.Close() })()
-	Splice(conn, site)
+	return err == nil
 }
 
 func socksReply(code byte) []byte { return []byte{5, code, 0, socksIPv4, 0, 0, 0, 0, 0, 0} }
 
 // socksClient reads zeros after an error, which make a destination that cannot be dialled.
-type socksClient struct{ net.Conn }
+type socksClient struct{ io.ReadWriter }
 
 func (c socksClient) take(n byte) []byte {
 	b := make([]byte, n)

@@ -1,12 +1,12 @@
 package traffic
 
 import (
+	"context"
 	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
@@ -139,22 +140,13 @@ func testSpentZone(u *user) {
 
 // signingVendor returns the address of a proxy that answers all HTTPS itself, and a file with its CA. That covers example.com.
 func signingVendor(u *user, answer http.HandlerFunc) (address, ca string) {
-	inside := httptest.NewTLSServer(answer)
-	u.Cleanup(inside.Close)
-	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		client, _, _ := http.NewResponseController(w).Hijack()
-		defer client.Close()
-		server, err := new(net.Dialer).DialContext(u.Context(), "tcp", inside.Listener.Addr().String())
-		if err != nil {
-			return
-		}
-		fmt.Fprint(client, "HTTP/1.1 200 OK\r\n\r\n")
-		go func() { _, _ = io.Copy(server, client); server.Close() }()
-		_, _ = io.Copy(client, server)
-	}))
-	u.Cleanup(vendor.Close)
+	network := mocknet.Loopback(u.T)
+	inside := network.StartSite(mocknet.SiteConfig{Secure: true}, answer)
+	vendor := network.StartProxy(mocknet.ProxyConfig{Dial: func(ctx context.Context, kind, _ string) (net.Conn, error) {
+		return network.Dial(ctx, kind, inside.Listener.Addr().String())
+	}})
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: inside.Certificate().Raw})
-	return vendor.Listener.Addr().String(), u.world.Write("vendor.pem", string(certificate))
+	return vendor.Address(), u.world.Write("vendor.pem", string(certificate))
 }
 
 func testVendorThatSignsHTTPS(u *user) {

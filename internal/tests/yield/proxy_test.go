@@ -3,6 +3,7 @@ package yield
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 // The proxies speak SOCKS5, so that a request for an http URL goes through a tunnel, like one for https, without the cost of TLS.
@@ -45,27 +48,17 @@ type proxyConn struct {
 }
 
 func (p *proxyConn) open(ctx context.Context) bool {
-	// A greeting ends with a counted list, and a request with a counted name and a port.
-	if !p.skipCounted(2, 0) || !p.write([]byte{5, 0}) || !p.skipCounted(5, 2) {
-		return false
-	}
-	switch p.connect(ctx, p.from) {
-	case nil:
-		return p.write([]byte{5, 0, 0, 1, 0, 0, 0, 0, 0, 0})
-	case errRefused:
-		p.write([]byte{5, 5, 0, 1, 0, 0, 0, 0, 0, 0})
-	}
-	return false
-}
-
-// skipCounted skips a head, as many bytes as its last one says, and a tail.
-func (p *proxyConn) skipCounted(head, tail int) bool {
-	b := make([]byte, head)
-	if _, err := io.ReadFull(p.in, b); err != nil {
-		return false
-	}
-	_, err := p.in.Discard(int(b[head-1]) + tail)
-	return err == nil
+	client := struct {
+		io.Reader
+		io.Writer
+	}{p.in, p.conn}
+	return mocknet.AcceptSOCKS(client, nil, func(mocknet.Admission, string) error {
+		err := p.connect(ctx, p.from)
+		if err != nil && !errors.Is(err, errRefused) {
+			p.conn.Close() // without a reply
+		}
+		return err
+	})
 }
 
 func (p *proxyConn) write(b []byte) bool {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -24,7 +25,7 @@ const (
 
 var (
 	errReset   = errors.New("connection reset")
-	errRefused = errors.New("the site refuses connections")
+	errRefused = syscall.ECONNREFUSED
 )
 
 // chance returns a number from 0 to 1 that depends only on its arguments, and so is the same in both modes.
