@@ -10,7 +10,7 @@ import (
 // newLists collects the series of the ProxySources. The label is namespace/name.
 func newLists(statuses func() map[proxy.Key]listsource.Status) prometheus.Collector {
 	entries := desc("source_entries", "Entries of a source, by state: ready, unready or leaving.", "source", "state")
-	failing := desc("source_failing", "Whether the latest list of a source could not be read or was refused (1) or not (0).", "source")
+	failing := desc("source_failing", "Whether the latest list of a source could not be read or was rejected (1) or not (0).", "source")
 	return readings{[]*prometheus.Desc{entries, failing}, func(ch chan<- prometheus.Metric) {
 		for k, s := range statuses() {
 			name, fails := k.String(), 0.0
