@@ -75,7 +75,7 @@ func (p *plan) dropReservations() {
 	p.status.Reserved = slices.DeleteFunc(p.status.Reserved, func(r Reservation) bool {
 		is, exists := replaced[r.UID]
 		if !exists {
-			return p.unseen == 0
+			return !p.unseen[r.UID]
 		}
 		return !is && p.now.Sub(r.Since.Std()) >= reservationGrace
 	})

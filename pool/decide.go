@@ -41,7 +41,7 @@ func decide(f *facts) decision {
 	p.classify()
 	switch {
 	case f.pool.Deleting:
-		p.status.Desired, p.remove = 0, len(f.members)+f.unseen == 0
+		p.status.Desired, p.remove = 0, len(f.members)+len(f.unseen) == 0
 		p.deleteDrained()
 		p.shrink()
 	case f.invalid == nil && !f.spec.Paused:
@@ -143,12 +143,12 @@ func (p *plan) wanted() int {
 	if p.onTrial() {
 		n = min(n, 1-count(p.active(), (*member).current))
 	}
-	return n - p.unseen
+	return n - len(p.unseen)
 }
 
 // grow adds the wanted members, as far as the limits allow.
 func (p *plan) grow() {
-	room := int(p.spec.MaxInstances) - len(p.members) - p.unseen
+	room := int(p.spec.MaxInstances) - len(p.members) - len(p.unseen)
 	for range p.wanted() {
 		switch z := p.zones.choose(); {
 		case len(p.create) >= p.budget:
@@ -175,7 +175,7 @@ func (p *plan) makeRoom() {
 	p.limit = notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
 	slices.SortFunc(p.due, leavesBefore)
 	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan })
-	if i < 0 || len(p.leaving)+p.unseen > 0 {
+	if i < 0 || len(p.leaving)+len(p.unseen) > 0 {
 		return
 	}
 	if last := p.due[i].ready() && count(p.active(), (*member).ready) == 1; !last || len(p.members) == 1 {

@@ -24,7 +24,7 @@ type facts struct {
 
 	// confirm adds these.
 	taken  map[string]bool // the names that new members cannot have
-	unseen int             // records that have the name of a member, and that the cache lacks
+	unseen map[string]bool // by UID: records that have the name or the reservation of a member, and that the cache lacks
 }
 
 // sampleLoad adds up the working leases of a pool. It runs before the waiting requests are read, or one that is granted in between
@@ -67,6 +67,7 @@ func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
 	if err != nil {
 		return err
 	}
+	c.survey(ctx, f, live) // first, or a record that reaches the cache meanwhile would be neither a member nor unseen
 	if err := c.recount(ctx, f.pool, s); err != nil {
 		return err
 	}
@@ -76,26 +77,29 @@ func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
 	if slices.ContainsFunc(f.members, func(m member) bool { return live[m.UID].Key != m.Key || live[m.UID].Deleting != m.Deleting }) {
 		return proxy.ErrConflict
 	}
-	f.taken = map[string]bool{}
 	for _, m := range f.members {
 		f.taken[m.Name] = true
-	}
-	isMemberName := memberNames(f.pool.Name, f.spec.zones())
-	for _, held := range live {
-		if held.Namespace == f.pool.Namespace && !f.taken[held.Name] && isMemberName(held.Name) {
-			f.taken[held.Name] = true
-			f.unseen += c.countUnseen(ctx, held.Key)
-		}
+		delete(f.unseen, m.UID)
 	}
 	return nil
 }
 
-// countUnseen returns 1 if the cache lacks a record, and otherwise 0.
-func (c *Controller) countUnseen(ctx context.Context, k proxy.Key) int {
-	if _, err := proxy.Peek(ctx, c.cfg.Members, k); err != nil {
-		return 1
+// survey finds the stored records that may be members, and those of them that the cache lacks.
+func (c *Controller) survey(ctx context.Context, f *facts, live map[string]proxy.Held) {
+	f.taken, f.unseen = map[string]bool{}, map[string]bool{}
+	isMemberName, reserved := memberNames(f.pool.Name, f.spec.zones()), map[string]bool{}
+	for _, r := range f.pool.Status.Reserved {
+		reserved[r.UID] = true
 	}
-	return 0
+	for uid, held := range live {
+		if held.Namespace != f.pool.Namespace || !isMemberName(held.Name) && !reserved[uid] {
+			continue
+		}
+		f.taken[held.Name] = true
+		if _, err := proxy.Peek(ctx, c.cfg.Members, held.Key); err != nil {
+			f.unseen[uid] = true
+		}
+	}
 }
 
 // recount finds the members. The annotation counts only during a deletion, because any document may have it.

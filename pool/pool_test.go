@@ -608,6 +608,20 @@ func TestReservationOutlastsACacheThatLacksItsMember(t *testing.T) {
 	})
 }
 
+func TestReservationOutlastsACacheThatLacksAMemberOfAFormerZone(t *testing.T) {
+	spec := zoned(1, "a")
+	spec.MaxInstances = 1
+	run(t, spec, func(w *world) {
+		w.hold(1, 0)
+		w.edit(func(s *pool.Spec) { s.Zones = []string{"b"} })
+		w.wait(10 * time.Second)
+		w.equal("reservations during the drain", len(w.pool().Status.Reserved), 1)
+		w.cause(troubles{uncached: "p-a-1"})
+		w.wait(10 * time.Second)
+		w.equal("reservations without the member", len(w.pool().Status.Reserved), 1)
+	})
+}
+
 func TestFullPoolSetsACreateAsideWhileItDrains(t *testing.T) {
 	testenv.Simulation(t)
 	spec := fixed(2, 2)
