@@ -48,7 +48,11 @@ func (s *site) noteShort(r Refusal, now time.Time) {
 	if r.Limit <= 0 || r.RetryAfter <= 0 || r.RetryAfter > shortWindow || s.stated.Limit > 0 && r.Limit >= s.stated.Limit {
 		return
 	}
-	s.short = shortQuota{r.Limit, scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit)), now.Add(shortMemory)}
+	interval := scale(r.RetryAfter, meanJitter*minSlowdown/float64(r.Limit))
+	if r.Limit == s.short.limit && now.Before(s.short.until) { // a Retry-After is only the rest of the window
+		interval = max(interval, s.short.interval)
+	}
+	s.short = shortQuota{r.Limit, interval, now.Add(shortMemory)}
 }
 
 // within returns the interval for an address whose pages state a larger quota. It leaves the time to spend all of that.

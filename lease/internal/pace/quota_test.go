@@ -31,3 +31,20 @@ func TestSecondQuotaSpacesRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestALateRefusalDoesNotShortenTheSecondQuota(t *testing.T) {
+	var table Table
+	now, quota := time.Unix(0, 0), Stated{Limit: 1000, Remaining: 999, Reset: time.Hour}
+	visit := func(proxy string) Visit {
+		return Visit{Pair: Pair{Target: "shop", Proxy: proxy}, Sent: now, Now: now, Proxies: 2}
+	}
+	for _, retryAfter := range []time.Duration{8 * time.Second, time.Second} {
+		table.Served(visit("a"), 0, quota)
+		table.Refused(visit("a"), Refusal{RetryAfter: retryAfter, MaxRest: time.Hour, Confirmed: true, Limit: 10})
+		now = now.Add(20 * time.Second)
+	}
+	table.Served(visit("b"), 0, quota)
+	if got := table.Limits(visit("b")).Steady; got < 800*time.Millisecond {
+		t.Errorf("requests are %v apart, with 10 in at least 8 seconds", got)
+	}
+}
