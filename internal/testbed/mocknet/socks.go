@@ -40,6 +40,9 @@ func AcceptSOCKS(client io.ReadWriter, admit AdmitFunc, connect func(a Admission
 		return false
 	}
 	address, named := c.destination()
+	if address == ":0" { // the client has left
+		return false
+	}
 	if a.Answer != nil {
 		c.refuse(a.Answer, socksReply(socksUnreachable))
 		return false
