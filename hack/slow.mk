@@ -5,7 +5,7 @@ KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
 # The argument is the default of WALK. The race detector would keep memory for each history. Heaps are small, so GOGC saves time.
 WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
-SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-files slow-crashes slow-kills slow-gcp \
+SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
 	slow-release slow-operator slow-newest slow-crawlee
 .PHONY: $(SLOW)
@@ -37,6 +37,9 @@ slow-leases:
 # It compares times, so the machine should be idle.
 slow-hosts:
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(BroadCrawl|StalledDownloads)$$' ./internal/tests/traffic -hosts $(or $(HOSTS),20000)
+
+slow-sessions:
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(NewSessionForEachPage)$$' ./internal/tests/traffic -sessions $(or $(SESSIONS),1000000)
 
 # npm installs more than 100 packages for it.
 slow-crawlee:

@@ -2,10 +2,13 @@ package traffic
 
 import (
 	"bufio"
+	"encoding/base64"
+	"flag"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -90,5 +93,49 @@ func TestIdleTunnels(t *testing.T) {
 	t.Logf("%d KiB for each", memory/tunnels>>10)
 	if memory > tunnels*each+slack || (opened+tunnels/20)/(tunnels/10) != 20 { // probes have some, too
 		t.Errorf("%d tunnels take %d MiB and %d files", tunnels, memory>>20, opened)
+	}
+}
+
+var sessionNames = flag.Int("sessions", 0, "`N` pages are fetched, each under a session name of its own")
+
+// The manual states that any number of session names stays within the shipped memory limit, and bounds the lease file.
+func TestNewSessionForEachPage(t *testing.T) {
+	if *sessionNames == 0 {
+		t.Skip("the bounds show only after many minutes: make slow-sessions")
+	}
+	const mostFile = 128 << 20
+	dir := t.TempDir()
+	w := startWeb(t, world.Build(t), func(http.ResponseWriter, *http.Request) {},
+		"--state", dir+"/state.db", "--leases", dir+"/leases.db", "--proxies-max-leases", "10000")
+	client := &http.Client{Timeout: poll.Patience, Transport: &http.Transport{
+		Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: w.Gateway}), MaxIdleConnsPerHost: 32,
+	}}
+	defer client.CloseIdleConnections()
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range 32 {
+		workers.Go(func() {
+			for n := next.Add(1); n <= int64(*sessionNames) && !t.Failed(); n = next.Add(1) {
+				r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://shop.test/", nil)
+				r.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "session=%036d:x", n)))
+				resp, err := client.Do(r)
+				if err != nil {
+					t.Errorf("name %d: %v", n, err)
+					return
+				}
+				if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+					t.Errorf("name %d: %s", n, resp.Status)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	file, err := os.Stat(dir + "/leases.db")
+	testenv.Check(t, err)
+	memory := w.peakMemory()
+	t.Logf("%d names: %.0f s of CPU, %d MiB of memory, and a lease file of %d MiB",
+		*sessionNames, w.Metric("process_cpu_seconds_total"), memory>>20, file.Size()>>20)
+	if memory > shippedMemory || file.Size() > mostFile {
+		t.Error("that is more than the manual states")
 	}
 }
