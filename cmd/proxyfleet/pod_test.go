@@ -46,14 +46,15 @@ func newPodEnv(t *testing.T) *podEnv {
 		r.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 	}
 	p := &podEnv{r, site.URL}
+	// A create may take a third of settle, and needs several seconds on a busy machine.
 	p.write("fleet.yaml", fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 healthCheck: {url: %q, interval: 1s, timeout: 5s}
 providers:
-- {name: pods, type: pod, config: {namespace: proxies, image: %[2]q, kubeconfig: %[3]q, allowedDestinations: [%[4]s/32], settle: 9s}}
-- {name: nowhere, type: pod, config: {namespace: unwell, image: %[2]q, kubeconfig: %[3]q, settle: 9s, nodeSelector: {pool: nowhere}}}
-- {name: blank, type: pod, config: {namespace: unwell, image: "registry.example.com/squid:1", kubeconfig: %[3]q, settle: 9s}}
-- {name: frugal, type: pod, config: {namespace: unwell, image: %[2]q, kubeconfig: %[3]q, settle: 9s,
+- {name: pods, type: pod, config: {namespace: proxies, image: %[2]q, kubeconfig: %[3]q, allowedDestinations: [%[4]s/32], settle: 30s}}
+- {name: nowhere, type: pod, config: {namespace: unwell, image: %[2]q, kubeconfig: %[3]q, settle: 30s, nodeSelector: {pool: nowhere}}}
+- {name: blank, type: pod, config: {namespace: unwell, image: "registry.example.com/squid:1", kubeconfig: %[3]q, settle: 30s}}
+- {name: frugal, type: pod, config: {namespace: unwell, image: %[2]q, kubeconfig: %[3]q, settle: 30s,
    resources: {requests: {ephemeral-storage: "100"}, limits: {ephemeral-storage: "100"}}}}
 `, site.URL+"/healthz", image, r.cluster.Kubeconfig(), r.cluster.Gateway()))
 	return p

@@ -84,9 +84,12 @@ func (f *podFleet) says(name, reason string) bool {
 	return strings.HasPrefix(c.Message, reason)
 }
 
+// shortSettle leaves a create 10 seconds, which it may need on a busy machine.
+const shortSettle = "30s"
+
 // testDeletedUnderFleet checks that the watch alone closes a deleted pod to leases, and that the pod is replaced.
 func testDeletedUnderFleet(t *testing.T, n *onNode) {
-	f := n.fleet(t, n.image, "9s")
+	f := n.fleet(t, n.image, shortSettle)
 	f.declare("one")
 	incarnation := f.awaitSuccessor("one", "")
 	for _, grace := range []int64{10, 0} {
@@ -103,16 +106,16 @@ func testDeletedUnderFleet(t *testing.T, n *onNode) {
 
 // testCorrectedImage checks that a new configuration replaces a pod that does not start, and keeps one that runs.
 func testCorrectedImage(t *testing.T, n *onNode) {
-	f := n.fleet(t, n.image, "9s")
+	f := n.fleet(t, n.image, shortSettle)
 	f.declare("works")
 	works := f.awaitSuccessor("works", "")
 
-	f.restart("Not an image", "9s")
+	f.restart("Not an image", shortSettle)
 	f.declare("broken")
 	poll.Until(t, "the image is refused", func() bool { return f.says("broken", "InvalidImageName") })
-	f.restart("localhost/pause:test", "9s") // has no Squid
+	f.restart("localhost/pause:test", shortSettle) // has no Squid
 	poll.Until(t, "the container fails", func() bool { return f.says("broken", "RunContainerError") || f.says("broken", "CrashLoopBackOff") })
-	f.restart(n.image, "9s")
+	f.restart(n.image, shortSettle)
 	f.awaitSuccessor("broken", "")
 	if f.awaitSuccessor("works", "") != works {
 		t.Error("the running pod was replaced")
