@@ -34,7 +34,12 @@ except() { grep -vxF "$(go list "$@")"; }
 half=${1-}
 case $half in
 test) packages=$(go list "${longest[@]}" ./... | except "${backends[@]}" "${sequential[@]}") ;;
-test-backends) packages=$(go list "${backends[@]}") ;;
+test-backends)
+	packages=$(go list "${backends[@]}")
+	# Libvirt puts all emulated guests into one control group, which may weigh no more than one of the tests' many threads. A boot would
+	# then take a quarter of an hour.
+	renice 15 $$ >/dev/null || true # it fails where the priority is lower already
+	;;
 *)
 	echo "usage: $0 test|test-backends [FLAG…]" >&2
 	exit 2
