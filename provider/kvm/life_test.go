@@ -18,7 +18,8 @@ func TestDiskFull(t *testing.T) {
 	p := bed.Open(t, "fleet-full", bed.Config(t, libvirttest.ServeImage(t, bed.Image)))
 	libvirttest.Run(t, p)
 	r := libvirttest.Request("fleet-full", "uid-full")
-	r.CloudInit = secret.New("#cloud-config\nruncmd:\n- dd if=/dev/zero of=/dev/vda bs=1M count=100 conv=fsync\n")
+	// The guest fills its disk, which is larger than the free space of the pool. The ballast only shortens that.
+	r.CloudInit = secret.New("#cloud-config\nruncmd:\n- dd if=/dev/zero of=/dev/vda bs=1M conv=fsync\n")
 	r.Placement.DiskSizeGb = 1
 	in := libvirttest.Made(t, p, r)
 	// The guest writes meanwhile, so dd may find the pool full.
