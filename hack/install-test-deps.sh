@@ -44,6 +44,7 @@ need npm npm
 need javac default-jdk-headless
 need git git
 need strace strace
+need ps procps
 need libvirtd libvirt-daemon-system
 need /usr/lib/libvirt/virt-aa-helper libvirt-daemon-system
 need /usr/lib/polkit-1/polkitd polkitd

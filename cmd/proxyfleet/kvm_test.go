@@ -230,6 +230,13 @@ func (v *vms) crawl(s *server, name string) {
 // eventually polls long enough for emulated machines on a loaded host, and for an absence to settle.
 func (v *vms) eventually(missing func() string) {
 	v.t.Helper()
+	defer func() {
+		if v.t.Failed() {
+			for _, host := range v.hosts {
+				v.t.Log(host.Progress(v.t.Context()))
+			}
+		}
+	}()
 	poll.Within(v.t, 8*time.Minute, missing)
 }
 

@@ -220,11 +220,11 @@ func (s *server) cli(args ...string) result {
 // journal collects a JSON log.
 type journal struct{ double.Log }
 
-// brief returns the end of the log, without the many request lines that polling causes.
+// brief returns the end of the log, without the many requests and calls that polling causes.
 func (j *journal) brief() string {
 	var lines []string
 	for line := range strings.Lines(j.String()) {
-		if !strings.Contains(line, `"msg":"request"`) {
+		if !strings.Contains(line, `"msg":"request"`) && !strings.Contains(line, `"msg":"libvirt was called"`) {
 			lines = append(lines, line)
 		}
 	}

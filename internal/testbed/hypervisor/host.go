@@ -140,6 +140,18 @@ func (h *Host) Exec(ctx context.Context, command ...string) (string, error) {
 	return text, nil
 }
 
+// Progress describes how far the guests have come, for the log of a failed test. It also works after ctx has ended.
+func (h *Host) Progress(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	out, err := h.Exec(ctx, "sh", "-c", `cat /proc/loadavg; ps -o etime,time,comm -C qemu-system-x86_64,dnsmasq
+		virsh --quiet net-dhcp-leases default; virsh domstats | grep -E 'Domain|state.state|[rt]x.pkts|rd.bytes' | xargs`)
+	if err != nil {
+		return err.Error()
+	}
+	return out
+}
+
 // LibvirtSocket is where libvirtd's socket is to be reached from outside of the host.
 func (h *Host) LibvirtSocket() string {
 	return fmt.Sprintf("/proc/%d/root/run/libvirt/libvirt-sock", h.leader)

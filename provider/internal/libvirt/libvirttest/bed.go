@@ -133,8 +133,7 @@ func (b *Bed) Shell(t testing.TB, line string) string {
 func (b *Bed) Clear(t testing.TB) {
 	t.Helper()
 	if t.Failed() {
-		t.Log(b.Shell(t, `cat /proc/loadavg; virsh --quiet net-dhcp-leases default
-			virsh domstats | grep -E 'Domain|state.state|cpu.time|[rt]x.pkts|rd.bytes' || true`))
+		t.Log(b.Progress(t.Context()))
 	}
 	b.Shell(t, `for d in $(virsh list --all --name); do virsh --quiet destroy $d; virsh --quiet undefine --nvram $d; done
 		rm -f /var/lib/libvirt/images/fleet/proxy-*; virsh --quiet pool-refresh fleet`)
