@@ -211,7 +211,7 @@ func (s *site) review() {
 	}
 	claim := s.since(s.claimFrom-1, ofSite)
 	after := limit.Sample{Refusals: len(s.since(s.confirmed, ofSite)), Attempts: s.served - s.confirmed}
-	if after.Refusals > maxRefusals/4 { // the refusals go on
+	if after.Refusals > fewRefusals { // the refusals go on
 		s.claimFrom = 0
 		return
 	}

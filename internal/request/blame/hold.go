@@ -146,6 +146,15 @@ func (s *site) isLong(series []*refusal, l level) bool {
 	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite])) > 1
 }
 
+// keeps returns how many refusals a caller keeps. Those of a hold are confirmed together, and any that it had dropped would pass for
+// chance at the site.
+func (c *caller) keeps() int {
+	if c.hold != nil {
+		return maxRefusals
+	}
+	return fewRefusals
+}
+
 // suspected returns the refusals of a hold.
 func (h *holder) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }
 

@@ -17,8 +17,8 @@ const (
 	levels
 )
 
-// maxRefusals is how many refusals a site keeps. An address and a caller keep a quarter.
-const maxRefusals = 64
+// A site keeps maxRefusals, and an address or a caller fewRefusals.
+const maxRefusals, fewRefusals = 64, 16
 
 // Number is the place of an attempt at each level. Refusals arrive sooner than pages, so only the order of sending shows how close
 // together they are.
@@ -88,10 +88,11 @@ type tally struct {
 	refusals  []*refusal // sorted by number
 }
 
-func (t *tally) add(r *refusal, l level) {
+// add adds a refusal, and drops the oldest one if there are more than most.
+func (t *tally) add(r *refusal, l level, most int) {
 	i := len(t.refusals) - len(t.since(r.number[l], l))
 	t.refusals = slices.Insert(t.refusals, i, r)
-	if n := len(t.refusals); n > maxRefusals || l != ofSite && n > maxRefusals/4 {
+	if len(t.refusals) > most {
 		t.forgotten = max(t.forgotten, t.refusals[0].number[l])
 		t.refusals = slices.Delete(t.refusals, 0, 1)
 	}

@@ -269,9 +269,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		s.noteRepeats(r)
 	}
 	s.paced = a.Pacing.Interval > 0 && s.confirmed > 0
-	s.add(r, ofSite)
-	at.add(r, ofAddress)
-	v.who.add(r, ofCaller)
+	s.add(r, ofSite, maxRefusals)
+	at.add(r, ofAddress, fewRefusals)
+	v.who.add(r, ofCaller, v.who.keeps())
 	v.bar(a, now)
 	v.who.quota.refused(v.who.attempts, now)
 	return r
