@@ -263,7 +263,7 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 		s.asked = max(s.asked, confirmed.RetryAfter)
 		all = append(all, confirmed)
 	}
-	s.settled = s.attempts
+	s.settled, s.stopped = s.attempts, true
 	return all
 }
 

@@ -25,7 +25,10 @@ type site struct {
 	confirmed   int  // the number of the last attempt that was sent at the pace before it
 	claimFrom   int  // the number at which it begins, until it is known whether slowing down has helped
 	helped      bool // it has, at least once
-	paced       bool // the last refusal came at a pace that a confirmed one has caused
+
+	stopped bool // it has refused all requests of a hold
+	paced   bool // the last refusal came at a pace
+	calm    int  // the most attempts without a refusal, since that was last used as evidence
 
 	known            *Known // or nil
 	knownBy          digest // the client that has fetched it
@@ -245,7 +248,9 @@ func (v *Visit) countPage(at *address, n Number) {
 	if n[ofAddress] > at.settled { // it has passed its trial
 		at.reported = false
 	}
-	s.served = max(s.served, n[ofSite])
+	if s.served = max(s.served, n[ofSite]); len(s.refusals) > 0 {
+		s.calm = max(s.calm, s.served-s.refusals[len(s.refusals)-1].number[ofSite])
+	}
 	at.served = max(at.served, n[ofAddress])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
 	if len(s.pages) == maxPages {
@@ -268,7 +273,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if !a.Body {
 		s.noteRepeats(r)
 	}
-	s.paced = a.Pacing.Interval > 0 && s.confirmed > 0
+	s.paced = a.Pacing.Interval > 0
 	s.add(r, ofSite, maxRefusals)
 	at.add(r, ofAddress, fewRefusals)
 	v.who.add(r, ofCaller, v.who.keeps())
