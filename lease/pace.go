@@ -68,6 +68,16 @@ func (p *member) underWay(target string) (n int, session bool) {
 	return n, session
 }
 
+// underWayBefore counts the leases for a target that have awaited an answer since before a time.
+func (p *member) underWayBefore(target string, t time.Time) (n int) {
+	for _, h := range p.open.Items()[:min(p.open.Len(), maxUnderWay)] {
+		if h.target == target && !h.answered && timeline.Later(h.since, h.admitted).Before(t) {
+			n++
+		}
+	}
+	return n
+}
+
 // rateWith returns the rate that both the rule and the learned pace allow, or 0 for any.
 func (r *rule) rateWith(learned pace.Limits) float64 {
 	if learned.Spacing <= 0 {
@@ -176,6 +186,9 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 		return refusal.RetryAfter
 	case !last.opened && (last.rest || last.outcome == RateLimited):
 		refusal.LastRest = last.retryAfter
+	}
+	if p != nil {
+		refusal.Overtaken = p.underWayBefore(r.Target, v.Sent)
 	}
 	rest := m.paces.Refused(v, refusal)
 	if p != nil && refusal.RetryAfter == 0 { // the refused request counts, too

@@ -34,15 +34,16 @@ type address struct {
 	blocks      int       // how many it has had
 	saved       time.Time // when it was last saved, if ever
 
-	sent   time.Time     // of its latest request
-	rested time.Time     // the end of its last rest
-	gap    time.Duration // the interval that its recent requests have had, without jitter
-	cycle  cycle
-	mean   mean
-	burst  int    // the pages of its first cycle, or 0
-	block  *block // nil unless its last answer was a refusal
-	speed  speed
-	doubt  doubt
+	sent    time.Time     // of its latest request
+	rested  time.Time     // the end of its last rest
+	gap     time.Duration // the interval that its recent requests have had, without jitter
+	lastGap time.Duration // that of the latest one
+	cycle   cycle
+	mean    mean
+	burst   int    // the pages of its first cycle, or 0
+	block   *block // nil unless its last answer was a refusal
+	speed   speed
+	doubt   doubt
 }
 
 // cycle is the pages of an address since its last block, or the last outage.
@@ -113,7 +114,16 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	return gap
 }
 
+// firstOf estimates when the first of some requests was sent that have followed the latest known one, given the time of the last.
+func (a *address) firstOf(requests int, last time.Time) time.Time {
+	if a.sent.IsZero() || last.Before(a.sent) {
+		return last
+	}
+	return a.sent.Add(last.Sub(a.sent) / time.Duration(requests))
+}
+
 func (a *address) addGap(interval time.Duration) {
+	a.lastGap = interval
 	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 }
 
@@ -137,7 +147,7 @@ func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
 		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
 	}
 	if asked > 0 { // the target has named the time of the next page
-		start = min(start, a.gap+asked)
+		start = min(start, min(a.gap, a.lastGap)+asked)
 	}
 	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, cost)
 }
