@@ -128,7 +128,7 @@ func (a *address) addGap(interval time.Duration) {
 }
 
 // estimate returns the learner after a refusal whose rest is short. cost is the length of the target's blocks.
-func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
+func (a *address) estimate(r Refusal, cost, configured time.Duration, tolerant bool) learner {
 	interval, pages, asked := a.learner.interval(), float64(max(a.cycle.pages, 1)), r.RetryAfter
 	if interval == 0 {
 		return a.firstEstimate(r, cost, configured)
@@ -144,7 +144,9 @@ func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
 		if pages > 2*m.weight { // the mean has forgotten the last refusal
 			accepted, doubt = scale(m.length, doubt), 1/(pages+1)
 		}
-		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
+		if start = max(start, scale(accepted, 1+doubt)); !tolerant { // a window allows more, but finding out costs a refusal
+			edge = max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
+		}
 	}
 	if asked > 0 { // the target has named the time of the next page
 		start = min(start, min(a.gap, a.lastGap)+asked)
@@ -179,7 +181,7 @@ func (a *address) estimateAfter(blocked time.Duration, lately longCycle) (_ lear
 		doubted = lately.end.After(c.began.Add(-window)) && next.start > pauseFactor*lately.interval
 		// A quota refuses at any interval below its mean. So does a common limit that leaves the address hardly a page.
 		if a.burst > 0 && (!doubted || c.pages < lonePages) {
-			next.edge = max(next.edge, scale(next.start, 1/alike))
+			next.edge, blocked = max(next.edge, scale(next.start, 1/alike)), quotaCost(blocked)
 		}
 	}
 	return a.learner.slowed(next.start, next.edge, blocked).outlasting(cmp.Or(a.burst, c.pages)), doubted

@@ -119,7 +119,7 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 	switch {
 	case before > 0 && float64(max(pages, before)) <= minSlowdown*float64(min(pages, before))+1:
 		// A quota refuses at any interval below its mean.
-		return s.fresh.slowed(whole, max(l.at, scale(whole, 1/alike)), o.length()), true
+		return s.fresh.slowed(whole, max(l.at, scale(whole, 1/alike)), quotaCost(o.length())), true
 	case before > 0 && open < pauseFactor*o.length():
 		// The gaps of the refused address may include its wait during the last outage, which the edge leaves out.
 		return s.fresh.slowed(max(l.learner.start, scale(l.learner.edge, alike)), l.learner.edge, o.length()), true
@@ -130,6 +130,9 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 	}
 	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0
 }
+
+// quotaCost returns what the next refusal of a quota costs. Its block is only the rest of the window, which is short at a slow pace.
+func quotaCost(block time.Duration) time.Duration { return block / patience }
 
 // release ends the rest that an outage has caused. The block of the address teaches nothing beyond the lesson.
 func (s *site) release(a *address, o outage, end time.Time, taught bool) {

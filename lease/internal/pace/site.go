@@ -27,7 +27,7 @@ type site struct {
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
-	tolerant  bool // it has not banned for a few refusals, or names the seconds until its next page
+	tolerant  bool // it has not banned for a few refusals, ends its blocks soon, or names the seconds until its next page
 	common    bool // it has refused an address that has asked less than others, so that it seems to count them together
 	slowdowns int
 	refusedAt time.Duration // the interval of the latest one
@@ -267,7 +267,7 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
-	s.tolerant = s.tolerant || a.strikes >= banStrikes && length < banMemory/2 || b.asked && length == 0
+	s.tolerant = s.tolerant || (a.strikes >= banStrikes || length > 0) && length < banMemory/2 || b.asked && length == 0
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
@@ -321,7 +321,7 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return
 	}
-	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // an unconfirmed refusal may be chance
+	if a.block.next = a.estimate(r, s.usualBlock, v.Configured, s.tolerant); r.Confirmed { // an unconfirmed refusal may be chance
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.common = s.common || s.hasAskedLess(a, v)
 	}
