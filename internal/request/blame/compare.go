@@ -55,10 +55,10 @@ func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
 }
 
-// risen returns the latest refusals of a site with a limit, if chance would not have left it calm for as long as it was. Refusals
+// risen returns the latest refusals of a site with a pace, if chance would not have left it calm for as long as it was. Refusals
 // that rise with the pace form no cluster, because each is compared with those just before it.
 func (s *site) risen() []*refusal {
-	if !s.hasLimit() || s.calm < maxPages {
+	if !s.paced || s.calm < maxPages {
 		return nil
 	}
 	open := s.since(s.settled, ofSite)
@@ -176,22 +176,32 @@ func (s *site) singlesOut(cluster []*refusal, least int, key func(scope) digest)
 	}
 	since := max(cluster[0].number[ofSite], s.pages[0].number)
 	return slices.ContainsFunc(cluster, func(suspect *refusal) bool {
-		others, served, refused := 0, 0, 0
+		var pages, refusals split
 		for _, p := range s.pages {
-			if key(p.scope) != key(suspect.scope) {
-				others++
-				if p.number >= since {
-					served++
-				}
-			}
+			pages.add(key(p.scope) == key(suspect.scope), p.number >= since)
 		}
 		for _, r := range cluster {
-			if key(r.scope) != key(suspect.scope) && r.number[ofSite] >= since && !r.repeated {
-				refused++
+			if own := key(r.scope) == key(suspect.scope); own || !r.repeated {
+				refusals.add(own, r.number[ofSite] >= since)
 			}
 		}
-		return others >= least && served > othersPerRefusal*refused
+		// A cluster may be far older than the latest pages, among which any key would have the only refusal.
+		oftener := refusals.own*pages.others > othersPerRefusal*refusals.others*pages.own
+		return oftener && pages.others >= least && pages.recent > othersPerRefusal*refusals.recent
 	})
+}
+
+// split counts attempts with one key and with the others, and the recent ones among the others.
+type split struct{ own, others, recent int }
+
+func (s *split) add(own, recent bool) {
+	if own {
+		s.own++
+		return
+	}
+	if s.others++; recent {
+		s.recent++
+	}
 }
 
 // confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it.

@@ -27,7 +27,7 @@ type site struct {
 	helped      bool // it has, at least once
 
 	stopped bool // it has refused all requests of a hold
-	paced   bool // the last refusal came at a pace
+	paced   bool // the last refusal came at a pace that a confirmed one has caused
 	calm    int  // the most attempts without a refusal, since that was last used as evidence
 
 	known            *Known // or nil
@@ -273,7 +273,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if !a.Body {
 		s.noteRepeats(r)
 	}
-	s.paced = a.Pacing.Interval > 0
+	s.paced = a.Pacing.Interval > 0 && (s.confirmed > 0 || s.stopped)
 	s.add(r, ofSite, maxRefusals)
 	at.add(r, ofAddress, fewRefusals)
 	v.who.add(r, ofCaller, v.who.keeps())
