@@ -34,10 +34,6 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if s.isOverrun() && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals)
 	}
-	if risen := s.risen(); len(risen) > 0 && !s.isOfPart(risen) {
-		s.calm = 0
-		return s.confirmAll(risen)
-	}
 	own := s.ownCluster(r.address, c)
 	if len(own) == 0 || s.isOfSection(own) {
 		return nil
@@ -53,22 +49,6 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 // limit on requests at once are too even to form a cluster.
 func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
-}
-
-// risen returns the latest refusals of a site with a pace, if chance would not have left it calm for as long as it was. Refusals
-// that rise with the pace form no cluster, because each is compared with those just before it.
-func (s *site) risen() []*refusal {
-	if !s.paced || s.calm < maxPages {
-		return nil
-	}
-	open := s.since(s.settled, ofSite)
-	counts := func(r *refusal) bool { return s.isCleared(r) && r.isChance() }
-	for i := max(len(open)-fewRefusals, 0); i < len(open); i++ {
-		if limit.Slight.Excess(sampleOf(open[i:], ofSite, counts), limit.Sample{Attempts: s.calm}) > 1 {
-			return open[i:]
-		}
-	}
-	return nil
 }
 
 // hasLimit reports whether the site is asked at a pace that has lowered its refusals, or has followed an outage.

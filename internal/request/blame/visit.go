@@ -28,7 +28,6 @@ type site struct {
 
 	stopped bool // it has refused all requests of a hold
 	paced   bool // the last refusal came at a pace that a confirmed one has caused
-	calm    int  // the most attempts without a refusal, since that was last used as evidence
 
 	known            *Known // or nil
 	knownBy          digest // the client that has fetched it
@@ -248,9 +247,7 @@ func (v *Visit) countPage(at *address, n Number) {
 	if n[ofAddress] > at.settled { // it has passed its trial
 		at.reported = false
 	}
-	if s.served = max(s.served, n[ofSite]); len(s.refusals) > 0 {
-		s.calm = max(s.calm, s.served-s.refusals[len(s.refusals)-1].number[ofSite])
-	}
+	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
 	if len(s.pages) == maxPages {
