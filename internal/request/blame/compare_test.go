@@ -83,6 +83,11 @@ func TestClusters(t *testing.T) {
 			/1 c200 = ...
 			paced +2s 300x *200
 			d429 = d:limited`,
+		"and at a pace that has followed an outage": warm + `3x *429 = ...
+			*429 = ...
+			*200 = ...
+			paced +2s 300x *200
+			d429 = d:limited`,
 		"a stranger": warm + `e403 a200
 			e403 b200 = e:forbidden e:forbidden
 			50x *200`,
@@ -113,6 +118,46 @@ func TestPartsOfASite(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Among the latest pages, any one of several sessions has about the only refusal.
+func TestEvenRefusalsOfSessionsAreNotThoseOfOne(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		const sessions = 9
+		request := func(i int, statuses ...string) string {
+			name := string(rune('a' + i%sessions))
+			return c.step(fmt.Sprintf("@%s session %s%s", name, name, strings.Join(statuses, " "+name)))
+		}
+		for i := range 250 {
+			request(i, "200")
+		}
+		for i := range 8 * sessions {
+			if i%8 > 0 {
+				request(i, "200")
+			} else if strings.Contains(request(i, "429", "200"), ":") {
+				return
+			}
+		}
+		t.Error("each session is refused, and no refusal is confirmed")
+	})
+}
+
+func TestAllRefusalsOfABurstAreConfirmed(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		const workers = 40
+		c.run(warm)
+		visits, answers := make([]*Visit, workers), make([]Answer, workers)
+		for i := range workers {
+			visits[i] = c.visit(fmt.Sprint("/", i))
+			answers[i] = c.begin(visits[i], "*429")
+		}
+		for i, v := range visits {
+			v.Weigh(answers[i])
+		}
+		if got := strings.Count(c.step("/0 *200"), ":limited"); got != workers {
+			t.Errorf("%d of %d refusals are confirmed", got, workers)
+		}
+	})
 }
 
 func TestWhoDecides(t *testing.T) {

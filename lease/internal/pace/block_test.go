@@ -57,3 +57,18 @@ func TestALatePageBetweenTwoOutagesTeachesNoSlowPace(t *testing.T) {
 		t.Errorf("the interval is %v, after 10 pages of each address in 30 seconds", got)
 	}
 }
+
+// The requests that look for the end of a block must not make an address cautious, as if one more refusal could ban it.
+func TestAnAddressSpeedsUpAfterABlockThatHasEnded(t *testing.T) {
+	c := newCrawl(1)
+	c.run(time.Minute, func(int, time.Time) bool { return true })
+	end := c.now.Add(20 * time.Second)
+	c.run(5*time.Minute, func(_ int, now time.Time) bool { return now.After(end) })
+	if c.refusals[0] >= banStrikes {
+		t.Fatalf("%d refusals would show that the target bans no address", c.refusals[0])
+	}
+	c.run(time.Minute, func(int, time.Time) bool { return true })
+	if c.pages[0] < 55 {
+		t.Errorf("the address gets %d pages of 60", c.pages[0])
+	}
+}

@@ -1,0 +1,51 @@
+package pace
+
+import (
+	"testing"
+	"time"
+)
+
+// steady is one address that the target has refused once, and has then served at an interval.
+type steady struct {
+	Table
+	now time.Time
+}
+
+func newSteady(interval time.Duration) *steady {
+	s := &steady{now: time.Unix(0, 0)}
+	s.Served(s.after(0), 0, Stated{})
+	s.Refused(s.after(interval/2), Refusal{MaxRest: time.Hour, Confirmed: true})
+	s.now = s.now.Add(firstRest)
+	for range 8 {
+		s.Served(s.after(interval), 0, Stated{})
+	}
+	return s
+}
+
+func (s *steady) after(gap time.Duration) Visit {
+	s.now = s.now.Add(gap)
+	return Visit{Pair: Pair{Target: "shop", Proxy: "a"}, Sent: s.now, Now: s.now, Proxies: 1}
+}
+
+// refusedAt returns the interval at which the target has refused, once a page has ended the block.
+func (s *steady) refusedAt(gap time.Duration, r Refusal) time.Duration {
+	r.MaxRest, r.Confirmed = time.Hour, true
+	s.Served(s.after(s.Refused(s.after(gap), r)), 0, Stated{})
+	return s.Summaries(s.now)[0].RefusedAt
+}
+
+func TestARefusalThatOvertakesPagesTeachesTheSameInterval(t *testing.T) {
+	const interval = 400 * time.Millisecond
+	want := newSteady(interval).refusedAt(interval, Refusal{})
+	if got := newSteady(interval).refusedAt(4*interval, Refusal{Overtaken: 3}); got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestRetryAfterCountsFromTheLastGap(t *testing.T) {
+	s := newSteady(12 * time.Second)
+	s.refusedAt(6*time.Second, Refusal{RetryAfter: 4 * time.Second})
+	if got := s.Limits(s.after(0)).Interval; got < 9*time.Second || got > 11*time.Second {
+		t.Errorf("the interval is %v, and the target allows a page every 10 seconds", got)
+	}
+}
