@@ -19,6 +19,7 @@ type block struct {
 	step        time.Duration // the latest rest by doubling
 	asked       bool          // the target has set the latest rest
 	due         time.Time     // when that ends for the target, which has counted from the request and not from the report
+	confirmed   bool          // the client has shown that its first refusal is not chance
 	explained   bool          // it says nothing about the pace
 	next        learner       // if the block ends now
 }

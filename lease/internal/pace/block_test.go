@@ -60,10 +60,11 @@ func TestALatePageBetweenTwoOutagesTeachesNoSlowPace(t *testing.T) {
 
 // The requests that look for the end of a block must not make an address cautious, as if one more refusal could ban it.
 func TestAnAddressSpeedsUpAfterABlockThatHasEnded(t *testing.T) {
-	c := newCrawl(1)
+	c := newCrawl(2)
+	c.confirms = true
 	c.run(time.Minute, func(int, time.Time) bool { return true })
 	end := c.now.Add(20 * time.Second)
-	c.run(5*time.Minute, func(_ int, now time.Time) bool { return now.After(end) })
+	c.run(5*time.Minute, func(address int, now time.Time) bool { return address > 0 || now.After(end) })
 	if c.refusals[0] >= banStrikes {
 		t.Fatalf("%d refusals would show that the target bans no address", c.refusals[0])
 	}

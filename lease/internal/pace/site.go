@@ -267,7 +267,7 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
-	s.tolerant = s.tolerant || (a.strikes >= banStrikes || length > 0) && length < banMemory/2 || b.asked && length == 0
+	s.tolerant = s.tolerant || (a.strikes >= banStrikes || b.confirmed && length > 0) && length < banMemory/2 || b.asked && length == 0
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
@@ -312,7 +312,7 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
 		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
 	}
-	a.block = &block{began: v.Now, next: a.learner}
+	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
 	a.block.explained = s.explains(a, v)
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return

@@ -17,6 +17,7 @@ type crawl struct {
 	now             time.Time
 	next            []time.Time
 	pages, refusals []int
+	confirms        bool // its refusals
 }
 
 func newCrawl(addresses int) *crawl {
@@ -41,7 +42,7 @@ func (c *crawl) run(length time.Duration, serves func(address int, now time.Time
 		wait := max(scale(l.Interval, meanJitter), time.Second)
 		if spaced = c.now.Add(l.Spacing); !serves(first, c.now) {
 			c.refusals[first]++
-			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour}))
+			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour, Confirmed: c.confirms}))
 		} else if c.pages[first]++; c.Served(v, 0, Stated{}).Reopened {
 			spaced = c.now
 		}
