@@ -37,7 +37,7 @@ type address struct {
 	sent    time.Time     // of its latest request
 	rested  time.Time     // the end of its last rest
 	gap     time.Duration // the interval that its recent requests have had, without jitter
-	lastGap time.Duration // that of the latest one
+	lastGap time.Duration // that of the latest one, or 0
 	cycle   cycle
 	mean    mean
 	burst   int    // the pages of its first cycle, or 0
@@ -109,7 +109,7 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 		return longest
 	}
 	interval := scale(gap, 1/meanJitter) + 1 // that gives this gap
-	a.mean.length += interval
+	a.mean.length, a.lastGap = a.mean.length+interval, interval
 	a.addGap(interval)
 	return gap
 }
@@ -123,7 +123,6 @@ func (a *address) firstOf(requests int, last time.Time) time.Time {
 }
 
 func (a *address) addGap(interval time.Duration) {
-	a.lastGap = interval
 	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 }
 
@@ -149,7 +148,7 @@ func (a *address) estimate(r Refusal, cost, configured time.Duration, tolerant b
 		}
 	}
 	if asked > 0 { // the target has named the time of the next page
-		start = min(start, min(a.gap, a.lastGap)+asked)
+		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+asked)
 	}
 	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, cost)
 }

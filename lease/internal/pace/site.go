@@ -267,7 +267,8 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
-	s.tolerant = s.tolerant || (a.strikes >= banStrikes || b.confirmed && length > 0) && length < banMemory/2 || b.asked && length == 0
+	penalty := b.confirmed && length > 0 && s.usualBlock > 0 // an outage that teaches nothing sets no usual block
+	s.tolerant = s.tolerant || (a.strikes >= banStrikes || penalty) && length < banMemory/2 || b.asked && length == 0
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
