@@ -267,10 +267,15 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
-	penalty := b.confirmed && length > 0 && s.usualBlock > 0 // an outage that teaches nothing sets no usual block
-	s.tolerant = s.tolerant || (a.strikes >= banStrikes || penalty) && length < banMemory/2 || b.asked && length == 0
+	s.tolerant = s.tolerant || s.hasTolerated(a, length)
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
+}
+
+// hasTolerated reports whether the block of an address, which has ended after a length, shows that the site does not ban.
+func (s *site) hasTolerated(a *address, length time.Duration) bool {
+	penalty := a.block.confirmed && length > 0 && s.usualBlock > 0 // an outage that teaches nothing sets no usual block
+	return (a.strikes >= banStrikes || penalty) && length < banMemory/2 || a.block.asked && length == 0
 }
 
 // learnFromBlock applies a long block, and corrects the lesson that its first refusal has taught.
