@@ -127,7 +127,7 @@ func (a *address) addGap(interval time.Duration) {
 }
 
 // estimate returns the learner after a refusal whose rest is short. cost is the length of the target's blocks.
-func (a *address) estimate(r Refusal, cost, configured time.Duration, tolerant bool) learner {
+func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
 	interval, pages, asked := a.learner.interval(), float64(max(a.cycle.pages, 1)), r.RetryAfter
 	if interval == 0 {
 		return a.firstEstimate(r, cost, configured)
@@ -143,9 +143,7 @@ func (a *address) estimate(r Refusal, cost, configured time.Duration, tolerant b
 		if pages > 2*m.weight { // the mean has forgotten the last refusal
 			accepted, doubt = scale(m.length, doubt), 1/(pages+1)
 		}
-		if start = max(start, scale(accepted, 1+doubt)); !tolerant { // a window allows more, but finding out costs a refusal
-			edge = max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
-		}
+		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
 	}
 	if asked > 0 { // the target has named the time of the next page
 		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+asked)

@@ -327,7 +327,7 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return
 	}
-	if a.block.next = a.estimate(r, s.usualBlock, v.Configured, s.tolerant); r.Confirmed { // an unconfirmed refusal may be chance
+	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // an unconfirmed refusal may be chance
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.common = s.common || s.hasAskedLess(a, v)
 	}
