@@ -6,8 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# The packages of "make test-backends". go test starts them in this order: the first run while Kubernetes is compiled, and the longest
-# of the others do not come last.
+# The packages of "make test-backends". go test starts them in this order, so that the longest do not come last.
 backends=(
 	# These drive the program or other crawlers from outside. The crawl of examples/crawler stays in "make test".
 	./internal/tests/{guides,traffic,scale} ./examples/{scrapy,curl}

@@ -17,7 +17,7 @@ const (
 	levels
 )
 
-// A site keeps maxRefusals, and an address or a caller fewRefusals.
+// A site keeps maxRefusals, and an address or a caller without a hold fewRefusals.
 const maxRefusals, fewRefusals = 64, 16
 
 // Number is the place of an attempt at each level. Refusals arrive sooner than pages, so only the order of sending shows how close

@@ -27,7 +27,7 @@ type site struct {
 	helped      bool // it has, at least once
 
 	stopped bool // it has refused all requests of a hold
-	paced   bool // the last refusal came at a pace that a confirmed one has caused
+	paced   bool // the last refusal came at an interval, which may be a rule's, and after a confirmed cluster or an outage
 
 	known            *Known // or nil
 	knownBy          digest // the client that has fetched it
