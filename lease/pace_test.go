@@ -10,47 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// limiter is how a site counts the requests of one address, given the time since the start and the mean interval that it allows.
-type limiter func(now, interval time.Duration) (allowed bool)
-
-func tokenBucket(burst int) limiter {
-	var full time.Duration
-	return func(now, interval time.Duration) bool {
-		if full-now > time.Duration(burst-1)*interval {
-			return false
-		}
-		full = max(full, now) + interval
-		return true
-	}
-}
-
-func fixedWindow(pages int) limiter {
-	used := map[time.Duration]int{}
-	return func(now, interval time.Duration) bool {
-		window := now.Truncate(time.Duration(pages) * interval)
-		used[window]++
-		return used[window] <= pages
-	}
-}
-
-func slidingWindow(pages int) limiter {
-	var served []time.Duration
-	return func(now, interval time.Duration) bool {
-		if len(served) >= pages && now-served[len(served)-pages] < time.Duration(pages)*interval {
-			return false
-		}
-		served = append(served, now)
-		return true
-	}
-}
-
 // limitedSite answers 429 without Retry-After.
 type limitedSite struct {
-	limiter          func(size int) limiter
+	counting         mocknet.Counting
 	size             int
 	interval, later  time.Duration // later, if set, applies after the first period
 	proxies, blocked int           // it refuses the blocked ones at any pace
@@ -61,15 +28,15 @@ type limitedSite struct {
 
 // crawl returns, for each of three periods, the pages as a share of those allowed, and the share of refused requests.
 func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
-	m, limiters, shared := newMemory(t, lease.Config{}), map[string]limiter{}, s.limiter(s.size)
+	m, counts, shared := newMemory(t, lease.Config{}), map[string]*mocknet.Count{}, new(mocknet.Count)
 	m.SeedJitter(1)
 	addresses := s.proxies - s.blocked
 	for i := range s.proxies {
 		name := fmt.Sprint(i)
 		if m.Set(proxy(name, 100)); s.shared {
-			limiters[name], addresses = shared, 1
+			counts[name], addresses = shared, 1
 		} else if i >= s.blocked {
-			limiters[name] = s.limiter(s.size)
+			counts[name] = new(mocknet.Count)
 		}
 	}
 	var mu sync.Mutex
@@ -84,7 +51,7 @@ func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
 		if requests[period]++; period > 0 {
 			interval = cmp.Or(s.later, interval)
 		}
-		if allows := limiters[name]; allows == nil || !allows(now, interval) {
+		if c := counts[name]; c == nil || !mocknet.Every(interval, s.size, s.counting).Take(c, time.Unix(0, int64(now))).Allowed {
 			refused[period]++
 			return lease.RateLimited
 		}
@@ -116,22 +83,22 @@ func TestPaceIsLearned(t *testing.T) {
 	testenv.LongSimulation(t)
 	const fast, slow = 200 * time.Millisecond, 2 * time.Second
 	for name, s := range map[string]limitedSite{
-		"minutes: no burst":       {limiter: tokenBucket, size: 1, interval: fast, proxies: 8, period: time.Minute},
-		"minutes: token bucket":   {limiter: tokenBucket, size: 5, interval: fast, proxies: 8, period: time.Minute},
-		"minutes: fixed window":   {limiter: fixedWindow, size: 5, interval: fast, proxies: 8, period: time.Minute},
-		"minutes: sliding window": {limiter: slidingWindow, size: 5, interval: fast, proxies: 8, period: time.Minute},
-		"no burst":                {limiter: tokenBucket, size: 1},
-		"token bucket":            {limiter: tokenBucket, size: 100},
-		"fixed window":            {limiter: fixedWindow, size: 30},
-		"sliding window":          {limiter: slidingWindow, size: 30},
-		"two pages a minute":      {limiter: tokenBucket, size: 2, interval: 30 * time.Second, refused: 0.015}, // scouts, among few requests
-		"many proxies":            {limiter: slidingWindow, size: 10, interval: 6 * time.Second, proxies: 50, period: 20 * time.Minute},
-		"shared":                  {limiter: tokenBucket, size: 5, interval: time.Second, shared: true},
+		"minutes: no burst":       {counting: mocknet.Bucket, size: 1, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: token bucket":   {counting: mocknet.Bucket, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: fixed window":   {counting: mocknet.Aligned, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"minutes: sliding window": {counting: mocknet.Sliding, size: 5, interval: fast, proxies: 8, period: time.Minute},
+		"no burst":                {counting: mocknet.Bucket, size: 1},
+		"token bucket":            {counting: mocknet.Bucket, size: 100},
+		"fixed window":            {counting: mocknet.Aligned, size: 30},
+		"sliding window":          {counting: mocknet.Sliding, size: 30},
+		"two pages a minute":      {counting: mocknet.Bucket, size: 2, interval: 30 * time.Second, refused: 0.015}, // scouts, among few requests
+		"many proxies":            {counting: mocknet.Sliding, size: 10, interval: 6 * time.Second, proxies: 50, period: 20 * time.Minute},
+		"shared":                  {counting: mocknet.Bucket, size: 5, interval: time.Second, shared: true},
 		// Only refusals of its own tell an address that it shares the limit, and each of these gets few pages.
-		"shared by many":  {limiter: tokenBucket, size: 5, interval: fast, shared: true, proxies: 300, period: 20 * time.Minute, refused: 0.2},
-		"halves":          {limiter: tokenBucket, size: 5, later: 2 * slow},
-		"doubles":         {limiter: tokenBucket, size: 5, interval: 2 * slow, later: slow, period: 2 * time.Hour, proxies: 2},
-		"blocked proxies": {limiter: tokenBucket, size: 5, proxies: 6, blocked: 3},
+		"shared by many":  {counting: mocknet.Bucket, size: 5, interval: fast, shared: true, proxies: 300, period: 20 * time.Minute, refused: 0.2},
+		"halves":          {counting: mocknet.Bucket, size: 5, later: 2 * slow},
+		"doubles":         {counting: mocknet.Bucket, size: 5, interval: 2 * slow, later: slow, period: 2 * time.Hour, proxies: 2},
+		"blocked proxies": {counting: mocknet.Bucket, size: 5, proxies: 6, blocked: 3},
 	} {
 		s.interval, s.proxies, s.period = cmp.Or(s.interval, slow), cmp.Or(s.proxies, 4), cmp.Or(s.period, time.Hour)
 		t.Run(name, func(t *testing.T) {
@@ -240,16 +207,15 @@ func TestAClientThatReportsOnlyRateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(t, lease.Config{Policy: lease.Spread{}, Targets: []lease.Rule{{Name: "shop", Pace: lease.PaceAuto}}})
 		m.SeedJitter(1)
-		c, buckets, pages := crawler{t, m}, map[string]limiter{}, 0
+		c, buckets, pages := crawler{t, m}, new(mocknet.Counts[string]), 0
 		for i := range 10 {
 			m.Set(proxy(fmt.Sprint(i), 1))
-			buckets[fmt.Sprint(i)] = tokenBucket(5)
 		}
 		for began := time.Now(); time.Since(began) < 5*time.Minute; {
 			g, err := m.Acquire(t.Context(), patient)
 			c.failsWith(nil, err)
 			l := g.Leases[0]
-			if time.Sleep(30 * time.Millisecond); buckets[l.Proxy.Name](time.Since(began), time.Second) {
+			if time.Sleep(30 * time.Millisecond); buckets.Take(mocknet.Every(time.Second, 5, mocknet.Bucket), l.Proxy.Name, time.Now()).Allowed {
 				pages++
 			} else {
 				c.reports(l, lease.RateLimited, "")

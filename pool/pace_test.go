@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/pool"
@@ -30,26 +31,27 @@ type shop struct {
 	latency   time.Duration
 
 	mu      sync.Mutex
-	buckets map[string]time.Time // when each is full
+	buckets map[string]mocknet.Count
 	pages   int
 }
 
 func (s *shop) serves(address string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, next := time.Now(), map[string]time.Time{}
+	now, next := time.Now(), map[string]mocknet.Count{}
 	for name, rate := range map[string]float64{address: s.each, "": s.all} {
 		if rate == 0 {
 			continue
 		}
-		full := max(0, s.buckets[name].Sub(now).Seconds())
-		if full > s.burst {
+		count := s.buckets[name]
+		limit := mocknet.Limit{Counting: mocknet.Bucket, N: 1, Period: time.Duration(float64(time.Second) / rate), Grace: time.Duration(s.burst * float64(time.Second))}
+		if !limit.Take(&count, now).Allowed {
 			return false
 		}
-		next[name] = now.Add(time.Duration((full + 1/rate) * float64(time.Second)))
+		next[name] = count
 	}
 	if s.buckets == nil {
-		s.buckets = map[string]time.Time{}
+		s.buckets = map[string]mocknet.Count{}
 	}
 	maps.Copy(s.buckets, next)
 	s.pages++

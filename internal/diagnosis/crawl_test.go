@@ -145,9 +145,9 @@ func product(w http.ResponseWriter, page int) {
 
 // blocking returns a site that gives each address 10 pages, and then refuses it for 20 seconds.
 func blocking(refuse func(w http.ResponseWriter, r *http.Request)) http.HandlerFunc {
-	g := newGate(limitedSite{Limit: "window", Interval: 2 * time.Second, Burst: 10, Block: 20 * time.Second, Counts: "address", Proxies: 12})
+	g := newGate(limitedSite{Limit: mocknet.Window, Interval: 2 * time.Second, Burst: 10, Block: 20 * time.Second, Counts: "address", Proxies: 12})
 	return siteOf(func(w http.ResponseWriter, r *http.Request, address, page int) {
-		if served, _ := g.visit(address); served {
+		if g.serves(address) {
 			product(w, page)
 		} else {
 			refuse(w, r)
@@ -452,7 +452,7 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 		"limit_per_address": {Counts: "address", Interval: 3 * time.Second, Burst: 5},
 		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
 	} {
-		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = "bucket", "429", 6, 12, time.Second/2
+		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = mocknet.Bucket, "429", 6, 12, time.Second/2
 		kind, before := usualScope(t, s)
 		s.Proxies *= 2
 		_, after := limitKind(t, s, 8*time.Minute)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 var drawnSites = flag.Int("sites", 8, "a third of the number of sites that TestScopeOfLimits draws")
@@ -19,14 +21,13 @@ const blockText = "Verify you are human"
 
 // limitedSite is a site with a limit that its crawler exceeds.
 type limitedSite struct {
-	Limit, Counts, Refusal string
-	Interval               time.Duration // the mean that it allows
-	Burst                  int
-	Block                  time.Duration // after a refusal
-	BanAfter               int           // refusals, after which the address is forbidden
-	Slow, Banned           int           // proxies: the first ones, and the last ones
-	Workers, Proxies       int
-	Latency                time.Duration
+	Limit            mocknet.Counting
+	Counts, Refusal  string
+	Interval         time.Duration // the mean that it allows
+	Burst            int
+	Block            time.Duration // after a refusal
+	Workers, Proxies int
+	Latency          time.Duration
 }
 
 func drawSite(seed int) limitedSite {
@@ -34,7 +35,8 @@ func drawSite(seed int) limitedSite {
 	between := func(low, high float64) float64 { return low * math.Pow(high/low, r.Float64()) }
 	among := func(all ...string) string { return all[r.IntN(len(all))] }
 	s := limitedSite{
-		Limit: among("bucket", "window", "sliding"), Counts: among("address", "address", "network", "all"),
+		Limit:   []mocknet.Counting{mocknet.Bucket, mocknet.Window, mocknet.Sliding}[r.IntN(3)],
+		Counts:  among("address", "address", "network", "all"),
 		Refusal: among("429", "429 with Retry-After", "503", "403", "challenge", "text"),
 		Workers: int(between(2, 65)), Proxies: int(between(3, 201)),
 	}
@@ -63,76 +65,39 @@ func (s limitedSite) key(address int) int {
 	}
 }
 
-// gate enforces the limit of a site, and counts the refusals.
+// gate enforces the limit of a site.
 type gate struct {
 	limitedSite
-	mu       sync.Mutex
-	served   map[int][]time.Time // by key
-	full     map[int]time.Time   // by key: when the bucket is full, or the window ends
-	blocked  map[int]time.Time   // by address
-	strikes  map[int]int         // by address
-	offences int
+	mu      sync.Mutex
+	counts  mocknet.Counts[int] // by key
+	blocked map[int]time.Time   // by address
 }
 
-func newGate(s limitedSite) *gate {
-	return &gate{limitedSite: s, served: map[int][]time.Time{}, full: map[int]time.Time{}, blocked: map[int]time.Time{},
-		strikes: map[int]int{}}
-}
+func newGate(s limitedSite) *gate { return &gate{limitedSite: s, blocked: map[int]time.Time{}} }
 
-// visit reports, after the latency, whether the site serves an address, and whether it has banned it.
-func (g *gate) visit(address int) (served, banned bool) {
-	latency := g.Latency * time.Duration(90+address*7%20) / 100
-	if address < g.Slow {
-		latency *= 4
-	}
-	defer func() { time.Sleep(latency) }()
+// serves reports, after the latency, whether the site serves an address.
+func (g *gate) serves(address int) bool {
+	defer time.Sleep(g.Latency * time.Duration(90+address*7%20) / 100)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	banned = address >= g.Proxies-g.Banned || g.BanAfter > 0 && g.strikes[address] >= g.BanAfter
-	if now := time.Now(); !banned && !now.Before(g.blocked[address]) {
-		if g.allows(g.key(address), now) {
-			return true, false
-		}
-		g.blocked[address] = now.Add(g.Block)
-	}
-	g.strikes[address]++
-	if g.offences++; g.Refusal == "tarpit" {
-		latency += 15 * time.Second
-		return true, false
-	}
-	return false, banned
-}
-
-func (g *gate) allows(key int, now time.Time) bool {
-	window, served := time.Duration(g.Burst)*g.Interval, g.served[key]
-	switch {
-	case g.Limit == "bucket":
-		wait := max(g.full[key].Sub(now), 0) + g.Interval
-		if wait <= window {
-			g.full[key] = now.Add(wait)
-		}
-		return wait <= window
-	case g.Limit == "window" && !now.Before(g.full[key]):
-		g.full[key], served = now.Add(window), nil
-	case g.Limit == "sliding" && len(served) > 0 && now.Sub(served[0]) >= window:
-		served = served[1:]
-	case len(served) == g.Burst:
+	now := time.Now()
+	if now.Before(g.blocked[address]) {
 		return false
 	}
-	g.served[key] = append(served, now)
-	return true
+	allowed := g.counts.Take(mocknet.Every(g.Interval, g.Burst, g.Limit), g.key(address), now).Allowed
+	if !allowed {
+		g.blocked[address] = now.Add(g.Block)
+	}
+	return allowed
 }
 
 // ServeHTTP takes the login of a proxy for its address.
 func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	login, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(r.Header.Get("Proxy-Authorization"), "Basic "))
 	address, _ := strconv.Atoi(strings.TrimSuffix(string(login), ":"))
-	switch served, banned := g.visit(address); {
-	case served:
+	switch {
+	case g.serves(address):
 		fmt.Fprint(w, r.URL.Path)
-		return
-	case banned:
-		w.WriteHeader(http.StatusForbidden)
 		return
 	case g.Refusal == "429 with Retry-After":
 		w.Header().Set("Retry-After", fmt.Sprint(int(max(g.Block, g.Interval).Seconds())+1))

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -120,13 +121,11 @@ func TestCrawlMovesToFallbackAndBack(t *testing.T) {
 // limiting returns a site that answers ten requests of each address in a minute, and the others with a status.
 func limiting(status int) func(proxy, path string) int {
 	var mu sync.Mutex
-	asked := map[string]int{}
+	var counts mocknet.Counts[string]
 	return refusing(status, func(proxy, _ string) bool {
 		mu.Lock()
 		defer mu.Unlock()
-		window := fmt.Sprint(proxy, time.Now().Unix()/60)
-		asked[window]++
-		return asked[window] > 10
+		return !counts.Take(mocknet.Limit{Counting: mocknet.Aligned, N: 10, Period: time.Minute}, proxy, time.Now()).Allowed
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -51,7 +52,7 @@ type simSite struct {
 }
 
 type visitor struct {
-	recent      []time.Time
+	count       mocknet.Count
 	offences    int
 	bannedUntil time.Time
 }
@@ -86,16 +87,14 @@ func (s *simSite) admit(address string) int {
 }
 
 func (v *visitor) visit(l limits) int {
-	limit, window := l.perSecond, time.Second
+	limit := mocknet.Limit{Counting: mocknet.Sliding, N: l.perSecond, Period: time.Second}
 	if l.concurrent > 0 {
-		limit, window = l.concurrent, simLatency
+		limit = mocknet.Limit{Counting: mocknet.AtOnce, N: l.concurrent, Period: simLatency}
 	}
-	v.recent = slices.DeleteFunc(v.recent, func(t time.Time) bool { return time.Since(t) >= window })
 	switch {
 	case time.Now().Before(v.bannedUntil):
 		return http.StatusForbidden
-	case len(v.recent) < limit:
-		v.recent = append(v.recent, time.Now())
+	case limit.Take(&v.count, time.Now()).Allowed:
 		return http.StatusOK
 	}
 	if v.offences++; v.offences == l.offences {

@@ -1,4 +1,4 @@
-// Package mocknet imitates forward proxies and web sites for tests, on loopback sockets or in memory. In memory it works in a
+// Package mocknet imitates forward proxies, web sites and their limits for tests, on loopback sockets or in memory. In memory it works in a
 // testing/synctest bubble. It shares no protocol code with the product, and everything that it starts ends with the test.
 //
 // There are two kinds of proxies. [Network.StartProxy] starts one that speaks any scheme and relays to sites.

@@ -48,7 +48,7 @@ type visitor struct{ host, exit string }
 
 // standing is what a site remembers of an address.
 type standing struct {
-	full     time.Time // when its bucket is full again
+	count    mocknet.Count
 	refusals int
 	banned   bool
 	manner   Manner
@@ -180,15 +180,14 @@ func (s *Sites) visit(v visitor, path string) (int, Limit) {
 
 // admit returns the standing of an address after a request, and the status of the answer.
 func (l Limit) admit(s standing, now time.Time) (standing, int) {
-	debt := max(s.full.Sub(now), 0)
+	bucket := mocknet.Every(l.Interval, max(l.Burst, 1), mocknet.Bucket)
 	switch {
 	case s.banned:
 		return s, http.StatusForbidden
-	case l.Interval > 0 && debt > time.Duration(max(l.Burst-1, 0))*l.Interval:
+	case !bucket.Take(&s.count, now).Allowed:
 		s.refusals++
 		s.banned = l.BanAfter > 0 && s.refusals >= l.BanAfter
 		return s, http.StatusTooManyRequests
 	}
-	s.full = now.Add(debt + l.Interval)
 	return s, http.StatusOK
 }

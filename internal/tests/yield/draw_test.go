@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -244,11 +245,12 @@ func (d *drawing) drawSlowPages() {
 
 // drawLimit adds a limit that allows about so many pages a second over all keys.
 func (d *drawing) drawLimit(rate float64) {
-	l := limit{kind: among(d, bucket, bucket, window, window, aligned, sliding, estimated, atOnce)}
+	l := limit{kind: among(d, mocknet.Bucket, mocknet.Bucket, mocknet.Window, mocknet.Window, mocknet.Aligned, mocknet.Sliding,
+		mocknet.Estimated, mocknet.AtOnce)}
 	d.say("LIMIT %s", l.kind)
 	d.drawAmount(&l, rate*d.drawPart(&l)/float64(d.drawKey(&l)))
 	d.drawRefusal(&l)
-	if l.kind != atOnce && d.sometimes(0.35) {
+	if l.kind != mocknet.AtOnce && d.sometimes(0.35) {
 		d.drawDialect(&l)
 	}
 	b, second := l.behaviour(), 1+int(d.between(0.2, 0.5)*d.expected())
@@ -316,7 +318,7 @@ func (d *drawing) addHeader(add func(h http.Header, worker, run int)) {
 
 // drawAmount takes the pages a second for one key. A crawl has at least four periods, so that its end decides little.
 func (d *drawing) drawAmount(l *limit, rate float64) {
-	if l.kind == atOnce {
+	if l.kind == mocknet.AtOnce {
 		l.n, l.period = max(int(rate*d.think.Seconds()), 1), d.think
 		d.say("%d", l.n)
 		return
@@ -347,7 +349,7 @@ func (d *drawing) drawRefusal(l *limit) {
 	case "sign-redirect":
 		l.refusal, blocks, d.signs = redirect("/captcha"), 0.7, lease.Signs{Redirect: "/captcha"}
 	}
-	if d.say("%s", name); l.kind != atOnce && d.sometimes(blocks) {
+	if d.say("%s", name); l.kind != mocknet.AtOnce && d.sometimes(blocks) {
 		*l = l.blocking(among(d, 1, 1, 5), int(d.between(5, min(float64(d.length)/4, 60))), refusing)
 		d.say("block=%.0fs/%d-strikes", l.block.Seconds(), l.strikes)
 	}
@@ -365,7 +367,7 @@ func (d *drawing) drawDialect(l *limit) {
 
 // drawIdleQuota announces a quota that the site does not enforce.
 func (d *drawing) drawIdleQuota() {
-	l := limit{kind: window}
+	l := limit{kind: mocknet.Window}
 	d.say("unenforced")
 	d.drawAmount(&l, d.speed/d.between(1.5, 5)/float64(d.proxies))
 	d.drawDialect(&l)

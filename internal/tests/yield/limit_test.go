@@ -3,14 +3,15 @@ package yield
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
-// limit allows n requests in a period. A bucket holds n, and fills in the period.
+// limit is a [mocknet.Limit] with what the site does about requests beyond it.
 type limit struct {
-	kind   counting
+	kind   mocknet.Counting
 	n      int
 	period time.Duration
 	grace  time.Duration         // a bucket delays a request by up to this, instead of refusing it
@@ -26,17 +27,6 @@ type limit struct {
 	penalty penalty
 }
 
-type counting string
-
-const (
-	bucket    counting = "bucket"
-	window    counting = "window"    // begins with its first request
-	aligned   counting = "aligned"   // windows follow the clock
-	sliding   counting = "sliding"   // counts what it has served
-	estimated counting = "estimated" // slides by weighing the previous window, and counts refusals too, as HAProxy does
-	atOnce    counting = "at-once"   // a request is held for the period
-)
-
 type penalty int
 
 const (
@@ -49,10 +39,12 @@ const (
 
 // perSecond returns a bucket of five requests for each address.
 func perSecond(rate float64) limit {
-	return limit{kind: bucket, n: 5, period: scale(time.Second, 5/rate)}
+	return limit{kind: mocknet.Bucket, n: 5, period: scale(time.Second, 5/rate)}
 }
 
-func perWindow(n, length int) limit { return limit{kind: window, n: n, period: seconds(length)} }
+func perWindow(n, length int) limit {
+	return limit{kind: mocknet.Window, n: n, period: seconds(length)}
+}
 
 func (l limit) with(change func(*limit)) limit {
 	change(&l)
@@ -66,14 +58,12 @@ func together(*request) string    { return "" }
 
 // meter is the state of a limit for one key.
 type meter struct {
-	end            time.Duration // of the window, or when the bucket is full
-	used, previous int
-	recent         []time.Duration
-	strikes        int
-	blocked        time.Duration // until
+	count   mocknet.Count
+	strikes int
+	blocked time.Duration // until
 }
 
-// quota is the result of counting a request.
+// quota is what a site can announce about a request.
 type quota struct {
 	allowed       bool
 	limit, left   int
@@ -139,52 +129,6 @@ func (l *limit) strike(r *request, m *meter) {
 }
 
 func (l *limit) count(m *meter, now time.Duration) quota {
-	switch l.kind {
-	case bucket:
-		return l.countInBucket(m, now)
-	case sliding, atOnce:
-		return l.countRecent(m, now)
-	default:
-		return l.countInWindow(m, now)
-	}
-}
-
-func (l *limit) countInBucket(m *meter, now time.Duration) quota {
-	interval, debt := l.period/time.Duration(l.n), max(m.end-now, 0)
-	wait := max(debt+interval-l.period, 0)
-	if wait > l.grace {
-		return quota{reset: debt, wait: wait}
-	}
-	debt += interval
-	m.end = now + debt
-	return quota{allowed: true, left: max(int((l.period-debt)/interval), 0), reset: debt, wait: wait}
-}
-
-func (l *limit) countRecent(m *meter, now time.Duration) quota {
-	m.recent = slices.DeleteFunc(m.recent, func(at time.Duration) bool { return now-at >= l.period })
-	if len(m.recent) >= l.n {
-		wait := m.recent[0] + l.period - now
-		return quota{reset: wait, wait: wait}
-	}
-	m.recent = append(m.recent, now)
-	return quota{allowed: true, left: l.n - len(m.recent), reset: m.recent[0] + l.period - now}
-}
-
-func (l *limit) countInWindow(m *meter, now time.Duration) quota {
-	switch {
-	case now < m.end:
-	case l.kind == aligned:
-		m.end, m.used = now.Truncate(l.period)+l.period, 0
-	case l.kind == estimated && now < m.end+l.period:
-		m.end, m.previous, m.used = m.end+l.period, m.used, 0
-	default:
-		m.end, m.previous, m.used = now+l.period, 0, 0
-	}
-	m.used++
-	reset := m.end - now
-	left := l.n - m.used - m.previous*int(reset)/int(l.period)
-	if left < 0 {
-		return quota{reset: reset, wait: reset}
-	}
-	return quota{allowed: true, left: left, reset: reset}
+	v := mocknet.Limit{Counting: l.kind, N: l.n, Period: l.period, Grace: l.grace}.Take(&m.count, time.Unix(0, int64(now)))
+	return quota{allowed: v.Allowed, left: v.Left, reset: v.Reset, wait: v.Wait}
 }

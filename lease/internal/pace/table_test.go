@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -59,16 +60,9 @@ func sum(counts []int) (n int) {
 
 // buckets allows each key a page in an interval, and five at once.
 func buckets(interval time.Duration) func(key int, now time.Time) bool {
-	full := map[int]time.Time{}
+	var counts mocknet.Counts[int]
 	return func(key int, now time.Time) bool {
-		if full[key].Sub(now) > 4*interval {
-			return false
-		}
-		if full[key].Before(now) {
-			full[key] = now
-		}
-		full[key] = full[key].Add(interval)
-		return true
+		return counts.Take(mocknet.Every(interval, 5, mocknet.Bucket), key, now).Allowed
 	}
 }
 
