@@ -68,14 +68,14 @@ func (p *member) underWay(target string) (n int, session bool) {
 	return n, session
 }
 
-// underWayBefore counts the leases for a target that have awaited an answer since before a time.
-func (p *member) underWayBefore(target string, t time.Time) (n int) {
+// sentBefore returns since when the leases for a target have awaited an answer, if that is before a time.
+func (p *member) sentBefore(target string, t time.Time) (times []time.Time) {
 	for _, h := range p.open.Items()[:min(p.open.Len(), maxUnderWay)] {
-		if h.target == target && !h.answered && timeline.Later(h.since, h.admitted).Before(t) {
-			n++
+		if sent := timeline.Later(h.since, h.admitted); h.target == target && !h.answered && sent.Before(t) {
+			times = append(times, sent)
 		}
 	}
-	return n
+	return times
 }
 
 // rateWith returns the rate that both the rule and the learned pace allow, or 0 for any.
@@ -188,7 +188,7 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 		refusal.LastRest = last.retryAfter
 	}
 	if p != nil {
-		refusal.Overtaken = p.underWayBefore(r.Target, v.Sent)
+		refusal.Overtaken = p.sentBefore(r.Target, v.Sent)
 	}
 	rest := m.paces.Refused(v, refusal)
 	if p != nil && refusal.RetryAfter == 0 { // the refused request counts, too

@@ -51,8 +51,10 @@ func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
 }
 
-// hasLimit reports whether the site is asked at a pace that has lowered its refusals, or has followed an outage.
-func (s *site) hasLimit() bool { return s.paced && (s.helped || s.stopped) }
+// hasLimit reports whether the site is asked at a pace that has lowered its refusals, or that an outage has slowed.
+func (s *site) hasLimit() bool {
+	return s.helped && s.interval > 0 || s.stopped && s.interval > s.given
+}
 
 // doubt returns how readily refusals are taken for a limit.
 func (s *site) doubt() limit.Doubt {

@@ -26,8 +26,9 @@ type site struct {
 	claimFrom   int  // the number at which it begins, until it is known whether slowing down has helped
 	helped      bool // it has, at least once
 
-	stopped bool // it has refused all requests of a hold
-	paced   bool // the last refusal came at an interval, which may be a rule's, and after a confirmed cluster or an outage
+	stopped  bool          // it has refused all requests of a hold
+	interval time.Duration // at which its last refusal has come
+	given    time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
 	known            *Known // or nil
 	knownBy          digest // the client that has fetched it
@@ -270,7 +271,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if !a.Body {
 		s.noteRepeats(r)
 	}
-	s.paced = a.Pacing.Interval > 0 && (s.confirmed > 0 || s.stopped)
+	if s.interval = a.Pacing.Interval; s.confirmed == 0 && !s.stopped {
+		s.given = s.interval
+	}
 	s.add(r, ofSite, maxRefusals)
 	at.add(r, ofAddress, fewRefusals)
 	v.who.add(r, ofCaller, v.who.keeps())

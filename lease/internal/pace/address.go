@@ -114,12 +114,14 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	return gap
 }
 
-// firstOf estimates when the first of some requests was sent that have followed the latest known one, given the time of the last.
-func (a *address) firstOf(requests int, last time.Time) time.Time {
-	if a.sent.IsZero() || last.Before(a.sent) {
-		return last
+// next returns the time of the request that has followed the latest known one: an overtaken one, or else the refused one.
+func (a *address) next(overtaken []time.Time, refused time.Time) time.Time {
+	for _, sent := range overtaken {
+		if !a.sent.IsZero() && sent.After(a.sent) {
+			refused = minTime(refused, sent)
+		}
 	}
-	return a.sent.Add(last.Sub(a.sent) / time.Duration(requests))
+	return refused
 }
 
 func (a *address) addGap(interval time.Duration) {

@@ -313,7 +313,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 // slowDown begins the block of an address.
 func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if s.note(v.Sent); !s.outage.lasts() { // or else the address has only waited for its turn
-		a.note(a.firstOf(r.Overtaken+1, v.Sent), s.rotation(v))
+		a.note(a.next(r.Overtaken, v.Sent), s.rotation(v))
 	}
 	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
 		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
