@@ -7,19 +7,24 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestElectorConfig(t *testing.T) {
@@ -90,8 +95,8 @@ func (c *candidate) lead(ctx context.Context) error {
 	return nil
 }
 
-func (c *candidate) leases() coordinationv1.LeaseInterface {
-	return coordinationv1.New(c.lock.leases).Leases("crawl")
+func (c *candidate) leases(t *testing.T) *gentype.Client[*coordinationv1.Lease] {
+	return kubeclient.New(t, c.cfg.REST).Leases("crawl")
 }
 
 // end ends a candidacy and returns what Run did.
@@ -209,7 +214,7 @@ func TestElectorEndsWithItsLead(t *testing.T) {
 	} else {
 		c.ended <- err
 	}
-	lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
+	lease, err := c.leases(t).Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil || *lease.Spec.HolderIdentity != "" {
 		t.Errorf("the Lease is still held by %v, %v", *lease.Spec.HolderIdentity, err)
 	}
@@ -222,7 +227,7 @@ func TestElectorSlept(t *testing.T) {
 	a.LeaseDuration, a.RenewDeadline, a.RetryPeriod = 60*time.Second, 40*time.Second, 20*time.Second // it does not look in between
 	c := stand(t, a)
 	poll.Until(t, "it leads", c.leads.Load)
-	leases := c.leases()
+	leases := c.leases(t)
 	other := "b:1_other"
 	poll.Until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile, once
 		lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
@@ -251,12 +256,12 @@ func TestElectorSeesAnother(t *testing.T) {
 	poll.Until(t, "it leads", c.leads.Load)
 	other, minutes := "b:1_other", int32(600)
 	poll.Until(t, "another one holds the Lease", func() bool { // it may be renewed meanwhile
-		lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
+		lease, err := c.leases(t).Get(t.Context(), newLease(t), metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		lease.Spec.HolderIdentity, lease.Spec.LeaseDurationSeconds = &other, &minutes
-		_, err = c.leases().Update(t.Context(), lease, metav1.UpdateOptions{})
+		_, err = c.leases(t).Update(t.Context(), lease, metav1.UpdateOptions{})
 		return err == nil
 	})
 	poll.Until(t, "its term ends", func() bool { return !c.leads.Load() })
@@ -292,7 +297,7 @@ func TestElectorWorksOn(t *testing.T) {
 	})
 	poll.Until(t, "its term ends", func() bool { return c.lost.Load() != nil })
 	poll.Until(t, "the requests have stopped", func() bool { return time.Since(time.Unix(0, asked.Load())) > 10*c.cfg.RetryPeriod })
-	lease, err := c.leases().Get(t.Context(), newLease(t), metav1.GetOptions{})
+	lease, err := c.leases(t).Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil || *lease.Spec.HolderIdentity != c.lock.identity {
 		t.Errorf("the Lease is held by %q, %v", *lease.Spec.HolderIdentity, err)
 	}
@@ -319,7 +324,7 @@ func TestElectorSucceedsItself(t *testing.T) {
 
 	// Another replica leads, and releases the Lease again.
 	way.sever()
-	leases := coordinationv1.NewForConfigOrDie(restOf(t, sharedCluster(t).Kubeconfig())).Leases("crawl")
+	leases := kubeclient.New(t, restOf(t, sharedCluster(t).Kubeconfig())).Leases("crawl")
 	poll.Until(t, "its term ends", func() bool { return !c.leads.Load() })
 	lease, err := leases.Get(t.Context(), newLease(t), metav1.GetOptions{})
 	if err != nil {
@@ -360,36 +365,36 @@ func TestElectorHasItsOwnConnection(t *testing.T) {
 	}
 }
 
-// The first release elects with client-go. Each waits for the other, and takes over from it.
+// The first release elects with client-go, as the scheduler of Kubernetes does. Each waits for the other, and takes over from it.
 func TestElectorBesideClientGo(t *testing.T) {
-	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
+	kubeconfig := sharedCluster(t).Kubeconfig()
+	cfg := short(restOf(t, kubeconfig), newLease(t), "a:1")
 	cfg.LeaseDuration, cfg.RenewDeadline = 10*time.Minute, 5*time.Minute // only a release lets the test go on
 	first := stand(t, cfg)
 	poll.Until(t, "the first one leads", first.leads.Load)
-	old, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: &resourcelock.LeaseLock{LeaseMeta: metav1.ObjectMeta{Namespace: cfg.Namespace, Name: cfg.Name},
-			Client: coordinationv1.NewForConfigOrDie(cfg.REST), LockConfig: resourcelock.ResourceLockConfig{Identity: "old:1_x"}},
-		LeaseDuration: cfg.LeaseDuration, RenewDeadline: cfg.RenewDeadline, RetryPeriod: time.Second, ReleaseOnCancel: true,
-		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer stop()
-	running.Go(func() { old.Run(ctx) })
-	poll.Until(t, "client-go knows the leader", func() bool { return old.GetLeader() == first.lock.identity })
+
+	host, err := os.Hostname() // the scheduler's identity begins with it
+	testenv.Check(t, err)
+	var log double.Log
+	old := exec.CommandContext(t.Context(), testenv.Program(t, "kube-scheduler"), "--kubeconfig="+kubeconfig, "--secure-port=0", "--v=4",
+		"--leader-elect-resource-namespace="+cfg.Namespace, "--leader-elect-resource-name="+cfg.Name, "--leader-elect-retry-period=1s",
+		"--leader-elect-lease-duration="+cfg.LeaseDuration.String(), "--leader-elect-renew-deadline="+cfg.RenewDeadline.String())
+	old.Stderr = &log
+	testenv.Check(t, old.Start())
+	t.Cleanup(func() { _ = old.Wait() })
+	poll.Until(t, "client-go knows the leader", func() bool { return strings.Contains(log.String(), first.lock.identity) })
 	first.stop()
-	poll.Until(t, "client-go leads", old.IsLeader)
+	poll.Until(t, "client-go leads", func() bool {
+		lease, err := first.leases(t).Get(t.Context(), cfg.Name, metav1.GetOptions{})
+		return err == nil && strings.HasPrefix(*lease.Spec.HolderIdentity, host+"_")
+	})
 
 	second := stand(t, cfg)
 	poll.Until(t, "the second one has published its key", func() bool { return len(second.lock.last().keys()) == 1 })
 	before := second.lock.last().renewed
 	poll.Until(t, "client-go renews", func() bool { return second.lock.last().renewed.After(before) })
-	knows(t, second, "old:1", false)
-	stop()
+	knows(t, second, host, false)
+	testenv.Check(t, old.Process.Signal(syscall.SIGTERM))
 	poll.Until(t, "the second one leads", second.leads.Load)
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -97,7 +97,7 @@ func TestEvents(t *testing.T) {
 	var reasons []string
 	poll.Until(t, "all events are there", func() bool {
 		reasons = nil
-		list, err := typedcorev1.New(s.core).Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
+		list, err := kubeclient.New(t, s.cfg.REST).Events("crawl").List(t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.uid=" + p.UID})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,11 +13,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
@@ -108,7 +108,7 @@ func empty(t testing.TB, cfg *rest.Config) {
 		}
 	}
 	for _, namespace := range []string{"crawl", "other"} {
-		err := typedcorev1.New(s.core).Secrets(namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
+		err := kubeclient.New(t, cfg).Secrets(namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,9 +164,9 @@ func (w secretWriter) Set(namespace, name string, to proxy.Secret) {
 	for k, v := range to.Data {
 		secret.Data[k] = []byte(v.Reveal())
 	}
-	_, err := typedcorev1.New(w.s.core).Secrets(namespace).Update(w.t.Context(), secret, metav1.UpdateOptions{})
+	_, err := kubeclient.New(w.t, w.s.cfg.REST).Secrets(namespace).Update(w.t.Context(), secret, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) {
-		_, err = typedcorev1.New(w.s.core).Secrets(namespace).Create(w.t.Context(), secret, metav1.CreateOptions{})
+		_, err = kubeclient.New(w.t, w.s.cfg.REST).Secrets(namespace).Create(w.t.Context(), secret, metav1.CreateOptions{})
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -175,7 +175,7 @@ func (w secretWriter) Set(namespace, name string, to proxy.Secret) {
 
 func (w secretWriter) Remove(namespace, name string) {
 	w.t.Helper()
-	err := typedcorev1.New(w.s.core).Secrets(namespace).Delete(w.t.Context(), name, metav1.DeleteOptions{})
+	err := kubeclient.New(w.t, w.s.cfg.REST).Secrets(namespace).Delete(w.t.Context(), name, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		w.t.Fatal(err)
 	}

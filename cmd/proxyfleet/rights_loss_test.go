@@ -191,13 +191,13 @@ func (i *installation) clear() {
 // run here.
 func (i *installation) collect() {
 	i.Helper()
-	pods, err := i.admin.CoreV1().Pods("proxies").List(i.Context(), metav1.ListOptions{})
+	pods, err := i.admin.Pods("proxies").List(i.Context(), metav1.ListOptions{})
 	if err != nil {
 		i.Fatal(err)
 	}
 	for _, p := range pods.Items {
 		if p.DeletionTimestamp != nil {
-			_ = i.admin.CoreV1().Pods("proxies").Delete(i.Context(), p.Name, *metav1.NewPreconditionDeleteOptions(string(p.UID)))
+			_ = i.admin.Pods("proxies").Delete(i.Context(), p.Name, *metav1.NewPreconditionDeleteOptions(string(p.UID)))
 		}
 	}
 }
@@ -230,9 +230,9 @@ func (i *installation) grant(r roles) {
 	i.Helper()
 	r = roles{r.cluster.DeepCopy(), r.own.DeepCopy(), r.pods.DeepCopy()}
 	r.cluster.ResourceVersion, r.own.ResourceVersion, r.pods.ResourceVersion = "", "", ""
-	_, err1 := i.admin.RbacV1().ClusterRoles().Update(i.Context(), r.cluster, metav1.UpdateOptions{})
-	_, err2 := i.admin.RbacV1().Roles("proxyfleet").Update(i.Context(), r.own, metav1.UpdateOptions{})
-	_, err3 := i.admin.RbacV1().Roles("proxies").Update(i.Context(), r.pods, metav1.UpdateOptions{})
+	_, err1 := i.admin.ClusterRoles().Update(i.Context(), r.cluster, metav1.UpdateOptions{})
+	_, err2 := i.admin.Roles("proxyfleet").Update(i.Context(), r.own, metav1.UpdateOptions{})
+	_, err3 := i.admin.Roles("proxies").Update(i.Context(), r.pods, metav1.UpdateOptions{})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		i.Fatal(err)
 	}
@@ -260,7 +260,7 @@ func (i *installation) await(r right, granted bool) {
 	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{ResourceAttributes: attributes,
 		User: serviceAccount}}
 	poll.For(i.T, func() string {
-		answer, err := i.admin.AuthorizationV1().SubjectAccessReviews().Create(i.Context(), review, metav1.CreateOptions{})
+		answer, err := i.admin.SubjectAccessReviews().Create(i.Context(), review, metav1.CreateOptions{})
 		if err != nil {
 			i.Fatal(err)
 		}

@@ -15,11 +15,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proxyfleet/fleet/controller"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
@@ -30,7 +30,7 @@ import (
 type installation struct {
 	*testing.T
 	cluster    *cluster.Cluster
-	admin      kubernetes.Interface
+	admin      *kubeclient.Client
 	kubeconfig string // of the ServiceAccount
 	dir        string
 }
@@ -46,9 +46,7 @@ func newInstallation(t *testing.T) *installation {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if i.admin, err = kubernetes.NewForConfig(config); err != nil {
-		t.Fatal(err)
-	}
+	i.admin = kubeclient.New(t, config)
 	i.kubectl("apply", "--server-side", "-k", "../../examples/kubernetes")
 	testenv.Check(t, c.AwaitCRDs(t.Context()))
 	if i.kubeconfig, err = c.KubeconfigFor(t.Context(), "proxyfleet", "proxyfleet"); err != nil {
@@ -131,9 +129,9 @@ func (i *installation) roles() roles {
 	i.Helper()
 	var r roles
 	var err1, err2, err3 error
-	r.cluster, err1 = i.admin.RbacV1().ClusterRoles().Get(i.Context(), "proxyfleet", metav1.GetOptions{})
-	r.own, err2 = i.admin.RbacV1().Roles("proxyfleet").Get(i.Context(), "proxyfleet-replica", metav1.GetOptions{})
-	r.pods, err3 = i.admin.RbacV1().Roles("proxies").Get(i.Context(), "proxyfleet-pods", metav1.GetOptions{})
+	r.cluster, err1 = i.admin.ClusterRoles().Get(i.Context(), "proxyfleet", metav1.GetOptions{})
+	r.own, err2 = i.admin.Roles("proxyfleet").Get(i.Context(), "proxyfleet-replica", metav1.GetOptions{})
+	r.pods, err3 = i.admin.Roles("proxies").Get(i.Context(), "proxyfleet-pods", metav1.GetOptions{})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		i.Fatal(err)
 	}

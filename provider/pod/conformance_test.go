@@ -12,11 +12,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/provider"
@@ -30,7 +30,7 @@ type server struct {
 	*cluster.Cluster
 
 	config *rest.Config
-	api    kubernetes.Interface
+	api    *kubeclient.Client
 	places atomic.Int64
 }
 
@@ -43,11 +43,7 @@ func startServer(t *testing.T, c cluster.Config) *server {
 		t.Fatal(err)
 	}
 	config.QPS = -1
-	api, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &server{Cluster: started, config: config, api: api}
+	return &server{Cluster: started, config: config, api: kubeclient.New(t, config)}
 }
 
 // namespace creates a namespace.
@@ -56,7 +52,7 @@ func (s *server) namespace(t testing.TB, labels map[string]string) string {
 	ctx := t.Context()
 	name := fmt.Sprintf("pods-%d-%d", os.Getpid(), s.places.Add(1))
 	place := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
-	if _, err := s.api.CoreV1().Namespaces().Create(ctx, place, metav1.CreateOptions{}); err != nil {
+	if _, err := s.api.Namespaces().Create(ctx, place, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	return name
@@ -120,7 +116,7 @@ func testConformance(t *testing.T, s *server) {
 			Plant:  func(t testing.TB, r provider.Request) { s.plant(t, namespace, r) },
 			Inject: func(f providertest.Fault) bool { return inject(g, f) },
 			Count: func(t testing.TB) int {
-				list, err := s.api.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{})
+				list, err := s.api.Pods(namespace).List(t.Context(), metav1.ListOptions{})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -174,7 +170,7 @@ func (s *server) plant(t testing.TB, namespace string, r provider.Request) {
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		}}}},
 	}
-	if _, err := s.api.CoreV1().Pods(namespace).Create(t.Context(), planted, metav1.CreateOptions{}); err != nil {
+	if _, err := s.api.Pods(namespace).Create(t.Context(), planted, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }

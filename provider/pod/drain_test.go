@@ -86,7 +86,7 @@ func (c *place) create(t *testing.T, uid string) provider.Ref {
 
 // minAvailable returns that of the budget, or -1 if none selects the pods.
 func (s *server) minAvailable(t *testing.T, namespace string) int {
-	budget, err := s.api.PolicyV1().PodDisruptionBudgets(namespace).Get(t.Context(), sharedName, metav1.GetOptions{})
+	budget, err := s.api.PodDisruptionBudgets(namespace).Get(t.Context(), sharedName, metav1.GetOptions{})
 	if err != nil || budget.Spec.Selector == nil {
 		return -1
 	}
@@ -187,7 +187,7 @@ func testForeignConfigMap(t *testing.T, s *server) {
 	t.Parallel()
 	c := s.place(t, nil)
 	foreign := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: sharedName}}
-	if _, err := c.api.CoreV1().ConfigMaps(c.namespace).Create(t.Context(), foreign, metav1.CreateOptions{}); err != nil {
+	if _, err := c.api.ConfigMaps(c.namespace).Create(t.Context(), foreign, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.create(t, "before")

@@ -93,7 +93,7 @@ func testDeletedUnderFleet(t *testing.T, n *onNode) {
 	f.declare("one")
 	incarnation := f.awaitSuccessor("one", "")
 	for _, grace := range []int64{10, 0} {
-		if err := n.api.CoreV1().Pods(n.namespace).DeleteCollection(t.Context(), *metav1.NewDeleteOptions(grace), metav1.ListOptions{}); err != nil {
+		if err := n.api.Pods(n.namespace).DeleteCollection(t.Context(), *metav1.NewDeleteOptions(grace), metav1.ListOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		deleted := time.Now()

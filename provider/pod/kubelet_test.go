@@ -8,12 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+
+	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 )
 
 // kubelet simulates the scheduler and the kubelet of a namespace until the test ends: schedulable pods start, and terminating
 // ones end, after a moment.
-func kubelet(t testing.TB, api kubernetes.Interface, namespace string) {
+func kubelet(t testing.TB, api *kubeclient.Client, namespace string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -21,7 +22,7 @@ func kubelet(t testing.TB, api kubernetes.Interface, namespace string) {
 	go func() {
 		defer close(ended)
 		for {
-			if list, err := api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{}); err == nil {
+			if list, err := api.Pods(namespace).List(ctx, metav1.ListOptions{}); err == nil {
 				for i := range list.Items {
 					_ = step(ctx, api, &list.Items[i]) // a conflict is retried at the next poll
 				}
@@ -35,8 +36,8 @@ func kubelet(t testing.TB, api kubernetes.Interface, namespace string) {
 	}()
 }
 
-func step(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod) error {
-	pods := api.CoreV1().Pods(pod.Namespace)
+func step(ctx context.Context, api *kubeclient.Client, pod *corev1.Pod) error {
+	pods := api.Pods(pod.Namespace)
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return pods.Delete(ctx, pod.Name, metav1.DeleteOptions{
@@ -46,10 +47,10 @@ func step(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod) error 
 		return nil
 	case pod.Spec.NodeName == "":
 		binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: "node1"}}
-		return pods.Bind(ctx, binding, metav1.CreateOptions{})
+		return api.Bind(ctx, pod.Namespace, binding)
 	}
 	if len(pod.Spec.Volumes) > 0 && pod.Spec.Volumes[0].Secret != nil { // as a kubelet, which starts nothing before it is there
-		if _, err := api.CoreV1().Secrets(pod.Namespace).Get(ctx, pod.Spec.Volumes[0].Secret.SecretName, metav1.GetOptions{}); err != nil {
+		if _, err := api.Secrets(pod.Namespace).Get(ctx, pod.Spec.Volumes[0].Secret.SecretName, metav1.GetOptions{}); err != nil {
 			return err
 		}
 	}

@@ -103,7 +103,7 @@ func (n *onNode) gone(t *testing.T, p provider.Provider, ref provider.Ref) {
 		return provider.ClassOf(err) == provider.ErrNotFound
 	})
 	poll.Until(t, "the Secret is gone", func() bool { // the controllers collect it
-		list, err := n.api.CoreV1().Secrets(n.namespace).List(t.Context(), metav1.ListOptions{})
+		list, err := n.api.Secrets(n.namespace).List(t.Context(), metav1.ListOptions{})
 		return err == nil && len(list.Items) == 0
 	})
 }
@@ -229,7 +229,7 @@ func testRestarts(t *testing.T, n *onNode) {
 		t.Fatal(out, err)
 	}
 	poll.Until(t, "Squid has restarted", func() bool {
-		now, err := n.api.CoreV1().Pods(n.namespace).Get(t.Context(), r.Name, metav1.GetOptions{})
+		now, err := n.api.Pods(n.namespace).Get(t.Context(), r.Name, metav1.GetOptions{})
 		return err == nil && now.Status.ContainerStatuses[0].RestartCount == 1
 	})
 	again := n.becomes(t, p, provider.Ref{ID: in.ID, UID: r.Marks.UID}, runs)
@@ -267,7 +267,7 @@ func testEvictedByAPI(t *testing.T, n *onNode) {
 	in := n.made(t, p, r, runs)
 	n.hold(t, r.Name)
 	eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: r.Name, Namespace: n.namespace}}
-	if err := n.api.PolicyV1().Evictions(n.namespace).Evict(t.Context(), eviction); err != nil {
+	if err := n.api.Evict(t.Context(), eviction); err != nil {
 		t.Fatal(err)
 	}
 	ref := provider.Ref{ID: in.ID, UID: r.Marks.UID, Incarnation: in.Incarnation}
@@ -288,7 +288,7 @@ func (n *onNode) finalizers(t *testing.T, name string, finalizers ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.api.CoreV1().Pods(n.namespace).Patch(t.Context(), name, "application/merge-patch+json", patch, metav1.PatchOptions{}); err != nil {
+	if _, err := n.api.Pods(n.namespace).Patch(t.Context(), name, "application/merge-patch+json", patch, metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -298,7 +298,7 @@ func testDeletedExternally(t *testing.T, n *onNode) {
 	p := n.open(t, nil)
 	r := asked("fleet-one", "uid-1")
 	in := n.made(t, p, r, runs)
-	if err := n.api.CoreV1().Pods(n.namespace).Delete(t.Context(), r.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
+	if err := n.api.Pods(n.namespace).Delete(t.Context(), r.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64(0))}); err != nil {
 		t.Fatal(err)
 	}
 	n.gone(t, p, provider.Ref{ID: in.ID, UID: r.Marks.UID})
@@ -307,7 +307,7 @@ func testDeletedExternally(t *testing.T, n *onNode) {
 		t.Error("the successor has the incarnation of its predecessor")
 	}
 	var secrets *corev1.SecretList
-	secrets, err := n.api.CoreV1().Secrets(n.namespace).List(t.Context(), metav1.ListOptions{})
+	secrets, err := n.api.Secrets(n.namespace).List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(secrets.Items) != 1 {
 		t.Errorf("there are %d Secrets, and %v", len(secrets.Items), err)
 	}

@@ -15,7 +15,7 @@ import (
 // testScheduling checks that priority class and topology spread reach the pod.
 func testScheduling(t *testing.T, s *server) {
 	class := &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "crawl"}, Value: 7}
-	if _, err := s.api.SchedulingV1().PriorityClasses().Create(t.Context(), class, metav1.CreateOptions{}); err != nil {
+	if _, err := s.api.PriorityClasses().Create(t.Context(), class, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c := s.place(t, map[string]any{"priorityClassName": "crawl", "topologySpreadConstraints": []map[string]any{

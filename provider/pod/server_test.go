@@ -79,7 +79,7 @@ func (c *place) ref(r provider.Request) provider.Ref {
 // pods and secrets are what there is in the namespace.
 func (c *place) pods(t *testing.T) []corev1.Pod {
 	t.Helper()
-	list, err := c.api.CoreV1().Pods(c.namespace).List(t.Context(), metav1.ListOptions{})
+	list, err := c.api.Pods(c.namespace).List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func (c *place) pods(t *testing.T) []corev1.Pod {
 
 func (c *place) secrets(t *testing.T) []corev1.Secret {
 	t.Helper()
-	list, err := c.api.CoreV1().Secrets(c.namespace).List(t.Context(), metav1.ListOptions{})
+	list, err := c.api.Secrets(c.namespace).List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -335,7 +335,7 @@ func testDenials(t *testing.T, s *server) {
 		"no namespace": {func(t *testing.T, c *place) { c.fields["namespace"] = "nowhere"; c.reopen(t) },
 			provider.Error{Class: provider.ErrPermanent, Reason: "NamespaceNotFound"}},
 		"a namespace that goes": {func(t *testing.T, c *place) {
-			if err := c.api.CoreV1().Namespaces().Delete(t.Context(), c.namespace, metav1.DeleteOptions{}); err != nil {
+			if err := c.api.Namespaces().Delete(t.Context(), c.namespace, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}, provider.Error{Class: provider.ErrPermanent, Reason: "NamespaceTerminating"}},
@@ -363,13 +363,13 @@ func testDenials(t *testing.T, s *server) {
 func (c *place) quota(t *testing.T, name corev1.ResourceName, most string) {
 	t.Helper()
 	hard := corev1.ResourceList{name: resource.MustParse(most)}
-	q, err := c.api.CoreV1().ResourceQuotas(c.namespace).Create(t.Context(),
+	q, err := c.api.ResourceQuotas(c.namespace).Create(t.Context(),
 		&corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "most"}, Spec: corev1.ResourceQuotaSpec{Hard: hard}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	q.Status = corev1.ResourceQuotaStatus{Hard: hard, Used: corev1.ResourceList{name: resource.MustParse("0")}}
-	if _, err := c.api.CoreV1().ResourceQuotas(c.namespace).UpdateStatus(t.Context(), q, metav1.UpdateOptions{}); err != nil {
+	if _, err := c.api.ResourceQuotas(c.namespace).UpdateStatus(t.Context(), q, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.refused(t, "quota") // the API server reads quotas from a cache
@@ -380,7 +380,7 @@ func (c *place) limitRange(t *testing.T) {
 	limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Name: "small"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
 		Type: corev1.LimitTypeContainer, Max: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("32Mi")},
 	}}}}
-	if _, err := c.api.CoreV1().LimitRanges(c.namespace).Create(t.Context(), limits, metav1.CreateOptions{}); err != nil {
+	if _, err := c.api.LimitRanges(c.namespace).Create(t.Context(), limits, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.refused(t, "usage per")
@@ -393,7 +393,7 @@ func (c *place) refused(t *testing.T, why string) {
 		dry := open(t, "fleet-one", c.fields)
 		_, err := dry.Create(t.Context(), asked("fleet-one", "uid-of-a-test"))
 		for _, left := range c.pods(t) {
-			if err := c.api.CoreV1().Pods(c.namespace).Delete(t.Context(), left.Name, metav1.DeleteOptions{}); err != nil {
+			if err := c.api.Pods(c.namespace).Delete(t.Context(), left.Name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -466,13 +466,13 @@ func (c *place) grant(t *testing.T, rules []rbacv1.PolicyRule) {
 	t.Helper()
 	user := "fleet-of-" + c.namespace
 	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: "pods"}, Rules: rules}
-	if _, err := c.api.RbacV1().Roles(c.namespace).Create(t.Context(), role, metav1.CreateOptions{}); err != nil {
+	if _, err := c.api.Roles(c.namespace).Create(t.Context(), role, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	binding := &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "pods"},
 		RoleRef:  rbacv1.RoleRef{APIGroup: "rbac.authorization.k8s.io", Kind: "Role", Name: "pods"},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: user}}}
-	if _, err := c.api.RbacV1().RoleBindings(c.namespace).Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
+	if _, err := c.api.RoleBindings(c.namespace).Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.as(t, user)
@@ -600,7 +600,7 @@ func testRaces(t *testing.T, s *server) {
 			t.Fatal(err)
 		}
 		pod := c.pods(t)[0]
-		secret, err := c.api.CoreV1().Secrets(c.namespace).Get(t.Context(), pod.Spec.Volumes[0].Secret.SecretName, metav1.GetOptions{})
+		secret, err := c.api.Secrets(c.namespace).Get(t.Context(), pod.Spec.Volumes[0].Secret.SecretName, metav1.GetOptions{})
 		if err != nil || secret.OwnerReferences[0].UID != pod.UID {
 			t.Errorf("the successor reads the Secret %+v, %v", secret, err)
 		}
@@ -624,9 +624,9 @@ func testStuck(t *testing.T, s *server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pods := c.api.CoreV1().Pods(c.namespace)
+	pods := c.api.Pods(c.namespace)
 	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: r.Name}, Target: corev1.ObjectReference{Kind: "Node", Name: "lost"}}
-	if err := pods.Bind(t.Context(), binding, metav1.CreateOptions{}); err != nil {
+	if err := c.api.Bind(t.Context(), c.namespace, binding); err != nil {
 		t.Fatal(err)
 	}
 	ref := provider.Ref{ID: in.ID, UID: r.Marks.UID, Incarnation: in.Incarnation}

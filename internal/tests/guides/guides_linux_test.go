@@ -87,7 +87,7 @@ func clone(t *testing.T) string {
 	return dir
 }
 
-// sandbox runs a command in namespaces of its own. All its processes end with it. Go gets the Makefile's flags, to share its cache.
+// sandbox runs a command in namespaces of its own. All its processes end with it.
 func sandbox(t *testing.T, dir string, command ...string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -95,9 +95,14 @@ func sandbox(t *testing.T, dir string, command ...string) {
 		t.Fatal(err)
 	}
 	t.Log(run(t, dir, "env", append([]string{
-		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false -vet=off", "GOPROXY=off", "TMPDIR=" + t.TempDir(),
+		"CGO_ENABLED=0", goFlags("-buildvcs=false"), "GOPROXY=off", "TMPDIR=" + t.TempDir(),
 		"unshare", "--net", "--pid", "--mount-proc", "--kill-child", "internal/tests/guides/testdata/sandbox.sh", self,
 	}, command...)...))
+}
+
+// goFlags returns a variable GOFLAGS with some flags. It keeps those of the tests and of the Makefile, to share their build cache.
+func goFlags(flags string) string {
+	return "GOFLAGS=" + os.Getenv("GOFLAGS") + " -trimpath -vet=off " + flags
 }
 
 // run returns the output of a command that must succeed.

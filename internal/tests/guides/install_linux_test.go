@@ -17,7 +17,7 @@ func TestInstall(t *testing.T) {
 		"URL=file://" + repository, "GIT_CONFIG_GLOBAL=" + home + "/gitconfig", "GIT_ALLOW_PROTOCOL=file",
 		"GOMODCACHE=" + moduleCache(t), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off",
 		"GOBIN=" + home, "PATH=" + home + ":" + os.Getenv("PATH"), "TMPDIR=" + home,
-		"CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw -vet=off",
+		"CGO_ENABLED=0", goFlags("-modcacherw -buildvcs=auto"),
 	}
 	shell := func(dir string, args ...string) string {
 		return run(t, dir, "env", slices.Concat(env, []string{"bash", "-e"}, args)...)

@@ -137,10 +137,10 @@ func isStandard(pkg string) bool {
 	return !strings.Contains(first, ".")
 }
 
-// loadGraph asks the go command for every package of this module and all that they depend on, tests left out.
-func loadGraph(t *testing.T) graph {
+// loadGraph asks the go command for every package of this module and all that they depend on. Tests need the flag -test.
+func loadGraph(t *testing.T, flags ...string) graph {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Imports", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"list", "-deps", "-json=ImportPath,Imports"}, flags, []string{"./..."})...)
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -202,6 +202,8 @@ var house = rules{
 			"it finds the programs of other projects that tests run"},
 		{"./internal/testbed/cluster", "./internal/testbed/programs",
 			"it starts a Kubernetes cluster for tests, and knows it by its programs alone"},
+		{"./internal/testbed/kubeclient", "k8s.io/api/... k8s.io/apimachinery/... k8s.io/client-go/gentype k8s.io/client-go/rest",
+			"it has typed clients for the few API groups that tests use"},
 		{"./internal/testbed/testenv", "./internal/testbed/programs ./internal/testbed/cluster",
 			"it gives tests what they need from outside this module"},
 		{"./internal/testbed/valkeytest", "./lease ./internal/testbed/poll ./internal/testbed/testenv github.com/valkey-io/valkey-go",
@@ -294,7 +296,7 @@ var house = rules{
 				"these providers wrap their HTTP transports"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
 			why: "who exports traces, and where to, is the binary's decision"},
-		{who: "./...", except: suites + " ./internal/testbed/mocknet ./internal/testbed/poll ./internal/testbed/pooltest ./internal/testbed/realproxy ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./provider/internal/backend/backendtest ./provider/internal/upgradetest ./internal/testbed/pvetest ./internal/testbed/ec2test ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
+		{who: "./...", except: suites + " ./internal/testbed/kubeclient ./internal/testbed/mocknet ./internal/testbed/poll ./internal/testbed/pooltest ./internal/testbed/realproxy ./internal/testbed/rfc9110 ./internal/testbed/testenv ./internal/testbed/valkeytest ./internal/testbed/world ./provider/internal/libvirt/libvirttest ./provider/internal/backend/backendtest ./provider/internal/upgradetest ./internal/testbed/pvetest ./internal/testbed/ec2test ./examples/provider/cloud/cloudtest ./examples/internal/crawltest", never: "testing",
 			why: "a package that imports testing puts its flags into every program"},
 	},
 }
@@ -302,5 +304,13 @@ var house = rules{
 func TestImports(t *testing.T) {
 	for _, problem := range house.problems(loadGraph(t)) {
 		t.Error(problem)
+	}
+}
+
+// The typed clients of client-go link all API groups. One import in one test would add minutes to each cold build and to the linters.
+func TestTestsLinkNoTypedClients(t *testing.T) {
+	const scheme = "k8s.io/client-go/kubernetes/scheme"
+	if _, linked := loadGraph(t, "-test")[scheme]; linked {
+		t.Errorf("a test links %s, and \"go mod why\" names it: use internal/testbed/kubeclient", scheme)
 	}
 }
