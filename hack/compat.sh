@@ -2,7 +2,7 @@
 # compat.sh: checks that programs written for a released Go API still compile with this tree.
 #
 # For each release in RELEASING.md it compares the exported API, and fails on each incompatible change that hack/compat.txt does not list. It then
-# compiles the examples and tests of the release with the library of today. The history of the repository must hold the releases.
+# checks the types of the examples and tests of the release with the library of today. The history of the repository must hold the releases.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 module=github.com/proxyfleet/fleet
@@ -14,17 +14,11 @@ fail() {
 	exit 1
 }
 
-# apidiff shows its many remarks only if it fails.
-apidiff() {
-	"$work/apidiff" -m "$@" 2>"$work/log" || fail "$(cat "$work/log")"
-}
-
-# compare VERSION
+# compare VERSION…
 compare() {
-	echo "Comparing the exported API with $1."
-	(cd "$work/$1" && apidiff -w "$work/released" "$module")
-	apidiff -incompatible "$work/released" "$work/current" | sed -n "s/^- /$1 /p" | sort >"$work/changes"
-	sed -n "s/  *# .*//; /^$1 /p" hack/compat.txt | sort >"$work/accepted"
+	echo "Comparing the exported API with $*."
+	"$work/api" diff "${@/#/$work/}" | sort >"$work/changes"
+	sed -n 's/  *# .*//; /^[0-9]/p' hack/compat.txt | sort >"$work/accepted"
 	if ! diff "$work/accepted" "$work/changes" >"$work/diff"; then
 		sed -n 's/^> /breaks programs: /p; s/^< /hack\/compat.txt lists what is no change any more: /p' "$work/diff" >&2
 		fail "Keep the released name, as an alias if need be. A change that breaks no program gets a line with its reason in hack/compat.txt."
@@ -42,11 +36,10 @@ programs() {
 	done
 }
 
-# compile VERSION replaces the current tests and examples with those of the release, by an overlay. They get the folder internal of
+# overlay VERSION prints an overlay that replaces the current tests and examples with those of a release. They get the folder internal of
 # their release too, as internal/released: it is then a part of those programs, and today's may change freely. The internal folders
 # of other packages stay today's, because exported aliases name their types.
-compile() {
-	echo "Compiling the programs of $1: its examples, and the tests that use the exported API alone."
+overlay() {
 	local file programs helpers
 	local -A overlay
 	for file in $(git ls-files --cached --others --exclude-standard 'examples/*.go' '*_test.go' '*/libvirttest/*.go'); do
@@ -58,22 +51,28 @@ compile() {
 		overlay[${file/#internal/internal/released}]=$work/$1/$file
 	done
 	(cd "$work/$1" && sed -i.orig "s,\"$module/internal/,&released/," $programs $helpers)
+	echo '{"Replace": {'
 	for file in "${!overlay[@]}"; do
 		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
-	done | paste -sd, | sed 's/^/{"Replace": {/; s/$/}}/' >"$work/overlay.json"
-	# This compiles the tests without linking them. go vet would also analyse every dependency.
-	go list -export -test -overlay "$work/overlay.json" $(dirname $programs | sort -u | sed 's|^|./|') >/dev/null
+	done | paste -sd,
+	echo "}, \"Packages\": [$(dirname $programs | sort -u | sed 's|.*|"./&"|' | paste -sd,)]}"
 }
 
 releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' RELEASING.md)
 [[ $releases ]] || fail "RELEASING.md has no table of versions and commits."
-go build -modfile=tools/api/go.mod -o "$work/apidiff" golang.org/x/exp/cmd/apidiff
-apidiff -w "$work/current" "$module"
+go build -C tools/api -o "$work/api"
+versions=()
 for release in $releases; do
 	version=${release%:*} commit=${release#*:}
 	git cat-file -e "$commit^{commit}" 2>/dev/null ||
 		fail "This clone does not hold the released commit $commit: fetch the whole history (git fetch --unshallow)."
 	git archive --prefix "$version/" "$commit" | tar -x -C "$work"
-	compare "$version"
-	compile "$version"
+	versions+=("$version")
 done
+compare "${versions[@]}"
+
+echo "Checking the programs of each release: its examples, and the tests that use the exported API alone."
+for version in "${versions[@]}"; do
+	overlay "$version" >"$work/$version.json"
+done
+"$work/api" check "$work"/*.json

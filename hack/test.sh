@@ -107,8 +107,11 @@ else
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
 	cd ../..
-	cd tools/openapi # a module of its own
-	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
+	for module in tools/{api,openapi}; do
+		cd $module
+		CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
+		cd ../..
+	done
 fi
 slowest
 exit $status
