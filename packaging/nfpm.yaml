@@ -37,10 +37,13 @@ scripts:
   postinstall: packaging/postinstall.sh
   preremove: packaging/preremove.sh
 
+# The default level of compression, 9, takes several times as long.
 deb:
   predepends: [passwd]
+  compression: gzip:6
 rpm:
   buildhost: reproducible
+  compression: gzip:6
 overrides:
   deb:
     depends: [ca-certificates]
