@@ -236,7 +236,7 @@ func (j *journal) find(message, attribute string) string {
 	value := ""
 	for line := range strings.Lines(j.String()) {
 		var entry map[string]any
-		if json.Unmarshal([]byte(line), &entry) == nil && entry["msg"] == message {
+		if strings.Contains(line, message) && json.Unmarshal([]byte(line), &entry) == nil && entry["msg"] == message {
 			text, _ := json.Marshal(entry[attribute])
 			value = strings.Trim(string(text), `"`)
 		}

@@ -33,7 +33,7 @@ func (c *Cluster) Kubectl(ctx context.Context, args ...string) (string, error) {
 // KubectlInput is Kubectl with a standard input, as for "apply -f -".
 func (c *Cluster) KubectlInput(ctx context.Context, stdin string, args ...string) (string, error) {
 	command := exec.CommandContext(ctx, c.KubectlPath(), append([]string{"--kubeconfig=" + c.Kubeconfig()}, args...)...)
-	command.Env = append(os.Environ(), "KUBECACHEDIR="+c.path("kubectl"), "KUBERC=off")
+	command.Env = append(os.Environ(), "KUBECACHEDIR="+c.path("kubectl"), "KUBERC=off", rareCollections)
 	command.Stdin = strings.NewReader(stdin)
 	return output(command)
 }
