@@ -1,20 +1,25 @@
 #!/bin/bash
 # test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages.
 #
-# Each package is in exactly one half, because the first is what the list of backends leaves. Simulations are divided by their marks:
+# Each package is in exactly one half, because the first is what the lists of the second leave. Simulations are divided by their marks:
 # the first half runs the tests that call testenv.Simulation, and the second those that call testenv.LongSimulation.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# The packages of "make test-backends". go test starts them in this order, so that the longest do not come last.
+# "make test-backends" runs the next two lists side by side. go test starts packages in their order, so that the longest do not come last.
+
+# These drive the program from outside, and start it hundreds of times. They share the plain build, and "make slow-race" runs them with
+# the race detector. The crawl of examples/crawler stays in "make test".
+outside=(./cmd/proxyfleet ./internal/tests/{guides,traffic,released} ./deploy)
+
 backends=(
-	# These drive the program or other crawlers from outside. The crawl of examples/crawler stays in "make test".
-	./internal/tests/{guides,traffic,scale} ./examples/{scrapy,curl}
 	# These need a cluster, a hypervisor or an imitated cloud.
-	./cmd/proxyfleet ./controller ./provider/{pod,kvm,kvm2,internal/libvirt,gcp,ec2,proxmox}/... ./nocloud ./deploy ./api/...
-	./examples/provider/... ./lease/share ./internal/testbed/cluster ./hack/...
+	./controller ./provider/{pod,kvm,kvm2,internal/libvirt,gcp,ec2,proxmox}/... ./nocloud ./api/...
+	./examples/provider/... ./lease/share ./internal/testbed/{cluster,kubeclient} ./hack/...
+	# These start other crawlers, or large fleets.
+	./examples/{scrapy,curl} ./internal/tests/scale
 	# These link Kubernetes or gRPC, which take minutes to compile.
-	./command/{kubernetes,tracing} ./internal/tests/released
+	./command/{kubernetes,tracing}
 )
 
 # These start no goroutine, so the race detector would find nothing in them. They run whole without it.
@@ -32,7 +37,7 @@ except() { grep -vxF "$(go list "$@")"; }
 
 half=${1-}
 case $half in
-test) packages=$(go list "${longest[@]}" ./... | except "${backends[@]}" "${sequential[@]}") ;;
+test) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}") ;;
 test-backends)
 	packages=$(go list "${backends[@]}")
 	# Libvirt puts all emulated guests into one control group, which may weigh no more than one of the tests' many threads. A boot would
@@ -70,11 +75,11 @@ build() {
 
 # run NOTE ARGUMENT… runs go test, and notes the time of each package. A failure does not keep later packages from running.
 run() {
-	local note=$1
+	local note=$1 file=$results.$BASHPID
 	shift
 	echo "make $half: $note"
-	echo "note $note" >>"$results"
-	go test "$@" "${flags[@]}" | tee -a "$results" || status=1
+	echo "note $note" >>"$file"
+	go test "$@" "${flags[@]}" | tee -a "$file" || status=1
 }
 
 # plain NOTE ARGUMENT… is like run, without the race detector. It compiles as make build does, to share its cache. Heaps are small, so
@@ -93,10 +98,21 @@ simulate() {
 slowest() {
 	echo "make $half took ${SECONDS}s. Its slowest packages:"
 	awk '/^note / { note = substr($0, 6) }
-		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results" | sort -rn | sed -n 1,10p
+		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results".* | sort -rn | sed -n 1,10p
+}
+
+# runOutside runs two packages at a time, because their tests run many processes each.
+runOutside() {
+	flags+=(-p 2)
+	CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
+	return $status
 }
 
 build
+if [[ $half == test-backends ]]; then
+	runOutside &
+	beside=$!
+fi
 run "race detector" -race $packages
 if [[ $half == test ]]; then
 	simulate Simulation
@@ -112,6 +128,7 @@ else
 		CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 		cd ../..
 	done
+	wait $beside || status=1
 fi
 slowest
 exit $status
