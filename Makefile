@@ -9,15 +9,21 @@ FUZZTIME ?= 1m
 BENCH ?= .
 GOBUILD = CGO_ENABLED=0 go build -trimpath
 # What controller-gen writes below a folder: deep copies and CustomResourceDefinitions.
-GENERATE = go tool -modfile=tools/generate/go.mod controller-gen paths=./api/v1alpha1 \
+GENERATE = go run -modfile=tools/generate/go.mod sigs.k8s.io/controller-tools/cmd/controller-gen paths=./api/v1alpha1 \
 	object output:object:dir=$(1) crd output:crd:dir=$(1)/crds
 # What writes docs/reference, or checks it. The program is linked without symbols, which is quicker.
 REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd/proxyfleet ./hack/reference && \
 	bin/_reference/reference $(1) bin/_reference/proxyfleet
 
-# The checks compile as GOBUILD does, so that the dependencies are compiled once for them, the programs and the image.
-lint compat: export CGO_ENABLED = 0
-lint compat: export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+# The checks leave out what makes compiling slow: debug information, and inlining in the largest generated packages.
+LARGE = github.com/aws/aws-sdk-go-v2/service cloud.google.com/go/compute github.com/valkey-io/valkey-go/internal/cmds k8s.io/api
+QUICK = -gcflags=all=-dwarf=false $(foreach path,$(LARGE),'-gcflags=$(path)/...=-dwarf=false -l')
+GIVEN_GOFLAGS := $(shell go env GOFLAGS)
+test test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
+# The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
+# "go tool" would ignore these flags, and compile the standard library again.
+compile lint compat bin/programs/nfpm: export CGO_ENABLED = 0
+compile lint compat bin/programs/nfpm: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK) -trimpath
 
 .DEFAULT_GOAL := help
 
@@ -44,7 +50,7 @@ image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 
 NFPM ?= bin/programs/nfpm
 bin/programs/nfpm: tools/release/go.mod
-	CGO_ENABLED=0 go build -C tools/release -trimpath -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+	go build -C tools/release -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 .PHONY: release
 release: $(NFPM) ## Build archives, packages, image and chart of VERSION for PLATFORMS into bin/release.
@@ -76,6 +82,10 @@ programs: ## Build Kubernetes, etcd, Helm and kustomize into bin/programs, for t
 	hack/testenv/k8s/build.sh bin/programs
 	go build -modfile=tools/deploy/go.mod -o bin/programs/ helm.sh/helm/v4/cmd/helm sigs.k8s.io/kustomize/kustomize/v5
 
+.PHONY: compile
+compile: ## Compile what several checks need, so that they can then run side by side.
+	go list -export ./... >/dev/null
+
 .PHONY: compat
 compat: ## Check that programs written for the released Go API still compile.
 	hack/compat.sh
@@ -90,7 +100,7 @@ test: ## Run the tests that need no cluster, hypervisor or imitated cloud, and o
 
 .PHONY: test-backends
 test-backends: ## Run the other tests: clusters, hypervisors, clouds, packages, guides and other crawlers.
-	@hack/test.sh $@ -p $(JOBS) $(TESTFLAGS)
+	@hack/test.sh $@ -p $$(($(JOBS) > 1 ? $(JOBS) - 1 : 1)) $(TESTFLAGS)
 
 include hack/slow.mk
 
@@ -129,7 +139,9 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd tools/openapi && go mod tidy -diff
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
-	go tool -modfile=tools/go.mod golangci-lint run
+	go build -C tools -ldflags '-s -w' -o ../bin/_lint/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	bin/_lint/golangci-lint run
+	cd tools/api && ../../bin/_lint/golangci-lint run
 	hack/lint-python.sh
 	rm -rf bin/_generated
 	$(call GENERATE,bin/_generated)
