@@ -96,11 +96,11 @@ test-short: ## Run the quick tests, which need no server and no C compiler.
 
 .PHONY: test
 test: ## Run the tests that need no cluster, hypervisor or imitated cloud, and one real crawl.
-	@hack/test.sh $@ -p $(JOBS) $(TESTFLAGS)
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
 
 .PHONY: test-backends
 test-backends: ## Run the other tests: clusters, hypervisors, clouds, packages, guides and other crawlers.
-	@hack/test.sh $@ -p $$(($(JOBS) > 1 ? $(JOBS) - 1 : 1)) $(TESTFLAGS)
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
 
 include hack/slow.mk
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages.
+# The variable JOBS is about the number of packages that it tests at once.
 #
 # Each package is in exactly one half, because the first is what the lists of the second leave. Simulations are divided by their marks:
 # the first half runs the tests that call testenv.Simulation, and the second those that call testenv.LongSimulation.
@@ -35,7 +36,7 @@ longest=(./internal/tests/yield ./gateway ./lease ./command ./discovery ./store/
 # except PACKAGE… prints the packages of its input that are not among the arguments.
 except() { grep -vxF "$(go list "$@")"; }
 
-half=${1-}
+half=${1-} jobs=${JOBS:-4}
 case $half in
 test) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}") ;;
 test-backends)
@@ -56,7 +57,7 @@ flags=(-vet=off -timeout 40m "$@") # make lint runs vet, which would analyse eve
 export GORACE="atexit_sleep_ms=0 ${GORACE-}"
 
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap 'wait; rm -rf "$work"' EXIT
 results=$work/results
 status=0
 
@@ -79,7 +80,7 @@ run() {
 	shift
 	echo "make $half: $note"
 	echo "note $note" >>"$file"
-	go test "$@" "${flags[@]}" | tee -a "$file" || status=1
+	go test -p $jobs "$@" "${flags[@]}" | tee -a "$file" || status=1
 }
 
 # plain NOTE ARGUMENT… is like run, without the race detector. It compiles as make build does, to share its cache. Heaps are small, so
@@ -101,10 +102,9 @@ slowest() {
 		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results".* | sort -rn | sed -n 1,10p
 }
 
-# runOutside runs two packages at a time, because their tests run many processes each.
+# runOutside takes half of the jobs, because each of its tests runs several processes.
 runOutside() {
-	flags+=(-p 2)
-	CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
+	jobs=$(((jobs + 1) / 2)) CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
 	return $status
 }
 
@@ -112,6 +112,7 @@ build
 if [[ $half == test-backends ]]; then
 	runOutside &
 	beside=$!
+	if ((jobs > 1)); then jobs=$((jobs - 1)); else wait $beside || status=1; fi
 fi
 run "race detector" -race $packages
 if [[ $half == test ]]; then
@@ -123,11 +124,11 @@ else
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
 	cd ../..
-	for module in tools/{api,openapi}; do
-		cd $module
-		CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
-		cd ../..
-	done
+	cd tools/api # a module of its own
+	plain "no race detector" ./...
+	cd ../..
+	cd tools/openapi # a module of its own
+	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 	wait $beside || status=1
 fi
 slowest

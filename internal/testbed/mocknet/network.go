@@ -1,5 +1,5 @@
-// Package mocknet imitates forward proxies, web sites and their limits for tests, on loopback sockets or in memory. In memory it works in a
-// testing/synctest bubble. It shares no protocol code with the product, and everything that it starts ends with the test.
+// Package mocknet imitates forward proxies, web sites and their limits for tests, on loopback sockets or in memory. In memory it
+// works in a testing/synctest bubble. It shares no protocol code with the product, and everything that it starts ends with the test.
 //
 // There are two kinds of proxies. [Network.StartProxy] starts one that speaks any scheme and relays to sites.
 // [Network.Front] returns a handler that plays a proxy and all sites behind it, for tests that script each answer.
