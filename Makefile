@@ -83,7 +83,7 @@ programs: ## Build Kubernetes, etcd, Helm and kustomize into bin/programs, for t
 	go build -modfile=tools/deploy/go.mod -o bin/programs/ helm.sh/helm/v4/cmd/helm sigs.k8s.io/kustomize/kustomize/v5
 
 .PHONY: compile
-compile: ## Compile what several checks need, so that they can then run side by side.
+compile: ## Compile the packages for the checks. This needs only Go.
 	go list -export ./... >/dev/null
 
 .PHONY: compat
