@@ -15,9 +15,8 @@ GENERATE = go run -modfile=tools/generate/go.mod sigs.k8s.io/controller-tools/cm
 REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd/proxyfleet ./hack/reference && \
 	bin/_reference/reference $(1) bin/_reference/proxyfleet
 
-# The checks leave out what makes compiling slow: debug information, and inlining in the largest generated packages.
-LARGE = github.com/aws/aws-sdk-go-v2/service cloud.google.com/go/compute github.com/valkey-io/valkey-go/internal/cmds k8s.io/api
-QUICK = -gcflags=all=-dwarf=false $(foreach path,$(LARGE),'-gcflags=$(path)/...=-dwarf=false -l')
+# The checks leave out debug information, which takes an eighth of the time to compile.
+QUICK = -gcflags=all=-dwarf=false
 GIVEN_GOFLAGS := $(shell go env GOFLAGS)
 test test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
 # The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
