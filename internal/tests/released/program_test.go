@@ -27,7 +27,7 @@ const (
 // program is the path of the current binary.
 type program string
 
-// build builds the program, with the race detector if this test has it, so that the packages that go test has compiled are used again.
+// build builds the program with the flags of this test, so that the packages that go test has compiled are used again.
 func build(t *testing.T) program {
 	t.Helper()
 	testenv.Long(t)
@@ -37,8 +37,10 @@ func build(t *testing.T) program {
 		t.Fatal(err)
 	}
 	args := []string{"build", "-buildvcs=false", "-o", path}
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		args = append(args, "-race")
+	for _, flag := range []string{"-race", "-trimpath"} {
+		if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: flag, Value: "true"}) {
+			args = append(args, flag)
+		}
 	}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, "./cmd/proxyfleet")...)
 	cmd.Dir = root
