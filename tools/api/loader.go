@@ -31,6 +31,15 @@ type listed struct {
 	types *types.Package
 }
 
+// key identifies the files of a package, and the checked packages that it imports.
+func (p *listed) key(byPath map[string]*types.Package) string {
+	key := fmt.Append(nil, p.ImportPath, p.GoFiles)
+	for _, path := range p.Imports {
+		key = fmt.Appendf(key, " %p", byPath[path])
+	}
+	return string(key)
+}
+
 // loader checks the types of packages. It checks the same files with the same imports only once, so releases share their dependencies.
 type loader struct {
 	positions *token.FileSet
@@ -54,10 +63,7 @@ func (l *loader) load(ctx context.Context, dir string, replace map[string]string
 			path := filepath.Join(p.Dir, name)
 			p.GoFiles[i] = cmp.Or(replace[path], path)
 		}
-		key := fmt.Sprint(p.ImportPath, p.GoFiles)
-		for _, path := range p.Imports {
-			key += fmt.Sprintf(" %p", byPath[path])
-		}
+		key := p.key(byPath)
 		if l.checked[key] == nil {
 			if l.checked[key], err = l.check(p, imports{p.ImportMap, byPath}); err != nil {
 				delete(l.checked, key)
