@@ -49,3 +49,19 @@ func TestSteadyRefusalsGetOneSlowdown(t *testing.T) {
 		})
 	}
 }
+
+func TestBlockedStrangersAreNoSteadyLimit(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.step("20x *200")
+		c.step("a429 b200")
+		for i := range 200 {
+			line := string("efghijklmn"[i%10]) + "403 *200"
+			if i == 50 {
+				line = "b429 c200"
+			}
+			if events := c.step(line); strings.Contains(events, "limited") {
+				t.Fatalf("request %d confirms a refusal by chance: %s", i, events)
+			}
+		}
+	})
+}

@@ -88,9 +88,10 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 	if a.served == 0 {
 		doubt = limit.Strong // the fleet loses little if that is wrong
 	}
+	alone := countAddresses(c.series(ofCaller)) == 1 // or else the latest refusals may be a run of bad URLs
 	for i, first := range open {
-		compared := c.compares(first)
-		counts := func(r *refusal) bool { return r.cleared || compared && !r.repeated && !r.shared }
+		compared := alone && c.compares(first)
+		counts := func(r *refusal) bool { return r.cleared || !r.repeated && !r.shared && (compared || c.compares(r)) }
 		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Excess(sample, before) > 1 && sample.Refusals > 1 {
 			return open[i:]
 		}
@@ -256,7 +257,9 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 		if !r.cleared && s.asksMore(r) {
 			confirmed.RetryAfter = 0
 		}
-		all = append(all, confirmed)
+		if time.Since(r.at) < max(urlMemory, confirmed.RetryAfter) { // an older one says nothing about the present pace
+			all = append(all, confirmed)
+		}
 	}
 	return all
 }
@@ -269,7 +272,8 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 			cleared = append(cleared, r)
 		}
 	}
-	if s.cleared += len(cleared); len(cleared) > 0 && s.badURLs {
+	s.cleared += sampleOf(cleared, ofSite, func(r *refusal) bool { return !r.isForeign() }).Refusals
+	if len(cleared) > 0 && s.badURLs {
 		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
 	}
 	return cleared

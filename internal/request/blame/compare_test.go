@@ -52,6 +52,21 @@ func TestBadURLs(t *testing.T) {
 			c403 = wait/1.25s check
 			30x *403
 			50x *200`,
+		"a run, at an address that has had an earlier one": warm + `known=200
+			a503
+			20x *200
+			known=200 b503
+			c503 = ...
+			d503 = ...
+			b503 = ...
+			c503 = ...
+			a503
+			b503
+			a503
+			c503
+			a503
+			d503
+			a503`,
 		"a run of 403 without a known page": warm + `a403
 			b403 = held
 			c403 = wait/1.25s
@@ -93,6 +108,10 @@ func TestClusters(t *testing.T) {
 			*200 = ...
 			+2s 300x *200
 			d429`,
+		"an old refusal is not reported": warm + `a429 b200
+			+2m a429 c200 = a:limited`,
+		"unless its Retry-After is running": warm + `a429/1h b200
+			+2m a429 c200 = a:limited/1h0m0s a:limited`,
 		"a stranger": warm + `e403 a200
 			e403 b200 = e:forbidden e:forbidden
 			50x *200`,

@@ -175,6 +175,18 @@ func (h *hold) turn(refused bool, now time.Time) time.Duration {
 	return 0
 }
 
+// returnTurn lets the next request pass a hold at once, after one whose answer shows nothing about it. A run of broken URLs would
+// otherwise take all turns. A hold without a known cause ends.
+func (v *Visit) returnTurn(a Answer, now time.Time) {
+	switch h, _ := v.holding(); {
+	case h == nil || a.Number[ofSite] <= h.hold.since:
+	case h.hold.cause == causeUnknown: // no refusal has confirmed it
+		h.hold = nil
+	default:
+		h.hold.next = now
+	}
+}
+
 // holding returns the holder that keeps back a visit, and its level. The holder is nil if there is none.
 func (v *Visit) holding() (*holder, level) {
 	switch {

@@ -22,7 +22,7 @@ type callerQuota struct {
 	falls                      int
 
 	count            limit.Quota // zero unless it is the caller's
-	answered         int         // the number of the latest answer
+	answered, ended  int         // the numbers of the latest answer that has stated it, and of any
 	next             time.Time
 	tested, disabled time.Time // until when the caller does not ask beyond it, and until when it is ignored
 }
@@ -104,6 +104,9 @@ func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
 	}
 	if now.Before(c.next) {
 		return c.next.Sub(now)
+	}
+	if !now.Before(c.count.Reset) { // errors count against the window that a page has stated, and against no later one
+		c.answered = max(c.answered, c.ended)
 	}
 	underWay := attempts - c.answered
 	if now.Before(c.tested) {

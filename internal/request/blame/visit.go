@@ -177,9 +177,13 @@ type Verdict struct {
 func (v *Visit) Weigh(a Answer) Verdict {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
+	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
 	switch {
 	case a.Evidence.Succeeded():
 		return Verdict{Confirmed: v.notePage(a, now)}
+	case a.Evidence == SiteError && !a.Shed:
+		v.returnTurn(a, now)
+		return Verdict{}
 	case a.Rotating, !a.Shed && !a.Evidence.Refuses():
 		return Verdict{}
 	}

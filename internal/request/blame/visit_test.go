@@ -82,6 +82,14 @@ func TestQuota(t *testing.T) {
 	}
 }
 
+func TestErrorsAreNotUnderWayInTheNextWindow(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.spend(20, func(page int) int { return 99 - page })
+		c.step("70x *500")
+		c.run("+1m 40x *500")
+	})
+}
+
 func TestQuotaThatIsNoLongerStated(t *testing.T) {
 	inCrawl(t, func(t *testing.T, c *crawl) {
 		began := time.Now()
