@@ -27,9 +27,9 @@ type limitedSite struct {
 }
 
 // crawl returns, for each of three periods, the pages as a share of those allowed, and the share of refused requests.
-func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
+func (s limitedSite) crawl(t *testing.T, seed uint64) (reached, refused [3]float64) {
 	m, counts, shared := newMemory(t, lease.Config{}), map[string]*mocknet.Count{}, new(mocknet.Count)
-	m.SeedJitter(1)
+	m.SeedJitter(seed)
 	addresses := s.proxies - s.blocked
 	for i := range s.proxies {
 		name := fmt.Sprint(i)
@@ -79,6 +79,30 @@ func (s limitedSite) crawl(t *testing.T) (reached, refused [3]float64) {
 	return reached, refused
 }
 
+// typical returns the results of crawl. Under a shared limit the jitter changes them by a tenth, so they are the medians of several runs.
+func (s limitedSite) typical(t *testing.T) (reached, refused [3]float64) {
+	runs := 1
+	if s.shared {
+		runs = 9
+	}
+	var allReached, allRefused [3][]float64
+	for run := range runs {
+		synctest.Test(t, func(t *testing.T) { reached, refused = s.crawl(t, uint64(run+1)) })
+		for i := range reached {
+			allReached[i], allRefused[i] = append(allReached[i], reached[i]), append(allRefused[i], refused[i])
+		}
+	}
+	for i := range reached {
+		slices.Sort(allReached[i])
+		slices.Sort(allRefused[i])
+		if worst := allReached[i][0]; worst < allReached[i][runs/2]*2/3 {
+			t.Errorf("a run reaches only %.2f in period %d", worst, i+1)
+		}
+		reached[i], refused[i] = allReached[i][runs/2], allRefused[i][runs/2]
+	}
+	return reached, refused
+}
+
 func TestPaceIsLearned(t *testing.T) {
 	testenv.LongSimulation(t)
 	const fast, slow = 200 * time.Millisecond, 2 * time.Second
@@ -102,19 +126,17 @@ func TestPaceIsLearned(t *testing.T) {
 	} {
 		s.interval, s.proxies, s.period = cmp.Or(s.interval, slow), cmp.Or(s.proxies, 4), cmp.Or(s.period, time.Hour)
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				reached, refused := s.crawl(t)
-				if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
-					reached[1] = reached[2]
-				}
-				least := 0.8
-				if s.period == time.Minute { // for ten minutes, an address that one more refusal might ban stays away from the limit
-					least = 0.7
-				}
-				if slices.Min(reached[1:]) < least || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
-					t.Errorf("reached %.2f, refused %.3f; want %.1f and few refusals after the first period", reached, refused, least)
-				}
-			})
+			reached, refused := s.typical(t)
+			if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
+				reached[1] = reached[2]
+			}
+			least := 0.8
+			if s.period == time.Minute { // for ten minutes, an address that one more refusal might ban stays away from the limit
+				least = 0.7
+			}
+			if slices.Min(reached[1:]) < least || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
+				t.Errorf("reached %.2f, refused %.3f; want %.1f and few refusals after the first period", reached, refused, least)
+			}
 		})
 	}
 }

@@ -36,6 +36,7 @@ type address struct {
 
 	sent    time.Time     // of its latest request
 	rested  time.Time     // the end of its last rest
+	freed   time.Time     // of the request that has ended its last block
 	gap     time.Duration // the interval that its recent requests have had, without jitter
 	lastGap time.Duration // that of the latest one, or 0
 	cycle   cycle
@@ -128,88 +129,17 @@ func (a *address) addGap(interval time.Duration) {
 	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 }
 
-// estimate returns the learner after a refusal whose rest is short. cost is the length of the target's blocks.
-func (a *address) estimate(r Refusal, cost, configured time.Duration) learner {
-	interval, pages, asked := a.learner.interval(), float64(max(a.cycle.pages, 1)), r.RetryAfter
-	if interval == 0 {
-		return a.firstEstimate(r, cost, configured)
-	}
-	edge := max(min(a.gap, scale(max(interval, a.learner.edge), alike)), configured) // longer gaps come from a crawl that stalls
-	start := scale(edge, minSlowdown)
-	if a.cycle.afterBlock { // the sooner it is refused again, the further it is from its limit
-		start = max(start, scale(edge, 1+1/(pages+1)))
-	}
-	if m := a.mean; m.weight > 1 {
-		// A bucket allows exactly the pages from one refusal to the next, but for the part of a token at each end.
-		accepted, doubt := scale(m.length, 1/m.weight), 1/(m.weight+1)
-		if pages > 2*m.weight { // the mean has forgotten the last refusal
-			accepted, doubt = scale(m.length, doubt), 1/(pages+1)
-		}
-		start, edge = max(start, scale(accepted, 1+doubt)), max(edge, min(scale(accepted, 1-doubt), scale(edge, alike)))
-	}
-	if asked > 0 { // the target has named the time of the next page
-		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+asked)
-	}
-	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, cost)
-}
-
-// firstEstimate is estimate for an address without a pace, whose pages so far may have come from a burst.
-func (a *address) firstEstimate(r Refusal, cost, configured time.Duration) learner {
-	rest := min(max(r.RetryAfter, firstRest/2), firstRest)
-	edge, whole, pages := a.gap, rest, float64(max(a.cycle.pages, 1))
-	if span := a.sent.Sub(a.cycle.began); a.cycle.pages > 0 {
-		edge, whole = min(edge, scale(span, 1/pages)), scale(span+rest, 1/pages)
-	}
-	// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
-	edge = max(edge, configured)
-	step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
-	if !r.Confirmed { // it may be noise, which shows only at a pace that is well above the later ones
-		step = min(step, scale(edge, alike-1))
-	}
-	return a.learner.slowed(max(whole, edge+step, scale(edge, minSlowdown)), edge, cost)
-}
-
-// estimateAfter returns the learner after a long block. If the cycle has had about the pages of a burst, the block belongs to them,
-// as with a quota. After a longer one the pace was nearly right, and the block is only a penalty. doubted reports whether the target
-// has lately served far more than that quota.
-func (a *address) estimateAfter(blocked time.Duration, lately longCycle) (_ learner, doubted bool) {
-	c, next := a.cycle, a.block.next
-	if c.pages > 0 && (a.burst == 0 || isAlike(c.pages, a.burst)) {
-		window := a.block.began.Sub(c.began) + blocked
-		next.start = max(next.start, scale(window, 1/float64(c.pages)/meanJitter))
-		doubted = lately.end.After(c.began.Add(-window)) && next.start > pauseFactor*lately.interval
-		// A quota refuses at any interval below its mean. So does a common limit that leaves the address hardly a page.
-		if a.burst > 0 && (!doubted || c.pages < lonePages) {
-			next.edge, blocked = max(next.edge, scale(next.start, 1/alike)), quotaCost(blocked)
-		}
-	}
-	return a.learner.slowed(next.start, next.edge, blocked).outlasting(cmp.Or(a.burst, c.pages)), doubted
-}
-
-// longCycle is a cycle with the pages of several bursts. The target has thus accepted its mean interval for longer than one window.
-type longCycle struct {
-	interval time.Duration
-	end      time.Time
-}
-
-// note takes the cycle of an address, if that is long. burst stands in for that of an address without one.
-func (l *longCycle) note(a *address, burst int) {
-	if c := a.cycle; c.pages > pauseFactor*max(cmp.Or(a.burst, burst), 2) {
-		*l = longCycle{a.sent.Sub(c.began) / time.Duration(c.pages), a.sent}
-	}
-}
-
 // restart begins a cycle with the first page after a block. A short rest belongs to the mean, because a bucket has filled meanwhile.
 func (a *address) restart(sent time.Time, blocked time.Duration) {
 	a.burst, a.cycle = cmp.Or(a.burst, max(a.cycle.pages, 1)), cycle{afterBlock: blocked == 0}
-	if a.mean.length += scale(min(sent.Sub(a.sent), pauseFactor*a.learner.start), 1/meanJitter); blocked > 0 {
+	if pause := sent.Sub(a.sent); blocked == 0 && pause <= pauseFactor*a.learner.start {
+		a.mean.length += scale(pause, 1/meanJitter)
+	} else {
 		a.mean = mean{}
 	}
 	a.addPage(sent)
-	a.sent, a.block, a.credit = sent, nil, lessonsPerRefusal
+	a.sent, a.freed, a.block, a.credit = sent, sent, nil, lessonsPerRefusal
 }
-
-func isAlike(a, b int) bool { return float64(max(a, b)) <= alike*float64(min(a, b))+1 }
 
 // zeal returns the share of time that counts as progress. Sites ban for repeated refusals, so the addresses with the fewest reach the
 // edge first, and those that one more might ban stay away from it.

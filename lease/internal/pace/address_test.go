@@ -63,3 +63,20 @@ func TestRetryAfterCountsFromTheLastGap(t *testing.T) {
 		t.Errorf("the interval is %v, and the target allows a page every 10 seconds", got)
 	}
 }
+
+func TestAWaitBeforeARefusalTeachesNoSlowerPace(t *testing.T) {
+	const interval = 400 * time.Millisecond
+	if got := newSteady(interval).refusedAt(4*interval, Refusal{}); got > interval || got < interval*3/4 {
+		t.Errorf("the target seems to have refused an interval of %v, after pages at %v", got, interval)
+	}
+}
+
+func TestALateReportFromAnEndedBlockBeginsNoOther(t *testing.T) {
+	s, r := newSteady(time.Second), Refusal{MaxRest: time.Hour, Confirmed: true}
+	late := s.after(s.Refused(s.after(time.Second), r) + time.Second)
+	s.Served(s.after(time.Second), 0, Stated{})
+	late.Now = s.now
+	if rest := s.Refused(late, r); rest != 0 {
+		t.Errorf("the address rests for %v after its page", rest)
+	}
+}

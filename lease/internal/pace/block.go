@@ -50,7 +50,7 @@ func (o outage) spacing() time.Duration {
 	return min(max(o.length()/outageShare, time.Second), maxOutageSpacing)
 }
 
-// rest extends the block of an address, and returns its rest. In an outage that stays short, so that all return at its end.
+// rest extends the block of an address, and returns its rest. In an outage that stays short, so that all return soon after its end.
 func (s *site) rest(a *address, r Refusal, now time.Time) time.Duration {
 	o, b := &s.outage, a.block
 	if o.refusals == 0 {
@@ -63,18 +63,26 @@ func (s *site) rest(a *address, r Refusal, now time.Time) time.Duration {
 	if b.step = max(2*b.step, firstRest); r.Confirmed && b.last.IsZero() && r.LastRest == 0 { // the client has made its own pause, and finds an outage itself
 		b.step = min(b.step, max(2*b.next.interval(), firstRest/pauseFactor/2))
 	}
-	rest := b.step
+	rest := max(b.step, s.blockLeft(a, now))
 	switch b.asked = r.RetryAfter > 0; {
 	case b.asked:
 		rest = r.RetryAfter
-	case o.lasts() && (o.held || len(s.addresses) > 1):
+	case o.lasts() && o.held: // it may be the usual blocks, which each request renews at some sites
+		rest, b.step = min(max(firstRest, s.blockLeft(a, now)), shortWindow), firstRest
+	case o.lasts() && len(s.addresses) > 1:
 		rest, b.step = firstRest, firstRest
-	case a.served && !b.last.IsZero():
-		rest = max(rest, s.usualBlock-now.Sub(b.began))
 	}
 	rest, b.step = min(rest, r.MaxRest), min(b.step, r.MaxRest)
 	b.last, a.rested = now, now.Add(rest)
 	return rest
+}
+
+// blockLeft returns for how long a usual block would go on, if an address that the target has served is refused again.
+func (s *site) blockLeft(a *address, now time.Time) time.Duration {
+	if !a.served || a.block.last.IsZero() {
+		return 0
+	}
+	return s.usualBlock - now.Sub(a.block.began)
 }
 
 // length returns how long a block has lasted that a page has ended. The end lies between the last refusal and that page.
@@ -86,11 +94,22 @@ func (b *block) length(rested, sent time.Time) time.Duration {
 	return min(sent.Sub(b.began), max(scale(refused, alike), rested.Sub(b.began)))
 }
 
+// excess returns by how much the length of a block is likely to be too long: its end has come at some time in the last rest.
+func (b *block) excess(length time.Duration) time.Duration {
+	if b.asked {
+		return 0
+	}
+	return min(b.step, length) / 2
+}
+
 // reopen ends an outage, and reports whether it has lasted.
 func (s *site) reopen(v Visit) (lasted bool) {
 	o := s.outage
 	if s.outage = (outage{}); !o.lasts() || !o.held && len(s.addresses) == 1 { // the block of a single address
 		return false
+	}
+	if o.held && s.usualBlock > 0 && o.length() < minBlock { // it is the start of blocks: addresses at one pace meet the limit together
+		return true
 	}
 	if s.slowdowns == 0 { // the refusals that have suggested it were those of the outage
 		s.atOnce = atOnce{}
@@ -113,12 +132,14 @@ func (s *site) reopen(v Visit) (lasted bool) {
 
 // lessonOf returns what an outage teaches. All addresses may be refused together because the site is down, because an even rotation
 // has used up their quotas at the same time, or as a penalty. A quota shows in the first seconds of a crawl, or comes again after as
-// many pages. A penalty comes again soon.
+// many pages, which are about a burst for each address. A penalty comes again soon.
 func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 	l, pages, before, open := s.lesson, s.period.pages, s.periodPages, o.began.Sub(s.period.began)
-	whole := scale(end.Sub(s.period.began), float64(s.inUse(s.period.began))/float64(max(pages, 1))/meanJitter)
+	each := float64(max(pages, 1)) / float64(max(s.inUse(s.period.began), 1))
+	whole := scale(end.Sub(s.period.began), 1/each/meanJitter)
+	again := before > 0 && float64(max(pages, before)) <= minSlowdown*float64(min(pages, before))+1
 	switch {
-	case before > 0 && float64(max(pages, before)) <= minSlowdown*float64(min(pages, before))+1:
+	case again && each <= 2*float64(max(l.burst, 1)):
 		// A quota refuses at any interval below its mean.
 		return s.fresh.slowed(whole, max(l.at, scale(whole, 1/alike)), quotaCost(o.length())), true
 	case before > 0 && open < pauseFactor*o.length():

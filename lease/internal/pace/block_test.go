@@ -2,6 +2,7 @@ package pace
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -71,5 +72,18 @@ func TestAnAddressSpeedsUpAfterABlockThatHasEnded(t *testing.T) {
 	c.run(time.Minute, func(int, time.Time) bool { return true })
 	if c.pages[0] < 55 {
 		t.Errorf("the address gets %d pages of 60", c.pages[0])
+	}
+}
+
+func TestAnOutageIsNotWaitedOutLikeALongBlock(t *testing.T) {
+	c := newCrawl(6)
+	c.confirms = true
+	c.run(time.Minute, func(int, time.Time) bool { return true })
+	end := c.now.Add(10 * time.Minute)
+	c.run(30*time.Minute, func(address int, now time.Time) bool { return address > 0 || now.After(end) })
+	c.run(20*time.Second, func(int, time.Time) bool { return false })
+	c.run(20*time.Second, func(int, time.Time) bool { return true })
+	if slices.Contains(c.pages, 0) {
+		t.Errorf("the pages in the 20 seconds after the outage are %v", c.pages)
 	}
 }

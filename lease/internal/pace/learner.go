@@ -16,6 +16,11 @@ const (
 	patience = 3
 	// alike is the ratio within which two intervals, or two numbers of pages, count as the same.
 	alike = 1.3
+	// easing is the power by which an approach slows down towards the edge, at a target with blocks. Those make the start too cautious.
+	easing = 1.6
+	// maxRange bounds the ratio of start and edge where a refusal costs a block. The gaps of a burst are near 0, and an approach to
+	// those would go far beyond the limit.
+	maxRange = 40
 )
 
 // learner is the interval of one address. Its methods are pure. The zero value has no interval.
@@ -26,6 +31,7 @@ type learner struct {
 	start, edge time.Duration
 	horizon     time.Duration // the progress at which the interval is the edge
 	progress    time.Duration // of successful crawling since the start
+	eased       bool          // it falls quickly at first, and slowly near the edge
 }
 
 func (l learner) interval() time.Duration {
@@ -33,6 +39,9 @@ func (l learner) interval() time.Duration {
 		return 0
 	}
 	span, left := ratio(l.start, l.edge), 1-ratio(l.progress, l.horizon)
+	if left > 0 && l.eased {
+		left = math.Pow(left, easing)
+	}
 	if left >= 0 {
 		return scale(l.edge, math.Pow(span, left))
 	}
@@ -49,7 +58,10 @@ func (l learner) served(progress, configured time.Duration) learner {
 
 // slowed returns the learner after a refusal at the interval edge, if start is taken for safe. cost is what a refusal costs.
 func (l learner) slowed(start, edge, cost time.Duration) learner {
-	next := learner{start: min(max(start, 2*minInterval), maxInterval)}
+	next := learner{start: min(max(start, 2*minInterval), maxInterval), eased: cost >= minBlock}
+	if next.eased {
+		edge = max(edge, next.start/maxRange)
+	}
 	next.edge = min(max(edge, minInterval), scale(next.start, 1/minSlowdown))
 	// A wide range is left quickly, because most of it is slower than the target allows.
 	narrow := min(1, math.Log(alike)/math.Log(ratio(next.start, next.edge)))

@@ -11,8 +11,7 @@ type scout struct {
 	address *address // or nil
 	since   time.Time
 	pages   int
-	refused bool   // one has met the limit
-	block   *block // of the last one, or nil
+	refused bool // one has met the limit
 
 	first, due time.Time // when the target first held a request back, and when the next address may run ahead
 }
@@ -22,18 +21,18 @@ func (c *scout) postpone(now time.Time) {
 	if c.first.IsZero() {
 		c.first = now
 	}
-	c.address, c.due = nil, now.Add(c.pause(now))
+	c.address, c.due = nil, now.Add(max(c.pause(now), c.due.Sub(now)))
 }
 
 func (c *scout) pause(now time.Time) time.Duration {
 	return max(now.Sub(c.first)/outageShare, minScoutPause)
 }
 
-// charge postpones the next run for each further refusal that the last one has cost. A scout sends several requests
-// before a slow refusal arrives.
+// charge postpones the next run for a further request that was under way when a paced address met the limit. Where refusals
+// arrive slowly, a scout costs several of them too.
 func (c *scout) charge(a *address, now time.Time) {
-	if a.block != nil && a.block == c.block {
-		c.due = minTime(c.due.Add(c.pause(now)/2), now.Add(pauseFactor*c.pause(now)))
+	if a.block != nil && a.learner.start > 0 && !c.first.IsZero() {
+		c.due = minTime(c.due.Add(c.pause(now)), now.Add(pauseFactor*c.pause(now)))
 	}
 }
 

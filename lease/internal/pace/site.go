@@ -280,7 +280,7 @@ func (s *site) hasTolerated(a *address, length time.Duration) bool {
 
 // learnFromBlock applies a long block, and corrects the lesson that its first refusal has taught.
 func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
-	next, doubted := a.estimateAfter(length, s.longCycle)
+	next, doubted := s.estimateAfter(a, length)
 	a.learner, a.derived = next, false
 	s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
 	if s.lesson.proxy == a.proxy && !doubted {
@@ -291,7 +291,7 @@ func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
 
 // refuse records a refusal, and returns the rest.
 func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
-	if v.Sent.Before(a.rested) { // it was under way
+	if v.Sent.Before(a.rested) || v.Sent.Before(a.freed) { // it was under way, or is reported late
 		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
 	}
@@ -312,12 +312,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 
 // slowDown begins the block of an address.
 func (s *site) slowDown(a *address, v Visit, r Refusal) {
-	if s.note(v.Sent); !s.outage.lasts() { // or else the address has only waited for its turn
-		a.note(a.next(r.Overtaken, v.Sent), s.rotation(v))
-	}
-	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
-		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
-	}
+	s.noteRefused(a, v, r)
 	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
 	a.block.explained = s.explains(a, v)
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
@@ -327,11 +322,26 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return
 	}
-	if a.block.next = a.estimate(r, s.usualBlock, v.Configured); r.Confirmed { // an unconfirmed refusal may be chance
+	if a.block.next = s.estimate(a, v, r); r.Confirmed { // an unconfirmed refusal may be chance
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.common = s.common || s.hasAskedLess(a, v)
 	}
 	s.teach(a, a.block.next, v)
+}
+
+// noteRefused records the time of a refused request, and so sets the gap that the target has refused.
+func (s *site) noteRefused(a *address, v Visit, r Refusal) {
+	before := a.gap
+	s.note(v.Sent)
+	if !s.outage.lasts() { // or else the address has only waited for its turn
+		a.note(a.next(r.Overtaken, v.Sent), s.rotation(v))
+	}
+	if r.Confirmed && before > 0 { // the client may have held the request back during its comparisons
+		a.gap = min(a.gap, before)
+	}
+	if rotation := max(s.rotation(v), 1); a.gap == 0 || a.learner.start == 0 && !v.Session {
+		a.gap = min(cmp.Or(a.gap, rotation), rotation) // its own few gaps may be longer by chance
+	}
 }
 
 // hasAskedLess reports whether a refused address has had no page yet, or has been much slower than the fastest.
@@ -346,7 +356,7 @@ func (s *site) explains(a *address, v Visit) bool {
 	if a != s.scout.address {
 		return spent
 	}
-	s.scout.refused, s.scout.block = true, a.block
+	s.scout.refused = true
 	if s.scout.postpone(v.Now); spent {
 		s.quotasTested = v.Now.Add(TTL)
 	}

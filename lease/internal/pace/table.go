@@ -3,7 +3,7 @@
 // One loop serves every kind of refusal:
 //
 //   - The address rests, twice as long after each refusal in a row. An outage teaches nothing (block.go).
-//   - The address slows down to the mean interval that the target has accepted from it (address.go). Pages then shorten the
+//   - The address slows down to the mean interval that the target has accepted from it (estimate.go). Pages then shorten the
 //     interval again, more slowly each time that the target refuses at the same one (learner.go).
 //   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
 //     behind, whether the target counts by address, by network or over all (lesson.go).
@@ -162,7 +162,7 @@ type Refusal struct {
 }
 
 // Refused records a refusal, and returns how long the address should rest. That is only RetryAfter if the request is older than
-// the end of its last rest.
+// the end of its last rest or block.
 func (t *Table) Refused(v Visit, r Refusal) (rest time.Duration) {
 	s := t.site(v.Target, v.Now)
 	defer t.recount(s, len(s.addresses))
@@ -170,7 +170,7 @@ func (t *Table) Refused(v Visit, r Refusal) (rest time.Duration) {
 	return s.refuse(s.address(v), v, r)
 }
 
-// Extend records the Retry-After, or 0, of a request that is older than the end of the last rest.
+// Extend records the Retry-After, or 0, of a request that is older than the end of the last rest or block.
 func (t *Table) Extend(v Visit, retryAfter time.Duration) {
 	a := t.sites[v.Target].find(v.Pair)
 	if a == nil {

@@ -1,0 +1,105 @@
+package pace
+
+import (
+	"cmp"
+	"time"
+)
+
+// estimate returns the learner after a refusal whose rest is short.
+//
+// A window refuses because of the latest gaps. A bucket may have been draining for long, and then needs a slower pace than those
+// suggest. The estimate assumes a bucket, unless a further refusal is known to cost little.
+func (s *site) estimate(a *address, v Visit, r Refusal) learner {
+	interval, pages := a.learner.interval(), float64(max(a.cycle.pages, 1))
+	if interval == 0 {
+		return s.firstEstimate(a, v, r)
+	}
+	gap := max(min(a.gap, scale(max(interval, a.learner.edge), alike)), v.Configured) // longer ones come from a crawl that stalls
+	near := scale(gap, alike)
+	least, most := a.mean.accepted(pages)
+	start, edge := max(scale(gap, minSlowdown), most), max(gap, min(least, near))
+	if a.cycle.afterBlock { // the sooner it is refused again, the further it is from its limit
+		start = max(start, scale(gap, 1+1/(pages+1)))
+	}
+	// Where the target may ban, only the mean of the whole cycle is safe enough, unless much of that was a burst.
+	if r.Confirmed && !s.tolerant && (a.cycle.afterBlock || a.cycle.pages > pauseFactor*a.burst) {
+		start = max(start, min(scale(a.sent.Sub(a.cycle.began), 1/pages/meanJitter), scale(near, alike)))
+	}
+	if r.RetryAfter > 0 { // the target has named the time of the next page
+		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+r.RetryAfter)
+	}
+	if r.RetryAfter > 0 && r.RetryAfter <= time.Second && exceeds(a.cycle.pages, cmp.Or(a.burst, a.cycle.pages)) { // a wrong guess costs a second
+		start, edge = min(start, near), gap
+	}
+	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, s.usualBlock)
+}
+
+// accepted returns the bounds of the interval that a bucket allows, given the pages of the cycle. Both are 0 if they are unknown.
+func (m mean) accepted(pages float64) (least, most time.Duration) {
+	if m.weight <= 1 {
+		return 0, 0
+	}
+	// A bucket allows exactly the pages from one refusal to the next, but for the part of a token at each end.
+	interval, doubt := scale(m.length, 1/m.weight), 1/(m.weight+1)
+	if pages > 2*m.weight { // the mean has forgotten the last refusal
+		interval, doubt = scale(m.length, doubt), 1/(pages+1)
+	}
+	return scale(interval, 1-doubt), scale(interval, 1+doubt)
+}
+
+// firstEstimate is estimate for an address without a pace, whose pages so far may have come from a burst.
+func (s *site) firstEstimate(a *address, v Visit, r Refusal) learner {
+	rest := min(max(r.RetryAfter, firstRest/2), firstRest)
+	edge, whole, pages := a.gap, rest, float64(max(a.cycle.pages, 1))
+	if span := a.sent.Sub(a.cycle.began); a.cycle.pages > 0 {
+		edge, whole = min(edge, scale(span, 1/pages)), scale(span+rest, 1/pages)
+	}
+	// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
+	edge = max(edge, v.Configured)
+	step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
+	if !r.Confirmed { // it may be noise, which shows only at a pace that is well above the later ones
+		step = min(step, scale(edge, alike-1))
+	}
+	start := max(whole, edge+step, scale(edge, minSlowdown))
+	if span := v.Sent.Sub(a.cycle.began); a.cycle.pages > 0 && span > 0 { // the crawl may have stalled between request and report
+		edge = max(min(edge, scale(span, 1/pages)), v.Configured)
+	}
+	return a.learner.slowed(start, edge, s.usualBlock)
+}
+
+// estimateAfter returns the learner after a long block. If the cycle has had about the pages of a burst, the block belongs to them,
+// as with a quota. After a longer one the pace was nearly right, and the block is only a penalty. doubted reports whether the target
+// has lately served more than that quota.
+func (s *site) estimateAfter(a *address, blocked time.Duration) (_ learner, doubted bool) {
+	c, next := a.cycle, a.block.next
+	if c.pages > 0 && (a.burst == 0 || isAlike(c.pages, a.burst)) {
+		window := a.block.began.Sub(c.began) + blocked - a.block.excess(blocked)
+		quota := max(next.start, scale(window, 1/float64(c.pages)/meanJitter))
+		doubted = s.longCycle.end.After(c.began.Add(-window)) && quota > scale(s.longCycle.interval, alike)
+		if !doubted || c.pages < lonePages { // a common limit may leave one address hardly a page
+			next.start = quota
+			if a.burst > 0 { // a quota refuses at any interval below its mean
+				next.edge, blocked = max(next.edge, scale(quota, 1/alike)), quotaCost(blocked)
+			}
+		}
+	}
+	return a.learner.slowed(next.start, next.edge, blocked).outlasting(cmp.Or(a.burst, c.pages)), doubted
+}
+
+// longCycle is a cycle with the pages of several bursts. The target has thus accepted its mean interval for longer than one window.
+type longCycle struct {
+	interval time.Duration
+	end      time.Time
+}
+
+// note takes the cycle of an address, if that is long. burst stands in for that of an address without one.
+func (l *longCycle) note(a *address, burst int) {
+	if c := a.cycle; c.pages > pauseFactor*max(cmp.Or(a.burst, burst), 2) {
+		*l = longCycle{a.sent.Sub(c.began) / time.Duration(c.pages), a.sent}
+	}
+}
+
+// exceeds reports whether a number of pages is clearly more than another.
+func exceeds(a, b int) bool { return float64(a) > alike*float64(b)+1 }
+
+func isAlike(a, b int) bool { return !exceeds(a, b) && !exceeds(b, a) }
