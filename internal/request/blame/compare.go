@@ -242,7 +242,7 @@ func (s *site) review() {
 // asksMore reports whether the Retry-After of a refusal is far beyond those of the site's limit, so that it may be that of the URL.
 func (s *site) asksMore(r *refusal) bool { return r.RetryAfter > max(2*s.asked, firstHold) }
 
-// confirm returns the refusals that are not reported yet, and makes the next attempt of each address a trial.
+// confirm returns the recent refusals that are not reported yet, and makes the next attempt of each address a trial.
 func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 	for _, r := range refusals {
 		if r.cleared {
