@@ -196,7 +196,8 @@ func (p *Proxy) relay(w http.ResponseWriter, r *http.Request, a Admission) {
 		plain.Transport = &http.Transport{DialContext: dial, DisableCompression: true, DisableKeepAlives: true}
 	}
 	if !p.cfg.Pooled {
-		plain.FlushInterval = -1
+		head := newHeadFirst(w)
+		w, plain.FlushInterval, plain.ModifyResponse = head, -1, head.holdBody
 	}
 	plain.ServeHTTP(w, r)
 }
