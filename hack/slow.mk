@@ -7,7 +7,7 @@ WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
 SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
-	slow-release slow-operator slow-newest slow-crawlee slow-race
+	slow-release slow-operator slow-newest slow-crawlee
 .PHONY: $(SLOW)
 
 slow-walk:
@@ -44,10 +44,6 @@ slow-sessions:
 # npm installs more than 100 packages for it.
 slow-crawlee:
 	CRAWLEE=1 $(SLOWTEST) -run '^Test(CatchDirect)$$' ./internal/tests/traffic
-
-# The packages that hack/test.sh lists as outside. Those of cmd/proxyfleet and released also run the program with the race detector.
-slow-race: $(NFPM)
-	$(SLOWTEST) -race ./cmd/proxyfleet ./internal/tests/guides ./internal/tests/traffic ./internal/tests/released ./deploy
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog

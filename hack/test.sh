@@ -9,16 +9,15 @@ cd "$(dirname "$0")/.."
 
 # "make test-backends" runs the next two lists side by side. go test starts packages in their order, so that the longest do not come last.
 
-# These drive the program from outside, and start it hundreds of times. They share the plain build, and "make slow-race" runs them with
-# the race detector. The crawl of examples/crawler stays in "make test".
-outside=(./cmd/proxyfleet ./internal/tests/{guides,traffic,released} ./deploy)
+# These run the program as it is shipped, so the race detector would see only their own code.
+outside=(./internal/tests/guides ./deploy)
 
 backends=(
+	# These start the program hundreds of times, other crawlers, or large fleets. The crawl of examples/crawler stays in "make test".
+	./cmd/proxyfleet ./internal/tests/{traffic,released,scale} ./examples/{scrapy,curl}
 	# These need a cluster, a hypervisor or an imitated cloud.
 	./controller ./provider/{pod,kvm,kvm2,internal/libvirt,gcp,ec2,proxmox}/... ./nocloud ./api/...
 	./examples/provider/... ./lease/share ./internal/testbed/{cluster,kubeclient} ./hack/...
-	# These start other crawlers, or large fleets.
-	./examples/{scrapy,curl} ./internal/tests/scale
 	# These link Kubernetes or gRPC, which take minutes to compile.
 	./command/{kubernetes,tracing}
 )
@@ -102,15 +101,22 @@ slowest() {
 		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results".* | sort -rn | sed -n 1,10p
 }
 
-# runOutside takes half of the jobs, because each of its tests runs several processes.
-runOutside() {
-	jobs=$(((jobs + 1) / 2)) CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
+# withoutDetector runs the part of test-backends that needs no race detector. It takes half of the jobs, because its tests run several processes.
+withoutDetector() {
+	local jobs=$(((jobs + 1) / 2))
+	CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
+	simulate LongSimulation
+	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
+	cd tools/api # a module of its own
+	plain "no race detector" ./...
+	cd ../openapi # likewise
+	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 	return $status
 }
 
 build
 if [[ $half == test-backends ]]; then
-	runOutside &
+	withoutDetector &
 	beside=$!
 	if ((jobs > 1)); then jobs=$((jobs - 1)); else wait $beside || status=1; fi
 fi
@@ -119,16 +125,8 @@ if [[ $half == test ]]; then
 	simulate Simulation
 	plain "no race detector" "${sequential[@]}"
 else
-	simulate LongSimulation
-	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
-	cd ../..
-	cd tools/api # a module of its own
-	plain "no race detector" ./...
-	cd ../..
-	cd tools/openapi # a module of its own
-	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 	wait $beside || status=1
 fi
 slowest
