@@ -109,7 +109,8 @@ withoutDetector() {
 	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
 	cd tools/api # a module of its own
 	plain "no race detector" ./...
-	cd ../openapi # likewise
+	cd ../..
+	cd tools/openapi # a module of its own
 	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
 	return $status
 }
