@@ -116,7 +116,8 @@ func TestUnusedFallbackIsSparedDuringACrawl(t *testing.T) {
 			t.Errorf("%d probes in an hour, want at most 12", n)
 		}
 		s.setFailing("192.0.2.1:1", true)
-		if ports, _ := s.crawl(1, 30*time.Second, ""); ports[0] != 2 {
+		// The hourly probe may just have passed, and counts for 30s.
+		if ports, _ := s.crawl(1, 31*time.Second, ""); ports[0] != 2 {
 			t.Errorf("got port %d after the death of the ordinary proxy", ports[0])
 		}
 		if n := s.probesDuring(10*time.Minute, ""); n < 20+15 {
