@@ -70,7 +70,7 @@ func TestAbandonedRequestIsNoticedInsideTLS(t *testing.T) {
 func TestPageThatItsClientHasLeftIsNotCounted(t *testing.T) {
 	var o observer
 	virtual(t, func(f *fixture) {
-		f.proxy("a", text(strings.Repeat("x", 1<<20)))
+		f.proxy("a", endless)
 		c := f.open()
 		go io.WriteString(c, head("", get))
 		f.equal("status", must(http.ReadResponse(c.in, nil)).StatusCode, 200)
