@@ -9,8 +9,10 @@ const (
 	rare = 2e-5
 	// memory is the number of earlier attempts that show how often a site refuses by chance.
 	memory = 256
+	// longMemory is the same for a site that fails one attempt in a thousand. Each of those would otherwise pass for a limit.
+	longMemory = 16 * memory
 	// longest bounds the work for a sample, which may span millions of attempts. Only the first refusal of a longer one counts.
-	longest = 16 * memory
+	longest = longMemory
 	// leastAttempts keeps the first few attempts at a site from showing anything.
 	leastAttempts = 24
 	// mostChance is the largest share of refusals that is taken for chance.
@@ -75,14 +77,36 @@ type Refusals struct {
 	Numbers []int
 	// Forgotten is the number of the last attempt whose result is unknown.
 	Forgotten int
+	// Limited are the attempts during which a limit has refused. They do not show how often the site refuses by chance.
+	Limited []Span
 }
 
-// Before returns the sample of the attempts before one.
-func (r Refusals) Before(number int) Sample {
-	first := max(r.Forgotten+1, number-memory)
+// Span is the attempts after one number, up to another.
+type Span struct{ After, Last int }
+
+// Past shows how often a site refuses by chance. The recent attempts follow a change, and the long sample has the rare refusals.
+type Past struct{ Recent, Long Sample }
+
+// Shows reports whether a sample has too many refusals for both parts of a past.
+func (d Doubt) Shows(s Sample, p Past) bool {
+	return d.Excess(s, p.Recent) > 1 && d.Excess(s, p.Long) > 1
+}
+
+// Before returns the past of an attempt.
+func (r Refusals) Before(number int) Past {
+	return Past{r.latest(memory, number), r.latest(longMemory, number)}
+}
+
+// latest returns the sample of at most n attempts before one.
+func (r Refusals) latest(n, number int) Sample {
+	first := max(r.Forgotten+1, number-n)
 	from, _ := slices.BinarySearch(r.Numbers, first)
 	to, _ := slices.BinarySearch(r.Numbers, number)
-	return Sample{max(to-from, 0), max(number-first, 0)}
+	refusals, attempts := max(to-from, 0), number-first
+	for _, span := range r.Limited {
+		attempts -= max(min(span.Last+1, number)-max(span.After+1, first), 0)
+	}
+	return Sample{refusals, max(attempts, refusals)}
 }
 
 // Cluster returns the number from which on the latest refusals are too many for chance, or 0. It is greater than after.
@@ -95,10 +119,10 @@ func (r Refusals) Cluster(after int, d Doubt) (first int) {
 		s := Sample{len(r.Numbers) - i, r.Numbers[len(r.Numbers)-1] - number + 1}
 		before := r.Before(number)
 		// What is left of a forgotten past looks like a site's first attempts, and would give chance a new try with each refusal.
-		if r.Forgotten > 0 && before.Attempts < min(s.Attempts, memory) {
+		if r.Forgotten > 0 && before.Recent.Attempts < min(s.Attempts, memory) {
 			continue
 		}
-		if excess := d.Excess(s, before); excess > most {
+		if excess := d.Excess(s, before.Recent); excess > most && d.Shows(s, before) {
 			first, most = number, excess
 		}
 	}

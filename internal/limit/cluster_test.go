@@ -41,9 +41,10 @@ func TestBefore(t *testing.T) {
 		"only the latest":       {Refusals{Numbers: []int{3, 743, 744}}, 1000, Sample{1, memory}},
 		"after the forgotten":   {Refusals{Numbers: []int{8}, Forgotten: 5}, 10, Sample{1, 4}},
 		"before the forgotten":  {Refusals{Numbers: []int{8}, Forgotten: 5}, 3, Sample{}},
+		"without a limit's":     {Refusals{Numbers: []int{3}, Limited: []Span{{10, 30}, {90, 120}}}, 100, Sample{1, 70}},
 		"before the first, too": {Refusals{}, 0, Sample{}},
 	} {
-		if got := test.refusals.Before(test.number); got != test.want {
+		if got := test.refusals.Before(test.number).Recent; got != test.want {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}
 	}
@@ -91,5 +92,14 @@ func TestChanceRarelyMakesACluster(t *testing.T) {
 		if misled > sites*15/100 {
 			t.Errorf("at a share of %v, %d of %d sites have a cluster", share, misled, sites)
 		}
+	}
+}
+
+func TestRareRefusalsAreNoLimit(t *testing.T) {
+	if got := (Refusals{Numbers: []int{3000}}).Cluster(0, Strong); got != 3000 {
+		t.Errorf("the cluster of the only refusal begins at %d", got)
+	}
+	if got := (Refusals{Numbers: []int{1000, 2000, 3000}}).Cluster(2000, Strong); got != 0 {
+		t.Errorf("with one refusal in a thousand, a cluster begins at %d", got)
 	}
 }

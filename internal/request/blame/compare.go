@@ -31,7 +31,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
 		return s.confirmAll(cluster)
 	}
-	if s.isOverrun() && !s.isOfPart(s.refusals) {
+	if (s.isOverrun() || s.hasDoubled()) && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals)
 	}
 	own := s.ownCluster(r.address, c)
@@ -49,6 +49,22 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 // limit on requests at once are too even to form a cluster.
 func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
+}
+
+// hasDoubled reports whether the share of refusals at a pace has doubled since the last confirmation. A pace that shortens may raise
+// it too slowly for a cluster.
+func (s *site) hasDoubled() bool {
+	if s.confirmed == 0 || s.interval == 0 || 2*(s.attempts-s.forgotten) >= s.sparsest {
+		return false
+	}
+	return 2*sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.cleared }).Refusals > maxRefusals
+}
+
+// noteSpread updates sparsest after a refusal.
+func (s *site) noteSpread() {
+	if s.forgotten > s.settled {
+		s.sparsest = max(s.sparsest, s.attempts-s.forgotten)
+	}
 }
 
 // hasLimit reports whether the site is asked at a pace that has lowered its refusals, or that an outage has slowed.
@@ -92,7 +108,7 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 	for i, first := range open {
 		compared := alone && c.compares(first)
 		counts := func(r *refusal) bool { return r.cleared || !r.repeated && !r.shared && (compared || c.compares(r)) }
-		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Excess(sample, before) > 1 && sample.Refusals > 1 {
+		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Shows(sample, before) && sample.Refusals > 1 {
 			return open[i:]
 		}
 	}
@@ -101,10 +117,12 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 
 // besides returns how often the other addresses are refused by chance. The attempts of the address must not pass for their pages, or
 // else each address of a small fleet would seem to be refused more often than the rest.
-func (s *site) besides(a *address) limit.Sample {
+func (s *site) besides(a *address) limit.Past {
 	others := s.numbers(func(r *refusal) bool { return r.address != a && r.isChance() }).Before(s.served + 1)
-	own := others.Attempts * a.attempts / max(s.attempts, 1)
-	others.Attempts = max(others.Attempts-own, others.Refusals)
+	for _, sample := range []*limit.Sample{&others.Recent, &others.Long} {
+		own := sample.Attempts * a.attempts / max(s.attempts, 1)
+		sample.Attempts = max(sample.Attempts-own, sample.Refusals)
+	}
 	return others
 }
 
@@ -192,17 +210,21 @@ func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	cluster = slices.DeleteFunc(slices.Clone(cluster), (*refusal).isForeign)
 	for i, r := range cluster { // a site with a limit gets the benefit of the doubt for all but one
 		r.claimed = r.claimed || !r.reported && (i == 0 || !s.helped)
+		if i > 0 {
+			r.follows = cluster[i-1].number[ofSite]
+		}
 	}
 	if len(cluster) > 0 {
 		s.claimFrom = cluster[0].number[ofSite]
 	}
 	s.settled, s.confirmed, s.confirmedAt = s.attempts, s.attempts, time.Now()
+	s.sparsest = 0
 	return s.confirm(cluster)
 }
 
 // isNoisy reports whether the site refuses so often by chance that a scout would not get far.
 func (s *site) isNoisy() bool {
-	return s.numbers(func(r *refusal) bool { return !r.reported && r.isChance() }).Before(s.attempts).Refusals > confirmedSeries
+	return s.numbers(func(r *refusal) bool { return !r.reported && r.isChance() }).Before(s.attempts).Recent.Refusals > confirmedSeries
 }
 
 // countsDown reports whether a refusal names the time until a confirmed limit allows the next page. Such a time varies, unlike that
@@ -228,9 +250,11 @@ func (s *site) review() {
 		s.claimFrom = 0
 		return
 	}
-	isClaimed := func(r *refusal) bool { return r.claimed && (r.cleared || !r.repeated) }
+	inCluster := func(r *refusal) bool {
+		return r.reported && r.number[ofSite] <= s.confirmed && (r.cleared || !r.repeated)
+	}
 	// A limit may refuse for a while after the slowdown. Chance goes on refusing, so each refusal makes the test ten times stricter.
-	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, isClaimed), after) <= math.Pow10(after.Refusals) {
+	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, inCluster), after) <= math.Pow10(after.Refusals) {
 		return
 	}
 	s.claimFrom, s.helped = 0, true

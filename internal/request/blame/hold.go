@@ -143,7 +143,7 @@ func (s *site) isLong(series []*refusal, l level) bool {
 		return true
 	}
 	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isForeign() })
-	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite])) > 1
+	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite]).Recent) > 1
 }
 
 // keeps returns how many refusals a caller keeps. Those of a hold are confirmed together, and any that it had dropped would pass for
@@ -178,8 +178,8 @@ func (h *hold) turn(refused bool, now time.Time) time.Duration {
 // returnTurn lets the next request pass a hold at once, after one whose answer shows nothing about it. A run of broken URLs would
 // otherwise take all turns. A hold without a known cause ends.
 func (v *Visit) returnTurn(a Answer, now time.Time) {
-	switch h, _ := v.holding(); {
-	case h == nil || a.Number[ofSite] <= h.hold.since:
+	switch h, _ := v.passed(a); {
+	case h == nil:
 	case h.hold.cause == causeUnknown: // no refusal has confirmed it
 		h.hold = nil
 	default:
@@ -194,6 +194,14 @@ func (v *Visit) holding() (*holder, level) {
 		return &v.site.holder, ofSite
 	case v.who.hold.covers(v.host) && v.who.hold.since >= v.site.reopened:
 		return &v.who.holder, ofCaller
+	}
+	return nil, 0
+}
+
+// passed is like holding, for an attempt that was sent during the hold.
+func (v *Visit) passed(a Answer) (*holder, level) {
+	if h, l := v.holding(); h != nil && a.Number[ofSite] > h.hold.since {
+		return h, l
 	}
 	return nil, 0
 }
@@ -275,14 +283,14 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 		s.asked = max(s.asked, confirmed.RetryAfter)
 		all = append(all, confirmed)
 	}
-	s.settled, s.stopped = s.attempts, true
+	s.settled, s.stopped, s.sparsest = s.attempts, true, 0
 	return all
 }
 
 // release ends the hold that a page has passed. If the page was refused before, the pause has helped, which confirms the series.
 func (v *Visit) release(a Answer, cleared bool) []Refusal {
-	h, l := v.holding()
-	if h == nil || a.Number[ofSite] <= h.hold.since {
+	h, l := v.passed(a)
+	if h == nil {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause

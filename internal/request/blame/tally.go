@@ -44,6 +44,7 @@ type refusal struct {
 	scope
 	url     digest
 	number  Number
+	follows int // the number at the site of the previous refusal of its confirmed cluster, or 0
 	at      time.Time
 	address *address
 	stays   bool // its session should keep the address
@@ -116,6 +117,8 @@ func (s *site) numbers(counts func(*refusal) bool) limit.Refusals {
 	for _, r := range s.refusals {
 		if counts(r) {
 			all.Numbers = append(all.Numbers, r.number[ofSite])
+		} else if r.follows > 0 && !r.claimed {
+			all.Limited = append(all.Limited, limit.Span{After: r.follows, Last: r.number[ofSite]})
 		}
 	}
 	return all

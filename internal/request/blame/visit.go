@@ -25,6 +25,7 @@ type site struct {
 	confirmed   int  // the number of the last attempt that was sent at the pace before it
 	claimFrom   int  // the number at which it begins, until it is known whether slowing down has helped
 	helped      bool // it has, at least once
+	sparsest    int  // the most attempts that maxRefusals in a row have spanned since, or 0
 
 	stopped  bool          // it has refused all requests of a hold
 	interval time.Duration // at which its last refusal has come
@@ -279,6 +280,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		s.given = s.interval
 	}
 	s.add(r, ofSite, maxRefusals)
+	s.noteSpread()
 	at.add(r, ofAddress, fewRefusals)
 	v.who.add(r, ofCaller, v.who.keeps())
 	v.bar(a, now)
@@ -289,7 +291,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 // noteRefusal compares a refusal, and may begin a hold.
 func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
 	s := v.site
-	if h, l := v.holding(); h != nil && a.Number[ofSite] > h.hold.since {
+	if h, l := v.passed(a); h != nil {
 		return v.notePassed(h, l, a, now)
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)

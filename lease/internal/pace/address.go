@@ -39,6 +39,7 @@ type address struct {
 	freed   time.Time     // of the request that has ended its last block
 	gap     time.Duration // the interval that its recent requests have had, without jitter
 	lastGap time.Duration // that of the latest one, or 0
+	proof   proof
 	cycle   cycle
 	mean    mean
 	burst   int    // the pages of its first cycle, or 0
@@ -149,6 +150,9 @@ func (s *site) zeal(a *address, now time.Time) float64 {
 	}
 	return float64(max(banStrikes-1-a.strikes, 0)) / (banStrikes - 1)
 }
+
+// affordsRefusal reports whether an address is far enough from a ban to risk one more refusal.
+func (s *site) affordsRefusal(a *address, now time.Time) bool { return s.zeal(a, now) > 0.5 }
 
 func (a *address) strike(now time.Time) {
 	if a.strikes++; now.Sub(a.rested) > banMemory {

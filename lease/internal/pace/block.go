@@ -38,8 +38,9 @@ func (o outage) length() time.Duration { return o.last.Sub(o.began) }
 func (o outage) lasts() bool { return o.refusals >= outageAfter && o.length() >= firstRest/2 }
 
 // isOpening reports whether a first outage, after a time of pages, is more likely a limit that the start of the crawl has met.
-func (o outage) isOpening(open time.Duration) bool {
-	return open < minBlock || max(open, o.length()) < shortWindow
+// slowed reports whether the target has refused an address before, while it served others.
+func (o outage) isOpening(open time.Duration, slowed bool) bool {
+	return open < minBlock || open < shortWindow && (slowed || o.length() < shortWindow)
 }
 
 // spacing returns the time between two requests of all addresses together.
@@ -147,7 +148,7 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 		return s.fresh.slowed(max(l.learner.start, scale(l.learner.edge, alike)), l.learner.edge, o.length()), true
 	case l.final:
 		return learner{}, false
-	case before == 0 && pages > 0 && o.isOpening(open):
+	case before == 0 && pages > 0 && o.isOpening(open, s.slowdowns > 0):
 		return s.fresh.slowed(whole, l.at, o.length()), true
 	}
 	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0

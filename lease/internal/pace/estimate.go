@@ -92,10 +92,12 @@ type longCycle struct {
 	end      time.Time
 }
 
-// note takes the cycle of an address, if that is long. burst stands in for that of an address without one.
-func (l *longCycle) note(a *address, burst int) {
-	if c := a.cycle; c.pages > pauseFactor*max(cmp.Or(a.burst, burst), 2) {
-		*l = longCycle{a.sent.Sub(c.began) / time.Duration(c.pages), a.sent}
+// noteLongCycle takes the cycle of an address, if that is long.
+func (s *site) noteLongCycle(a *address) {
+	if c, burst := a.cycle, cmp.Or(a.burst, s.lesson.burst); c.pages > pauseFactor*max(burst, 2) {
+		length := a.sent.Sub(c.began)
+		s.longCycle = longCycle{length / time.Duration(c.pages), a.sent}
+		a.proof.note(length, c.pages, burst)
 	}
 }
 

@@ -31,6 +31,7 @@ func (t *Table) Restore(saved Saved) {
 	var l learner
 	if saved.Interval >= minInterval && saved.Edge > 0 && saved.Edge <= saved.Interval && saved.Horizon > 0 {
 		l = learner{start: min(saved.Interval, maxInterval), edge: min(saved.Edge, maxInterval), horizon: min(saved.Horizon, maxHorizon)}
+		l.eased = saved.Block >= minBlock
 	}
 	s.usualBlock, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
 	if saved.Proxy == "" {

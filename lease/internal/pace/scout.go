@@ -62,7 +62,7 @@ func (s *site) mayScout(a *address, v Visit) bool {
 	case interval == 0:
 		return s.atOnce.most > 0
 	default:
-		return a.gap < scale(interval, alike) && a.learner.isNarrow() && s.zeal(a, v.Now) > 0.5
+		return a.gap < scale(interval, alike) && a.learner.isNarrow() && s.affordsRefusal(a, v.Now)
 	}
 }
 

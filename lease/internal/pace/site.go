@@ -221,7 +221,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	}
 	a.cycle.busy, a.cycle.last = a.cycle.busy+v.Now.Sub(v.Sent), v.Now.Sub(a.cycle.began)
 	if a.served = true; s.limits {
-		s.longCycle.note(a, s.lesson.burst)
+		s.noteLongCycle(a)
 		s.noteQuota(a, v, q)
 		s.explore(a, v)
 		s.count(a)
@@ -316,6 +316,9 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
 	a.block.explained = s.explains(a, v)
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
+		return
+	}
+	if r.Confirmed && s.affordsRefusal(a, v.Now) && a.proof.excuses(a.learner.interval()) {
 		return
 	}
 	s.atOnce.refuse(a, v, r, s.slowdowns == 0)

@@ -1,0 +1,37 @@
+package pace
+
+import (
+	"testing"
+	"time"
+)
+
+// proven returns a crawl of one address that has kept a limit for a while.
+func proven(limit func(int, time.Time) bool) *crawl {
+	c := newCrawl(1)
+	c.confirms = true
+	c.run(20*time.Minute, limit)
+	return c
+}
+
+func TestSingleErrorsDoNotSlowAProvenPace(t *testing.T) {
+	limit := buckets(2 * time.Second)
+	c := proven(limit)
+	for range 24 {
+		failed := false
+		c.run(5*time.Minute, func(address int, now time.Time) bool {
+			defer func() { failed = true }()
+			return failed && limit(address, now)
+		})
+	}
+	if c.pages[0] < 115 {
+		t.Errorf("after two hours, the address gets %d pages of 150", c.pages[0])
+	}
+}
+
+func TestALowerLimitEndsAProof(t *testing.T) {
+	c, lower := proven(buckets(2*time.Second)), buckets(6*time.Second)
+	c.run(10*time.Minute, lower)
+	if c.run(10*time.Minute, lower); c.refusals[0] > 3 || c.pages[0] < 75 {
+		t.Errorf("%d pages of 100, and %d refusals", c.pages[0], c.refusals[0])
+	}
+}
