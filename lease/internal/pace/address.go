@@ -2,6 +2,7 @@ package pace
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -54,6 +55,12 @@ type cycle struct {
 	pages      int
 	afterBlock bool
 	busy, last time.Duration // the sum of their times, and when the last one has arrived
+}
+
+// pagesBefore estimates the pages that had arrived at a time. A refusal is reported only once it is confirmed, many pages later.
+func (c cycle) pagesBefore(t time.Time) int {
+	share := ratio(t.Sub(c.began), max(c.last, 1))
+	return int(math.Ceil(float64(c.pages) * min(max(share, 0), 1)))
 }
 
 // mean is the interval of the latest pages of an address, with the short rests between them.

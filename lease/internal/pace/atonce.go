@@ -16,7 +16,7 @@ type atOnce struct {
 // refuse applies the first refusal of a block. first reports whether the target has not slowed any address yet.
 func (c *atOnce) refuse(a *address, v Visit, r Refusal, first bool) {
 	switch {
-	case c.since.IsZero() && first && r.Confirmed && a.cycle.pages <= pauseFactor*(v.Beside+1):
+	case c.since.IsZero() && first && r.Confirmed && a.cycle.pagesBefore(v.Sent) <= pauseFactor*(v.Beside+1):
 		c.most, c.since = max(int(math.Round(ratio(a.cycle.busy, max(a.cycle.last, 1)))), 1), v.Now // what it has served at once
 		c.check(v)
 	case v.Sent.After(c.since):
