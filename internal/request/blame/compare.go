@@ -51,8 +51,8 @@ func (s *site) isOverrun() bool {
 	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
 }
 
-// hasDoubled reports whether the share of refusals at a pace has doubled since the last confirmation. A pace that shortens may raise
-// it too slowly for a cluster.
+// hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens
+// may raise it too slowly for a cluster.
 func (s *site) hasDoubled() bool {
 	if s.confirmed == 0 || s.interval == 0 || 2*(s.attempts-s.forgotten) >= s.sparsest {
 		return false
@@ -208,8 +208,10 @@ func (s *split) add(own, recent bool) {
 // confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it.
 func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	cluster = slices.DeleteFunc(slices.Clone(cluster), (*refusal).isForeign)
-	for i, r := range cluster { // a site with a limit gets the benefit of the doubt for all but one
-		r.claimed = r.claimed || !r.reported && (i == 0 || !s.helped)
+	// A site with a limit gets the benefit of the doubt for all but one, unless that would leave no record of its chance.
+	trusted := s.helped && len(cluster) < maxRefusals
+	for i, r := range cluster {
+		r.claimed = r.claimed || !r.reported && (i == 0 || !trusted)
 		if i > 0 {
 			r.follows = cluster[i-1].number[ofSite]
 		}

@@ -208,3 +208,28 @@ func TestWhoDecides(t *testing.T) {
 		})
 	}
 }
+
+// A pace that passes a common limit raises the share of refusals so slowly that they form no cluster.
+func TestRefusalsThatGrowAtAPaceAreConfirmed(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		confirms := func(refusals, pagesBetween int) (confirmed bool) {
+			for range refusals {
+				confirmed = strings.Contains(c.step("paced *429 *200"), ":") || confirmed
+				for range pagesBetween {
+					c.step("paced +100ms *200")
+				}
+			}
+			return confirmed
+		}
+		if !confirms(maxRefusals+1, 1) {
+			t.Fatal("a third of the attempts are refused, and none is confirmed")
+		}
+		confirms(3*maxRefusals, 11)
+		if confirms(2*maxRefusals, 11) || confirms(2*maxRefusals, 9) || confirms(2*maxRefusals, 7) {
+			t.Error("a share that has hardly grown is confirmed")
+		}
+		if !confirms(2*maxRefusals, 5) && !confirms(2*maxRefusals, 3) {
+			t.Error("a share that has doubled is not confirmed")
+		}
+	})
+}

@@ -25,7 +25,7 @@ type site struct {
 	confirmed   int  // the number of the last attempt that was sent at the pace before it
 	claimFrom   int  // the number at which it begins, until it is known whether slowing down has helped
 	helped      bool // it has, at least once
-	sparsest    int  // the most attempts that maxRefusals in a row have spanned since, or 0
+	sparsest    int  // the most attempts that the remembered refusals have spanned since it or an outage, or 0
 
 	stopped  bool          // it has refused all requests of a hold
 	interval time.Duration // at which its last refusal has come

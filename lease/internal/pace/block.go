@@ -21,6 +21,7 @@ type block struct {
 	due         time.Time     // when that ends for the target, which has counted from the request and not from the report
 	confirmed   bool          // the client has shown that its first refusal is not chance
 	explained   bool          // it says nothing about the pace
+	excused     bool          // it has begun at a proven pace, and teaches only if it lasts or brings the address near a ban
 	next        learner       // if the block ends now
 }
 
@@ -40,7 +41,11 @@ func (o outage) lasts() bool { return o.refusals >= outageAfter && o.length() >=
 // isOpening reports whether a first outage, after a time of pages, is more likely a limit that the start of the crawl has met.
 // slowed reports whether the target has refused an address before, while it served others.
 func (o outage) isOpening(open time.Duration, slowed bool) bool {
-	return open < minBlock || open < shortWindow && (slowed || o.length() < shortWindow)
+	longest := shortWindow
+	if slowed {
+		longest = banMemory / 2
+	}
+	return open < minBlock || open < shortWindow && o.length() < longest
 }
 
 // spacing returns the time between two requests of all addresses together.

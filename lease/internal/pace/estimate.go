@@ -97,7 +97,9 @@ func (s *site) noteLongCycle(a *address) {
 	if c, burst := a.cycle, cmp.Or(a.burst, s.lesson.burst); c.pages > pauseFactor*max(burst, 2) {
 		length := a.sent.Sub(c.began)
 		s.longCycle = longCycle{length / time.Duration(c.pages), a.sent}
-		a.proof.note(length, c.pages, burst)
+		if burst > 0 && a.block == nil { // or else the cycle may be a burst, or is over
+			a.proof.note(length, c.pages, burst)
+		}
 	}
 }
 

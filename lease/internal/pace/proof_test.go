@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// proven returns a crawl of one address that has kept a limit for a while.
+// proven returns a crawl of two addresses that has kept a limit for a while.
 func proven(limit func(int, time.Time) bool) *crawl {
-	c := newCrawl(1)
+	c := newCrawl(2)
 	c.confirms = true
 	c.run(20*time.Minute, limit)
 	return c
@@ -33,5 +33,19 @@ func TestALowerLimitEndsAProof(t *testing.T) {
 	c.run(10*time.Minute, lower)
 	if c.run(10*time.Minute, lower); c.refusals[0] > 3 || c.pages[0] < 75 {
 		t.Errorf("%d pages of 100, and %d refusals", c.pages[0], c.refusals[0])
+	}
+}
+
+func TestABlockAtAProvenPaceSlowsTheAddress(t *testing.T) {
+	limit := buckets(2 * time.Second)
+	c := proven(limit)
+	interval := func() time.Duration { return c.Limits(Visit{Pair: Pair{Target: "shop", Proxy: "0"}, Now: c.now, Proxies: 2}).Interval }
+	for range 6 {
+		before := interval()
+		c.run(20*time.Second, func(address int, now time.Time) bool { return address > 0 && limit(address, now) })
+		if c.run(time.Minute, limit); interval() < scale(before, 1.05) {
+			t.Fatalf("the interval has gone from %v to %v", before, interval())
+		}
+		c.run(5*time.Minute, limit)
 	}
 }

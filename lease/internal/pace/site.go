@@ -257,6 +257,7 @@ func (s *site) recover(a *address, v Visit) {
 	switch {
 	case b.explained:
 		a.adopt(b.next)
+	case b.excused && length == 0 && s.affordsRefusal(a, v.Now): // it keeps its learner
 	case s.derive(a, v.Now):
 		s.slowdowns++
 	case !a.served && s.lesson.learner.start > b.next.start: // the others have learned more meanwhile
@@ -281,7 +282,7 @@ func (s *site) hasTolerated(a *address, length time.Duration) bool {
 // learnFromBlock applies a long block, and corrects the lesson that its first refusal has taught.
 func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
 	next, doubted := s.estimateAfter(a, length)
-	a.learner, a.derived = next, false
+	a.learner, a.derived, a.proof = next, false, proof{}
 	s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
 	if s.lesson.proxy == a.proxy && !doubted {
 		s.teach(a, next, v)
@@ -318,7 +319,8 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return
 	}
-	if r.Confirmed && s.affordsRefusal(a, v.Now) && a.proof.excuses(a.learner.interval()) {
+	if r.Confirmed && a.proof.excuses(a.learner.interval()) && s.affordsRefusal(a, v.Now) {
+		a.block.excused, a.block.next = true, s.estimate(a, v, r)
 		return
 	}
 	s.atOnce.refuse(a, v, r, s.slowdowns == 0)

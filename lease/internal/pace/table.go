@@ -5,9 +5,9 @@
 //   - The address rests, twice as long after each refusal in a row. An outage teaches nothing (block.go).
 //   - The address slows down to the mean interval that the target has accepted from it (estimate.go). Pages then shorten the
 //     interval again, more slowly each time that the target refuses at the same one (learner.go).
-//   - A single refusal at a pace that the target has long accepted changes nothing (proof.go).
 //   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
 //     behind, whether the target counts by address, by network or over all (lesson.go).
+//   - A single refusal at a pace that the target has long accepted does not slow the address (proof.go).
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
 //   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
