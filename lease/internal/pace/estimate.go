@@ -25,6 +25,9 @@ func (s *site) estimate(a *address, v Visit, r Refusal) learner {
 	if r.Confirmed && !s.tolerant && (a.cycle.afterBlock || a.cycle.pages > pauseFactor*a.burst) {
 		start = max(start, min(scale(a.sent.Sub(a.cycle.began), 1/pages/meanJitter), scale(near, alike)))
 	}
+	if r.Confirmed && s.tolerant && a.cycle.afterBlock && a.cycle.pages >= lonePages { // the last start was served without a burst
+		start = min(start, max(a.learner.start, scale(gap, minSlowdown)))
+	}
 	if r.RetryAfter > 0 { // the target has named the time of the next page
 		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+r.RetryAfter)
 	}
