@@ -31,11 +31,14 @@ func (s *site) estimate(a *address, v Visit, r Refusal) learner {
 	if r.RetryAfter > 0 { // the target has named the time of the next page
 		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+r.RetryAfter)
 	}
-	if r.RetryAfter > 0 && r.RetryAfter <= time.Second && exceeds(a.cycle.pages, cmp.Or(a.burst, a.cycle.pages)) { // a wrong guess costs a second
+	if r.isCheap() && exceeds(a.cycle.pages, cmp.Or(a.burst, a.cycle.pages)) {
 		start, edge = min(start, near), gap
 	}
 	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, s.usualBlock)
 }
+
+// isCheap reports whether a step that is too small costs at most a second.
+func (r Refusal) isCheap() bool { return r.RetryAfter > 0 && r.RetryAfter <= time.Second }
 
 // accepted returns the bounds of the interval that a bucket allows, given the pages of the cycle. Both are 0 if they are unknown.
 func (m mean) accepted(pages float64) (least, most time.Duration) {
@@ -60,7 +63,8 @@ func (s *site) firstEstimate(a *address, v Visit, r Refusal) learner {
 	// An address that is seldom asked meets its limit by few requests at a time, so a small step costs it few refusals.
 	edge = max(edge, v.Configured)
 	step := min(scale(edge, min(2*firstPages/pages, pauseFactor-1)), max(firstRest, scale(edge, alike-1)))
-	if !r.Confirmed { // it may be noise, which shows only at a pace that is well above the later ones
+	// An unconfirmed refusal may be noise, which shows only at a pace that is well above the later ones.
+	if !r.Confirmed || r.isCheap() {
 		step = min(step, scale(edge, alike-1))
 	}
 	start := max(whole, edge+step, scale(edge, minSlowdown))
