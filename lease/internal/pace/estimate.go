@@ -21,12 +21,8 @@ func (s *site) estimate(a *address, v Visit, r Refusal) learner {
 	if a.cycle.afterBlock { // the sooner it is refused again, the further it is from its limit
 		start = max(start, scale(gap, 1+1/(pages+1)))
 	}
-	// Where the target may ban, only the mean of the whole cycle is safe enough, unless much of that was a burst.
-	if r.Confirmed && !s.tolerant && (a.cycle.afterBlock || a.cycle.pages > pauseFactor*a.burst) {
-		start = max(start, min(scale(a.sent.Sub(a.cycle.began), 1/pages/meanJitter), scale(near, alike)))
-	}
-	if r.Confirmed && s.tolerant && a.cycle.afterBlock && a.cycle.pages >= lonePages { // the last start was served without a burst
-		start = min(start, max(a.learner.start, scale(gap, minSlowdown)))
+	if r.Confirmed {
+		start = s.boundByCycle(a, start, gap)
 	}
 	if r.RetryAfter > 0 { // the target has named the time of the next page
 		start = min(start, min(a.gap, cmp.Or(a.lastGap, a.gap))+r.RetryAfter)
@@ -35,6 +31,20 @@ func (s *site) estimate(a *address, v Visit, r Refusal) learner {
 		start, edge = min(start, near), gap
 	}
 	return a.learner.slowed(max(start, scale(interval, minSlowdown)), edge, s.usualBlock)
+}
+
+// boundByCycle corrects a start by what the whole cycle of an address has shown. gap is the interval that was refused.
+func (s *site) boundByCycle(a *address, start, gap time.Duration) time.Duration {
+	switch c := a.cycle; {
+	case !s.tolerant && (c.afterBlock || c.pages > pauseFactor*a.burst):
+		// Where the target may ban, only the mean of the whole cycle is safe enough, unless much of that was a burst.
+		whole := scale(a.sent.Sub(c.began), 1/float64(max(c.pages, 1))/meanJitter)
+		return max(start, min(whole, scale(gap, alike*alike)))
+	case s.tolerant && c.afterBlock && c.pages >= lonePages:
+		// The last start was served without the help of a burst.
+		return min(start, max(a.learner.start, scale(gap, minSlowdown)))
+	}
+	return start
 }
 
 // isCheap reports whether a step that is too small costs at most a second.

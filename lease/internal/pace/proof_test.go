@@ -39,7 +39,9 @@ func TestALowerLimitEndsAProof(t *testing.T) {
 func TestABlockAtAProvenPaceSlowsTheAddress(t *testing.T) {
 	limit := buckets(2 * time.Second)
 	c := proven(limit)
-	interval := func() time.Duration { return c.Limits(Visit{Pair: Pair{Target: "shop", Proxy: "0"}, Now: c.now, Proxies: 2}).Interval }
+	interval := func() time.Duration {
+		return c.Limits(Visit{Pair: Pair{Target: "shop", Proxy: "0"}, Now: c.now, Proxies: 2}).Interval
+	}
 	for range 6 {
 		before := interval()
 		c.run(20*time.Second, func(address int, now time.Time) bool { return address > 0 && limit(address, now) })
