@@ -32,8 +32,9 @@ func (s *site) list(port int32, change func(*proxy.Spec)) {
 // probesDuring counts the probes while a request is made every ten seconds. An empty outcome is not reported.
 func (s *site) probesDuring(d time.Duration, outcome lease.Outcome) int {
 	s.t.Helper()
+	const gap = 10*time.Second + time.Microsecond // so that no request races with the end of a probe's interval
 	before := s.probed()
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Second) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(gap) {
 		l, err := s.acquire()
 		if testenv.Check(s.t, err); outcome != "" {
 			testenv.Check(s.t, s.Leases().Report(s.t.Context(), l.ID, lease.Report{Outcome: outcome}))
