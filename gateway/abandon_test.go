@@ -58,9 +58,14 @@ func TestAbandonedRequestIsNoticedInsideTLS(t *testing.T) {
 		v.working("a")
 		v.rest(4 * time.Minute)
 		v.Timeout = 3 * time.Second // an end within the first second is a half-close
-		if resp, err := v.Post(shop, "text/plain", strings.NewReader("a short body")); err == nil {
+		began := time.Now()
+		resp, err := v.Post(shop, "text/plain", strings.NewReader("a short body"))
+		if err == nil { // a client that is closing TLS may still read the refusal that this causes
 			resp.Body.Close()
-			v.Fatal("an answer during the rest: ", resp.Status)
+			v.equal("status", resp.StatusCode, http.StatusServiceUnavailable)
+		}
+		if waited := time.Since(began); waited < v.Timeout {
+			v.Fatalf("the request has ended after %v of the rest, with the error %v", waited, err)
 		}
 		poll.Until(v.T, "the end of the request", func() bool { return o.ended.String() != "" })
 		v.equal("result", &o.ended, "no_proxy/abandoned/0")
