@@ -181,7 +181,7 @@ func (c *client) operationsPage(ctx context.Context, at place, token string) (*c
 
 // instancesPage returns a page of the matching machines of all zones. Unreachable zones are reported in the page, not as an error.
 func (c *client) instancesPage(ctx context.Context, filter string, size int, token string) (*computepb.InstanceAggregatedList, error) {
-	r := &computepb.AggregatedListInstancesRequest{Project: c.settings.Project, ReturnPartialSuccess: new(true)}
+	r := &computepb.AggregatedListInstancesRequest{Project: c.settings.Project}
 	if filter != "" {
 		r.Filter = &filter
 	}
@@ -194,7 +194,7 @@ func (c *client) instancesPage(ctx context.Context, filter string, size int, tok
 
 // disksPage returns a page of the matching disks of all reachable zones.
 func (c *client) disksPage(ctx context.Context, filter, token string) (*computepb.DiskAggregatedList, error) {
-	r := &computepb.AggregatedListDisksRequest{Project: c.settings.Project, Filter: &filter, ReturnPartialSuccess: new(true)}
+	r := &computepb.AggregatedListDisksRequest{Project: c.settings.Project, Filter: &filter}
 	return call(ctx, c, compute.NewDisksRESTClient, func(api *compute.DisksClient) (*computepb.DiskAggregatedList, error) {
 		it := api.AggregatedList(ctx, r, once())
 		_, _, err := it.InternalFetch(pageSize, token)

@@ -102,8 +102,8 @@ func TestIncompleteList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pages := slices.Clone(tt.pages)
 			p := open(t, "f", serving(t, func(w http.ResponseWriter, r *http.Request) {
-				if r.URL.Query().Get("returnPartialSuccess") != "true" {
-					t.Error("without partial success, one zone in trouble takes the others with it")
+				if r.Header.Get("X-Goog-Api-Version") < "2026-09-01" {
+					t.Error("this API version lacks partial success, so one unreachable zone fails the whole list")
 				}
 				fmt.Fprint(w, pages[0])
 				pages = pages[1:]

@@ -349,6 +349,11 @@ func readFilter(query url.Values) (key, value string, err error) {
 	return parts[1], parts[2], nil
 }
 
+// partialSuccess reports whether an aggregated list omits unreachable zones instead of failing. It always does since API version 2026-09-01.
+func (c call) partialSuccess() bool {
+	return c.Header.Get("X-Goog-Api-Version") >= "2026-09-01" || c.URL.Query().Get("returnPartialSuccess") == "true"
+}
+
 func (s *Server) aggregatedList(c call) (proto.Message, error) {
 	query := c.URL.Query()
 	key, value, err := readFilter(query)
@@ -357,7 +362,7 @@ func (s *Server) aggregatedList(c call) (proto.Message, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.unreached) > 0 && query.Get("returnPartialSuccess") != "true" {
+	if len(s.unreached) > 0 && !c.partialSuccess() {
 		return nil, problem{status: http.StatusServiceUnavailable, reason: "backendError", message: "A scope could not be reached."}
 	}
 	at := c.now.Add(-s.lag)
