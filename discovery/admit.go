@@ -11,7 +11,7 @@ import (
 )
 
 func (a *api) admit(w http.ResponseWriter, r *http.Request) error {
-	pacer, ok := a.Leases.(lease.Pacer)
+	pacer, ok := lease.As[lease.Pacer](a.Leases)
 	if !ok {
 		return NotOffered("the lease store of this server does not pace requests within a lease")
 	}

@@ -55,7 +55,7 @@ func (a *api) clearCooldowns(w http.ResponseWriter, r *http.Request) error {
 
 // cooldownRequest returns the store and the filter of a request.
 func (a *api) cooldownRequest(r *http.Request) (store CooldownStore, f lease.CooldownFilter, err error) {
-	store, ok := a.Leases.(CooldownStore)
+	store, ok := lease.As[CooldownStore](a.Leases)
 	if !ok {
 		return nil, f, NotOffered("the lease store of this server does not show its cooldowns")
 	}

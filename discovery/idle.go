@@ -8,7 +8,7 @@ import (
 )
 
 func (a *api) setIdle(w http.ResponseWriter, r *http.Request) error {
-	idler, ok := a.Leases.(lease.Idler)
+	idler, ok := lease.As[lease.Idler](a.Leases)
 	if !ok {
 		return NotOffered("the lease store of this server does not tell idle leases from others")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/internal/text/label"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -64,10 +65,10 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 		LeaderIsSilent: a.Leader != nil, NotReady: a.Ready(ctx),
 		Labels: func(proxies ...string) []string { return label.In(ctx, a.Proxies, proxies...) },
 	}
-	if store, ok := a.Leases.(coolingStore); ok {
+	if store, ok := lease.As[coolingStore](a.Leases); ok {
 		f.Available, f.View = store.Availability(), store.View
 	}
-	if store, ok := a.Leases.(targetStore); ok {
+	if store, ok := lease.As[targetStore](a.Leases); ok {
 		f.Paces = store.Paces()
 	}
 	if a.Pools != nil {

@@ -19,7 +19,7 @@ type targetStore interface {
 }
 
 func (a *api) listTargets(w http.ResponseWriter, r *http.Request) error {
-	store, ok := a.Leases.(targetStore)
+	store, ok := lease.As[targetStore](a.Leases)
 	if !ok {
 		return NotOffered("the lease store of this server does not show its targets")
 	}
@@ -84,7 +84,7 @@ func (a *api) diagnoses() []traffic.Diagnosis {
 }
 
 func (a *api) listSigns(w http.ResponseWriter, r *http.Request) error {
-	store, ok := a.Leases.(lease.SignStore)
+	store, ok := lease.As[lease.SignStore](a.Leases)
 	if !ok {
 		return NotOffered("the lease store of this server does not show its signs")
 	}

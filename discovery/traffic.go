@@ -118,7 +118,7 @@ func (a *api) counted() traffic.Summary {
 
 // availability returns the proxies in cooldown, and reports whether the store shows them.
 func (a *api) availability() (lease.Availability, bool) {
-	if store, ok := a.Leases.(coolingStore); ok {
+	if store, ok := lease.As[coolingStore](a.Leases); ok {
 		return store.Availability(), true
 	}
 	return lease.Availability{}, false

@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// Store grants leases.
+// Store grants leases. To wrap one, see [As].
 //
 // A lease is the right to send requests through one proxy. It is open from its grant until it is released or its time to live
 // (TTL) has passed; then it has ended. A target names the site that a lease is for, usually by its registrable domain. The

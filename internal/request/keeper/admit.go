@@ -70,7 +70,7 @@ func (l *Lease) admitOnce(ctx context.Context, target string, wait time.Duration
 	ctx, cancel := context.WithTimeout(ctx, wait+CallTimeout)
 	defer cancel()
 	paced, err := false, lease.ErrNotSupported
-	if pacer, ok := l.keeper.Store.(lease.Pacer); ok {
+	if pacer, ok := lease.As[lease.Pacer](l.keeper.Store); ok {
 		paced, err = pacer.Admit(ctx, l.ID, target, wait)
 	}
 	switch _, refused := errors.AsType[*lease.NoMatch](err); {

@@ -19,7 +19,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/room"
 	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
-	"github.com/proxyfleet/fleet/traffic"
 )
 
 // lastFlush is how long a shutdown waits for the delivery of counts.
@@ -100,19 +99,20 @@ func New(c Config) *Router {
 		c.Export = func(e *Error) error { return e }
 	}
 	rt := &Router{cfg: c, history: blame.NewHistory(), room: room.New(), decoding: blockpage.NewTurns()}
+	store := abilitiesOf(c.Store)
+	store.warnIfMissing(c.Store, c.Logger)
 	rt.signs.Logger = c.Logger
-	rt.signs.Store, _ = c.Store.(lease.SignStore)
-	metering := meter.Config{Closed: rt.leaveClosed, Logger: c.Logger}
-	metering.Sink, _ = c.Store.(traffic.Sink)
+	rt.signs.Store = store.signs
+	metering := meter.Config{Sink: store.sink, Closed: rt.leaveClosed, Logger: c.Logger}
 	if c.Recorder != nil {
 		metering.Transferred = c.Recorder.Transferred
 	}
 	rt.meter = meter.New(metering)
-	rt.limits, _ = c.Store.(limitingStore)
+	rt.limits = store.limits
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
 	var idler lease.Idler
 	if c.Gateway {
-		idler, _ = c.Store.(lease.Idler)
+		idler = store.idler
 		rt.workers = workers.New()
 		rt.tunnels.Workers = rt.workers
 	}
