@@ -40,11 +40,8 @@ func (s *leaseTable) kept() (n int) {
 // NoJitter makes intervals exact.
 func (m *Memory) NoJitter() { m.jitter = func(d time.Duration) time.Duration { return d } }
 
-// SeedJitter makes intervals repeatable.
-func (m *Memory) SeedJitter(seed uint64) {
-	random := rand.New(rand.NewPCG(seed, 0))
-	m.jitter = func(d time.Duration) time.Duration { return d + time.Duration(random.Int64N(int64(d/10+1))) }
-}
+// SeedJitter selects other random intervals.
+func (m *Memory) SeedJitter(seed uint64) { m.random = rand.New(rand.NewPCG(seed, 0)) }
 
 // Bound bounds the lanes more than usual.
 func (m *Memory) Bound(perProxy, fewest, idle int) {

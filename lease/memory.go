@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -42,6 +43,7 @@ type Memory struct {
 	now       time.Time // of the operation that holds the lock
 	stopped   error     // set by Stop, or when the log has failed
 	logFailed bool
+	random    *rand.Rand
 	members   memberTable
 	leases    leaseTable // open and recently ended leases, by ID
 	expiry    expiry     // open leases, by expiry time
@@ -91,7 +93,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m := &Memory{
 		config:    c,
 		spread:    spread,
-		jitter:    withJitter,
+		random:    newRandom(),
 		ownWindow: ownWindow,
 		members:   memberTable{},
 		index:     index.New[*member](),
@@ -100,6 +102,7 @@ func NewMemory(c Config) (*Memory, error) {
 		requests:  requestTable{},
 		log:       logBuffer{log: c.Log},
 	}
+	m.jitter = m.withJitter
 	m.rules = m.newRuleSet(c.Targets)
 	m.sessions = sessionTable{byID: map[string]*session{}, ttl: c.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
@@ -119,6 +122,9 @@ func NewMemory(c Config) (*Memory, error) {
 	}
 	return m, nil
 }
+
+// newRandom seeds a generator from the clock, so that a run in virtual time repeats.
+func newRandom() *rand.Rand { return rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0)) }
 
 // Set adds a proxy or updates it. Its open leases keep the endpoint that they were granted with.
 func (m *Memory) Set(c Candidate) {

@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -30,7 +29,9 @@ type counted struct{ *held }
 func (c counted) Pos() *timeline.Position { return &c.usagePosition }
 
 // withJitter lengthens an interval by up to a tenth, so that a target sees no fixed rhythm.
-func withJitter(interval time.Duration) time.Duration { return interval + rand.N(interval/10+1) }
+func (m *Memory) withJitter(interval time.Duration) time.Duration {
+	return interval + time.Duration(m.random.Int64N(int64(interval/10+1)))
+}
 
 // blockedUntil returns until when the rule forbids another lease, or the zero time if it allows one.
 func (u *usage) blockedUntil() time.Time {
