@@ -2,6 +2,7 @@ package lease
 
 import (
 	"cmp"
+	"maps"
 	"time"
 )
 
@@ -64,4 +65,19 @@ func (c *Candidate) exitName() string { return cmp.Or(c.Exit, c.PresumedExit) }
 // drained reports whether the time for the open leases is over.
 func (c *Candidate) drained(now time.Time) bool {
 	return !c.DrainEnd.IsZero() && !now.Before(c.DrainEnd)
+}
+
+// Candidate returns a proxy as the store holds it, so that its owner can change one field and [Memory.Set] it again. It reports
+// whether the proxy is set.
+func (m *Memory) Candidate(key string) (Candidate, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.members[key]
+	if p == nil || !p.known {
+		return Candidate{}, false
+	}
+	c := *p.candidate
+	c.Attributes = maps.Clone(c.Attributes)
+	c.Endpoint.Attributes = c.Attributes
+	return c, true
 }
