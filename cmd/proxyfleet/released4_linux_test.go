@@ -29,9 +29,7 @@ import (
 )
 
 const (
-	// fourthRelease is what release 0.4.0 wrote, in the form of thirdRelease. cache is that of a run with a command.
-	fourthRelease = "testdata/released-0.4.0/"
-	// fourthReleaseSite is where its probes go and its lists came from. The name of the cache depends on it.
+	// fourthReleaseSite is where the probes of 0.4.0 go and its lists came from. The name of the cache depends on it.
 	fourthReleaseSite = "127.64.0.100:27428"
 	// fourthReleaseBan is the Retry-After of its ban.
 	fourthReleaseBan = 8 * 365 * 24 * time.Hour
@@ -42,6 +40,8 @@ type storedByFourth struct {
 	storedByThird
 	Written     time.Time
 	Server, Run learned
+
+	folder string // has what the release wrote, in the form of thirdRelease. cache is that of a run with a command
 }
 
 // learned is what both a server and a run with a command keep.
@@ -54,14 +54,19 @@ type learned struct {
 
 // TestDataOfFourthRelease checks that data of 0.4.0 also keeps its fallback proxies, learned paces and counts of bytes, and that a
 // run with a command finds its cache. The vendor fails, so the server's lists can only come from the files.
+// Release 0.5.0 wrote the same formats with the same addresses, so the two run in turn.
 func TestDataOfFourthRelease(t *testing.T) {
 	t.Parallel()
 	serveAt(t, fourthReleaseSite, serveListOfRun)
 	serveAt(t, "127.64.0.1:27428", answerWithLogin)
 	serveAt(t, "127.64.0.2:27428", answerWithLogin)
-	was := readStored[storedByFourth](t, fourthRelease+"in-file.json")
-	t.Run("server", was.checkServer)
-	t.Run("run with a command", was.checkRun)
+	for _, version := range []string{"0.4.0", "0.5.0"} {
+		folder := "testdata/released-" + version
+		was := readStored[storedByFourth](t, folder+"/in-file.json")
+		was.folder = folder
+		t.Run(version+" server", was.checkServer)
+		t.Run(version+" run with a command", was.checkRun)
+	}
 }
 
 func serveListOfRun(w http.ResponseWriter, r *http.Request) {
@@ -169,7 +174,7 @@ func (p *place) runCommand(flags []string) (api *client.Client, gateway string) 
 // young as they were when they were written.
 func (was storedByFourth) restore(t *testing.T) (*place, time.Time) {
 	p, now := newPlace(t), time.Now()
-	testenv.Check(t, os.CopyFS(p.dir, os.DirFS(fourthRelease)))
+	testenv.Check(t, os.CopyFS(p.dir, os.DirFS(was.folder)))
 	caches, err := filepath.Glob(p.path("cache/proxyfleet/*"))
 	testenv.Check(t, err)
 	for _, path := range append(caches, p.path("fleet.leases.db")) {
