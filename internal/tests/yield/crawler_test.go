@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -29,16 +30,20 @@ type crawl struct {
 
 	proxies int    // defaults to 12
 	exits   []exit // defaults to usual proxies in one network
+	shuffle bool   // the seed decides the order of the exits
 	signs   lease.Signs
 
-	workers  int                                  // defaults to 8
-	timeout  int                                  // of a request in seconds; defaults to 30
-	header   func(h http.Header, worker, run int) // adds to each request
-	cookies  bool                                 // a jar for each try
-	sessions bool                                 // each worker keeps its proxy
-	login    bool                                 // each worker has an account, and a jar
-	persists bool                                 // tries a page until it has it, unless it is hopeless
-	gullible bool                                 // takes any 200 for the page, which is then lost
+	workers   int                                  // defaults to 8
+	processes int                                  // share the workers and one lease store; defaults to 1
+	queries   bool                                 // each URL has a query
+	posts     bool                                 // each page is a POST to one URL
+	timeout   int                                  // of a request in seconds; defaults to 30
+	header    func(h http.Header, worker, run int) // adds to each request
+	cookies   bool                                 // a jar for each try
+	sessions  bool                                 // each worker keeps its proxy
+	login     bool                                 // each worker has an account, and a jar
+	persists  bool                                 // tries a page until it has it, unless it is hopeless
+	gullible  bool                                 // takes any 200 for the page, which is then lost
 
 	length  int  // in seconds; defaults to 150
 	warmUp  int  // seconds whose pages do not count
@@ -60,6 +65,10 @@ func (c crawl) withDefaults() *crawl {
 	if c.exits == nil {
 		c.exits = make([]exit, cmp.Or(c.proxies, 12))
 	}
+	if c.shuffle {
+		c.exits = shuffled(c.exits, c.seed)
+	}
+	c.processes = cmp.Or(c.processes, 1)
 	c.workers, c.timeout, c.length = cmp.Or(c.workers, 8), cmp.Or(c.timeout, 30), cmp.Or(c.length, 150)
 	return &c
 }
@@ -135,7 +144,9 @@ func (c *crawler) watch(ctx context.Context, progress func(pages int)) {
 }
 
 func (c *crawler) work(ctx context.Context, worker int) {
-	time.Sleep(time.Duration(worker+1) * time.Millisecond)
+	// No two workers act at the same instant, at which their order would be random.
+	time.Sleep(time.Duration(worker+1)*time.Millisecond + scale(time.Millisecond, chance("start", c.seed, worker)))
+	ctx = pause.WithSkew(ctx, scale(100*time.Microsecond, chance("skew", c.seed, worker)))
 	var account string // the cookie of a login
 	for ctx.Err() == nil {
 		n, ok := c.nextPage()
@@ -216,7 +227,7 @@ func (c *crawler) try(ctx context.Context, worker int, host, path string, accoun
 }
 
 func (c *crawler) send(ctx context.Context, get getter, host, path string, header http.Header) reply {
-	ctx, cancel := context.WithTimeout(ctx, seconds(c.timeout))
+	ctx, cancel := context.WithTimeout(ctx, seconds(c.timeout)-time.Millisecond) // apart from the fleet's own timeout
 	defer cancel()
 	got, err := get(ctx, host, path, header)
 	if err != nil {

@@ -24,6 +24,9 @@ type drawing struct {
 	about string
 	parts []behaviour
 	speed float64 // pages a second without a limit
+
+	limited    bool // the crawler is too fast for the site
+	unenforced bool // the site states a quota that it does not enforce
 }
 
 // draw returns the crawl of a seed. The first behaviour with an answer counts, so the order is that of a real site: its edge,
@@ -42,9 +45,17 @@ func draw(seed int) *drawing {
 	d.feature("poor proxies", 0.15, d.drawPoorProxies)
 	d.feature("outage", 0.2, d.drawOutage)
 	d.feature("cookie", 0.15, func() { d.header = oneCookie; d.say("cookie") })
-	if limited {
+	d.feature("queries", 0.25, func() { d.queries = true; d.say("queries") })
+	d.feature("posts", 0.1, func() { d.posts = true; d.say("posts") })
+	d.feature("tokens", 0.1, d.drawTokens)
+	d.feature("processes", 0.35, d.drawProcesses)
+	d.feature("bans", 0.1, d.drawBans)
+	switch {
+	case limited:
 		d.feature("limit", 1, func() { d.drawLimit(d.speed / excess) })
-	} else {
+	case chance("has long quota", seed) < 0.2:
+		d.feature("long quota", 1, d.drawLongQuota)
+	default:
 		d.feature("idle quota", 0.1, d.drawIdleQuota)
 	}
 	d.feature("noise", 0.35, d.drawNoise)
@@ -92,6 +103,9 @@ func (d *drawing) drawSize(excess float64) {
 	d.think = max(pageTime, scale(time.Second, float64(d.workers)/fastest)-roundTrip)
 	d.speed = float64(d.workers) / (d.think + roundTrip).Seconds()
 	d.length = min(int(drawnPages*excess/d.speed), 300)
+	if chance("hour", d.seed) < 0.05 {
+		d.stretchToHour(excess)
+	}
 	if d.say("w%d", d.workers); d.think > pageTime {
 		d.say("page=%.1fs", (d.think + roundTrip).Seconds())
 	}
@@ -106,6 +120,34 @@ func (d *drawing) drawSize(excess float64) {
 		d.timeout = 10
 		d.say("timeout=10s")
 	}
+}
+
+// stretchToHour makes the crawl long. It also makes it small, so that it has only twice the usual pages.
+func (d *drawing) stretchToHour(excess float64) {
+	d.length = 3600
+	d.workers = 3 + d.workers%4
+	d.proxies = 2 + d.proxies%7
+	d.speed = 2 * drawnPages * excess / float64(d.length)
+	d.think = scale(time.Second, float64(d.workers)/d.speed) - roundTrip
+}
+
+func (d *drawing) drawTokens() {
+	tokens := 2 + d.IntN(4)
+	d.addHeader(func(h http.Header, worker, _ int) { h.Set("Authorization", fmt.Sprint("Bearer t", worker%tokens)) })
+	d.say("tokens=%d", min(tokens, d.workers))
+}
+
+func (d *drawing) drawProcesses() {
+	d.processes = min(int(d.between(2, 17)), d.workers)
+	d.say("processes=%d", d.processes)
+}
+
+// drawBans bans up to half of the addresses for good, one by one.
+func (d *drawing) drawBans() {
+	share := d.between(0.1, 0.5)
+	name, a := anyOf(d, map[string]*answer{"403": refuse(403), "429": refuse(429), "challenge": challenge(403)})
+	d.parts = append(d.parts, burning(int(d.expected()/share), a))
+	d.say("banned=%.0f%%:%s", 100*share, name)
 }
 
 // expected returns the seconds that the crawl takes without any trouble.
@@ -247,6 +289,7 @@ func (d *drawing) drawSlowPages() {
 func (d *drawing) drawLimit(rate float64) {
 	l := limit{kind: among(d, mocknet.Bucket, mocknet.Bucket, mocknet.Window, mocknet.Window, mocknet.Aligned, mocknet.Sliding,
 		mocknet.Estimated, mocknet.AtOnce)}
+	d.limited = true
 	d.say("LIMIT %s", l.kind)
 	d.drawAmount(&l, rate*d.drawPart(&l)/float64(d.drawKey(&l)))
 	d.drawRefusal(&l)
@@ -365,9 +408,23 @@ func (d *drawing) drawDialect(l *limit) {
 	d.say("says=%s", name)
 }
 
+// drawLongQuota adds a quota of an hour or a day that is partly spent. The rest suffices for most crawls, and for each job.
+func (d *drawing) drawLongQuota() {
+	l := limit{kind: mocknet.Window, period: among(d, time.Hour, 24*time.Hour), refusal: refuse(among(d, 429, 403))}
+	d.say("QUOTA")
+	pages := max(d.speed*d.expected()*d.between(0.5, 3), float64(2*d.job))
+	left := 1 + int(pages)/d.drawKey(&l)
+	l.spent = int(float64(left) * d.between(0.2, 10))
+	l.n = l.spent + left
+	d.say("%d-of-%d/%.0fh %d", left, l.n, l.period.Hours(), l.refusal.status)
+	d.drawDialect(&l)
+	d.parts = append(d.parts, l.behaviour())
+}
+
 // drawIdleQuota announces a quota that the site does not enforce.
 func (d *drawing) drawIdleQuota() {
 	l := limit{kind: mocknet.Window}
+	d.unenforced = true
 	d.say("unenforced")
 	d.drawAmount(&l, d.speed/d.between(1.5, 5)/float64(d.proxies))
 	d.drawDialect(&l)

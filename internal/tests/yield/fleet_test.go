@@ -7,9 +7,8 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"reflect"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 
@@ -22,10 +21,10 @@ import (
 // fleet sends each request, also that for a redirect, as a new one through leasehttp, as the client of a gateway does.
 type fleet struct {
 	*site
-	t         *testing.T
-	store     *lease.Memory
-	transport *leasehttp.Transport
-	wrong     sync.Once
+	t          *testing.T
+	store      *lease.Memory
+	transports []*leasehttp.Transport // one for each process
+	wrong      sync.Once
 }
 
 type sessionKey struct{}
@@ -49,17 +48,26 @@ func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet 
 	if s.sessions {
 		c.Session = func(r *http.Request) string { return fmt.Sprint("w", r.Context().Value(sessionKey{})) }
 	}
-	transport, err := leasehttp.New(c)
-	testenv.Check(t, err)
-	return &fleet{site: s, t: t, store: store, transport: transport}
+	f := &fleet{site: s, t: t, store: store}
+	for range s.processes {
+		transport, err := leasehttp.New(c)
+		testenv.Check(t, err)
+		f.transports = append(f.transports, transport)
+	}
+	return f
+}
+
+func (f *fleet) close() {
+	for _, transport := range f.transports {
+		transport.CloseIdleConnections()
+	}
 }
 
 func (f *fleet) way(worker int) getter {
 	return func(ctx context.Context, host, path string, header http.Header) (reply, error) {
-		u := &url.URL{Scheme: "http", Host: host}
-		u.Path, u.RawQuery, _ = strings.Cut(path, "?")
-		r := &http.Request{Method: http.MethodGet, URL: u, Host: host, Header: header.Clone()}
-		resp, err := f.transport.RoundTrip(r.WithContext(context.WithValue(ctx, sessionKey{}, worker)))
+		r := f.requestFor(context.WithValue(ctx, sessionKey{}, worker), host, path)
+		r.Header = header.Clone()
+		resp, err := f.transports[worker%len(f.transports)].RoundTrip(r)
 		if err != nil {
 			return reply{}, err
 		}
@@ -151,8 +159,9 @@ func (l *memoryLog) reopen() *memoryLog {
 }
 
 func (l *memoryLog) Load(fn func(lease.Record) error) error {
-	for _, r := range l.reopen().records {
-		if err := fn(r); err != nil {
+	records := l.reopen().records
+	for _, name := range slices.SortedFunc(maps.Keys(records), func(a, b [4]string) int { return slices.Compare(a[:], b[:]) }) {
+		if err := fn(records[name]); err != nil {
 			return err
 		}
 	}

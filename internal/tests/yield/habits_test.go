@@ -42,6 +42,11 @@ func changing(before behaviour, second int, after behaviour) behaviour {
 	}
 }
 
+// burning bans each address for good, at a time of its own within some seconds.
+func burning(within int, a *answer) behaviour {
+	return when(func(r *request) bool { return r.at > scale(seconds(within), chance("ban", r.seed, r.from)) }, a)
+}
+
 // somePages selects a share of the pages. They may come in runs, as the links of one page do.
 func somePages(share float64, run int) func(seed, n int) bool {
 	if run == 1 {
@@ -52,7 +57,7 @@ func somePages(share float64, run int) func(seed, n int) bool {
 }
 
 func onPages(selected func(seed, n int) bool, a *answer) behaviour {
-	return when(func(r *request) bool { return selected(r.seed, r.n) }, a)
+	return when(func(r *request) bool { return !isHome(r) && selected(r.seed, r.n) }, a)
 }
 
 func elsewhere(share float64, n int) bool { return chance("url", n) < share }
@@ -67,6 +72,7 @@ func mixedURLs(share float64, host, prefix string) func(int) (string, string) {
 	}
 }
 
+func isHome(r *request) bool   { return r.path == "/" }
 func isSearch(r *request) bool { return strings.HasPrefix(r.path, "/search/") }
 func isShop(r *request) bool   { return r.host == shop }
 
@@ -144,6 +150,9 @@ func accounts(r *request) *answer {
 	type account struct {
 		cookie        string
 		home, revoked int
+	}
+	if isHome(r) {
+		return nil
 	}
 	name, login := strings.CutPrefix(r.path, "/login/")
 	if !login {

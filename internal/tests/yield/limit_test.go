@@ -14,6 +14,7 @@ type limit struct {
 	kind   mocknet.Counting
 	n      int
 	period time.Duration
+	spent  int                   // of the first window, half of which has passed before the crawl
 	grace  time.Duration         // a bucket delays a request by up to this, instead of refusing it
 	key    func(*request) string // what is counted; defaults to the address
 	only   func(*request) bool   // defaults to all requests
@@ -59,6 +60,7 @@ func together(*request) string    { return "" }
 // meter is the state of a limit for one key.
 type meter struct {
 	count   mocknet.Count
+	spent   int // of limit.spent
 	strikes int
 	blocked time.Duration // until
 }
@@ -129,6 +131,10 @@ func (l *limit) strike(r *request, m *meter) {
 }
 
 func (l *limit) count(m *meter, now time.Duration) quota {
-	v := mocknet.Limit{Counting: l.kind, N: l.n, Period: l.period, Grace: l.grace}.Take(&m.count, time.Unix(0, int64(now)))
+	counter := mocknet.Limit{Counting: l.kind, N: l.n, Period: l.period, Grace: l.grace}
+	for ; m.spent < l.spent; m.spent++ {
+		counter.Take(&m.count, time.Unix(0, int64(-l.period/2)))
+	}
+	v := counter.Take(&m.count, time.Unix(0, int64(now)))
 	return quota{allowed: v.Allowed, left: v.Left, reset: v.Reset, wait: v.Wait}
 }

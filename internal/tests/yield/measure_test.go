@@ -1,24 +1,29 @@
 package yield
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"runtime/debug"
-	"strings"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 var (
-	seed  = flag.Int("seed", 1, "varies the chances in the named crawls")
-	goals = flag.Bool("goals", false, "fails on each crawl that misses its goal, also on the known gaps")
-	trace = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
+	seed   = flag.Int("seed", 1, "the first seed of each named crawl")
+	seeds  = flag.Int("seeds", 5, "the number of seeds of each named crawl")
+	record = flag.String("record", "", "a file to which the figures of each run are appended")
+	goals  = flag.Bool("goals", false, "fails on each crawl that misses its goal, also on the known gaps")
+	trace  = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
 )
 
 // economize begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
@@ -37,15 +42,21 @@ type comparison struct {
 	job          bool
 }
 
-func compare(t *testing.T, described crawl) comparison {
+func compare(t *testing.T, name string, described crawl) comparison {
 	c := described.withDefaults()
 	var out io.Writer
 	if *trace {
 		out = t.Output()
 	}
 	both := comparison{job: c.job > 0}
-	synctest.Test(t, func(t *testing.T) { both.ours = withFleet(t, newSite(c, out)) })
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(seconds(c.seed)) // the fleet seeds its random numbers from the clock
+		both.ours = withFleet(t, newSite(c, out))
+	})
 	synctest.Test(t, func(t *testing.T) { both.theirs = withRoundRobin(t, newSite(c, nil)) })
+	if *record != "" {
+		both.appendTo(t, *record, name)
+	}
 	return both
 }
 
@@ -78,7 +89,7 @@ func withFleet(t *testing.T, s *site) result {
 			log = stored
 		}
 		f := newFleet(ctx, t, s, log)
-		defer f.transport.CloseIdleConnections()
+		defer f.close()
 		var progress func(int)
 		if s.trace != nil {
 			progress = f.logProgress
@@ -110,80 +121,31 @@ func (c comparison) String() string {
 	return text
 }
 
-// floor is the least share of round-robin's pages on any site.
-const floor = 0.7
-
-// goal is what the fleet must reach.
-type goal struct {
-	ratio            float64 // of round-robin's pages
-	percent, allowed int     // of the pages that the site allows
-	lost             float64 // as a share of round-robin's; 1 % of the pages may always be lost
-	mayLose          bool    // any number
-	polite           bool    // at most a fifth of round-robin's refusals, or 100
-	refusals         int     // at most; 0 is any number
-	noBan            bool
-}
-
-func (g goal) reached(c comparison) int { return (200*c.ours.pages/max(g.allowed, 1) + 1) / 2 }
-
-// faults returns what falls short.
-func (g goal) faults(c comparison) (all []string) {
-	check := func(fault bool, format string, args ...any) {
-		if fault {
-			all = append(all, fmt.Sprintf(format, args...))
-		}
+// median returns the middle one of a figure.
+func median[T any, F cmp.Ordered](all []T, figure func(T) F) F {
+	var figures []F
+	for _, x := range all {
+		figures = append(figures, figure(x))
 	}
-	lost, polite := max(int(g.lost*float64(c.theirs.lost)), c.ours.pages/100), max(c.theirs.refusals/5, 100)
-	check(c.ratio() < g.ratio, "ratio under %.2f", g.ratio)
-	check(g.reached(c) < g.percent, "under %d%%", g.percent)
-	check(!g.mayLose && c.ours.lost > lost, "over %d lost", lost)
-	check(g.polite && c.ours.refusals > polite, "over %d refusals", polite)
-	check(g.refusals > 0 && c.ours.refusals > g.refusals, "over %d refusals", g.refusals)
-	check(g.noBan && c.ours.bans > 0, "banned")
-	return all
+	slices.Sort(figures)
+	return figures[len(figures)/2]
 }
 
-// judge logs one line, and reports whether the goal is met. With -goals it fails the test otherwise.
-func (g goal) judge(t *testing.T, name string, c comparison, about string) (met bool) {
-	line := fmt.Sprintf("%-18s %v", name, c)
-	if g.allowed > 0 {
-		line += fmt.Sprintf(" %d%% of %d", g.reached(c), g.allowed)
-	}
-	faults := g.faults(c)
-	if len(faults) > 0 {
-		if line += " SHORT: " + strings.Join(faults, ", "); *goals {
-			t.Fail()
-		}
-	}
-	fmt.Fprintln(t.Output(), line+about)
-	return len(faults) == 0
-}
-
-// named is a crawl with its goal.
-type named struct {
-	name  string
-	goal  goal
-	crawl crawl
-}
-
-func runNamed(t *testing.T, all []named) {
-	for _, n := range all {
-		t.Run(n.name, n.run)
+func medianResult(all []result) result {
+	return result{
+		pages:    median(all, func(r result) int { return r.pages }),
+		lost:     median(all, func(r result) int { return r.lost }),
+		refusals: median(all, func(r result) int { return r.refusals }),
+		bans:     median(all, func(r result) int { return r.bans }),
+		took:     median(all, func(r result) time.Duration { return r.took }),
 	}
 }
 
-// run repeats a crawl that falls short. The order of goroutines varies the results, and some crawls meet their goal in only half of
-// the runs.
-func (n named) run(t *testing.T) {
-	const tries = 8
-	n.crawl.seed = *seed
-	kept, known := gap(n.name)
-	kept.allowed, kept.mayLose = n.goal.allowed, true
-	for range tries {
-		both := compare(t, n.crawl)
-		if n.goal.judge(t, n.name, both, "") || *goals || known && len(kept.faults(both)) == 0 {
-			return
-		}
-	}
-	t.Errorf("all %d runs fall short", tries)
+// appendTo adds a line to a file for hack/compare-yield.sh.
+func (c comparison) appendTo(t *testing.T, path, name string) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	testenv.Check(t, err)
+	defer f.Close()
+	_, err = fmt.Fprintf(f, "%s %.4f %d %d %d\n", name, c.ratio(), c.ours.lost, c.ours.refusals, c.ours.bans)
+	testenv.Check(t, err)
 }

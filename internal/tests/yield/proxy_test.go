@@ -20,7 +20,7 @@ const firstPort = 10000
 
 // dialer returns a function that connects in memory to the proxy of a port. The proxies work until ctx ends.
 func (s *site) dialer(ctx context.Context) func(context.Context, string, string) (net.Conn, error) {
-	filler := strings.Repeat(" lorem ipsum", 250)
+	filler := " " + strings.Repeat("x", pageSize-1) // one word is quick to parse
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(address)
 		n, _ := strconv.Atoi(port)
@@ -72,7 +72,7 @@ func (p *proxyConn) serve(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	got, err := p.get(ctx, p.from, r.Host, r.RequestURI, r.Header)
+	got, err := p.get(ctx, p.from, r.Host, pathOf(r), r.Header)
 	if err != nil {
 		return false
 	}
@@ -92,4 +92,32 @@ func (p *proxyConn) serve(ctx context.Context) bool {
 	}
 	p.out = append(b, end...)
 	return p.write(p.out)
+}
+
+const usualQuery = "?sort=new"
+
+// requestFor returns the request for a path, in the style of the crawl. The targets of redirects stay as they are.
+func (c *crawl) requestFor(ctx context.Context, host, path string) *http.Request {
+	method := http.MethodGet
+	var body io.Reader
+	switch {
+	case strings.Contains(path, "?"), isBlockPage(path):
+	case c.posts:
+		method = http.MethodPost
+		body = strings.NewReader(path)
+		path = "/graphql"
+	case c.queries:
+		path += usualQuery
+	}
+	r, _ := http.NewRequestWithContext(ctx, method, "http://"+host+path, body)
+	return r
+}
+
+// pathOf is the inverse of requestFor.
+func pathOf(r *http.Request) string {
+	if r.Method == http.MethodPost {
+		path, _ := io.ReadAll(r.Body)
+		return string(path)
+	}
+	return strings.TrimSuffix(r.RequestURI, usualQuery)
 }

@@ -19,6 +19,7 @@ const (
 	roundTrip = 200 * time.Millisecond // through a usual proxy; a new connection costs one more
 	pageTime  = 300 * time.Millisecond // that the site needs for a usual page
 	never     = 2 * time.Minute        // longer than any client waits
+	pageSize  = 1600                   // more text than a block page has
 	shop      = "www.shop.test"
 	blockText = "Verify you are human"
 )
@@ -77,7 +78,7 @@ type answer struct {
 	header fields
 	think  time.Duration
 	text   string // in place of the page
-	size   int    // of a page; defaults to 3,000 bytes
+	size   int    // of a page; defaults to pageSize
 }
 
 type fields map[string]string
@@ -157,7 +158,6 @@ type site struct {
 
 	mu             sync.Mutex
 	asked          map[string]int
-	connections    int
 	state          map[any]any
 	firewall       map[int]firewallRule // by exit
 	refusals, bans int
@@ -201,19 +201,16 @@ func (s *site) passFirewall(ctx context.Context, from int) bool {
 
 // connect opens a tunnel through an exit.
 func (s *site) connect(ctx context.Context, from int) error {
-	s.mu.Lock()
-	s.connections++
-	nth := s.connections
-	s.mu.Unlock()
+	at := int(s.now())
 	if s.exits[from].silent {
 		s.logf("p%d is silent", from)
 		return cmp.Or(sleep(ctx, never), errReset)
 	}
-	if err := sleep(ctx, jitter(s.trip(from), chance("connect", s.seed, nth))); err != nil {
+	if err := sleep(ctx, jitter(s.trip(from), chance("connect", s.seed, from, at))); err != nil {
 		return err
 	}
 	switch {
-	case chance("reset", s.seed, nth) < s.exits[from].resets:
+	case chance("reset", s.seed, from, at) < s.exits[from].resets:
 		s.logf("p%d resets", from)
 		return errReset
 	case s.closed.has(s.now()) || !s.passFirewall(ctx, from):
@@ -248,7 +245,7 @@ func (s *site) get(ctx context.Context, from int, host, path string, header http
 	}
 	got := reply{status: a.status, header: a.header, text: a.text}
 	if a.text == "" {
-		got.text, got.size = pageText(path), cmp.Or(a.size, 3000)
+		got.text, got.size = pageText(path), cmp.Or(a.size, pageSize)
 	}
 	if r.announced != nil {
 		maps.Copy(r.announced, a.header)

@@ -69,7 +69,8 @@ func usualSites() []named {
 		{"quota", share(90, ofWindows), usualCrawl(tooMany(perWindow(20, 40)))},
 		{"quota-hour", share(100, 360), usualCrawl(tooMany(perWindow(30, 3600))).with(func(c *crawl) { c.enough = 360 })},
 		{"subnet", share(72, 5*605), usualCrawl(tooMany(perSecond(1).with(func(l *limit) { l.key = byNetwork }))).with(func(c *crawl) {
-			c.exits = shuffled(inNetworks(12, func(i int) int { return max(i-7, 0) }))
+			c.exits = inNetworks(12, func(i int) int { return max(i-7, 0) })
+			c.shuffle = true
 		})},
 		{"login", goal{percent: 90, allowed: 6 * 605, polite: true, noBan: true},
 			usualCrawl(accounts, perSecond(1).refusedBy(refuse(429, "Retry-After", "1")).behaviour()).with(func(c *crawl) {
@@ -81,8 +82,9 @@ func usualSites() []named {
 	}
 }
 
-func shuffled(exits []exit) []exit {
-	rand.New(rand.NewPCG(uint64(*seed), 0)).Shuffle(len(exits), func(i, j int) { exits[i], exits[j] = exits[j], exits[i] })
+func shuffled(exits []exit, seed int) []exit {
+	exits = slices.Clone(exits)
+	rand.New(rand.NewPCG(uint64(seed), 0)).Shuffle(len(exits), func(i, j int) { exits[i], exits[j] = exits[j], exits[i] })
 	return exits
 }
 
@@ -96,7 +98,7 @@ func bought(b behaviour) crawl {
 	for i := range 3 {
 		c.exits[4+i].resets = 0.3
 	}
-	shuffled(c.exits)
+	c.shuffle = true
 	return c
 }
 
