@@ -41,7 +41,8 @@ type process struct {
 	apiServer     *serving.Server
 	metricsServer *serving.Server // nil without --metrics-listen
 	gateway       *gatewayServer  // nil if it is off
-	ending        chan struct{}   // closed when the shutdown begins
+	gatewayStore  gatewayStore
+	ending        chan struct{} // closed when the shutdown begins
 }
 
 // openProcess sets up spans and metrics, and binds the addresses.
@@ -98,8 +99,8 @@ func (p *process) listen() (err error) {
 	if err := p.listenBesideAPI(); err != nil || p.gateway == nil {
 		return err
 	}
-	// The API of this process knows where leases are granted at the moment.
-	p.gateway.config.Store, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
+	p.gateway.config.Store = &p.gatewayStore
+	p.gatewayStore.api, err = remote.Leases(p.apiServer.URL(), p.apiServer.Peers(), p.access.tokens)
 	return err
 }
 

@@ -41,6 +41,8 @@ func (s *standby) runFleet(ctx context.Context, log LeaseLog) (err error) {
 		return err
 	}
 	s.active.Store(active)
+	s.gatewayStore.lead(active.service)
+	defer s.gatewayStore.follow()
 	return active.service.Run(ctx)
 }
 

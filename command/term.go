@@ -111,6 +111,8 @@ func (t *term) publish(ctx context.Context) {
 	}
 	r := t.replica
 	r.setHandler(t.service.Handler())
+	r.gatewayStore.lead(t.service)
+	defer r.gatewayStore.follow()
 	r.log.Info("leases are granted")
 	select {
 	case <-r.ending:

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -14,6 +15,20 @@ func (s *Service) Traffic() *traffic.Ledger { return s.cfg.API.Traffic }
 func (l readyLeases) AddTraffic(ctx context.Context, b traffic.Batch) error {
 	l.service.noteTunnels(b)
 	return l.service.Traffic().AddTraffic(ctx, b)
+}
+
+// WithReceipts returns the store for a gateway whose transfers may outlast the service. Like a gateway in another process, it must
+// charge its bytes by DeliverTraffic, and not by Allowance.
+func (l readyLeases) WithReceipts() lease.Store { return receiptLeases{l} }
+
+type receiptLeases struct{ readyLeases }
+
+// DeliverTraffic implements [traffic.ReceiptSink].
+func (l receiptLeases) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
+	if err := l.service.Traffic().AddTraffic(ctx, b); err != nil {
+		return traffic.Receipt{}, err
+	}
+	return l.service.receiveTraffic(b)
 }
 
 // receiveTraffic takes the batch of another process, which the API has added to the ledger.

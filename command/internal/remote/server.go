@@ -17,7 +17,7 @@ import (
 
 const (
 	// idleConnections is how many connections to the server a long-running command keeps for its next calls.
-	idleConnections = 64
+	idleConnections = 1024
 	// firstCallTimeout bounds the call by which it checks its flags.
 	firstCallTimeout = 3 * time.Second
 )

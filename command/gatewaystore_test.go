@@ -1,0 +1,75 @@
+package command
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/command/internal/remote"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// countedAPI is a transport that calls a handler.
+type countedAPI struct {
+	http.Handler
+	calls atomic.Int32
+}
+
+func (a *countedAPI) RoundTrip(r *http.Request) (*http.Response, error) {
+	a.calls.Add(1)
+	w := httptest.NewRecorder()
+	a.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func TestBuiltInGatewayCallsTheAPIOnlyBetweenTerms(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, &manifest.Configuration{}, nil)
+		r.declare(forward, 1)
+		api := &countedAPI{Handler: r}
+		store := &r.gatewayStore
+		var err error
+		store.api, err = remote.Leases("http://localhost", api, nil)
+		testenv.Check(t, err)
+		ctx, end := context.WithCancel(t.Context())
+		go func() { r.ended <- r.campaign(ctx) }()
+		r.elector.elect <- struct{}{}
+		r.until("GET /v1/traffic", "", http.StatusOK)
+		synctest.Wait()
+
+		request := lease.Request{Wait: time.Minute, Transient: true}
+		grant, err := store.Acquire(ctx, request)
+		testenv.Check(t, err)
+		testenv.Check(t, store.Report(ctx, grant.Leases[0].ID, lease.Report{Outcome: lease.OK}))
+		testenv.Check(t, store.AddTraffic(ctx, traffic.Batch{Entries: []traffic.Entry{{Counts: traffic.Counts{Requests: 7}}}}))
+		if counted := r.ask("GET /v1/traffic", "").Body.String(); !strings.Contains(counted, `"requests":7`) {
+			t.Errorf("the traffic is not counted: %s", counted)
+		}
+		if n := api.calls.Load(); n > 0 {
+			t.Errorf("the leader has called its own API %d times", n)
+		}
+
+		waited := make(chan error)
+		go func() {
+			_, err := store.Acquire(ctx, request)
+			waited <- err
+		}()
+		synctest.Wait()
+		r.elector.lose <- struct{}{}
+		r.elector.elect <- struct{}{}
+		if err := <-waited; err != nil {
+			t.Errorf("a request that waits across two terms: %v", err)
+		}
+		end()
+		testenv.Check(t, <-r.ended)
+	})
+}
