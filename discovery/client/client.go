@@ -22,8 +22,8 @@ type Config struct {
 	BaseURL string
 	// Token authenticates the client. Defaults to none.
 	Token secret.Text
-	// HTTPClient sends the requests. Defaults to a new client. Redirects are not followed, as the API has none, unless its
-	// CheckRedirect says otherwise. Its Timeout applies in addition to the deadlines of [Client].
+	// HTTPClient sends the requests. Defaults to a client that keeps up to 1,024 idle connections. Redirects are not followed, as
+	// the API has none, unless its CheckRedirect says otherwise. Its Timeout applies in addition to the deadlines of [Client].
 	//
 	// Without a Transport, requests to an http:// server ignore the proxy variables of the environment: these often name a
 	// leased proxy, which could read the token. Set Transport to [http.DefaultTransport] to use them.
@@ -39,20 +39,29 @@ func (c Config) withDefaults() Config {
 	if own.CheckRedirect == nil {
 		own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
-	if own.Transport == nil && strings.HasPrefix(strings.ToLower(c.BaseURL), "http:") {
-		own.Transport = directTransport()
+	if own.Transport == nil {
+		own.Transport = newTransport(strings.HasPrefix(strings.ToLower(c.BaseURL), "https:"))
 	}
 	c.HTTPClient = &own
 	return c
 }
 
-// directTransport returns the default transport without its proxy.
-func directTransport() *http.Transport {
+// maxIdleConnections is how many connections the client keeps. Each concurrent call needs one, and net/http keeps only two.
+const maxIdleConnections = 1024
+
+// newTransport returns a copy of the default transport that keeps its connections. Without TLS it uses no proxy.
+func newTransport(secure bool) http.RoundTripper {
 	t := &http.Transport{IdleConnTimeout: time.Minute}
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok {
 		t = standard.Clone()
+	} else if secure {
+		return http.DefaultTransport // the program has replaced it, and may rely on its certificates
 	}
-	t.Proxy = nil
+	if !secure {
+		t.Proxy = nil
+	}
+	t.MaxIdleConns = maxIdleConnections
+	t.MaxIdleConnsPerHost = maxIdleConnections
 	return t
 }
 
