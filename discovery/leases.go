@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -32,6 +33,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Fallback: body.Fallback,
 		Stay:     wire.Duration(body.StaySeconds),
 		Follows:  body.Follows,
+		Client:   cmp.Or(body.Client, clientOf(r).Name),
 	}
 	var grant lease.Grant
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
@@ -87,7 +89,9 @@ const (
 
 // checkLeaseRequest enforces the API's limits. The lease store checks the rest.
 func checkLeaseRequest(r wire.LeaseRequest) error {
-	for _, field := range []struct{ name, value string }{{"target", r.Target}, {"requestID", r.RequestID}, {"session", r.Session}, {"follows", r.Follows}} {
+	for _, field := range []struct{ name, value string }{
+		{"target", r.Target}, {"requestID", r.RequestID}, {"session", r.Session}, {"follows", r.Follows}, {"client", r.Client},
+	} {
 		if err := checkText(field.name, field.value); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 type Pacer interface {
 	// Admit waits until a target allows one more request through the proxy of an open lease, and counts that like a grant. It
 	// reports whether the target is paced; if not, it returns at once. The target defaults to that of the lease. Calls of Admit
-	// and Acquire take their turns in the order of arrival. It is safe for concurrent use, and a repetition costs another turn.
+	// and Acquire share one order: see Request.Client. It is safe for concurrent use, and a repetition costs another turn.
 	// A call that directly follows one whose wait has passed should continue in its place.
 	//
 	// The error is a [*NoMatch] once wait has passed, or at once, with InCooldown, if a ban or rate limit of the proxy outlasts
@@ -57,9 +57,9 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 	if target = cmp.Or(target, h.target); !m.isPaced(h.proxy, target) {
 		return nil, nil
 	}
-	w := &waiter{request: Request{Target: target, Wait: wait}, lease: id, end: now.Add(max(wait, 0)), since: h.takePlace(target, now)}
-	if w.since.IsZero() {
-		w.since = m.waiting.arrival(now)
+	w := &waiter{
+		request: Request{Target: target, Wait: wait, Client: h.client}, lease: id,
+		since: now, end: now.Add(max(wait, 0)), ticket: h.takePlace(target, now),
 	}
 	m.waiting.addTurn(w, h.proxy)
 	m.config.Observer.WaitBegan(target, *pair{h.proxy, target}.refusal(&m.rates, now))
@@ -113,11 +113,12 @@ func (p pair) refusal(rates *rateLimiter, now time.Time) *NoMatch {
 // placeMemory is how long the place of a turn is kept for the next call.
 const placeMemory = 2 * time.Second
 
-// keptPlace is the arrival of a turn whose wait has passed. Callers divide a long wait into several calls, and would starve if
+// keptPlace is the ticket of a turn whose wait has passed. Callers divide a long wait into several calls, and would starve if
 // each began at the end of the queue.
 type keptPlace struct {
-	target       string
-	since, until time.Time
+	target string
+	ticket ticket
+	until  time.Time
 }
 
 func (h *held) keptPlaces(now time.Time) []keptPlace {
@@ -125,15 +126,15 @@ func (h *held) keptPlaces(now time.Time) []keptPlace {
 }
 
 func (h *held) keepPlace(w *waiter, now time.Time) {
-	h.places = append(h.keptPlaces(now), keptPlace{w.request.Target, w.since, now.Add(placeMemory)})
+	h.places = append(h.keptPlaces(now), keptPlace{w.request.Target, w.ticket, now.Add(placeMemory)})
 }
 
-// takePlace returns the arrival that was kept for a target, or the zero time.
-func (h *held) takePlace(target string, now time.Time) (since time.Time) {
+// takePlace returns the ticket that was kept for a target, or none.
+func (h *held) takePlace(target string, now time.Time) (kept ticket) {
 	h.places = h.keptPlaces(now)
 	if i := slices.IndexFunc(h.places, func(p keptPlace) bool { return p.target == target }); i >= 0 {
-		since = h.places[i].since
+		kept = h.places[i].ticket
 		h.places = slices.Delete(h.places, i, i+1)
 	}
-	return since
+	return kept
 }

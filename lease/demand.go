@@ -134,7 +134,7 @@ func (m *Memory) unmetWaiters(now time.Time) (all []unmet) {
 	for q := range m.waiting.requests {
 		r := &q.head().request
 		if _, refusal := m.choose(r, now); refusal != nil && m.demand.helps(r, refusal) {
-			all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count(), now.Sub(q.Due())})
+			all = append(all, unmet{*r, *refusal, q.waiters.Len() * r.count(), now.Sub(q.head().since)})
 		}
 	}
 	return all

@@ -22,6 +22,7 @@ type held struct {
 	usage   *usage      // nil if the rule of the target needs none
 	trials  []*cooldown // the half-open pairs that it tries
 	country string      // in its login, or empty
+	client  string      // see Request.Client; not logged
 	detour  bool        // the session has another proxy until this lease reports OK
 	idle    bool        // see Idler
 	spread  bool        // see Request.Spread; not logged
@@ -70,6 +71,7 @@ func (m *Memory) open(p *member, r *Request, now time.Time) *held {
 	h := m.leases.open(p)
 	h.target, h.ttl, h.since, h.expires = r.Target, r.TTL, now, now.Add(r.TTL)
 	h.transient, h.spread, h.country = r.Transient, r.Spread, r.countryOn(p.candidate)
+	h.client = r.Client
 	if h.hasFallback = m.index.Fallbacks() > 0; p.candidate.Fallback {
 		h.fallback = newFallbackUse(r)
 	}

@@ -23,6 +23,7 @@ type answered struct {
 func (t requestTable) add(a *answered) {
 	a.Selector = maps.Clone(a.Selector)                                           // the caller may change its map
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // they matter only until the grant
+	a.Client = ""
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a
@@ -68,7 +69,7 @@ func grantOf(leases []*held, moved bool) Grant {
 }
 
 // same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude, Spread,
-// Stay, Fallback and Follows, which the log does not store.
+// Stay, Fallback, Follows and Client, which the log does not store.
 func (r *Request) same(other *Request) bool {
 	return r.Target == other.Target && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
 		r.Transient == other.Transient && maps.Equal(r.Selector, other.Selector)

@@ -46,8 +46,8 @@ import (
 // safe to repeat, and so is Acquire with the same Request.ID.
 type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
-	// Request.Wait has passed or ctx ends. Requests with the same selector, target, count and exclusions are served in the order
-	// of arrival. A grant to a caller that has gone is revoked.
+	// Request.Wait has passed or ctx ends. Requests with the same client, selector, target, count and exclusions are served in
+	// the order of arrival. A grant to a caller that has gone is revoked.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
 	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.
@@ -120,6 +120,9 @@ type Request struct {
 	// request waits for the pace of that proxy, and takes another after any other obstacle. A session takes precedence. A store may
 	// ignore it. Defaults to none.
 	Follows string
+	// Client names the crawler that asks. Clients that wait for the same target take turns, so that one with many requests does not
+	// starve the others. A store may ignore it. Defaults to one unnamed client, or over the API to the name of the token.
+	Client string
 }
 
 // Grant is the result of a successful request.

@@ -14,16 +14,17 @@ import (
 // waiter is a call of Acquire that waits for any proxy, or a call of Admit that waits for its turn on one.
 type waiter struct {
 	probe   probeWait // for the stale proxy that it would get; it keeps its place meanwhile
-	request Request   // of a turn, only Target and Wait
+	request Request   // of a turn, only Target, Wait and Client
 	lease   string    // the ID of a turn's lease
 	end     time.Time // of a turn's wait
-	since   time.Time // orders the waiters
+	since   time.Time // of its arrival
+	ticket  ticket    // orders the waiters
 	queue   *queue
 	element *list.Element
 	answer  chan answer // buffered, because the sender holds the store's lock
 }
 
-// queue holds the waiters that ask for the same, in the order of arrival. Only the first one is tried. Once that is refused, the
+// queue holds the waiters that ask for the same, ordered by ticket. Only the first one is tried. Once that is refused, the
 // queue sleeps until a change concerns it.
 type queue struct {
 	target  *targetQueues
@@ -33,7 +34,7 @@ type queue struct {
 
 	pinned *member // the proxy of its turns; the other fields are for requests
 
-	key          string // encodes selector, count, exclusions, session and level
+	key          string // encodes client, selector, count, exclusions, session and level
 	selector     map[string]string
 	lane         *lane // has the proxies of the selector
 	lanePosition timeline.Position
@@ -43,7 +44,7 @@ type queue struct {
 }
 
 func (q *queue) head() *waiter  { return q.waiters.Front().Value.(*waiter) }
-func (q *queue) Due() time.Time { return q.head().since }
+func (q *queue) Due() time.Time { return q.head().ticket.key() }
 
 // startsWith reports whether a waiter is still the first.
 func (q *queue) startsWith(w *waiter) bool { return q.waiters.Front() == w.element }
@@ -59,6 +60,7 @@ type targetQueues struct {
 	requests map[string]*queue   // by key
 	pinned   map[*queue]struct{} // they are in member.turns too
 	awake    timeline.Timeline[*queue]
+	rounds   rounds
 	woken    bool // it is in waitQueue.woken
 	wakeAll  bool // all queues of requests count as awake
 }
@@ -75,7 +77,7 @@ type waitQueue struct {
 	bySession queueSets // by queue.session
 	byAwaited queueSets // by queue.awaited
 	count     int
-	latest    time.Time // arrival of the newest waiter
+	tickets   int64 // that were issued; no round has a greater number
 
 	// The work of the next call of serve.
 	offered []*member
@@ -87,20 +89,14 @@ func newWaitQueue(x *index.Index[*member], rates *rateLimiter) waitQueue {
 		byID: map[string][]*waiter{}, bySession: queueSets{}, byAwaited: queueSets{}}
 }
 
-// arrival returns the time of a new waiter. Each is later than the previous one.
-func (wq *waitQueue) arrival(now time.Time) time.Time {
-	wq.latest = timeline.Later(now, wq.latest.Add(1))
-	return wq.latest
-}
-
-// addRequest puts a refused request behind all others that ask for the same. With bySession each session has its own queue, so that
-// one that waits for its proxy does not hold up the others.
+// addRequest puts a refused request behind the others of its client that ask for the same. With bySession each session has its own
+// queue, so that one that waits for its proxy does not hold up the others.
 func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *waiter {
 	t, session := wq.queuesOf(r.Target), ""
 	if bySession {
 		session = r.Session
 	}
-	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session, strconv.FormatBool(r.Fallback), r.Follows}, r.Exclude...)...)
+	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session, strconv.FormatBool(r.Fallback), r.Follows, r.Client}, r.Exclude...)...)
 	q := t.requests[key]
 	if q == nil {
 		q = &queue{target: t, key: key, selector: maps.Clone(r.Selector), lane: wq.index.Pin(r.Selector, now)}
@@ -112,7 +108,7 @@ func (wq *waitQueue) addRequest(r *Request, bySession bool, now time.Time) *wait
 			wq.byLane[q.lane] = new(timeline.Timeline[inLane])
 		}
 	}
-	w := &waiter{request: *r, since: wq.arrival(now)}
+	w := &waiter{request: *r, since: now}
 	w.request.Selector = q.selector // the caller may change its map
 	wq.insert(q, w)
 	wq.byLane[q.lane].Put(inLane{q})
@@ -175,10 +171,16 @@ func (wq *waitQueue) queuesOf(target string) *targetQueues {
 	return t
 }
 
+// insert adds a waiter to a queue, with a new ticket unless it has kept one.
 func (wq *waitQueue) insert(q *queue, w *waiter) {
+	if w.ticket == (ticket{}) {
+		wq.tickets++
+		w.ticket = q.target.rounds.next(w.request.Client, wq.tickets)
+	}
+	q.target.rounds.join(w.request.Client, w.ticket)
 	w.queue, w.element, w.answer = q, q.waiters.PushBack(w), make(chan answer, 1)
-	for e := w.element.Prev(); e != nil && e.Value.(*waiter).since.After(w.since); e = w.element.Prev() {
-		q.waiters.MoveBefore(w.element, e) // a turn with a kept place
+	for e := w.element.Prev(); e != nil && e.Value.(*waiter).ticket.key().After(w.ticket.key()); e = w.element.Prev() {
+		q.waiters.MoveBefore(w.element, e) // a turn with a kept place, or of another client
 	}
 	wq.count++
 }
@@ -188,6 +190,7 @@ func (wq *waitQueue) insert(q *queue, w *waiter) {
 func (wq *waitQueue) remove(w *waiter) {
 	q := w.queue
 	q.waiters.Remove(w.element)
+	q.target.rounds.leave(w.ticket)
 	wq.count--
 	switch {
 	case q.waiters.Len() == 0:

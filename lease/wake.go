@@ -74,7 +74,7 @@ func (wq *waitQueue) schedule(t *targetQueues) {
 	}
 }
 
-// serve calls try with the waiters that may now have an answer, oldest first. If try answers one, it must remove it and report true.
+// serve calls try with the waiters that may now have an answer, by ticket. If try answers one, it must remove it and report true.
 // It may wake others.
 func (wq *waitQueue) serve(now time.Time, try func(*waiter) bool) {
 	for i := 0; ; i++ {
@@ -95,11 +95,11 @@ func (wq *waitQueue) serve(now time.Time, try func(*waiter) bool) {
 			}
 		}
 		t.woken, t.wakeAll = false, false
-		wq.serveTarget(t, wq.latest, now, try)
+		wq.serveTarget(t, ticket{round: wq.tickets + 1}.key(), now, try)
 	}
 }
 
-// serveTarget tries the waiters of the awake queues that have arrived until a time. While the rate allows none, they stay awake.
+// serveTarget tries the waiters of the awake queues up to the key of a ticket. While the rate allows none, they stay awake.
 func (wq *waitQueue) serveTarget(t *targetQueues, until, now time.Time, try func(*waiter) bool) {
 	for q := range t.awake.Until(until) {
 		if wq.rates.delay(t.name, now) > 0 {
@@ -131,13 +131,13 @@ func (wq *waitQueue) serveProxy(p *member, now time.Time, try func(*waiter) bool
 	}
 }
 
-// tryInOrder tries a request after the older waiters of its target that are awake. It may be answered as the repetition of one.
+// tryInOrder tries a request after the earlier waiters of its target that are awake. It may be answered as the repetition of one.
 func (wq *waitQueue) tryInOrder(w *waiter, now time.Time, try func(*waiter) bool) bool {
-	wq.serveTarget(w.queue.target, w.since.Add(-1), now, try)
+	wq.serveTarget(w.queue.target, w.ticket.key().Add(-1), now, try)
 	return !w.queue.startsWith(w) || try(w)
 }
 
-// oldest returns the queue with the oldest request in the lanes of a proxy, or nil.
+// oldest returns the queue with the earliest ticket in the lanes of a proxy, or nil.
 func (wq *waitQueue) oldest(p *member) (oldest *queue) {
 	for l := range p.node.Lanes {
 		if queues := wq.byLane[l]; queues != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // recheckFields is how long the client omits fields that the server has refused. The server may be upgraded meanwhile.
@@ -16,6 +17,7 @@ const recheckFields = time.Minute
 type dialect struct {
 	exclude                    field // and spread
 	stay, follows              field
+	client                     field
 	country                    field
 	observations               field // and pageless
 	quota                      field // and confirmed
@@ -36,6 +38,24 @@ func (f *field) known() bool {
 func refusesField(err error) bool {
 	e, ok := errors.AsType[*APIError](err)
 	return ok && e.Code == wire.InvalidRequest && strings.HasPrefix(e.Message, "unknown field")
+}
+
+// translateRequest returns a request without the fields that the server has refused.
+func (d *dialect) translateRequest(r lease.Request) lease.Request {
+	if !d.client.known() {
+		r.Client = ""
+	}
+	if !d.follows.known() {
+		r.Follows = ""
+	}
+	if !d.stay.known() {
+		r.Stay = 0
+	}
+	if !d.exclude.known() {
+		r.Exclude = nil
+		r.Spread = false
+	}
+	return r
 }
 
 // deliver sends a notice. An older server refuses the newer fields of a report, and gets it again without them.

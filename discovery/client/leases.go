@@ -25,7 +25,7 @@ const (
 // Wait are rounded up to whole seconds. A request that waits for longer than a minute is sent again each minute, and loses its
 // place in the queue. It also waits for a server that is not ready, but no longer than Wait in all.
 //
-// With a server up to 0.2.0, Acquire ignores Exclude and Spread, up to 0.3.0 Stay, and up to 0.4.0 Follows.
+// With a server up to 0.2.0, Acquire ignores Exclude and Spread, up to 0.3.0 Stay, up to 0.4.0 Follows, and up to 0.5.0 Client.
 func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	r.ID = cmp.Or(r.ID, rand.Text())
 	for end := time.Now().Add(max(r.Wait, 0)); ; {
@@ -57,18 +57,12 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 // acquireCompatibly asks without the fields that the server does not know. It drops the newest first.
 func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	for {
-		if !c.dialect.follows.known() {
-			r.Follows = ""
-		}
-		if !c.dialect.stay.known() {
-			r.Stay = 0
-		}
-		if !c.dialect.exclude.known() {
-			r.Exclude, r.Spread = nil, false
-		}
+		r = c.dialect.translateRequest(r)
 		switch grant, err := c.acquire(ctx, r); {
 		case !refusesField(err):
 			return grant, err
+		case r.Client != "":
+			c.dialect.client.refuse()
 		case r.Follows != "":
 			c.dialect.follows.refuse()
 		case r.Stay > 0:
@@ -101,6 +95,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			Fallback:    r.Fallback,
 			StaySeconds: wire.Seconds(r.Stay),
 			Follows:     r.Follows,
+			Client:      r.Client,
 		},
 		into:     &granted,
 		wait:     max(wait, 0),

@@ -24,7 +24,8 @@ type Config struct {
 	// Session names a series of requests that should go through one proxy for as long as that is possible, such as those
 	// of one host or of one cookie jar. An empty name is no session. Defaults to no sessions.
 	Session func(*http.Request) string
-	// TTL is the lifetime of each lease. Longer requests renew it. Defaults to the store's default.
+	// TTL is the lifetime of each lease, and so how long those of a killed process stay open. Longer requests renew it. Defaults
+	// to 20 seconds, or to the store's default if its maximum is less.
 	TTL time.Duration
 	// Wait is how long a request may wait for proxies and for a site that refuses, over all its attempts. Defaults to 1
 	// minute, or to 5 minutes while a pool starts; below zero it does not wait.

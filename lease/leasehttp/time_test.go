@@ -308,7 +308,8 @@ func TestAskingAgain(t *testing.T) {
 		"a store that starts":     {[]error{lease.ErrNotReady, lease.ErrNotReady}, []time.Duration{0, time.Second, 2 * time.Second}, true},
 		"a server that is away":   {[]error{refused}, []time.Duration{0, time.Second}, true},
 		"what is not to be had":   {[]error{lease.ErrNotSupported}, []time.Duration{0}, false},
-		"a request that is wrong": {[]error{lease.ErrTTL}, []time.Duration{0}, false},
+		"a request that is wrong": {[]error{lease.ErrTTL, lease.ErrTTL}, []time.Duration{0, 0}, false},
+		"a low maximum TTL":       {[]error{lease.ErrTTL}, []time.Duration{0, 0}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -444,4 +445,26 @@ func TestDeadlineOfTheCallerIsNoFaultOfTheProxy(t *testing.T) {
 	if failure, ok := errors.AsType[*leasehttp.Error](err); !ok || failure.By != leasehttp.Client || len(store.said()) > 0 {
 		t.Errorf("error %v, want one of the client and no report", err)
 	}
+}
+
+// severed is the store as a killed process sees it: leases are neither renewed nor released.
+type severed struct{ lease.Store }
+
+func (severed) Release(context.Context, string) error { return nil }
+
+func TestLeasesOfAKilledCrawlerEndSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, err := lease.NewMemory(lease.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		store.Set(lease.Candidate{Key: "a", Healthy: true, MaxLeases: 1, Endpoint: lease.Endpoint{Name: "a", Scheme: "http", Host: "a.test", Port: 3128}})
+		base := newPipes(t, func(http.ResponseWriter, *http.Request) {})
+		if _, _, err := get(t, newTransport(t, leasehttp.Config{Store: severed{store}, Base: base}), page); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := store.Acquire(t.Context(), lease.Request{Wait: 30 * time.Second}); err != nil {
+			t.Errorf("after 30 seconds: %v", err)
+		}
+	})
 }

@@ -118,6 +118,9 @@ type LeaseRequest struct {
 	// request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a
 	// proxy, or with an ID that the server has forgotten. Servers up to 0.4.0 do not know it.
 	Follows string `json:"follows,omitempty"`
+	// Client is the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of
+	// the token. Servers up to 0.5.0 do not know it.
+	Client string `json:"client,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)

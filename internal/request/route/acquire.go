@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// gatewayTTL is how long the leases of a killed gateway stay open in the store of another process.
-	gatewayTTL = 20 * time.Second
+	// defaultTTL is how long the leases of a killed gateway or crawler stay open in the store of another process.
+	defaultTTL = 20 * time.Second
 	// maxCallWait bounds the wait in one call of a crawler. Servers limit it too, and load balancers close silent connections.
 	maxCallWait = 30 * time.Second
 	// maxCrowdedStay is how long a session waits for room on its proxy. It exceeds minIdle, and is less than most clients wait.
@@ -82,10 +82,10 @@ func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay
 	cfg := &r.rt.cfg
 	s := search{
 		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid)+len(r.bars) > 0 || stay > 0,
-		request: lease.Request{Selector: r.request.Selector, Target: target, Session: r.request.Session, TTL: cfg.TTL, Count: 1, Spread: true, Stay: stay},
-	}
-	if cfg.Gateway {
-		s.request.TTL, s.request.Transient = gatewayTTL, true
+		request: lease.Request{
+			Selector: r.request.Selector, Target: target, Session: r.request.Session, Client: r.request.Client,
+			TTL: cmp.Or(cfg.TTL, defaultTTL), Transient: cfg.Gateway, Count: 1, Spread: true, Stay: stay,
+		},
 	}
 	if len(r.attempts) == 0 {
 		s.request.Follows = r.follows
@@ -181,7 +181,7 @@ func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool)
 		s.request.Count++
 		s.probing = true
 		return 0, s.request.Count <= len(s.route.excluded)+1
-	case errors.Is(err, lease.ErrTTL) && s.request.TTL != s.route.rt.cfg.TTL: // its maximum is below gatewayTTL
+	case errors.Is(err, lease.ErrTTL) && s.request.TTL != s.route.rt.cfg.TTL: // its maximum is below defaultTTL
 		s.request.TTL = s.route.rt.cfg.TTL
 		return 0, true
 	}

@@ -27,10 +27,10 @@ const lastFlush = time.Second
 // Config configures a [Router]. The fronts validate it, and supply the defaults.
 type Config struct {
 	Store lease.Store
-	// Gateway means that the requests are those of other programs. Leases then are short, and end with this process. The
+	// Gateway means that the requests are those of other programs. Leases then end with this process. The
 	// routes of a session share one lease, and a selector that matches no proxy is refused at once. [Router.Run] must run.
 	Gateway bool
-	// TTL is that of the leases without Gateway; 0 is the store's default.
+	// TTL is that of the leases. Defaults to 20 seconds.
 	TTL time.Duration
 	// Retries is how many attempts may follow the first.
 	Retries int

@@ -1,0 +1,62 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/proxyfleet/fleet/auth"
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// clientEcho is a store whose lease IDs are the names of the clients.
+type clientEcho struct{ fixed }
+
+func (clientEcho) Acquire(_ context.Context, r lease.Request) (lease.Grant, error) {
+	return lease.Grant{Leases: []lease.Lease{{ID: r.Client, Proxy: lease.Endpoint{Scheme: "http", Host: "192.0.2.9", Port: 80}}}}, nil
+}
+
+func TestClientNameReachesTheStore(t *testing.T) {
+	owner := auth.Client{Name: "owner", Role: auth.Admin, Token: secret.New("token-of-the-owner")}
+	h, err := discovery.New(discovery.Config{
+		Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: clientEcho{}, Clients: func() []auth.Client { return []auth.Client{owner} },
+	})
+	testenv.Check(t, err)
+	server := httptest.NewServer(h)
+	defer server.Close()
+	c := newClient(t, client.Config{BaseURL: server.URL, Token: owner.Token})
+	for sent, want := range map[string]string{"": "owner", "crawler": "crawler"} {
+		grant, err := c.Acquire(t.Context(), lease.Request{Client: sent})
+		testenv.Check(t, err)
+		if got := grant.Leases[0].ID; got != want {
+			t.Errorf("the store got the client %q for %q, want %q", got, sent, want)
+		}
+	}
+}
+
+func TestClientNameWithReleasedServer(t *testing.T) {
+	refusals := 0
+	c := over(t, func(r *http.Request) (*http.Response, error) {
+		body, err := io.ReadAll(r.Body)
+		if bytes.Contains(body, []byte(`"client"`)) {
+			refusals++
+			return answer(http.StatusBadRequest, `{"error":"invalid_request","message":"unknown field"}`), err
+		}
+		return answer(http.StatusOK, `{"leaseID":"L","proxy":{"url":"http://192.0.2.1:80"}}`), err
+	})
+	for range 2 {
+		_, err := c.Acquire(t.Context(), lease.Request{Client: "crawler"})
+		testenv.Check(t, err)
+	}
+	if refusals != 1 {
+		t.Errorf("the server has refused %d calls, want 1", refusals)
+	}
+}
