@@ -114,7 +114,7 @@ func startSubjects(b *testing.B, program world.Program, l load) []*subject {
 }
 
 // start runs a command, and returns its process ID when it listens at an address.
-func start(b *testing.B, address, name string, args ...string) int {
+func start(b testing.TB, address, name string, args ...string) int {
 	cmd := exec.CommandContext(b.Context(), name, args...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	testenv.Check(b, cmd.Start())

@@ -21,7 +21,7 @@ import (
 )
 
 // npmInstall returns a copy of a folder, with the packages of its lock file.
-func npmInstall(t *testing.T, folder string) (dir string) {
+func npmInstall(t testing.TB, folder string) (dir string) {
 	npm, dir := testenv.Installed(t, "npm", "npm"), t.TempDir()
 	entries, err := os.ReadDir(folder)
 	testenv.Check(t, err)
