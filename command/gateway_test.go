@@ -119,7 +119,7 @@ func TestGatewayOfAList(t *testing.T) {
 	args := listFlags(t, startVendor(t, func() {}))
 	taken, err := net.Listen("tcp", defaultGatewayAddress)
 	if err != nil {
-		t.Skip("another program has the default port:", err)
+		testenv.Unavailable(t, fmt.Errorf("stop the program that has the default port of the gateway: %w", err))
 	}
 	if code, out := invoke(t, args...); code != cli.ExitFailure || !strings.Contains(out, "--gateway-listen") {
 		t.Errorf("with the default port in use: exit code %d: %s", code, out)

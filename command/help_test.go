@@ -50,7 +50,7 @@ func TestWrappedExampleMeansTheSameToAShell(t *testing.T) {
 	wrapped, _, _ = strings.Cut(wrapped, "\n\n")
 	want, err := exec.Command("sh", "-c", example).CombinedOutput()
 	if err != nil {
-		t.Skip(err)
+		t.Fatalf("%v: %s", err, want)
 	}
 	if got, _ := exec.Command("sh", "-c", wrapped).CombinedOutput(); string(got) != string(want) || strings.Count(wrapped, "\n") < 4 {
 		t.Errorf("got %s of\n%s", got, wrapped)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -42,8 +44,7 @@ func TestScrapesWithAForeignHost(t *testing.T) {
 	}
 }
 
-// Idle connections that fill the metrics address do not block the kubelet's probes. A kubelet waits five seconds; the test allows
-// eight for a busy machine.
+// Idle connections that fill the metrics address do not block the kubelet's probes. A kubelet waits five seconds.
 func TestProbesAreAnswered(t *testing.T) {
 	o := newOptions(t)
 	o.metricsListen = "127.0.0.1:0"
@@ -83,14 +84,15 @@ func TestProbesAreAnswered(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			kubelet := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 8 * time.Second}
+			kubelet := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: poll.Patience}
+			elapsed := testenv.Stopwatch(t)
 			answer, err := kubelet.Get(p.metricsServer.URL() + "/healthz")
 			if err != nil {
 				t.Fatal(err)
 			}
 			answer.Body.Close()
-			if answer.StatusCode != http.StatusOK {
-				t.Errorf("a probe is answered with %s", answer.Status)
+			if took := elapsed(); answer.StatusCode != http.StatusOK || took >= 5*time.Second {
+				t.Errorf("a probe is answered with %s after %v", answer.Status, took)
 			}
 		})
 	}

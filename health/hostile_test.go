@@ -3,7 +3,6 @@ package health_test
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
-	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -149,20 +147,15 @@ func TestHostilePeers(t *testing.T) {
 			if strings.HasSuffix(name, "login") {
 				one = withLogin(one, testUser, testPassword)
 			}
-			var r health.Result
-			poll.For(t, func() string { // a stall of this process can use the timeout up in an earlier phase
-				r = health.HTTPProber{}.Probe(t.Context(), one)
-				if c.party == health.PartyTimeout && r.Party == c.party && !strings.Contains(r.Message, c.message) {
-					return fmt.Sprintf("got %+v, want a message with %q", r, c.message)
-				}
-				return ""
-			})
-			if r.Party != c.party || !strings.Contains(r.Message, c.message) {
+			elapsed := testenv.Stopwatch(t)
+			r := health.HTTPProber{}.Probe(t.Context(), one)
+			took := elapsed()
+			stalled := r.Latency-took > one.Timeout/2 // the timeout may then have expired in an earlier phase
+			if r.Party != c.party || (!stalled && !strings.Contains(r.Message, c.message)) {
 				t.Errorf("got %+v, want party %q and a message with %q", r, c.party, c.message)
 			}
-			// Allow for scheduling delays on a busy machine.
-			if r.Latency > one.Timeout+patience/4 {
-				t.Errorf("the probe took %v, its timeout was %v", r.Latency, one.Timeout)
+			if took > one.Timeout+2*time.Second {
+				t.Errorf("the probe took %v, its timeout was %v", took, one.Timeout)
 			}
 		}
 		cases.Go(func() { t.Run(name, test) })

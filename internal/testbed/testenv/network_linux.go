@@ -50,7 +50,13 @@ func Isolate(t *testing.T, hosts string, env ...string) {
 		Unavailable(t, fmt.Errorf("this process may not make a network namespace: %w", err))
 	}
 	Check(t, err)
-	if !strings.Contains(string(output), "--- PASS: "+t.Name()+" ") {
-		t.Skip("the isolated test has not run")
+	if strings.Contains(string(output), "--- PASS: "+t.Name()+" ") {
+		return
 	}
+	// The process inherits CI, so it has skipped the test only where this one would.
+	skipped := regexp.MustCompile(`(?s).*\.go:\d+: ([^\n]*).*--- SKIP: ` + regexp.QuoteMeta(t.Name()) + " ").FindSubmatch(output)
+	if skipped == nil {
+		t.Fatal("the isolated test has not run")
+	}
+	t.Skipf("%s", skipped[1])
 }
