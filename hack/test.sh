@@ -1,5 +1,6 @@
 #!/bin/bash
-# test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages.
+# test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages
+# and its skipped tests.
 # The variable JOBS is about the number of packages that it tests at once.
 #
 # Each package is in exactly one half, because the first is what the lists of the second leave. Simulations are divided by their marks:
@@ -52,6 +53,9 @@ esac
 shift
 flags=(-vet=off -timeout 40m "$@") # make lint runs vet, which would analyse every dependency again here
 
+output=quiet
+if [[ " $* " =~ \ -(v|list|bench)[\ =] ]]; then output=verbose; fi
+
 # The race detector sleeps for a second before each exit.
 export GORACE="atexit_sleep_ms=0 ${GORACE-}"
 
@@ -64,6 +68,7 @@ status=0
 # each of them would compile every dependency.
 build() {
 	echo "make $half: building the program"
+	CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$work/testreport" ./hack/testreport
 	if [[ -z ${PROGRAM-} ]]; then
 		export PROGRAM=$work/proxyfleet
 		CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$PROGRAM" ./examples/quickstart
@@ -75,11 +80,11 @@ build() {
 
 # run NOTE ARGUMENT… runs go test, and notes the time of each package. A failure does not keep later packages from running.
 run() {
-	local note=$1 file=$results.$BASHPID
+	local note=$1 file=$results.$BASHPID events=$work/events.$BASHPID
 	shift
 	echo "make $half: $note"
 	echo "note $note" >>"$file"
-	go test -p $jobs "$@" "${flags[@]}" | tee -a "$file" || status=1
+	go test -json -p $jobs "$@" "${flags[@]}" | tee -a "$events" | "$work/testreport" $output | tee -a "$file" || status=1
 }
 
 # plain NOTE ARGUMENT… is like run, without the race detector. It compiles as make build does, to share its cache. Heaps are small, so
@@ -131,4 +136,5 @@ else
 	wait $beside || status=1
 fi
 slowest
+cat "$work"/events.* | "$work/testreport" summary
 exit $status

@@ -13,14 +13,19 @@ import (
 // The test function must call it itself, because hack/test.sh finds the names of these tests in the source.
 func Simulation(t testing.TB) {
 	t.Helper()
-	Long(t)
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("-race: a simulation runs without the race detector")
-	}
+	skipUnderRace(t, "make test")
 }
 
 // LongSimulation is like [Simulation], but the test runs in "make test-backends". A shorter test of the same kind belongs beside it.
 func LongSimulation(t testing.TB) {
 	t.Helper()
-	Simulation(t)
+	skipUnderRace(t, "make test-backends")
+}
+
+func skipUnderRace(t testing.TB, target string) {
+	t.Helper()
+	Long(t)
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skipf("a simulation that %q runs, without the race detector", target)
+	}
 }

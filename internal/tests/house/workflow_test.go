@@ -11,13 +11,17 @@ import (
 )
 
 func TestWorkflow(t *testing.T) {
-	workflow, err := os.Open(root + "/.github/workflows/ci.yml") // opened here, so that go test sees the dependency
+	const folder = root + "/.github/workflows/"
+	files, err := os.ReadDir(folder)
 	testenv.Check(t, err)
-	defer workflow.Close()
-	lint := exec.CommandContext(t.Context(), testenv.Program(t, "actionlint"), "-")
-	lint.Stdin = workflow
-	if out, err := lint.CombinedOutput(); err != nil {
-		t.Errorf("actionlint: %v\n%s", err, out)
+	for _, file := range files {
+		workflow, err := os.ReadFile(folder + file.Name()) // read here, so that go test sees the dependency
+		testenv.Check(t, err)
+		lint := exec.CommandContext(t.Context(), testenv.Program(t, "actionlint"), "-")
+		lint.Stdin = strings.NewReader(string(workflow))
+		if out, err := lint.CombinedOutput(); err != nil {
+			t.Errorf("actionlint %s: %v\n%s", file.Name(), err, out)
+		}
 	}
 }
 
