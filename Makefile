@@ -121,6 +121,13 @@ bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new 
 	PROGRAM=$(abspath $(PROGRAM)) TMPDIR=/var/tmp CGO_ENABLED=0 \
 		go test -trimpath -v -run '^$$' -bench 'Gateway/$(BENCH)' -benchtime 1x ./internal/tests/traffic # /tmp may be in memory
 
+# VARY adds to each request, as in VARY=cookie,query,token. With CI=true a missing package is an error.
+.PHONY: bench-yield
+bench-yield: ## Compare PROGRAM (a new one) with round-robin on real rate limiters, in RUNS (3) concurrent crawls of DURATION (5m).
+	@test "$$(go env GOOS)" = linux || { echo 'bench-yield needs Linux.' >&2; exit 1; }
+	PROGRAM=$(abspath $(PROGRAM)) CI=true CGO_ENABLED=0 go test -trimpath -v -timeout 0 -run '^$$' -bench Yield -benchtime 1x \
+		./internal/tests/traffic $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) $(addprefix -vary=,$(VARY))
+
 .PHONY: generate
 generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects, and docs/reference.
 	$(call GENERATE,api/v1alpha1)

@@ -20,6 +20,10 @@ need() {
 need squid squid
 need tinyproxy tinyproxy
 need danted dante-server
+need nginx nginx
+need apache2 apache2-bin
+need /usr/lib/apache2/modules/mod_evasive20.so libapache2-mod-evasive
+need sendmail exim4-daemon-light # mod_evasive depends on a mail server; naming it lets this script disable it
 need promtool prometheus
 need cloud-init cloud-init
 need isoinfo genisoimage
@@ -113,7 +117,8 @@ apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
 
 # Nor shall they start with the machine.
 if command -v systemctl >/dev/null; then
-	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd redis-server:redis-server; do
+	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd redis-server:redis-server \
+		nginx:nginx exim4-daemon-light:exim4; do
 		if [[ " ${missing[*]} " == *" ${service%:*} "* ]]; then
 			systemctl --quiet disable "${service#*:}"
 		fi

@@ -7,8 +7,12 @@ WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
 SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
-	slow-release slow-operator slow-newest slow-crawlee
-.PHONY: $(SLOW)
+	slow-release slow-operator slow-newest slow-crawlee slow-scale
+.PHONY: $(SLOW) list-slow
+
+# The scheduled workflow makes a job of each.
+list-slow:
+	@echo $(SLOW)
 
 slow-walk:
 	$(call WALKTEST,20000) -run '^Test(Innocent)$$' ./internal/tests/walk
@@ -37,6 +41,9 @@ slow-leases:
 # It compares times, so the machine should be idle.
 slow-hosts:
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(BroadCrawl|StalledDownloads)$$' ./internal/tests/traffic -hosts $(or $(HOSTS),20000)
+
+slow-scale:
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(Scale)$$' ./internal/tests/scale -proxies 10000,100000 -bounds
 
 slow-sessions:
 	CGO_ENABLED=0 $(SLOWTEST) -trimpath -v -run '^Test(NewSessionForEachPage)$$' ./internal/tests/traffic -sessions $(or $(SESSIONS),1000000)

@@ -23,10 +23,11 @@ var (
 	latency   = flag.Duration("latency", 200*time.Millisecond, "time that a probe takes")
 	idle      = flag.Duration("idle", 100*time.Millisecond, "how long the CPU of the idle server is measured")
 	documents = flag.Bool("documents", false, "declare YAML documents without credentials, instead of a list with a login on each line")
+	bounds    = flag.Bool("bounds", false, "fail on too much memory or a slow start; needs a large fleet, an idle machine and no race detector")
 	program   = flag.String("program", "", "absolute path of the server (default: one without providers)")
 )
 
-// TestScale prints a table of figures. It fails only on wrong answers, because times depend on the machine.
+// TestScale prints a table of figures. Without -bounds it fails only on wrong answers, because times depend on the machine.
 func TestScale(t *testing.T) {
 	testenv.Long(t)
 	table := &table{cells: map[string][]string{}}
@@ -109,7 +110,7 @@ func (m *measurement) start(alone time.Duration) {
 	m.until("a lease", m.lease)
 	mark("first lease")
 	m.until("all Ready", func() bool { return m.mock.probes.Load() >= int64(m.n) && m.allReady() }) // counting costs the server time
-	m.add("ratio to the engine alone", "%.2f", float64(mark("all Ready"))/float64(alone))
+	m.atMost("ratio to the engine alone", "%.2f", float64(mark("all Ready"))/float64(alone), 1.5)
 	resident := m.server.memory("VmRSS")
 	m.add("resident memory then", "%.0f MB (%.1f KB a proxy)", resident/1e6, resident/1e3/float64(m.n))
 	m.peak("peak memory until then")
@@ -176,7 +177,18 @@ func (m *measurement) restart(cpuPerProbe time.Duration) {
 	m.peak("peak memory of the new process")
 }
 
-func (m *measurement) peak(row string) { m.add(row, "%.0f MB", m.server.memory("VmHWM")/1e6) }
+// peak allows about a third more than the manual states.
+func (m *measurement) peak(row string) {
+	const baseMB, mbPerProxy = 100, 0.005
+	m.atMost(row, "%.0f MB", m.server.memory("VmHWM")/1e6, baseMB+mbPerProxy*float64(m.n))
+}
+
+func (m *measurement) atMost(row, format string, got, most float64) {
+	m.add(row, format, got)
+	if *bounds && got > most {
+		m.t.Errorf("%s: got "+format+", want at most "+format, row, got, most)
+	}
+}
 
 func (m *measurement) median(row string, do func()) {
 	var times [samples]time.Duration
