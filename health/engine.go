@@ -64,6 +64,7 @@ func (e *Engine) Events() <-chan string { return e.events.out }
 // a random time within its interval, so that a restart does not probe the whole fleet at once. A known incarnation keeps its
 // results. If [Target.Validate] fails, Set returns that error and changes nothing.
 func (e *Engine) Set(t Target) error {
+	t = t.withDefaults()
 	if err := t.Validate(); err != nil {
 		return fmt.Errorf("health: target %s: %w", t.Key, err)
 	}

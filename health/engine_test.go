@@ -918,9 +918,9 @@ func TestSetRefusesTheInvalid(t *testing.T) {
 	}
 	one := target(key)
 	set(t, e, one)
-	one.Incarnation, one.Timeout = "second", 0
+	one.Incarnation, one.Timeout = "second", -1
 	if err := e.Set(one); err == nil || !strings.Contains(err.Error(), "Timeout") || !strings.Contains(err.Error(), key) {
-		t.Errorf("Set of a target without timeout: %v", err)
+		t.Errorf("Set of a target with a negative timeout: %v", err)
 	}
 	if _, known := e.Snapshot(key, "first"); !known {
 		t.Error("the invalid target changed what was known")

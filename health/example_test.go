@@ -31,12 +31,7 @@ func ExampleEngine() {
 	done := make(chan error)
 	go func() { done <- engine.Run(ctx) }()
 
-	target := health.Target{
-		Key: "default/paris", Incarnation: "7c1f",
-		Scheme: "http", Host: "192.0.2.7", Port: 3128,
-		URL: "https://www.gstatic.com/generate_204", ExpectedStatus: []int{204},
-		Interval: 30 * time.Second, Timeout: 10 * time.Second, SuccessThreshold: 1, FailureThreshold: 3,
-	}
+	target := health.Target{Key: "default/paris", Incarnation: "7c1f", Host: "192.0.2.7", Port: 3128}
 	if err := engine.Set(target); err != nil {
 		fmt.Println(err)
 	}
@@ -66,10 +61,7 @@ func ExampleHTTPProber() {
 	port, _ := strconv.Atoi(address.Port())
 
 	target := health.Target{
-		Key:    "default/paris",
-		Scheme: "http", Host: address.Hostname(), Port: port, User: secret.New("crawler"),
-		URL: "http://target.example/", ExpectedStatus: []int{204},
-		Interval: 30 * time.Second, Timeout: 10 * time.Second, SuccessThreshold: 1, FailureThreshold: 3,
+		Key: "default/paris", Host: address.Hostname(), Port: port, User: secret.New("crawler"), URL: "http://target.example/",
 	}
 	for _, password := range []string{"sesame", "guess"} {
 		target.Password = secret.New(password)

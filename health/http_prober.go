@@ -50,6 +50,7 @@ const userAgent = "proxyfleet"
 
 // Probe implements [Prober]. It honours both the context's deadline and the target's Timeout.
 func (p HTTPProber) Probe(ctx context.Context, t Target) Result {
+	t = t.withDefaults()
 	t.TLS = p.withRoots(t.TLS)
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -13,8 +14,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-// Target is one proxy and how to probe it. Fields are required unless their comment says what zero means. The caller supplies the
-// defaults of a health check.
+// Target is one proxy and how to probe it. Key, Host and Port are required.
 type Target struct {
 	// Key names the proxy: "namespace/name".
 	Key string
@@ -22,7 +22,7 @@ type Target struct {
 	// latency. The empty string is a valid incarnation.
 	Incarnation string
 
-	// Scheme is the protocol that the proxy speaks: "http", "https" (HTTP inside TLS), "socks5" or "socks5h".
+	// Scheme is the protocol that the proxy speaks: "http", "https" (HTTP inside TLS), "socks5" or "socks5h". Defaults to "http".
 	Scheme string
 	// Host is the proxy's name or IP address, without brackets.
 	Host string
@@ -39,18 +39,19 @@ type Target struct {
 	// roots. Without a ServerName in it, the certificate must be valid for Host.
 	ProxyTLS *tls.Config
 
-	// URL is what a probe requests through the proxy: an http or https URL with an ASCII host and without credentials.
+	// URL is what a probe requests through the proxy: an http or https URL with an ASCII host and without credentials. Defaults to
+	// https://www.gstatic.com/generate_204.
 	URL string
-	// URLs replaces URL by alternatives; exactly one of the two is set. The engine tries them in order until one succeeds or the
+	// URLs replaces URL by alternatives; at most one of the two is set. The engine tries them in order until one succeeds or the
 	// proxy itself fails. It calls the [Prober] for each, with URL set.
 	URLs []string
 	// TLS is used inside the tunnel, towards the host of an https URL. Nil verifies the host's certificate against the
 	// system's roots. Without a ServerName in it, the certificate must be valid for the URL's host.
 	TLS *tls.Config
-	// ExpectedStatus are the status codes that make a probe a success.
+	// ExpectedStatus are the status codes that make a probe a success. Defaults to 204.
 	ExpectedStatus []int
 
-	// Interval is the time from the start of a probe to the start of the next.
+	// Interval is the time from the start of a probe to the start of the next. Defaults to 30s.
 	Interval time.Duration
 	// Sparing spares probes while the target is Healthy and its last probe has passed. [Engine.Served] postpones the next one, up to
 	// an hour after the last. Without [Engine.Active], the time between two probes is three quarters of the idle time, up to
@@ -58,11 +59,11 @@ type Target struct {
 	Sparing bool
 	// Fallback says which calls of [Engine.Active] concern the target.
 	Fallback bool
-	// Timeout bounds the whole request for one URL. It may exceed Interval: see [Engine.Run].
+	// Timeout bounds the whole request for one URL. It may exceed Interval: see [Engine.Run]. Defaults to 10s.
 	Timeout time.Duration
-	// SuccessThreshold is how many probes in a row must succeed for the verdict Healthy, at least 1.
+	// SuccessThreshold is how many probes in a row must succeed for the verdict Healthy. Defaults to 1.
 	SuccessThreshold int
-	// FailureThreshold is how many probes in a row must fail for the verdict Unhealthy, at least 1.
+	// FailureThreshold is how many probes in a row must fail for the verdict Unhealthy. Defaults to 3.
 	FailureThreshold int
 
 	// Seed is the verdict that an earlier process reached on this incarnation. It counts only when the engine does not know the
@@ -79,8 +80,25 @@ type Target struct {
 	SeedExit string
 }
 
+// withDefaults fills in the zero fields, with the defaults of a health check in a spec.
+func (t Target) withDefaults() Target {
+	t.Scheme = cmp.Or(t.Scheme, schemeHTTP)
+	if len(t.URLs) == 0 {
+		t.URL = cmp.Or(t.URL, "https://www.gstatic.com/generate_204")
+	}
+	if len(t.ExpectedStatus) == 0 {
+		t.ExpectedStatus = []int{http.StatusNoContent}
+	}
+	t.Interval = cmp.Or(t.Interval, 30*time.Second)
+	t.Timeout = cmp.Or(t.Timeout, 10*time.Second)
+	t.SuccessThreshold = cmp.Or(t.SuccessThreshold, 1)
+	t.FailureThreshold = cmp.Or(t.FailureThreshold, 3)
+	return t
+}
+
 // Validate returns all problems of the target, joined, or nil. The error holds no credential.
 func (t Target) Validate() error {
+	t = t.withDefaults()
 	var problems []error
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -103,7 +121,6 @@ func (t Target) Validate() error {
 		_, _, err := parseURL(t.ExitURL)
 		check(err == nil, "Exit%w", err) // err begins with "URL:"
 	}
-	check(len(t.ExpectedStatus) > 0, "ExpectedStatus: is missing")
 	check(t.Interval > 0, "Interval: %v is not positive", t.Interval)
 	check(t.Timeout > 0, "Timeout: %v is not positive", t.Timeout)
 	check(t.SuccessThreshold >= 1, "SuccessThreshold: %d is less than 1", t.SuccessThreshold)

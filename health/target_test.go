@@ -17,12 +17,12 @@ func TestValidate(t *testing.T) {
 	}{
 		"key":                   {func(t *health.Target) { t.Key = "" }, "Key"},
 		"incarnation":           {func(t *health.Target) { t.Incarnation = "" }, ""},
-		"no scheme":             {func(t *health.Target) { t.Scheme = "" }, "Scheme"},
+		"no scheme":             {func(t *health.Target) { t.Scheme = "" }, ""},
 		"scheme":                {func(t *health.Target) { t.Scheme = "socks4" }, "Scheme"},
 		"host":                  {func(t *health.Target) { t.Host = "" }, "Host"},
 		"no port":               {func(t *health.Target) { t.Port = 0 }, "Port"},
 		"high port":             {func(t *health.Target) { t.Port = 70000 }, "Port"},
-		"no URL":                {func(t *health.Target) { t.URL = "" }, "URL"},
+		"no URL":                {func(t *health.Target) { t.URL = "" }, ""},
 		"relative URL":          {func(t *health.Target) { t.URL = "/ok" }, "URL"},
 		"scheme of the URL":     {func(t *health.Target) { t.URL = "ftp://a.test" }, "URL"},
 		"URL without host":      {func(t *health.Target) { t.URL = "http://:80/" }, "URL"},
@@ -33,11 +33,11 @@ func TestValidate(t *testing.T) {
 		"URL beyond ASCII":      {func(t *health.Target) { t.URL = "http://bücher.test" }, "URL"},
 		"URL with a long host":  {func(t *health.Target) { t.URL = "http://" + strings.Repeat("a", 254) }, "URL"},
 		"URL with an address":   {func(t *health.Target) { t.URL = "http://[2001:db8::1]:8080/x?y" }, ""},
-		"expected status":       {func(t *health.Target) { t.ExpectedStatus = nil }, "ExpectedStatus"},
-		"interval":              {func(t *health.Target) { t.Interval = 0 }, "Interval"},
+		"expected status":       {func(t *health.Target) { t.ExpectedStatus = nil }, ""},
+		"interval":              {func(t *health.Target) { t.Interval = -1 }, "Interval"},
 		"timeout":               {func(t *health.Target) { t.Timeout = -1 }, "Timeout"},
-		"success threshold":     {func(t *health.Target) { t.SuccessThreshold = 0 }, "SuccessThreshold"},
-		"failure threshold":     {func(t *health.Target) { t.FailureThreshold = 0 }, "FailureThreshold"},
+		"success threshold":     {func(t *health.Target) { t.SuccessThreshold = -1 }, "SuccessThreshold"},
+		"failure threshold":     {func(t *health.Target) { t.FailureThreshold = -1 }, "FailureThreshold"},
 		"seed":                  {func(t *health.Target) { t.Seed = "fine" }, "Seed"},
 		"seed latency":          {func(t *health.Target) { t.SeedLatency = -1 }, "SeedLatency"},
 	} {
@@ -55,7 +55,7 @@ func TestValidate(t *testing.T) {
 			}
 		})
 	}
-	if err := (health.Target{}).Validate(); strings.Count(err.Error(), "\n") != 9 {
+	if err := (health.Target{}).Validate(); strings.Count(err.Error(), "\n") != 2 {
 		t.Errorf("not all problems at once: %v", err)
 	}
 }
