@@ -52,7 +52,7 @@ func keep(f *facts, s *status, n note) step {
 	if !f.now.Before(s.Instance.Planned.Std().Add(f.intervals.Stable)) {
 		s.Instance.Attempt = 0
 	}
-	if healthPhase(s.Status) == proxy.Ready {
+	if healthPhase(s.Status) == proxy.Ready || f.health == nil {
 		s.Instance.Retiring = "" // the successor serves, so the rollout may continue
 	}
 	return wait(f.intervals.DriftPoll)

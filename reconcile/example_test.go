@@ -45,3 +45,29 @@ func ExampleReconciler() {
 	// Probing Created
 	// Pending InstanceGone
 }
+
+// An edit replaces the instances a few at a time. Without Health, the next one follows as soon as a new instance runs.
+func ExampleReconciler_rollout() {
+	ctx := context.Background()
+	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
+	r := &reconcile.Reconciler{Fleet: "crawl", Store: store, Providers: map[string]provider.Provider{"cloud": new(providertest.Memory).Open("crawl")}}
+
+	for _, port := range []int32{3128, 8080} {
+		for _, name := range []string{"one", "two"} {
+			key := proxy.Key{Namespace: "default", Name: name}
+			if _, err := store.Put(ctx, key, proxy.Declaration{Spec: proxy.Spec{Provider: "cloud", Port: port}}, "example"); err != nil {
+				panic(err)
+			}
+			var out reconcile.Outcome
+			for range 5 { // a real caller waits for out.After between passes
+				out = r.Pass(ctx, reconcile.Read(ctx, store, key))
+			}
+			fmt.Println(name, out.Record.Status.Instance.Port, out.Err)
+		}
+	}
+	// Output:
+	// one 3128 <nil>
+	// two 3128 <nil>
+	// one 8080 <nil>
+	// two 8080 <nil>
+}

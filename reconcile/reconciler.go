@@ -52,7 +52,8 @@ type Reconciler struct {
 	PermitReplace func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// Hasher hashes inputs. Defaults to NewHasher(Fleet).
 	Hasher *Hasher
-	// Health returns the verdict on an incarnation. Defaults to none: no proxy becomes Ready.
+	// Health returns the verdict on an incarnation. Defaults to none: no proxy becomes Ready, and a rollout continues as soon as
+	// each new instance runs.
 	Health interface {
 		Snapshot(key, incarnation string) (health.Snapshot, bool)
 	}

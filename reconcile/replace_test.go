@@ -182,7 +182,7 @@ func TestReplace(t *testing.T) {
 		{
 			name:   "the successor runs: others still wait",
 			record: made(time.Minute, succeeds),
-			given:  has(old),
+			given:  all(has(old), func(w *world) { w.reconciler.Health = verdict{} }),
 			calls:  []string{"get cloud/a", "status Probing Created"},
 			change: func(s *proxy.Status) {
 				s.Instance.Host, s.Instance.Port = "192.0.2.1", 3128
