@@ -56,6 +56,22 @@ func Example() {
 	// Output: berlin http shop.test
 }
 
+// A spec refers to its password instead of holding it, so records are safe to print and to store.
+func Example_passwords() {
+	logins := new(proxy.Logins)
+	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl", Secrets: logins})
+	key := fleet.Key{Namespace: "default", Name: "berlin"}
+	spec := external("192.0.2.1")
+	spec.Credentials = logins.Set(key, "crawler", "sesame")
+	_, err := store.Put(context.Background(), key, proxy.Declaration{Spec: spec}, "example")
+	must(err)
+
+	f, stop := run(fleet.Config{Fleet: "crawl", Store: store, Prober: health.ProberFunc(pass)})
+	defer stop()
+	fmt.Println(acquire(f, 1)[0].Proxy.User.Reveal())
+	// Output: crawler
+}
+
 // This store wraps another, and passes on each status that the fleet writes.
 func ExampleStore() {
 	store := audited{storeOf(fleet.Spec{Provider: "rack"}), make(chan fleet.Status, 100)}

@@ -17,7 +17,7 @@ type MemoryConfig struct {
 	// Fleet is the identity from which UIDs are derived, together with the name: the same name in the same fleet has the
 	// same UID, even if all records were lost. Defaults to a random one.
 	Fleet string
-	// Secrets resolve the references of specs. Defaults to none.
+	// Secrets resolve the references of specs; [Logins] suffice for passwords. Defaults to none.
 	Secrets Secrets
 	// Journal makes records durable. Concurrent writes share a commit if it is a [BatchJournal]. Defaults to none.
 	Journal Journal
