@@ -50,7 +50,7 @@ type Config struct {
 	// Lease configures the lease store. Its Failed is called in addition to the fleet's own.
 	Lease lease.Config
 	// ExternalWorkers is how many passes over External proxies run at once. They wait only for the store, so hundreds suit one whose
-	// concurrent writes share a commit, such as the state file. Defaults to 3.
+	// concurrent writes share a commit, such as the state file. Defaults to 16.
 	ExternalWorkers int
 	// Intervals are how long the fleet waits. Each has a default.
 	Intervals Intervals

@@ -122,6 +122,8 @@ func (r *Reconciler) setFinalizer(ctx context.Context, f *facts, on bool) error 
 	}
 	p := *f.record
 	p.Finalizer = on
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	if _, err := r.Store.UpdateMeta(ctx, &p); err != nil {
 		return err
 	}
@@ -156,7 +158,9 @@ func (r *Reconciler) writeStatus(ctx context.Context, f *facts, st step) error {
 	ctx, span := r.startSpan(ctx, "status.patch", f.record)
 	p := *f.record
 	p.Status = st.status.Status
-	stored, err := r.Store.UpdateStatus(ctx, &p)
+	call, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	stored, err := r.Store.UpdateStatus(call, &p)
 	endSpan(ctx, span, err)
 	if err != nil {
 		return err
@@ -178,6 +182,8 @@ func (r *Reconciler) writeFullID(ctx context.Context, f *facts) error {
 	if p.Annotations[proxy.InstanceIDAnnotation] = f.fullID; f.fullID == "" {
 		delete(p.Annotations, proxy.InstanceIDAnnotation)
 	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	stored, err := r.Store.UpdateMeta(ctx, &p)
 	if err == nil {
 		f.record = stored

@@ -134,6 +134,8 @@ func (l *rolloutLimiter) resync(ctx context.Context, store proxy.Store) error {
 	if time.Now().Before(l.resyncAt) {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	records, err := proxy.View(ctx, store)
 	if err != nil {
 		return fmt.Errorf("count the proxies of the provider: %w", err)

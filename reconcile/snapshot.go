@@ -2,9 +2,13 @@ package reconcile
 
 import (
 	"context"
+	"time"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
+
+// storeTimeout bounds each call of the store, so that a lost connection does not occupy a worker for ever.
+const storeTimeout = 30 * time.Second
 
 // Snapshot is one read of a record with its resolved inputs. Several consumers may share it; none may modify it.
 type Snapshot struct {
@@ -19,8 +23,10 @@ type Snapshot struct {
 	Ended bool
 }
 
-// Read reads a record and resolves its inputs.
+// Read reads a record and resolves its inputs, within 30 seconds.
 func Read(ctx context.Context, store proxy.Store, k proxy.Key) Snapshot {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	p, err := proxy.Peek(ctx, store, k)
 	if err != nil {
 		return Snapshot{Key: k, Err: err}

@@ -23,7 +23,7 @@ func newChangeFilter() *changeFilter {
 
 // changed reports whether more than the status has changed since the last call. A failed read counts as a change.
 func (c *changeFilter) changed(s reconcile.Snapshot) bool {
-	if s.Err != nil {
+	if s.Err != nil || readErr(s) != nil {
 		delete(c.seen, s.Key)
 		return true
 	}

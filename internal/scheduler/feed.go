@@ -28,6 +28,8 @@ type feed struct {
 	// logins holds the inputs that each instance was created with. After a rotation an instance serves with its old password
 	// until it is replaced.
 	logins map[proxy.Key]login
+	// withheld holds the proxies that their records allow to be leased, but their probes do not.
+	withheld map[proxy.Key]bool
 
 	watched   watched
 	unapplied unapplied
@@ -55,6 +57,7 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	switch {
 	case errors.Is(s.Err, proxy.ErrNotFound), s.Err == nil && p.Deleting:
 		delete(f.logins, s.Key)
+		delete(f.withheld, s.Key)
 		f.watched.remove(s.Key)
 		f.unapplied.remove(s.Key)
 		f.engine.Remove(s.Key.String())
@@ -72,24 +75,51 @@ func (f *feed) update(ctx context.Context, s reconcile.Snapshot) {
 	if !probed {
 		f.engine.Remove(s.Key.String())
 	}
-	c := candidate(p, in, probed && f.leasable(p, source) && !f.watched.ended(p))
-	known, _ := f.engine.Snapshot(c.Key, c.Incarnation)
-	if c.Stale = known.Stale; known.Last.OK {
-		c.Probed = known.Last.At.Add(-known.Last.Latency)
-	}
-	c.Starting = !c.Healthy && f.starting(p, source)
+	c := candidate(p, in, probed && !f.watched.ended(s.Key, p.Status.Instance.Incarnation))
+	c.Starting = source != noLogin && starting(p)
 	f.identify(&c, p, in, source)
-	c.Exit = f.exit(p)
-	f.recallExit(&c, p)
-	f.leases.Set(c)
+	f.offer(s.Key, c, source == originalLogin)
 }
 
-// exit returns the observed exit of a proxy, or "". The status has a new one only after a pass.
-func (f *feed) exit(p *proxy.Proxy) string {
-	if s, ok := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation); ok {
-		return s.Exit
+// applyVerdict applies what the health engine knows to the record that was last read.
+func (f *feed) applyVerdict(k proxy.Key) {
+	if c, ok := f.leases.Candidate(k.String()); ok {
+		trusted := c.Healthy
+		c.Healthy = c.Healthy || f.withheld[k]
+		f.offer(k, c, trusted)
 	}
-	return p.Status.ExitAddress()
+}
+
+// withdraw closes a proxy to new leases until its record is read again.
+func (f *feed) withdraw(k proxy.Key) {
+	delete(f.withheld, k)
+	if c, _ := f.leases.Candidate(k.String()); c.Healthy {
+		c.Healthy = false
+		f.leases.Set(c)
+	}
+}
+
+// offer adds the results of probes to what a record says, and updates the lease store. The status has the verdict too, but only
+// after a pass, which may wait for a provider or for the store. A trusted proxy may be leased before its first verdict.
+func (f *feed) offer(k proxy.Key, c lease.Candidate, trusted bool) {
+	known, probed := f.engine.Snapshot(c.Key, c.Incarnation)
+	passes := known.Verdict == health.Healthy || (trusted && known.Verdict != health.Unhealthy)
+	delete(f.withheld, k)
+	if c.Healthy && !passes {
+		f.withheld[k] = true
+		c.Healthy = false
+	}
+	c.Starting = c.Starting && !c.Healthy && !failsToStart(c, known)
+	c.Stale = known.Stale
+	c.Probed = time.Time{}
+	if known.Last.OK {
+		c.Probed = known.Last.At.Add(-known.Last.Latency)
+	}
+	if probed {
+		c.Exit = known.Exit
+	}
+	c.FormerExit = f.formerExit(c)
+	f.leases.Set(c)
 }
 
 // login returns the inputs that the instance was created with, as far as they are known.
@@ -116,26 +146,20 @@ func ownsLogin(p *proxy.Proxy) bool {
 	return p.Spec.Mode == proxy.External && p.FixedUser() && (c == nil || c.SecretRef.Name == p.Name)
 }
 
-// leasable reports whether the probes of this process allow leases. The status has the verdict too, but only after a pass, which
-// may wait for a provider.
-func (f *feed) leasable(p *proxy.Proxy, source loginSource) bool {
-	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
-	if source == originalLogin {
-		return s.Verdict != health.Unhealthy
-	}
-	return s.Verdict == health.Healthy
-}
-
-// starting reports whether a proxy is new, and nothing is known against it.
-func (f *feed) starting(p *proxy.Proxy, source loginSource) bool {
-	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
+// starting reports whether a proxy may be new, and its record says nothing against it.
+func starting(p *proxy.Proxy) bool {
 	switch {
-	case source == noLogin, p.Draining(), s.Verdict == health.Unhealthy, p.Status.Phase == proxy.Failed:
+	case p.Draining(), p.Status.Phase == proxy.Failed:
 		return false
 	case p.Spec.Mode == proxy.External:
-		return s.Last.OK || s.Last.At.IsZero()
+		return true
 	}
 	return p.Status.FirstReadyTime.Std().IsZero() && time.Since(p.Created.Std()) < bootTime
+}
+
+// failsToStart reports whether probes speak against a new proxy. A machine fails some while it boots.
+func failsToStart(c lease.Candidate, s health.Snapshot) bool {
+	return s.Verdict == health.Unhealthy || (!c.Disposable && !s.Last.OK && !s.Last.At.IsZero())
 }
 
 // endpointEdited reports whether spec and status of an External proxy name different endpoints. Until the next pass, the new
@@ -194,6 +218,7 @@ func candidate(p *proxy.Proxy, in proxy.Inputs, leasable bool) lease.Candidate {
 		Healthy:     leasable && p.Status.Phase == proxy.Ready,
 		Failure:     failureOf(p),
 		Draining:    p.Draining() || retiring(p.Status),
+		Exit:        p.Status.ExitAddress(),
 		DrainEnd:    p.DrainEnd(),
 		Latency:     time.Duration(p.Status.LatencyMillis) * time.Millisecond,
 	}

@@ -57,7 +57,7 @@ func newTestFeed(t *testing.T) *testFeed {
 // restart resets the feed, as a new process does.
 func (f *testFeed) restart() {
 	f.feed = &feed{hasher: hasher, engine: f.engine, leases: f.leases, log: slog.New(slog.NewTextHandler(f.log, nil)),
-		logins: map[proxy.Key]login{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
+		logins: map[proxy.Key]login{}, withheld: map[proxy.Key]bool{}, defaults: proxy.HealthCheck{URL: "http://target.test/"}}
 }
 
 func (f *testFeed) probe(_ context.Context, t health.Target) health.Result {

@@ -36,13 +36,13 @@ func loginExit(p *proxy.Proxy, in proxy.Inputs) string {
 	return fmt.Sprintf("%v %s:%d %x", p.Key, e.Host, e.Port, user[:2])
 }
 
-// recallExit keeps the bans of the address at which an External proxy was last banned, while the exit URL fails. A new record has
+// formerExit keeps the bans of the address at which an External proxy was last banned, while the exit URL fails. A new record has
 // no observed exit, and would be leased for the sites that have banned it. A new instance of a Managed proxy may have any address.
-func (f *feed) recallExit(c *lease.Candidate, p *proxy.Proxy) {
-	if f.exitURL == "" || c.Exit != "" || !c.Healthy || p.Spec.Mode != proxy.External || p.Spec.Rotating {
-		return
+func (f *feed) formerExit(c lease.Candidate) string {
+	if f.exitURL == "" || c.Exit != "" || !c.Healthy || c.Disposable || c.Endpoint.Rotating {
+		return ""
 	}
-	c.FormerExit = f.reported.of(f.leases, c.Key)
+	return f.reported.of(f.leases, c.Key)
 }
 
 // isAddress reports whether an exit is an IP address or prefix, as observed ones are.

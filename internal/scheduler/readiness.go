@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/proxyfleet/fleet/proxy"
 )
+
+// checkTimeout bounds the reads of one check.
+const checkTimeout = 30 * time.Second
 
 // readiness tracks whether the watch has delivered the records that existed at the start. Every lease request asks, so the store
 // is listed only once, and a check never blocks the watch.
@@ -38,6 +42,8 @@ func (r *readiness) check(ctx context.Context) error {
 	if !r.watching.Load() {
 		return errors.New("fleet: it does not run yet")
 	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.listOnce(ctx); err != nil {

@@ -1,10 +1,11 @@
 // Package scheduler decides when the reconciler makes a pass over a proxy.
 //
-// It follows the store, the health engine and the providers. For each event the tracker reads the record once, the feed updates the
+// It follows the store, the health engine and the providers. For each change the tracker reads the record once, the feed updates the
 // health engine and the lease store from that snapshot, and the queue schedules a pass with it.
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -21,6 +22,10 @@ import (
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
+// storeWorkers is how many changed records are read concurrently, and the default of Config.ExternalWorkers. It hides the latency of a
+// database without exhausting its connections.
+const storeWorkers = 16
+
 // Config names the parts that a [Scheduler] joins.
 type Config struct {
 	// Reconciler makes the passes. The scheduler shares its store, providers, hasher, intervals and logger, which must be set.
@@ -33,7 +38,7 @@ type Config struct {
 	HealthCheck proxy.HealthCheck
 	// ExitURL shows the exit of each proxy. Defaults to none.
 	ExitURL string
-	// ExternalWorkers is how many passes over External proxies run at once. Defaults to 3.
+	// ExternalWorkers is how many passes over External proxies run concurrently. Defaults to 16.
 	ExternalWorkers int
 }
 
@@ -51,7 +56,7 @@ type Scheduler struct {
 func New(c Config) *Scheduler {
 	r := c.Reconciler
 	f := &feed{hasher: r.Hasher, engine: c.Health, leases: c.Leases, defaults: c.HealthCheck, exitURL: c.ExitURL,
-		log: r.Logger, logins: map[proxy.Key]login{}}
+		log: r.Logger, logins: map[proxy.Key]login{}, withheld: map[proxy.Key]bool{}}
 	return &Scheduler{cfg: c, intervals: r.Intervals, log: r.Logger, tracker: newTracker(r, f), readiness: &readiness{store: r.Store}}
 }
 
@@ -60,7 +65,7 @@ func New(c Config) *Scheduler {
 func (s *Scheduler) Run(ctx context.Context) error {
 	r := s.cfg.Reconciler
 	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), s.intervals, s.log)
-	q.workers = map[string]int{"": s.cfg.ExternalWorkers}
+	q.workers = map[string]int{"": cmp.Or(s.cfg.ExternalWorkers, storeWorkers)}
 	s.queue.Store(q)
 
 	var running sync.WaitGroup
@@ -99,20 +104,43 @@ func (s *Scheduler) LastPass(k proxy.Key) *Pass {
 
 // watch follows the changes of the store.
 func (s *Scheduler) watch(ctx context.Context, q *queue) error {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	changes := make(chan proxy.Key)
+	for range storeWorkers {
+		readers.Go(func() { s.readChanges(ctx, changes, q) })
+	}
 	s.readiness.watching.Store(true)
 	err := s.cfg.Reconciler.Store.Watch(ctx, func(k proxy.Key) {
-		switch changed, first := s.tracker.recordChanged(ctx, k); {
-		case first:
-			q.addNew(k)
-		case changed:
-			q.add(k)
+		select {
+		case changes <- k:
+		case <-ctx.Done():
 		}
-		s.readiness.markDelivered(k)
 	})
 	if err == nil && ctx.Err() == nil {
 		return errors.New("it ended")
 	}
 	return err
+}
+
+// readChanges reads changed records and queues their passes, until ctx ends.
+func (s *Scheduler) readChanges(ctx context.Context, changes <-chan proxy.Key, q *queue) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case k := <-changes:
+			switch changed, first := s.tracker.recordChanged(ctx, k); {
+			case first:
+				q.addNew(k)
+			case changed:
+				q.add(k)
+			}
+			s.readiness.markDelivered(k)
+		}
+	}
 }
 
 // followInstances follows a provider, if it is a [provider.Watcher].
@@ -122,7 +150,7 @@ func (s *Scheduler) followInstances(ctx context.Context, name string, q *queue) 
 		return
 	}
 	w.Watch(ctx, func(in provider.Instance) {
-		if k, ok := s.tracker.instanceChanged(ctx, name, in); ok {
+		if k, ok := s.tracker.instanceChanged(name, in); ok {
 			q.add(k)
 		}
 	})
@@ -137,7 +165,7 @@ func (s *Scheduler) followVerdicts(ctx context.Context, q *queue) {
 		case key := <-s.cfg.Health.Events():
 			namespace, name, _ := strings.Cut(key, "/")
 			k := proxy.Key{Namespace: namespace, Name: name}
-			s.tracker.verdictChanged(ctx, k)
+			s.tracker.verdictChanged(k)
 			q.add(k)
 		}
 	}

@@ -1,7 +1,9 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -14,13 +16,15 @@ const maxQueued = 1024
 
 // tracker reads a record once for each change, and shares that snapshot: with the feed, the change filter, the choice of a lane
 // and the pass that follows. The feed comes first, so a proxy is closed to new leases before a pass deletes its instance.
+//
+// Verdicts and reports of providers need no read, so they close a dead proxy even while the store is slow or down.
 type tracker struct {
 	reconciler *reconcile.Reconciler
 
-	// passing is taken by a pass before mu, so that an event waits for one pass and not for hundreds.
-	passing sync.Mutex
+	// reading makes reading and feeding a record one step, so an older snapshot never overwrites a newer one.
+	reading keyLocks
 
-	mu        sync.Mutex // makes reading and feeding one step, so an older snapshot never overwrites a newer one
+	mu        sync.Mutex // guards the rest; never held during a call of the store
 	feed      *feed
 	filter    *changeFilter
 	providers map[proxy.Key]string             // as last read
@@ -35,9 +39,10 @@ func newTracker(r *reconcile.Reconciler, f *feed) *tracker {
 // recordChanged handles an event of the store. It reports whether the caller must queue a pass, and whether that is because
 // the record is new to the tracker.
 func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) (changed, first bool) {
+	defer t.reading.lock(k)()
+	s := t.read(ctx, k)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.read(ctx, k)
 	first = !t.filter.knows(k)
 	changed = t.filter.changed(s)
 	if _, waits := t.queued[k]; changed || waits {
@@ -47,10 +52,10 @@ func (t *tracker) recordChanged(ctx context.Context, k proxy.Key) (changed, firs
 }
 
 // verdictChanged handles an event of the health engine. The caller must queue a pass.
-func (t *tracker) verdictChanged(ctx context.Context, k proxy.Key) {
+func (t *tracker) verdictChanged(k proxy.Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keep(t.read(ctx, k))
+	t.feed.applyVerdict(k)
 }
 
 // keep saves a snapshot for the next pass, if there is room. It always replaces an older one. The caller holds mu.
@@ -61,14 +66,18 @@ func (t *tracker) keep(s reconcile.Snapshot) {
 }
 
 // instanceChanged handles a report of a provider. If it returns a proxy, the caller must queue a pass.
-func (t *tracker) instanceChanged(ctx context.Context, providerName string, in provider.Instance) (proxy.Key, bool) {
+func (t *tracker) instanceChanged(providerName string, in provider.Instance) (proxy.Key, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k, ok := t.feed.watched.report(providerName, in)
-	if ok {
-		t.keep(t.read(ctx, k))
+	if !ok {
+		return k, false
 	}
-	return k, ok
+	delete(t.queued, k) // the pass reads the record, and so reopens an instance that runs again
+	if c, _ := t.feed.leases.Candidate(k.String()); t.feed.watched.ended(k, c.Incarnation) {
+		t.feed.withdraw(k)
+	}
+	return k, true
 }
 
 func (t *tracker) provider(k proxy.Key) string {
@@ -80,16 +89,29 @@ func (t *tracker) provider(k proxy.Key) string {
 func (t *tracker) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
 	s := t.take(ctx, k)
 	out := t.reconciler.Pass(ctx, s)
+	affected := s.Err == nil && ctx.Err() == nil && affectsFeed(s.Record.Status, out.Record.Status)
 
-	t.passing.Lock()
-	defer t.passing.Unlock()
+	defer t.reading.lock(k)()
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	delete(t.queued, k) // a snapshot from during the pass may predate its writes
-	if s.Err == nil && ctx.Err() == nil && affectsFeed(s.Record.Status, out.Record.Status) {
-		t.read(ctx, k) // the watch may be far behind
+	if affected && out.Record.Status.Phase != proxy.Ready {
+		t.feed.withdraw(k) // the read may fail
+	}
+	t.mu.Unlock()
+	if affected {
+		current := t.read(ctx, k) // the watch may be far behind
+		out.Err = cmp.Or(out.Err, readErr(current))
 	}
 	return out
+}
+
+// readErr returns the error of a read that a retry may cure, or nil.
+func readErr(s reconcile.Snapshot) error {
+	err := cmp.Or(s.Err, s.InputsErr)
+	if errors.Is(err, proxy.ErrNotFound) || errors.Is(err, proxy.ErrSecretNotFound) {
+		return nil
+	}
+	return err
 }
 
 // affectsFeed reports whether a new status begins or ends probes or leases.
@@ -98,26 +120,30 @@ func affectsFeed(before, after proxy.Status) bool {
 	return before.Phase != after.Phase || a.Incarnation != b.Incarnation || a.Host != b.Host || a.Port != b.Port
 }
 
-// take returns the snapshot of the event that caused a pass. For a pass that a timer caused, it reads one.
+// take returns the snapshot of the change that caused a pass. For other passes it reads one.
 func (t *tracker) take(ctx context.Context, k proxy.Key) reconcile.Snapshot {
-	t.passing.Lock()
-	defer t.passing.Unlock()
+	defer t.reading.lock(k)()
+	t.mu.Lock()
+	s, ok := t.queued[k]
+	t.mu.Unlock()
+	if !ok {
+		s = t.read(ctx, k)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s, ok := t.queued[k]; ok {
-		return s
-	}
-	return t.read(ctx, k)
+	s.Ended = s.Err == nil && t.feed.watched.ended(k, s.Record.Status.Instance.Incarnation)
+	return s
 }
 
-// read reads a record and feeds it. The caller holds mu.
+// read reads a record and feeds it. The caller holds the key in reading.
 func (t *tracker) read(ctx context.Context, k proxy.Key) reconcile.Snapshot {
 	s := reconcile.Read(ctx, t.reconciler.Store, k)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.feed.update(ctx, s)
-	s.Ended = s.Err == nil && t.feed.watched.ended(s.Record)
 	if name := s.Provider(); name != "" {
 		t.providers[k] = name
-	} else {
+	} else if readErr(s) == nil {
 		delete(t.providers, k)
 	}
 	return s

@@ -55,8 +55,7 @@ func (w *watched) report(providerName string, in provider.Instance) (proxy.Key, 
 	return k, true
 }
 
-// ended reports whether the incarnation in the status of p was reported as ended.
-func (w *watched) ended(p *proxy.Proxy) bool {
-	ended := w.entries[p.Key].ended
-	return ended != "" && ended == p.Status.Instance.Incarnation
+// ended reports whether an incarnation of a proxy was reported as ended.
+func (w *watched) ended(k proxy.Key, incarnation string) bool {
+	return incarnation != "" && w.entries[k].ended == incarnation
 }

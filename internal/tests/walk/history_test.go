@@ -20,10 +20,11 @@ type setting struct {
 	nature
 	proxies int
 	leaders int
-	stale   int    // store reads lag by up to so many versions
-	skew    int    // clocks differ from the true one by up to so many ticks
-	stable  bool   // a proxy that is declared again keeps its UID
-	edits   string // "type": machine types; "place": also providers and zones; "all": everything, typos among it
+	stale   int     // store reads lag by up to so many versions
+	flaky   float64 // the share of store reads that fail; all are slow unless it is 0
+	skew    int     // clocks differ from the true one by up to so many ticks
+	stable  bool    // a proxy that is declared again keeps its UID
+	edits   string  // "type": machine types; "place": also providers and zones; "all": everything, typos among it
 	steps   int
 	quick   bool // many passes to a tick, where the others have few
 	machine machine
@@ -121,6 +122,9 @@ func (h *history) boot(left, stale, skew int) *process {
 	}
 	p.spawn(h.rng, func(t *thread) func() {
 		c := &cache{records: h.store, t: t, floor: map[proxy.Key]int{}, lag: stale, skew: time.Duration(skew) * tick}
+		if left >= 0 { // the process that settles the history has no faults
+			c.flaky = h.flaky
+		}
 		do := h.machine(h, c, map[string]provider.Provider{"a": h.open(t, "a"), "b": h.open(t, "b")})
 		return func() {
 			h.reconcile(do, h.keys[h.rng.IntN(len(h.keys))])

@@ -2,6 +2,7 @@ package walk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -96,10 +97,29 @@ type cache struct {
 	floor map[proxy.Key]int
 	lag   int
 	skew  time.Duration
+	flaky float64
 	force bool // status writes without a version, as a merge patch without resourceVersion does
 }
 
+var errUnreadable = errors.New("the store cannot be read")
+
+// answer delays the result of a read, so that anything may happen before it arrives, and lets some reads fail.
+func (c *cache) answer(err error) error {
+	if c.flaky > 0 && (!c.t.pause() || c.t.rng.Float64() < c.flaky) {
+		return errUnreadable
+	}
+	return err
+}
+
 func (c *cache) Get(_ context.Context, k proxy.Key) (*proxy.Proxy, error) {
+	p, err := c.get(k)
+	if err := c.answer(err); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (c *cache) get(k proxy.Key) (*proxy.Proxy, error) {
 	if c.t.dead {
 		return nil, errCrash
 	}
@@ -127,11 +147,11 @@ func copyAccount(to, from *proxy.Proxy) {
 
 func (c *cache) List(ctx context.Context) (list []*proxy.Proxy, _ error) {
 	all, err := c.Memory.List(ctx)
-	if err != nil {
+	if err := c.answer(err); err != nil {
 		return nil, err
 	}
 	for _, p := range all {
-		if seen, err := c.Get(ctx, p.Key); err == nil {
+		if seen, err := c.get(p.Key); err == nil {
 			list = append(list, seen)
 		}
 	}
@@ -140,6 +160,10 @@ func (c *cache) List(ctx context.Context) (list []*proxy.Proxy, _ error) {
 
 func (c *cache) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
 	in, err := c.Memory.Inputs(ctx, p)
+	err = c.answer(err)
+	if err != nil {
+		in = proxy.Inputs{}
+	}
 	c.t.known.inputs, c.t.known.failed = in, err != nil
 	return in, err
 }

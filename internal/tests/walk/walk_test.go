@@ -43,6 +43,12 @@ var innocent = map[string]setting{
 	"refused creates":               base(func(s *setting) { s.nature, s.leaders, s.stable, s.edits = barred, 2, true, "place" }),
 	"image transfers":               base(func(s *setting) { s.nature = rough; s.fetch = 0.5 }),
 	"in one process, over restarts": base(func(s *setting) { s.nature, s.stable, s.stale = inProcess, true, 0 }),
+	"slow and failing reads": base(func(s *setting) {
+		s.nature = rough
+		s.leaders = 2
+		s.flaky = 0.2
+		s.steps = 1600
+	}),
 	"paced": base(func(s *setting) {
 		s.nature, s.proxies, s.paced, s.stable, s.stale, s.steps = nature{}, 10, true, true, 0, 1200
 	}),
