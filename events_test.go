@@ -26,6 +26,8 @@ type chatty struct {
 	gets   int
 }
 
+func (c *chatty) Unwrap() provider.Provider { return c.Provider }
+
 func (c *chatty) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/scheduler"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -29,7 +33,8 @@ func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
 	f := &Fleet{cfg: c, explainCalls: map[string]chan struct{}{}}
-	for name := range c.Providers {
+	for name, p := range c.Providers {
+		warnIfHidden(c.Logger, name, p)
 		f.explainCalls[name] = make(chan struct{}, maxExplainCalls)
 	}
 	var healthErr, leaseErr error
@@ -54,6 +59,23 @@ func New(c Config) (*Fleet, error) {
 		ExternalWorkers: c.ExternalWorkers,
 	})
 	return f, nil
+}
+
+// warnIfHidden names the optional interfaces that a provider has lost to a wrapper.
+func warnIfHidden(log *slog.Logger, name string, p Provider) {
+	hidden := map[string]bool{
+		"Accounter": decorator.Hides[provider.Accounter](p),
+		"Checker":   decorator.Hides[provider.Checker](p),
+		"Delayer":   decorator.Hides[provider.Delayer](p),
+		"Opener":    decorator.Hides[provider.Opener](p),
+		"Runner":    decorator.Hides[provider.Runner](p),
+		"Watcher":   decorator.Hides[provider.Watcher](p),
+	}
+	maps.DeleteFunc(hidden, func(_ string, is bool) bool { return !is })
+	if len(hidden) > 0 {
+		log.Warn("a wrapper hides optional interfaces of a provider: add the method Unwrap() provider.Provider",
+			"provider", name, "hidden", slices.Sorted(maps.Keys(hidden)))
+	}
 }
 
 // both returns a function that calls the fleet's own, and then that of the configuration, if any.

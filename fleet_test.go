@@ -414,10 +414,10 @@ type runner struct {
 
 func (r runner) Run(ctx context.Context) error { return r.run(ctx) }
 
-// decorator hides the optional interfaces of a provider.
-type decorator struct{ provider.Provider }
+// wrapper hides the optional interfaces of a provider.
+type wrapper struct{ provider.Provider }
 
-func (d decorator) Unwrap() provider.Provider { return d.Provider }
+func (d wrapper) Unwrap() provider.Provider { return d.Provider }
 
 // TestRunEndsInOrder: the passes cancel their calls, and the providers stop after them.
 func TestRunEndsInOrder(t *testing.T) {
@@ -431,7 +431,7 @@ func TestRunEndsInOrder(t *testing.T) {
 			return provider.Instance{}, provider.Interrupted(ctx, "create")
 		}}
 		s := newSite(t, func(c *Config) {
-			c.Providers["hung"] = decorator{runner{hung, func(ctx context.Context) error {
+			c.Providers["hung"] = wrapper{runner{hung, func(ctx context.Context) error {
 				j.note("provider begins")
 				<-ctx.Done()
 				j.note("provider is told to end")

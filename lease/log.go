@@ -10,6 +10,8 @@ import (
 // of appending, and become durable in that order.
 //
 // Load is called once, before everything else. The other methods may be called by many goroutines at once.
+//
+// A log that wraps another needs a method "Unwrap() lease.Log", or it hides optional interfaces such as [RemoteLog].
 type Log interface {
 	// Load calls fn with the latest record of each lease, session and cooldown, in any order. It stops at the first error,
 	// including one of fn, and NewMemory then fails.

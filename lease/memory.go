@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
@@ -255,7 +256,7 @@ func (m *Memory) unlock() {
 
 // awaitLog waits until the log has room for a grant or a renewal, and refuses it during an outage.
 func (m *Memory) awaitLog(ctx context.Context) error {
-	if remote, ok := m.config.Log.(RemoteLog); ok {
+	if remote, ok := decorator.As[RemoteLog](m.config.Log); ok {
 		if err := remote.Ready(); err != nil {
 			return err
 		}

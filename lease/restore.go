@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
@@ -47,7 +48,7 @@ func (m *Memory) restore() error {
 	}
 	restorePaces(&m.paces, paces, now)
 	m.forgetPaces(m.rules.isFixed)
-	if log, ok := m.config.Log.(interface{ OnFull(expire func()) }); ok {
+	if log, ok := decorator.As[interface{ OnFull(expire func()) }](m.config.Log); ok {
 		log.OnFull(m.expireRecords)
 	}
 	return nil

@@ -1,5 +1,7 @@
 package lease
 
+import "github.com/proxyfleet/fleet/internal/decorator"
+
 // As returns the first store in s's chain of decorators that implements T, such as [Pacer] or [SignStore].
 //
 // A decorator is a [Store] with the method
@@ -10,16 +12,5 @@ package lease
 // limits. Calls of an optional interface bypass a decorator that does not implement it, so one that changes lease IDs or targets
 // must implement [Pacer] and [Idler] itself.
 func As[T any](s Store) (T, bool) {
-	for s != nil {
-		if t, ok := s.(T); ok {
-			return t, true
-		}
-		decorator, ok := s.(interface{ Unwrap() Store })
-		if !ok {
-			break
-		}
-		s = decorator.Unwrap()
-	}
-	var none T
-	return none, false
+	return decorator.As[T](s)
 }

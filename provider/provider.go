@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -119,25 +120,14 @@ type Delays struct {
 // DefaultDelays returns delays that suit a public cloud.
 func DefaultDelays() Delays { return Delays{Call: 2 * time.Minute, Settle: 5 * time.Minute} }
 
-// Unwrapper is a decorator of a [Provider].
+// Unwrapper is a decorator of a [Provider]. A wrapper without Unwrap hides optional interfaces such as [Runner]; the fleet logs a warning.
 type Unwrapper interface {
 	Unwrap() Provider
 }
 
 // As returns the first provider in p's chain of decorators that implements T, such as [Runner] or [Delayer].
 func As[T any](p Provider) (T, bool) {
-	for p != nil {
-		if t, ok := p.(T); ok {
-			return t, true
-		}
-		u, ok := p.(Unwrapper)
-		if !ok {
-			break
-		}
-		p = u.Unwrap()
-	}
-	var none T
-	return none, false
+	return decorator.As[T](p)
 }
 
 // Request describes the instance to create.

@@ -26,6 +26,12 @@ var (
 // A record is a [Proxy]: its metadata (finalizer and annotations), its spec and its status. A version names one state of
 // one record; it is opaque, and each write that changes anything gives the record another. All methods may be called
 // concurrently, and what they return belongs to the caller.
+//
+// The fleet makes a few dozen calls concurrently, gives each 30 seconds, and retries failures with backoff. Meanwhile it probes and
+// leases the proxies as it last read them.
+//
+// A store that wraps another should have a method "Unwrap() proxy.Store". The fleet finds Restricted and Warn through it, but never
+// writes past the wrapper.
 type Store interface {
 	// Get returns a record, or [ErrNotFound]. It may be stale, because it may come from a cache, but within one process it is
 	// never older than a version that this store has returned or written.
@@ -37,7 +43,7 @@ type Store interface {
 	Live(ctx context.Context) (map[string]Held, error)
 	// Watch calls fn with the key of each record that exists, then once or more after each change of a record or of a
 	// Secret that it refers to, and after its removal, until ctx ends (then nil) or the watch is lost for good. Changes
-	// coalesce, so a state may be skipped. fn runs on one goroutine and does not block.
+	// coalesce, so a state may be skipped. fn runs on one goroutine, and may wait for calls of Get and Inputs.
 	Watch(ctx context.Context, fn func(Key)) error
 	// UpdateMeta writes finalizer and annotations of p and nothing else. The last finalizer's removal from a record that is
 	// being deleted removes the record. For versions see UpdateStatus.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -85,7 +86,7 @@ func (r *Reconciler) reportCondition(ctx context.Context, before proxy.Condition
 
 // warn calls the Warner if the cause is new. An empty cause means that the problem is over.
 func (r *Reconciler) warn(p *proxy.Proxy, cause string) {
-	w, ok := r.Store.(Warner)
+	w, ok := decorator.As[Warner](r.Store)
 	if !ok || cause == "" {
 		r.causes.Delete(p.Key)
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
@@ -56,7 +57,7 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 		if c.Metrics, err = metrics.NewProcess(metrics.Config{Providers: names, Logger: c.Logger}); err != nil {
 			return nil, err
 		}
-		if remote, ok := c.Lease.Log.(lease.RemoteLog); ok {
+		if remote, ok := decorator.As[lease.RemoteLog](c.Lease.Log); ok {
 			if err := c.Metrics.ReadLeaseLog(remote.Ready); err != nil {
 				return nil, err
 			}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/lease/boltlog"
 	"github.com/proxyfleet/fleet/store/bolt"
 )
@@ -48,7 +49,7 @@ func (f *files) openState(c Config) (err error) {
 }
 
 func (f *files) openLeases(c Config) (err error) {
-	f.log, _ = c.Lease.Log.(failing)
+	f.log, _ = decorator.As[failing](c.Lease.Log)
 	if c.LeaseFile != "" {
 		f.leases, err = boltlog.Open(boltlog.Config{Path: c.LeaseFile})
 		f.log = f.leases

@@ -8,6 +8,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/gc"
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -31,7 +32,7 @@ func newCollector(c Config, providers map[string]provider.Provider, recorder gc.
 		Fleet:           c.Fleet,
 		Providers:       providers,
 		Live:            live(c.Store),
-		Restricted:      restricted(c.Store),
+		Restricted:      restricted(c),
 		AllowRestricted: c.GC.AllowRestricted,
 		Interval:        c.GC.Interval,
 		MinAge:          c.GC.MinAge,
@@ -43,8 +44,12 @@ func newCollector(c Config, providers map[string]provider.Provider, recorder gc.
 }
 
 // restricted reports whether the store shows only some of the fleet's records.
-func restricted(store proxy.Store) bool {
-	s, ok := store.(interface{ Restricted() bool })
+func restricted(c Config) bool {
+	type restrictable interface{ Restricted() bool }
+	if decorator.Hides[restrictable](c.Store) {
+		c.Logger.Warn("a wrapper hides whether the store is restricted, so garbage collection may delete instances that are in use: add the method Unwrap() proxy.Store")
+	}
+	s, ok := decorator.As[restrictable](c.Store)
 	return ok && s.Restricted()
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
@@ -152,7 +153,7 @@ func (s *Service) Ready(ctx context.Context) error {
 	if s.stopping() {
 		return errors.New("service: it has stopped, and its proxies are no longer probed")
 	}
-	if remote, ok := s.cfg.Lease.Log.(lease.RemoteLog); ok {
+	if remote, ok := decorator.As[lease.RemoteLog](s.cfg.Lease.Log); ok {
 		if err := remote.Ready(); err != nil {
 			return err
 		}
