@@ -50,6 +50,7 @@ type accessLine struct {
 	Received int64          `json:"receivedBytes"`
 	Waited   int64          `json:"waitMillis"`
 	Duration int64          `json:"durationMillis"`
+	Canary   bool           `json:"canary,omitempty"`
 }
 
 func newAccessLog(c Config) *accessLog {
@@ -59,15 +60,19 @@ func newAccessLog(c Config) *accessLog {
 	return &accessLog{out: c.AccessLog, recorder: c.Recorder, log: c.Logger, lines: make(chan accessLine, logQueue)}
 }
 
-// add queues a line, or drops it.
-func (l *accessLog) add(r traffic.Request) {
+func (l *accessLog) add(r traffic.Request) { l.queue(r, false) }
+
+func (l *accessLog) addCanary(r traffic.Request) { l.queue(r, true) }
+
+// queue queues a line, or drops it.
+func (l *accessLog) queue(r traffic.Request, canary bool) {
 	if l == nil {
 		return
 	}
 	select {
 	case l.lines <- accessLine{
 		time.Now().UTC().Truncate(time.Millisecond), r.Client, r.Address, r.Session, r.Host, r.Target, r.Tunnel, r.Proxy, r.Attempts,
-		r.Result, r.Refusal, r.Status, r.Sent, r.Received, r.Waited.Milliseconds(), r.Duration.Milliseconds(),
+		r.Result, r.Refusal, r.Status, r.Sent, r.Received, r.Waited.Milliseconds(), r.Duration.Milliseconds(), canary,
 	}:
 	default:
 		l.drop(1, errSlowLog)

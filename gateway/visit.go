@@ -48,12 +48,23 @@ func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (c
 // end closes the route of a visit, and records it.
 func (g *Gateway) end(v *visit) {
 	v.Close()
-	r := v.Summary()
-	r.Address, r.Session, r.Host, r.Tunnel = v.user.address, v.user.session, v.to.String(), v.tunnel
+	for _, canary := range v.Canaries() {
+		g.accessLog.addCanary(v.describe(canary))
+	}
+	r := v.describe(v.Summary())
 	if v.span != nil {
 		endSpan(v.span, r)
 	}
 	g.record(r)
+}
+
+// describe adds what only the gateway knows about a request.
+func (v *visit) describe(r traffic.Request) traffic.Request {
+	r.Address = v.user.address
+	r.Session = v.user.session
+	r.Host = v.to.String()
+	r.Tunnel = v.tunnel
+	return r
 }
 
 func (g *Gateway) record(r traffic.Request) {

@@ -305,9 +305,13 @@ func TestRefusalOfAllAddresses(t *testing.T) {
 				began := time.Now()
 				s.refuse(answer, during(20*time.Second))
 				crawl(5, 15)
+				within := 10 * time.Second
+				if kind == "403" { // requests pause, and only the pages after that tell a block from private URLs
+					within = 30 * time.Second
+				}
 				if kind == "tarpit" || kind == "403" && strings.HasPrefix(cookie(0, 0), "Cookie") { // a late page is a page, and a login may expire
 					s.wantReports()
-				} else if len(s.reported()) == 0 || s.faulted.Sub(began) > 10*time.Second {
+				} else if len(s.reported()) == 0 || s.faulted.Sub(began) > within {
 					s.Errorf("the reports %q began after %v", s.reported(), s.faulted.Sub(began))
 				}
 			})

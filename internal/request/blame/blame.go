@@ -10,7 +10,7 @@
 //	is it chance?       refusals must come closer together than they have before     tally.go
 //	is it the URL?      the URL must be served at another address, or later          compare.go
 //	is it the client?   other clients, hosts and paths must be refused too           compare.go
-//	is it the site?     after a series, requests wait, and a known page is fetched   hold.go
+//	is it the site?     after a series, requests wait, and a canary request is sent  hold.go, canary.go
 //
 // A [History] remembers what these comparisons need, as digests and in bounded memory.
 package blame

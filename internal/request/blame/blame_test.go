@@ -59,7 +59,7 @@ func (r request) run(h *History) (Advice, string) {
 	var attempts []Attempt
 	for text := range strings.SplitSeq(r.Attempts, ", ") {
 		proxy, evidence, _ := strings.Cut(text, " ")
-		a := Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Past: visit.Recall(proxy, false)}
+		a := Attempt{Proxy: proxy, Rotating: proxy == "rotating", Evidence: Evidence(evidence), Past: visit.Recall(proxy)}
 		number, _ := visit.Begin(proxy, a.Rotating)
 		a.Compared = visit.Weigh(Answer{Attempt: a, Number: number, Hard: true, Pacing: lease.Pacing{Fixed: true}}).Compared
 		attempts = append(attempts, a)

@@ -67,9 +67,10 @@ func TestBadURLs(t *testing.T) {
 			a503
 			d503
 			a503`,
-		"a run of 403 without a known page": warm + `a403
+		"a run of 403 without a canary gets one pause": warm + `a403
 			b403 = held
-			c403 = wait/1.25s
+			c403 = wait/1.25s held
+			d403 = wait/12.25s
 			30x *403`,
 		"a run that ends by itself": warm + `a429
 			b429 = held

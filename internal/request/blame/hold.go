@@ -1,8 +1,6 @@
 package blame
 
 import (
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -14,17 +12,7 @@ const (
 	firstHold, maxHold, holdShare = time.Second, 30 * time.Second, 4
 	// confirmedSeries is how many confirmed refusals in a row begin a hold.
 	confirmedSeries = 4
-	// checkTime is the least time between two fetches of a known page, and how long a series stays excused.
-	checkTime = 10 * time.Second
 )
-
-// Known is a page that a site has served a moment ago, and that is harmless to fetch again without cookie or key.
-type Known struct {
-	URL    *url.URL
-	Header http.Header
-	// Address is the host and port that proxies were asked for, if that is not the host of the URL.
-	Address string
-}
 
 // hold keeps back the requests of a caller, or of all, after a series of refusals. The requests that pass it find the cause.
 type hold struct {
@@ -36,8 +24,9 @@ type hold struct {
 	next     time.Time // when a request may pass
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
-	checking bool // a known page is being fetched
 	crowding bool // waiting requests have taken the workers of other sites
+
+	undecided time.Time // until when a canary request or a pause is finding the cause
 }
 
 // holder is a site or a caller.
@@ -65,20 +54,20 @@ type check struct {
 	Addresses int
 	// OthersServed reports whether other callers are served meanwhile.
 	OthersServed bool
-	// Known is the answer to a known page through the same address, or None.
-	Known Evidence
+	// Canary is the answer to a canary request through the same address, or None.
+	Canary Evidence
 }
 
 // cause decides what the series is due to.
 func (c check) cause() cause {
 	switch {
-	case c.Known.Succeeded():
+	case c.Canary.Succeeded():
 		return causeURLs
 	case c.Addresses == 1 && (c.OthersServed || c.Evidence == Forbidden):
 		return causeAddress
 	case c.OthersServed && c.Evidence == Limited:
 		return causeCaller
-	case c.OthersServed, c.Known == None && c.Evidence == Forbidden:
+	case c.OthersServed, c.Canary == None && c.Evidence == Forbidden:
 		return causeURLs
 	}
 	return causeSite
@@ -206,30 +195,19 @@ func (v *Visit) passed(a Answer) (*holder, level) {
 	return nil, 0
 }
 
-// mayCheck reports whether the known page can show that the site serves the visit's caller.
-func (v *Visit) mayCheck(h *hold, a Answer) bool {
-	s := v.site
-	anonymous := !v.Credentials || a.Evidence != Limited && a.Evidence != Forbidden // or else the answer may depend on the login
-	return s.known != nil && s.knownBy == v.client && anonymous && !a.Fallback && h.began.Sub(s.knownAt) < urlMemory
-}
-
-// settle applies the refusal of a request that has passed a hold. known is as in check.
-func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Time) Verdict {
+// settle applies the refusal of a request that has passed a hold. canary is as in check.
+func (v *Visit) settle(h *holder, l level, a Answer, canary Evidence, now time.Time) Verdict {
 	s, series := v.site, h.suspected()
-	c := check{Evidence: a.Evidence, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Known: known}
-	if known == None && h.hold.cause == causeSite {
-		c.Known = a.Evidence // as the known page was, or would be
+	c := check{Evidence: a.Evidence, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Canary: canary}
+	if canary == Forbidden && s.canary.reliable != v.host {
+		c.Canary = None
+	}
+	if c.Canary == None && h.hold.cause == causeSite {
+		c.Canary = a.Evidence // as the canary request was, or would be
 	}
 	switch cause := c.cause(); cause {
 	case causeURLs:
-		v.address(a.Proxy, now).reported = false
-		if h.hold.cause == causeSite { // the outage is over, and a new series needs a new check
-			h.served = h.attempts
-		} else {
-			h.excused, s.badURLs = now.Add(checkTime), true
-		}
-		h.hold = nil
-		return Verdict{}
+		return v.blameURLs(h, c, a, now)
 	case causeAddress:
 		h.hold = nil
 		return Verdict{Confirmed: s.confirm(series)}
@@ -237,6 +215,26 @@ func (v *Visit) settle(h *holder, l level, a Answer, known Evidence, now time.Ti
 		h.hold.cause = cause
 		return Verdict{Held: true, Confirmed: v.prolong(h.hold, series, a, now)}
 	}
+}
+
+// blameURLs ends a hold whose refusals seem due to their URLs, unless the site is due a pause.
+func (v *Visit) blameURLs(h *holder, c check, a Answer, now time.Time) Verdict {
+	s := v.site
+	switch pause := v.pause(c.Canary, now); {
+	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
+		h.served = h.attempts
+	case pause > 0 && s.served <= h.hold.since:
+		s.canary.pauseEnd = now.Add(pause)
+		h.hold.next = s.canary.pauseEnd
+		h.hold.undecided = s.canary.pauseEnd
+		return Verdict{Held: true}
+	default:
+		h.excused = now.Add(checkTime)
+		s.badURLs = true
+	}
+	v.address(a.Proxy, now).reported = false
+	h.hold = nil
+	return Verdict{}
 }
 
 // prolong applies a series that goes on, and returns its reports. The Retry-After of a 429 is obeyed by the caller if a key may have

@@ -34,6 +34,8 @@ func TestOutage(t *testing.T) {
 	for _, status := range []string{"503", "503/1h", "429", "403", "0"} {
 		t.Run(status, func(t *testing.T) {
 			inCrawl(t, func(t *testing.T, c *crawl) {
+				v := c.visit("")
+				v.site.canary.reliable = v.host
 				began := time.Now()
 				c.run(warm + script("known="+status[:min(3, len(status))]+"\n3x *"+status+" = ..."))
 				for last := time.Now(); time.Since(began) < 10*time.Minute; last = time.Now() {
@@ -132,7 +134,7 @@ func TestCheckEndsWhileAnotherHoldBegins(t *testing.T) {
 		v := c.visit("")
 		awaitTurn(v)
 		a := c.begin(v, "c503")
-		if v.Weigh(a).Check == nil {
+		if v.Weigh(a).Check == "" {
 			t.Fatal("the known page is not fetched")
 		}
 		c.run("@ann d503 = held")

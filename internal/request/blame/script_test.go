@@ -20,10 +20,10 @@ import (
 //	@ann key host=img dir=search *200  the client, that it has a key, the host and the section. "session" and "final" are flags too
 //	R200                               the proxy R rotates
 //	+10s                               time passes
-//	known=503                          the site has a known page, which answers thus from now on
+//	known=503                          canary requests are allowed, and answered thus from now on
 //	fixed, paced, max=1m               the pacing from now on
 //
-// The status 0 is silence. Each attempt waits for its turn. The events are "wait/TIME", "check" for a fetch of the known page,
+// The status 0 is silence. Each attempt waits for its turn. The events are "wait/TIME", "check" for a canary request,
 // "PROXY:EVIDENCE[/RETRY-AFTER]" for a confirmed refusal, and "held". A line without "=" must cause none, and "= ..." allows any.
 type script string
 
@@ -80,7 +80,6 @@ func (c *crawl) step(line string) string {
 			place.Section = value
 		case name == "known":
 			c.known = value
-			c.visit("").Know(&Known{})
 		case name == "max":
 			c.pacing.MaxCooldown = must(time.ParseDuration(value))
 		case word == "fixed":
@@ -133,7 +132,7 @@ func (c *crawl) attempt(v *Visit, text string, final bool) {
 	a.Final = final
 	time.Sleep(a.Took)
 	verdict := v.Weigh(a)
-	if verdict.Check != nil {
+	if verdict.Check != "" {
 		c.events = append(c.events, "check")
 		verdict = v.Checked(a, evidenceOf(c.known))
 	}
@@ -165,6 +164,7 @@ func (c *crawl) begin(v *Visit, text string) Answer {
 		Attempt: Attempt{Proxy: proxy, Rotating: proxy == "R", Evidence: evidenceOf(status), Shed: status == "503" || status == "0"},
 		Pacing:  c.pacing, Took: time.Millisecond, RetryAfter: must(time.ParseDuration(cmp.Or(retryAfter, "0"))), Hard: status != "503",
 	}
+	a.NoCanary = c.known == ""
 	if a.RetryAfter > 0 && status == "503" {
 		a.Evidence = Limited
 	}

@@ -54,6 +54,8 @@ type refusal struct {
 	cleared  bool // the URL is not the cause
 	reported bool
 	claimed  bool // it is reported as part of a cluster, and slowing down has not helped yet
+
+	despiteCanary bool // it has come in a long series during which a canary request was served
 }
 
 // confirm marks it as reported, makes the next attempt of its address a trial, and returns the report.

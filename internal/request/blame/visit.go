@@ -31,11 +31,7 @@ type site struct {
 	interval time.Duration // at which its last refusal has come
 	given    time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
-	known            *Known // or nil
-	knownBy          digest // the client that has fetched it
-	knownAt, checked time.Time
-	checkRefused     bool // the known page was refused when it was last checked
-
+	canary  canary
 	usual   usual
 	debts   debts
 	shunned shunned
@@ -74,7 +70,7 @@ type Place struct {
 	Target, Host string
 	// Section is the first segment of its path, if more follows.
 	Section string
-	// URL includes the method.
+	// URL includes the method and the body.
 	URL string
 }
 
@@ -87,7 +83,7 @@ type Visit struct {
 	client digest
 	site   *site
 	who    *caller
-	checks *hold // for which it fetches the known page, or nil
+	checks *hold // for which it sends a canary request, or nil
 }
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
@@ -148,10 +144,12 @@ type Answer struct {
 	Hard       bool
 	// Spent is the limit of a quota that a refusal states to be spent, or 0.
 	Spent int
-	// Body reports whether the request has a body, which the site may have judged.
+	// Body reports whether the request has a body, so that Took is no measure for other requests.
 	Body bool
 	// Final reports whether the request cannot be repeated, so that no retry can clear its URL.
 	Final bool
+	// NoCanary reports whether the rule of the target forbids canary requests.
+	NoCanary bool
 	// Fallback and HasFallback are as in [lease.Lease].
 	Fallback, HasFallback bool
 }
@@ -170,8 +168,8 @@ type Verdict struct {
 	Confirmed []Refusal
 	// Held reports whether the request will wait before another attempt, until the site may serve again.
 	Held bool
-	// Check is a page to fetch through the same proxy at once, or nil. The caller must pass the result to [Visit.Checked].
-	Check *Known
+	// Check is a request to send through the same proxy immediately, if any. The caller passes the result to [Visit.Checked].
+	Check Canary
 }
 
 // Weigh notes an answer. It does so at once, because the other requests under way meet the same limit.
@@ -219,9 +217,11 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
 			v.reopen(h, l)
 		}
+		s.canary.notePage(nil, now)
 		return nil
 	}
 	cleared := s.clear(v.url)
+	s.canary.notePage(cleared, now)
 	confirmed := v.amend(cleared, now)
 	confirmed = append(confirmed, v.release(a, len(cleared) > 0)...)
 	v.countPage(at, a.Number)
@@ -273,9 +273,8 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		series := at.series(ofAddress)
 		r.stays = len(series) == 0 || now.Sub(series[0].at) < maxHold
 	}
-	if !a.Body {
-		s.noteRepeats(r)
-	}
+	s.noteRepeats(r)
+	r.despiteCanary = r.repeated && s.canary.contradicts(now)
 	if s.interval = a.Pacing.Interval; s.confirmed == 0 && !s.stopped {
 		s.given = s.interval
 	}
@@ -326,61 +325,6 @@ func (v *Visit) resorts(a Answer) bool {
 	return a.HasFallback && (a.Evidence.blocks() || a.Evidence == Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
 }
 
-// notePassed applies the refusal of a request that has passed a hold.
-func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict {
-	s := v.site
-	switch {
-	case h.hold.checking: // another request is finding the cause
-	case !v.mayCheck(h.hold, a):
-		return v.settle(h, l, a, None, now)
-	case now.Sub(s.checked) >= checkTime:
-		s.checked, h.hold.checking, v.checks = now, true, h.hold
-		return Verdict{Held: true, Check: s.known}
-	case h.hold.cause != causeUnknown, s.checkRefused:
-		h.hold.cause = cmp.Or(h.hold.cause, causeSite)
-		return v.settle(h, l, a, None, now)
-	}
-	return Verdict{Held: true}
-}
-
-// Checked takes the answer to Verdict.Check, which is None if the page could not be asked for. Its verdict replaces that of
-// [Visit.Weigh].
-func (v *Visit) Checked(a Answer, known Evidence) (verdict Verdict) {
-	now := v.h.lock()
-	defer v.h.mu.Unlock()
-	if v.Credentials && known == Forbidden { // the site is up, and wants the login
-		known = Served
-	}
-	checked := v.checks
-	if checked != nil {
-		checked.checking, v.checks = false, nil
-	}
-	v.site.checkRefused = known != None && !known.Succeeded()
-	switch h, l := v.holding(); {
-	case h == nil:
-	case h.hold == checked:
-		verdict = v.settle(h, l, a, known, now)
-	default: // another hold has begun meanwhile, which the request has not passed
-		verdict.Held = true
-	}
-	verdict.Compared = v.decides(a, now)
-	return verdict
-}
-
-// WantsKnown reports whether the site's known page should be renewed.
-func (v *Visit) WantsKnown() bool {
-	now := v.h.lock()
-	defer v.h.mu.Unlock()
-	return now.Sub(v.site.knownAt) > checkTime/2
-}
-
-// Know makes a page the known one.
-func (v *Visit) Know(k *Known) {
-	now := v.h.lock()
-	defer v.h.mu.Unlock()
-	v.site.known, v.site.knownBy, v.site.knownAt = k, v.client, now
-}
-
 // Advise returns the advice for a new request.
 func (v *Visit) Advise() Advice {
 	a := v.Page.Advise()
@@ -393,12 +337,9 @@ func (v *Visit) Advise() Advice {
 	return a
 }
 
-// Recall is that of the page. A login or a body may be the cause of any number of blocks.
-func (v *Visit) Recall(proxy string, body bool) Past {
+// Recall is that of the page. A login may be the cause of any number of blocks.
+func (v *Visit) Recall(proxy string) Past {
 	p := v.Page.Recall(proxy)
-	if body {
-		p.Fetched, p.Outdone = false, false
-	}
 	if v.Credentials {
 		p.Fetched, p.ForbiddenURLs = false, 0
 	}

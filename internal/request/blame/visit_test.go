@@ -268,7 +268,7 @@ func TestConcurrentRequests(t *testing.T) {
 					a.Lease = id
 					c.passes(time.Duration(1+(7*i+worker)%50) * time.Millisecond)
 					verdict := v.Weigh(a)
-					if verdict.Check != nil {
+					if verdict.Check != "" {
 						c.passes(2 * time.Second)
 						verdict = v.Checked(a, []Evidence{Served, Limited, None}[i%3])
 					}
@@ -279,7 +279,6 @@ func TestConcurrentRequests(t *testing.T) {
 					}
 					workers.Go(func() {
 						v.Looked(a.Proxy, i%7 == 0)
-						v.Know(&Known{})
 					})
 				}
 			})

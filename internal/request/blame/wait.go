@@ -33,7 +33,8 @@ func (v *Visit) Hold() Wait {
 // its requests stopped waiting. After a longer pause the client has no other sites.
 func (v *Visit) noteCrowding(h *hold, now time.Time) {
 	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target))
-	h.crowding = h.cause != causeUnknown && idle < checkTime/2 && (h.crowding || idle > minPatience)
+	lasting := h.cause != causeUnknown || now.Before(v.site.canary.pauseEnd)
+	h.crowding = lasting && idle < checkTime/2 && (h.crowding || idle > minPatience)
 }
 
 // patienceJitter says that the timeouts of one client differ by less than a tenth.

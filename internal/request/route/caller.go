@@ -1,7 +1,10 @@
 package route
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/rand"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,6 +22,28 @@ func (r *Route) visitOf(req *http.Request, address string) *blame.Visit {
 			Client: r.request.Client, Keys: keys, Details: cookies + "\n" + req.Header.Get("User-Agent") + "\n" + r.request.Session,
 			Credentials: keys != "" || cookies != "", Session: r.request.Session != "",
 		})
+}
+
+// maxCompared is the longest body by which requests are recognised as equal.
+const maxCompared = 64 << 10
+
+// withContent returns the body of a request, and a request that still has it. A body that is long or may be a stream equals no other,
+// so a random text stands for it.
+func withContent(req *http.Request) (*http.Request, string) {
+	if !hasBody(req) {
+		return req, ""
+	}
+	if req.GetBody == nil || req.ContentLength <= 0 || req.ContentLength > maxCompared || req.Header["Expect"] != nil {
+		return req, rand.Text()
+	}
+	content := make([]byte, req.ContentLength)
+	n, _ := io.ReadFull(req.Body, content) // the attempt fails on a body that is too short
+	whole := *req
+	whole.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(content[:n]), req.Body), req.Body}
+	return &whole, string(content)
 }
 
 // sectionOf returns the first segment of a path, if more of the path or a query follows. Sites limit such parts, as with /search.

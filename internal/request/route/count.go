@@ -26,6 +26,7 @@ type record struct {
 	result            traffic.Result
 	refusal           string
 	status            int
+	canaries          []traffic.Request
 }
 
 // Flush delivers the counts so far, if the store is a [traffic.Sink].

@@ -11,7 +11,7 @@
 //	attempt   tunnel.go, or roundtrip.go and exchange.go over a link.go of pool.go; late.go lets a slow exchange go on beside
 //	          the next one
 //	evidence  classify.go names it, and suspect.go looks for block pages without a sign
-//	report    judge.go has package blame compare it, for the caller of caller.go; known.go fetches a page to compare with
+//	report    judge.go has package blame compare it, for the caller of caller.go; canary.go sends a request to compare with
 //	next      next.go, a pure function of the facts that retry.go gathers
 //	count     count.go and observe.go, into package meter
 //

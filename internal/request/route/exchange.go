@@ -307,9 +307,6 @@ func (x *exchange) end(how ending) {
 		if x.last {
 			x.route.count(x.resultAfter(how))
 		}
-		if x.last && how == complete && x.route.compares() && a.Evidence == blame.Served {
-			x.noteKnown()
-		}
 		if x.leavesConnection(how) {
 			x.route.rt.pool.put(x.link)
 		} else {

@@ -12,7 +12,7 @@ import (
 
 // compares reports whether the refusals of the request are compared with those of others. A tunnel shows none, and a classifier
 // decides by itself.
-func (r *Route) compares() bool { return r.visit != nil && r.rt.cfg.Classify == nil }
+func (r *Route) compares() bool { return r.visit != nil && !r.canary && r.rt.cfg.Classify == nil }
 
 // judge sends the reports that follow from the attempts so far.
 func (r *Route) judge(ctx context.Context) {
@@ -41,7 +41,7 @@ func (r *Route) weigh(ctx context.Context, a *attempt) {
 	case r.visit == nil && a.Evidence.Ambiguous():
 		a.Past = r.page.Recall(a.Proxy)
 	case a.Evidence.Ambiguous():
-		a.Past = r.visit.Recall(a.Proxy, r.body)
+		a.Past = r.visit.Recall(a.Proxy)
 	}
 	if r.compares() {
 		r.compare(ctx, a, r.answer(a))
@@ -51,9 +51,9 @@ func (r *Route) weigh(ctx context.Context, a *attempt) {
 // compare applies the verdict on an answer.
 func (r *Route) compare(ctx context.Context, a *attempt, answer blame.Answer) {
 	verdict := r.visit.Weigh(answer)
-	if verdict.Check != nil {
+	if verdict.Check != "" {
 		compared := verdict.Compared
-		verdict = r.visit.Checked(answer, r.fetchKnown(ctx, a, verdict.Check))
+		verdict = r.visit.Checked(answer, r.sendCanary(ctx, a, verdict.Check))
 		verdict.Compared = compared
 	}
 	a.Compared, a.held = verdict.Compared, verdict.Held

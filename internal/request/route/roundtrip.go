@@ -14,7 +14,10 @@ import (
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, address := req.Context(), addressOf(req.URL)
-	r.visit, r.agent, r.body = r.visitOf(req, address), req.Header["User-Agent"], hasBody(req)
+	req, content := withContent(req)
+	r.asked = req
+	r.body = hasBody(req)
+	r.visit = r.visitOf(req, address+" "+content)
 	r.page, r.advice, r.final = r.visit.Page, r.visit.Advise(), r.rt.cfg.Retries == 0 || !idempotent(req)
 	if r.compares() {
 		r.bars = r.visit.Bars()

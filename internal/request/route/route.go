@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -50,7 +51,8 @@ type Route struct {
 	paused   time.Duration // for all retries so far
 	held     bool          // it has waited for its turn in a series of refusals
 	follows  string        // the lease that has redirected the client here, if any
-	agent    []string      // the User-Agent of the request
+	asked    *http.Request // or nil for a tunnel
+	canary   bool          // no client has made the request
 	body     bool          // the request has one
 	final    bool          // the request cannot be repeated
 	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
