@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/proxyfleet/fleet/internal/network/destination"
 )
@@ -30,4 +31,19 @@ func describeDirect(hosts []string) string {
 		return ""
 	}
 	return "; no proxy for " + strings.Join(hosts, ", ")
+}
+
+// metadataHint returns a function that says, at its first call, which --direct opens the metadata service at a host.
+func metadataHint(say func(format string, args ...any)) func(host string) {
+	var once sync.Once
+	return func(host string) {
+		hosts := []string{"169.254.169.254", "metadata.google.internal"} // Google's SDKs use both
+		if !slices.Contains(hosts, host) {
+			hosts = []string{host}
+		}
+		once.Do(func() {
+			say("warning: blocked a request to the cloud metadata service at %s\n"+
+				"if the command needs this machine's cloud credentials, add --direct %s", host, strings.Join(hosts, ","))
+		})
+	}
 }

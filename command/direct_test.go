@@ -20,3 +20,19 @@ func TestLoopbackIsDirectUnlessItIsAllowed(t *testing.T) {
 		}
 	}
 }
+
+func TestMetadataHintIsGivenOnce(t *testing.T) {
+	for host, flag := range map[string]string{
+		"169.254.169.254":          "--direct 169.254.169.254,metadata.google.internal",
+		"metadata.google.internal": "--direct 169.254.169.254,metadata.google.internal",
+		"169.254.170.2":            "--direct 169.254.170.2",
+	} {
+		var said []string
+		hint := metadataHint(func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) })
+		hint(host)
+		hint(host)
+		if len(said) != 1 || !strings.HasSuffix(said[0], flag) {
+			t.Errorf("for %s the run says %q, want %s once", host, said, flag)
+		}
+	}
+}

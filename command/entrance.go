@@ -30,6 +30,7 @@ func (c *commandRun) openEntrance() error {
 	config.RelayBrowsers = slices.Contains(config.Inspect, "*") // a host that the flag names is inspected for every client
 	c.relays = newRelays(config, c.say)
 	config.OnObstacle = c.relays.note
+	config.OnMetadata = metadataHint(c.say)
 	config.Drain = 0 // the command has ended by then
 	for i, p := range config.Ports {
 		config.Ports[i].Listener = watchedListener{p.Listener, &c.used}

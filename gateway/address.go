@@ -37,6 +37,9 @@ func (g *Gateway) checkAddress(hostPort string) (address, error) {
 		return address{}, badRequest("the destination needs a host and a port, such as example.com:443")
 	}
 	a := address{host, uint16(port)}
+	if destination.IsMetadata(host) {
+		return a, g.rejectMetadata(destination.Canonical(host))
+	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		return a, g.checkIP(destination.Embedded(ip), a.port)
 	}
@@ -49,6 +52,13 @@ func (g *Gateway) checkAddress(hostPort string) (address, error) {
 		return a, badRequest("%s answers at port 80 only: use http://%[1]s/", controlHost)
 	}
 	return a, nil
+}
+
+func (g *Gateway) rejectMetadata(host string) error {
+	if g.cfg.OnMetadata != nil {
+		g.cfg.OnMetadata(host)
+	}
+	return prohibited("%s is a metadata address", host)
 }
 
 func (g *Gateway) checkIP(ip netip.Addr, port uint16) error {

@@ -74,6 +74,9 @@ type Config struct {
 	// OnObstacle is told what keeps tunnels from being inspected, possibly once for each. It is called concurrently, and the tunnel
 	// waits for it. Defaults to warnings in Logger about failed inspections.
 	OnObstacle func(Obstacle)
+	// OnMetadata is called, concurrently, with the host of each request for a cloud's metadata service. The gateway always rejects
+	// those, so a client that needs its machine's credentials must bypass it. Defaults to none.
+	OnMetadata func(host string)
 	// CA signs the certificates of inspected hosts. Clients must trust it. Required with Inspect.
 	CA tls.Certificate
 	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.
