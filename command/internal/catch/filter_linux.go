@@ -90,7 +90,8 @@ func confine() (*os.File, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return nil, errors.New("another program, such as an outer run or a container runtime, already supervises system calls here")
+		return nil, errors.New("another program, such as an outer run or a container runtime, already supervises system calls here; " +
+			"on WSL2, set networkingMode=nat in .wslconfig")
 	case err != nil:
 		return nil, fmt.Errorf("it needs seccomp's notifications of Linux 5.9, which this system lacks or denies: %w", err)
 	}

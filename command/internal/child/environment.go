@@ -71,13 +71,13 @@ func noProxy(direct destination.Set) (hosts []string) {
 	return hosts
 }
 
-// bundleVariables name the roots of OpenSSL and Go, requests, curl, git, Node, Deno and LWP. Those of further clients count only if
+// bundleVariables name the roots of OpenSSL and Go, requests, curl, git, Node, Deno, LWP and httplib2. Those of further clients count only if
 // they are set, because they would take precedence.
 func (e Environment) bundleVariables() []string {
-	further := []string{"AWS_CA_BUNDLE", "HTTPLIB2_CA_CERTS", "HTTPS_CA_FILE", "NIX_SSL_CERT_FILE", "PIP_CERT"}
+	further := []string{"AWS_CA_BUNDLE", "HTTPS_CA_FILE", "NIX_SSL_CERT_FILE", "PIP_CERT"}
 	further = slices.DeleteFunc(further, func(name string) bool { return e.get(name) == "" })
 	return append([]string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS", "DENO_CERT",
-		"PERL_LWP_SSL_CA_FILE"}, further...)
+		"PERL_LWP_SSL_CA_FILE", "HTTPLIB2_CA_CERTS"}, further...)
 }
 
 func (e Environment) get(name string) string {

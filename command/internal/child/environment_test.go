@@ -101,3 +101,11 @@ func TestBundleKeepsInheritedRoots(t *testing.T) {
 		t.Errorf("want each certificate once and no key, got:\n%s", got)
 	}
 }
+
+// httplib2, which Google's API client uses, ignores SSL_CERT_FILE.
+func TestHTTPLib2GetsTheBundle(t *testing.T) {
+	e, _ := withFiles(t, Environment{}, &Bundle{})
+	if got := e.get("HTTPLIB2_CA_CERTS"); got == "" || got != e.get("SSL_CERT_FILE") {
+		t.Errorf("HTTPLIB2_CA_CERTS is %q, want the bundle", got)
+	}
+}
