@@ -2,10 +2,12 @@ package remote
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -84,8 +86,21 @@ func (c *connection) transport() (*http.Transport, error) {
 			return nil, err
 		}
 		t.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+		t.DialTLSContext = c.dialTLS(t)
 	}
 	return t, nil
+}
+
+// dialTLS reads --ca-file again for each connection of t, so that a gateway survives a renewal of the server's certificate. While the
+// file is unusable, the roots that were read at the start apply.
+func (c *connection) dialTLS(t *http.Transport) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: t.TLSHandshakeTimeout}, Config: t.TLSClientConfig.Clone()}
+		if roots, err := readRoots(c.caFile); err == nil {
+			dialer.Config.RootCAs = roots
+		}
+		return dialer.DialContext(ctx, network, address)
+	}
 }
 
 func readRoots(path string) (*x509.CertPool, error) {

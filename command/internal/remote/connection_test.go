@@ -2,10 +2,17 @@ package remote
 
 import (
 	"context"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
@@ -84,5 +91,32 @@ func TestReleaseOfAnOpenLeaseIsSilent(t *testing.T) {
 	}
 	if got := calling(t, c, "lease", "release", grant.Leases[0].ID); got != (called{}) || len(leases.Counts()) > 0 {
 		t.Errorf("got %+v, open leases %v", got, leases.Counts())
+	}
+}
+
+func TestRenewedCAFileNeedsNoRestart(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	c := connection{server: server.URL, caFile: filepath.Join(t.TempDir(), "ca.pem")}
+	trust := func(der []byte) {
+		testenv.Check(t, os.WriteFile(c.caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+	}
+	other, err := gateway.LoadOrCreateCA(filepath.Join(t.TempDir(), "other.key"))
+	testenv.Check(t, err)
+	trust(other.Certificate[0])
+	transport, err := c.transport()
+	testenv.Check(t, err)
+	client := http.Client{Transport: transport}
+	if _, err := client.Get(server.URL); err == nil {
+		t.Fatal("an unknown certificate is trusted")
+	}
+	trust(server.Certificate().Raw)
+	response, err := client.Get(server.URL)
+	testenv.Check(t, err)
+	defer response.Body.Close()
+	if response.ProtoMajor != 2 {
+		t.Errorf("got %s, want HTTP/2", response.Proto)
 	}
 }
