@@ -28,6 +28,39 @@ inspect:
   hosts: []
   secretName: proxyfleet-ca
 
+# Gateways as a separate Deployment, behind the Service RELEASE-gateway. They share image, tls, inspect and the clients' tokens with
+# the replicas, and have no Kubernetes credentials.
+gateway:
+  enabled: false
+  # Ignored with autoscaling.
+  replicas: 2
+  autoscaling:
+    enabled: false
+    minReplicas: 2
+    maxReplicas: 10
+    targetCPUUtilizationPercentage: 70
+  # The Secret whose key "token" the gateways send to the API. The role lease is enough. Defaults to the admin token above.
+  token:
+    secretName: ""
+  resources:
+    requests:
+      cpu: 500m
+      memory: 128Mi
+    limits:
+      memory: 512Mi
+  # Additional flags of proxyfleet gateway, such as --access-log=-.
+  extraArgs: []
+  # Additional egress rules for the gateways' NetworkPolicy.
+  egress: []
+  # Not inherited from the replicas, so that provider credentials stay out of the gateways.
+  env: []
+  volumes: []
+  volumeMounts: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
 # The namespaces that providers of type pod keep their pods in. Each gets a Role for that.
 pods:
   namespaces: []
@@ -46,7 +79,7 @@ serviceAccount:
 
 networkPolicy:
   enabled: true
-  # Who may reach the API and the metrics.
+  # The clients that may reach the API, the gateways and the metrics. The release's own pods always reach the API.
   from:
   - namespaceSelector: {}
   # Further rules of egress, such as for the metadata server of a cloud.

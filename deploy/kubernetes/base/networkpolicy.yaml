@@ -1,6 +1,5 @@
-# Who may speak to a replica: pods of this cluster, for leases and for metrics; kubelets always may. Where a replica may go:
-# names, and by TCP wherever an API server, a proxy or a provider's cloud may be, which is everywhere but for link-local
-# addresses. A user who creates a Proxy chooses where it connects, and must not point it at the metadata of its machine.
+# Proxies and cloud APIs can be anywhere, so egress is open, apart from link-local addresses: a user who creates a Proxy chooses where
+# the replicas connect, and must not point them at the node's metadata service.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -13,6 +12,7 @@ spec:
       app.kubernetes.io/name: proxyfleet
   policyTypes: [Ingress, Egress]
   ingress:
+  # Clients. Narrow this rule to your crawlers and Prometheus.
   - from:
     - namespaceSelector: {}
     ports:
@@ -22,6 +22,14 @@ spec:
       port: metrics
     - protocol: TCP
       port: gateway
+  # Replicas forward requests to the leader.
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: proxyfleet
+    ports:
+    - protocol: TCP
+      port: api
   egress:
   - ports:
     - protocol: UDP
@@ -35,7 +43,16 @@ spec:
     - ipBlock:
         cidr: ::/0
         except: [fe80::/10]
+    - namespaceSelector: {} # on Cilium and GKE Dataplane V2, an ipBlock matches no pod
     ports:
     - protocol: TCP
-      port: 1
-      endPort: 65535
+  # The Kubernetes API. It may run on a node, which Cilium matches only by a rule without peers.
+  - ports:
+    - protocol: TCP
+      port: 443
+    - protocol: TCP
+      port: 6443
+    - protocol: TCP
+      port: 8443
+    - protocol: TCP
+      port: 16443

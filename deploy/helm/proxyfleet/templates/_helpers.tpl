@@ -46,3 +46,36 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if or (ne $name $release.Name) (ne $namespace $release.Namespace) }}true{{ end }}
 {{- end }}
 {{- end }}
+
+{{/* The labels of the separate gateways. The name differs, so that no selector of the replicas matches them. */}}
+{{- define "proxyfleet.gatewayLabels" -}}
+app.kubernetes.io/name: proxyfleet-gateway
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The name, namespace and labels of each object of the separate gateways. */}}
+{{- define "proxyfleet.gatewayMetadata" -}}
+name: {{ .Release.Name }}-gateway
+namespace: {{ .Release.Namespace }}
+labels:
+  {{- include "proxyfleet.gatewayLabels" . | nindent 2 }}
+{{- end }}
+
+{{/* Egress to DNS, and by TCP to all but link-local addresses. On Cilium and GKE Dataplane V2, an ipBlock matches no pod. */}}
+{{- define "proxyfleet.egress" -}}
+- ports:
+  - protocol: UDP
+    port: 53
+  - protocol: TCP
+    port: 53
+- to:
+  - ipBlock:
+      cidr: 0.0.0.0/0
+      except: [169.254.0.0/16]
+  - ipBlock:
+      cidr: ::/0
+      except: [fe80::/10]
+  - namespaceSelector: {}
+  ports:
+  - protocol: TCP
+{{- end }}

@@ -21,23 +21,31 @@ spec:
       port: metrics
     - protocol: TCP
       port: gateway
-  egress:
-  - ports:
-    - protocol: UDP
-      port: 53
-    - protocol: TCP
-      port: 53
-  - to:
-    - ipBlock:
-        cidr: 0.0.0.0/0
-        except: [169.254.0.0/16]
-    - ipBlock:
-        cidr: ::/0
-        except: [fe80::/10]
+  # The fleet's own pods reach the leader, whatever networkPolicy.from says.
+  - from:
+    - podSelector:
+        matchLabels:
+          {{- include "proxyfleet.labels" . | nindent 10 }}
+    {{- if (.Values.gateway).enabled }}
+    - podSelector:
+        matchLabels:
+          {{- include "proxyfleet.gatewayLabels" . | nindent 10 }}
+    {{- end }}
     ports:
     - protocol: TCP
-      port: 1
-      endPort: 65535
+      port: api
+  egress:
+  {{- include "proxyfleet.egress" . | nindent 2 }}
+  # The Kubernetes API. It may run on a node, which Cilium matches only by a rule without peers.
+  - ports:
+    - protocol: TCP
+      port: 443
+    - protocol: TCP
+      port: 6443
+    - protocol: TCP
+      port: 8443
+    - protocol: TCP
+      port: 16443
   {{- with .Values.networkPolicy.egress }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
