@@ -224,9 +224,10 @@ func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	return s.confirm(cluster)
 }
 
-// isNoisy reports whether the site refuses so often by chance that a scout would not get far.
-func (s *site) isNoisy() bool {
-	return s.numbers(func(r *refusal) bool { return !r.reported && r.isChance() }).Before(s.attempts).Recent.Refusals > confirmedSeries
+// isNoisy reports whether the site gives an answer so often by chance that a scout would not get far.
+func (s *site) isNoisy(answer Evidence) bool {
+	chance := func(r *refusal) bool { return r.Evidence == answer && !r.reported && r.isChance() }
+	return s.numbers(chance).Before(s.attempts).Recent.Refusals > confirmedSeries
 }
 
 // countsDown reports whether a refusal names the time until a confirmed limit allows the next page. Such a time varies, unlike that

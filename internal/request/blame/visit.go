@@ -311,7 +311,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 // believes reports whether a refusal needs no comparison, because it belongs to a limit that is confirmed already.
 func (s *site) believes(r *refusal, scout, excused bool) bool {
 	switch {
-	case scout && !s.isNoisy(), s.countsDown(r):
+	case scout && !s.isNoisy(r.Evidence), s.countsDown(r), !excused && s.nearsBan(r):
 		return true
 	case r.number[ofSite] <= s.confirmed && !r.isForeign(): // it was under way when its cluster was confirmed
 		return true

@@ -1,0 +1,21 @@
+package blame
+
+import "time"
+
+// By default, fail2ban bans an address for so many refusals within so long.
+const banStrikes, banMemory = 5, 10 * time.Minute
+
+// nearsBan reports whether a refusal at a learned pace brings its address close to a ban. The site counts it even if it is chance, so
+// the pace must count it too.
+func (s *site) nearsBan(r *refusal) bool {
+	if s.confirmed == 0 || s.interval == 0 || s.badURLs || r.repeated || r.Stranger {
+		return false
+	}
+	strikes := 0
+	for _, earlier := range r.address.refusals {
+		if earlier.Evidence == r.Evidence && r.at.Sub(earlier.at) < banMemory {
+			strikes++
+		}
+	}
+	return strikes > 1 && strikes < banStrikes
+}
