@@ -35,6 +35,10 @@ type Endpoint struct {
 	//
 	// A proxy with a placeholder for the country has the attribute country=*, which matches any code of two letters.
 	Rotating bool
+	// ConstantExit reports whether all connections are known to have the same exit, so that reusing one hides no rotation.
+	ConstantExit bool
+	// MaxConnections is how many connections a client may keep open to the proxy, idle ones included, or 0 for any number.
+	MaxConnections int
 	// Attributes describe the proxy. All leases of a proxy share this map: do not change it.
 	Attributes map[string]string
 	// TLS says how to verify the certificate of a proxy whose scheme is https.

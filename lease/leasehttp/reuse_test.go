@@ -45,21 +45,27 @@ func (n *connections) over(base *http.Transport) *http.Transport {
 func TestWhichRequestsShareAConnection(t *testing.T) {
 	type change = func(*lease.Candidate, *http.Request)
 	named := func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Host = "proxy.test" }
+	sticky := func(c *lease.Candidate, r *http.Request) { named(c, r); r.Header.Set("Cookie", "me") }
 	for name, test := range map[string]struct {
 		reuse        leasehttp.Reuse
 		both, second change
 		want         int32
 	}{
-		"by default":          {want: 1},
-		"off":                 {reuse: leasehttp.ReuseOff, want: 2},
-		"host name":           {both: named, want: 2},
-		"host name, all":      {reuse: leasehttp.ReuseAll, both: named, want: 1},
-		"rotating":            {reuse: leasehttp.ReuseAll, both: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Rotating = true }, want: 2},
-		"another login":       {second: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Password = secret.New("new") }, want: 2},
-		"another incarnation": {second: func(c *lease.Candidate, _ *http.Request) { c.Incarnation = "new" }, want: 2},
-		"another session":     {second: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Cookie", "new") }, want: 2},
-		"POST":                {second: func(_ *lease.Candidate, r *http.Request) { r.Method = http.MethodPost }, want: 2},
-		"NTLM":                {both: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Authorization", "NTLM x") }, want: 2},
+		"by default":                    {want: 1},
+		"off":                           {reuse: leasehttp.ReuseOff, want: 2},
+		"host name":                     {both: named, want: 2},
+		"host name, all":                {reuse: leasehttp.ReuseAll, both: named, want: 1},
+		"rotating":                      {reuse: leasehttp.ReuseAll, both: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Rotating = true }, want: 2},
+		"another login":                 {second: func(c *lease.Candidate, _ *http.Request) { c.Endpoint.Password = secret.New("new") }, want: 2},
+		"another incarnation":           {second: func(c *lease.Candidate, _ *http.Request) { c.Incarnation = "new" }, want: 2},
+		"another session":               {second: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Cookie", "new") }, want: 2},
+		"POST":                          {second: func(_ *lease.Candidate, r *http.Request) { r.Method = http.MethodPost }, want: 1},
+		"POST, addresses":               {reuse: leasehttp.ReuseAddresses, second: func(_ *lease.Candidate, r *http.Request) { r.Method = http.MethodPost }, want: 2},
+		"host name, session":            {both: sticky, want: 1},
+		"host name, session, addresses": {reuse: leasehttp.ReuseAddresses, both: sticky, want: 2},
+		"host name, constant exit":      {both: func(c *lease.Candidate, r *http.Request) { named(c, r); c.Endpoint.ConstantExit = true }, want: 1},
+		"rotating, session":             {both: func(c *lease.Candidate, r *http.Request) { sticky(c, r); c.Endpoint.Rotating = true }, want: 1},
+		"NTLM":                          {both: func(_ *lease.Candidate, r *http.Request) { r.Header.Set("Authorization", "NTLM x") }, want: 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var n connections

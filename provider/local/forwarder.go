@@ -31,7 +31,7 @@ func newForwarder(g *gate, dial func(ctx context.Context, network, address strin
 			if err != nil {
 				return nil, err
 			}
-			return forward.Upstream(conn), nil
+			return forward.Upstream(conn, nil), nil
 		},
 		DisableCompression:     true,
 		MaxIdleConnsPerHost:    2,

@@ -13,12 +13,16 @@ const answerGrace = 5 * time.Second
 
 // Upstream wraps a connection for an [net/http.Transport], so that a response arrives even if the server sends it during an
 // upload and closes. The transport would drop it at the first failed write.
-func Upstream(conn net.Conn) net.Conn { return &upstream{Conn: conn, closed: make(chan struct{})} }
+// The first Close calls onClose, unless that is nil.
+func Upstream(conn net.Conn, onClose func()) net.Conn {
+	return &upstream{Conn: conn, closed: make(chan struct{}), onClose: onClose}
+}
 
 type upstream struct {
 	net.Conn
-	once   sync.Once
-	closed chan struct{}
+	onClose func()
+	once    sync.Once
+	closed  chan struct{}
 }
 
 // Write delays the report of a reset until the transport has read what came before it, and closes the connection.
@@ -34,7 +38,12 @@ func (c *upstream) Write(p []byte) (int, error) {
 }
 
 func (c *upstream) Close() error {
-	c.once.Do(func() { close(c.closed) })
+	c.once.Do(func() {
+		close(c.closed)
+		if c.onClose != nil {
+			c.onClose()
+		}
+	})
 	return c.Conn.Close()
 }
 

@@ -15,19 +15,18 @@ import (
 // direct reports whether a [forward.Line] may send the request, if the site chooses HTTP/1.1. The callers of leasehttp expect
 // all settings of their transport to apply.
 func (x *exchange) direct() bool {
-	return x.route.rt.cfg.Gateway && x.request.URL.Scheme == "https" && mayShare(x.request)
+	return x.route.rt.cfg.Gateway && x.request.URL.Scheme == "https" && survivesStale(x.request) && !needsOwnConnection(x.request)
 }
 
 // sendDirect sends a request over the line of the link, or over a new one. It gives the transport a connection that cannot be a line.
-func (l *link) sendDirect(req *http.Request) (*http.Response, error) {
-	if l.transport.DialTLSContext != nil { // it has taken over
-		return l.transport.RoundTrip(req)
+func (l *link) sendDirect(t *http.Transport, req *http.Request) (*http.Response, error) {
+	if t.DialTLSContext != nil { // it has taken over
+		return t.RoundTrip(req)
 	}
 	if l.line != nil && l.line.Reusable() {
 		return l.line.RoundTrip(req)
 	}
 	l.HangUp()
-	t := l.transport
 	conn, err := l.secure(req.Context(), t, net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "443")))
 	if err != nil {
 		return nil, err
@@ -51,7 +50,7 @@ func (l *link) sendDirect(req *http.Request) (*http.Response, error) {
 
 // secure connects to a site, and verifies it.
 func (l *link) secure(ctx context.Context, t *http.Transport, address string) (*tls.Conn, error) {
-	tunnel, err := l.connect(ctx, address)
+	tunnel, err := l.connect(address)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,7 +30,9 @@ type exchange struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	clock  *time.Timer // cancels ctx after Config.Timeout of silence
+	detach func() bool // from the end of the router
 	link   *link
+	slot   *slot
 	stage  atomic.Int32
 	sent   atomic.Bool
 	reused atomic.Bool  // the last connection has served a request before
@@ -77,26 +80,33 @@ func (s silenceError) Error() string { return fmt.Sprintf("nothing came for %v",
 func (s silenceError) Timeout() bool { return true }
 
 func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *exchange {
-	x := &exchange{route: r, attempt: a, began: time.Now(), arrived: make(chan struct{})}
+	slot := r.rt.pool.occupy(ctx, a, r.slotWait())
+	x := &exchange{route: r, attempt: a, slot: slot, began: time.Now(), arrived: make(chan struct{})}
 	x.request = req.WithContext(context.WithValue(ctx, exchangeKey{}, x))
 	x.ctx, x.cancel = context.WithCancelCause(httptrace.WithClientTrace(x.request.Context(), &httptrace.ClientTrace{
 		GotConn: func(c httptrace.GotConnInfo) {
-			x.connected.Store(int64(time.Since(x.began)))
 			x.reused.Store(c.Reused)
-			if !x.sent.Load() {
-				x.awaitInterval()
-			}
-			x.stage.Store(waiting)
-			x.sent.Store(true)
+			x.beginSending()
 		},
 	}))
 	x.clock = time.AfterFunc(r.rt.cfg.Timeout, func() { x.cancel(silenceError{r.rt.cfg.Timeout}) })
-	x.link = r.rt.linkFor(x)
+	x.detach = r.rt.onClose(x.cancel)
+	x.takeLink()
 	a.flow.Usage, a.flow.Conn = &x.link.usage, x.link
 	a.flow.Usage.Limit(r.rt.allowance(a))
 	r.rt.meter.Open(&a.flow)
 	r.firstByte, r.status = 0, 0
 	return x
+}
+
+// beginSending is called when the exchange has its connection, before the request is written.
+func (x *exchange) beginSending() {
+	x.connected.Store(int64(time.Since(x.began)))
+	if !x.sent.Load() {
+		x.awaitInterval()
+	}
+	x.stage.Store(waiting)
+	x.sent.Store(true)
 }
 
 // relayed reports whether the proxy reads the request, and answers for a target that it cannot reach.
@@ -131,10 +141,10 @@ func (x *exchange) start(body io.ReadCloser, background bool) {
 // send gets the header of the response.
 func (x *exchange) send(req *http.Request) {
 	defer close(x.arrived)
-	resp, err := x.roundTrip(req)      //nolint:bodyclose // the exchange ends it
-	if err != nil && x.wasStale(err) { // net/http repeats only in HTTP/1.1
-		x.link.transport.CloseIdleConnections()
-		resp, err = x.roundTrip(req) //nolint:bodyclose // likewise
+	resp, err := x.roundTrip(req) //nolint:bodyclose // the exchange ends it
+	if again := x.resend(req, err); again != nil {
+		x.link.reset()
+		resp, err = x.roundTrip(again) //nolint:bodyclose // likewise
 	}
 	x.clock.Stop()
 	x.arrival = arrival{resp, err, x.waited()}
@@ -163,6 +173,9 @@ func (x *exchange) classify() {
 		return
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
+	if x.verdict.Retry && x.resp.Body == nil {
+		x.slot.markDrained(x)
+	}
 	x.takeSample()
 	a.status, a.unclear, a.took = x.resp.StatusCode, x.resp.StatusCode/100 != 4, x.arrival.took
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
@@ -216,14 +229,6 @@ func (x *exchange) proxyError(resp *http.Response) *Error {
 	return x.route.failed(e, refusal)
 }
 
-// wasStale reports whether a reused connection has ended before the response to a request that is safe to repeat. HTTP/2
-// reports a new connection as reused when it repeats a refused stream.
-func (x *exchange) wasStale(err error) bool {
-	_, reset := errors.AsType[*net.OpError](err)
-	closed := reset && !TimedOut(err) || errors.Is(err, io.ErrUnexpectedEOF)
-	return closed && x.reused.Load() && mayShare(x.request) && x.stage.Load() == waiting && x.ctx.Err() == nil
-}
-
 // headSize returns how many bytes of the body are read before the response is judged.
 func (x *exchange) headSize() int {
 	size := x.route.rt.cfg.Buffer
@@ -236,9 +241,16 @@ func (x *exchange) headSize() int {
 	return size
 }
 
+// isEndless reports whether the caller needs each part of a body as it arrives.
+func isEndless(resp *http.Response) bool {
+	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
+	events := resp.StatusCode == http.StatusOK && resp.Body != http.NoBody && strings.EqualFold(strings.TrimSpace(kind), "text/event-stream")
+	return events || resp.StatusCode == http.StatusSwitchingProtocols
+}
+
 func (x *exchange) readAhead() *Error {
 	resp, size := x.resp, x.headSize()
-	if resp.StatusCode == http.StatusSwitchingProtocols {
+	if isEndless(resp) {
 		return nil
 	}
 	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
@@ -301,35 +313,19 @@ func (x *exchange) end(how ending) {
 	x.finish.Do(func() {
 		a := x.attempt
 		x.clock.Stop()
-		x.cancel(net.ErrClosed)
+		x.detach()
 		x.observe(how)
 		x.route.rt.meter.Close(&a.flow) // before another exchange can have the link
 		if x.last {
 			x.route.count(x.resultAfter(how))
 		}
-		if x.leavesConnection(how) {
-			x.route.rt.pool.put(x.link)
-		} else {
-			x.link.close()
-		}
+		x.returnLink(how)
+		x.cancel(net.ErrClosed)
 		if how != broken && x.route.provesPace(a) {
 			x.route.report(a, lease.OK)
 		}
 		a.release()
 	})
-}
-
-// leavesConnection reports whether the connection may serve further requests. After a fault it may not, because a proxy may choose
-// another exit for a new one.
-func (x *exchange) leavesConnection(how ending) bool {
-	a := x.attempt
-	if a.pending || x.failure != nil || x.resp == nil || x.resp.Close || x.resp.StatusCode == http.StatusSwitchingProtocols {
-		return false
-	}
-	if a.Evidence.Succeeded() {
-		return how == complete
-	}
-	return (how == complete || x.resp.Body == nil) && a.Evidence != blame.Unanswered && (a.fault == "" || a.fault == lease.RateLimited) && x.route.rt.cfg.Reuse != "all"
 }
 
 // failed describes an error of net/http.
@@ -341,6 +337,8 @@ func (x *exchange) failed(err error) *Error {
 	switch dialErr, dialling := errors.AsType[*dial.Error](err); {
 	case ended(x.request.Context()):
 		return x.route.failed(abandoned(), x.withoutQuote(err))
+	case x.route.rt.isClosed():
+		return x.route.failed(abandoned(), lease.ErrStopped)
 	case closed != nil:
 		return closed
 	case x.body != nil && x.body.broken.Load():

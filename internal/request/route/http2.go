@@ -23,7 +23,7 @@ var errRedialing = errors.New("the site turns the request away on each connectio
 
 // roundTrip sends a request over the link. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel.
 func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := x.link.roundTrip(req, x.direct())
+	resp, err := x.link.roundTrip(x, req)
 	if err == nil || !x.route.rt.cfg.Gateway {
 		return resp, err
 	}
@@ -35,14 +35,12 @@ func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
 	if !demanded && !idempotent(req) {
 		return nil, err
 	}
-	body, ok := bodyAgain(x.request)
-	if !ok {
+	again := x.withBodyAgain(req)
+	if again == nil {
 		return nil, err
 	}
-	again := *req
-	again.Body = body
-	x.link.replace(x.newTransport())
-	return x.link.roundTrip(&again, x.direct())
+	x.link.reset()
+	return x.link.roundTrip(x, again)
 }
 
 // unfit describes a failure that is the same through every proxy, and that a client may not have in a tunnel. It returns nil for

@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,48 +18,82 @@ import (
 )
 
 // link is a connection through one proxy to one site, for one exchange at a time. Its transport dials again if the connection
-// was closed while it was idle.
+// turns out to be closed.
 type link struct {
-	key       linkKey // zero if the link is not reused
-	transport *http.Transport
-	line      *forward.Line // or nil; see sendDirect
-	usage     dial.Usage
-	dials     atomic.Int32 // for the current request
+	key        linkKey
+	reusable   bool
+	peer       peer
+	keepAlives *keepAlives
+	line       *forward.Line // or nil; see sendDirect
+	usage      dial.Usage
+	dials      atomic.Int32 // for the current request
 
-	mu     sync.Mutex
-	conn   net.Conn
-	closed bool
+	asked, answered time.Time // when the last request was sent, and when its response began
+
+	mu        sync.Mutex       // an exchange that is overtaken closes the link from another goroutine
+	transport *http.Transport  // nil before the first request
+	custom    *customTransport // in its place
+	user      *exchange        // nil while it is idle
+	idleSince time.Time
+	conn      net.Conn // nil if it is known to be closed
+	closed    bool
 
 	idle   *list.Element // guarded by the pool
 	expiry *time.Timer   // likewise
 }
 
-// linkKey has everything in which two requests must agree to share a connection.
-type linkKey struct {
-	proxy, incarnation string
-	url                string // of the proxy, with its login
-	tls                lease.TLS
-	scheme, host       string // of the site
-	address            string // see Request.Address
-	client, session    string // a site must not see two of either on one connection
+// begin gives the link to an exchange.
+func (l *link) begin(x *exchange) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.user = x
 }
 
-// linkFor returns an idle link for an exchange, or a new one.
-func (rt *Router) linkFor(x *exchange) *link {
-	granted, req, asked := &x.attempt.lease.Lease, x.request, &x.route.request
-	var key linkKey
-	if rt.cfg.Reuse.allows(granted.Proxy) && mayShare(req) {
-		key = linkKey{
-			x.attempt.Proxy, granted.Incarnation, granted.Proxy.RevealURL().String(), granted.Proxy.TLS,
-			req.URL.Scheme, req.URL.Host, asked.Address, asked.Client, asked.Session,
-		}
-		if l := rt.pool.take(key); l != nil {
-			return l
-		}
+// rest makes the link idle after a complete response.
+func (l *link) rest(asked time.Time, took time.Duration) {
+	l.asked = asked
+	l.answered = asked.Add(took)
+	l.mu.Lock()
+	l.user = nil
+	l.idleSince = time.Now()
+	lost := l.conn == nil && !l.closed
+	l.mu.Unlock()
+	if lost {
+		l.keepAlives.noteClose(l.peer, 0)
 	}
-	l := &link{key: key}
-	l.replace(x.newTransport())
-	return l
+}
+
+func (l *link) isOpen() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.conn != nil
+}
+
+// idleFor returns for how long the link has been idle and open, or 0. It may be nil.
+func (l *link) idleFor() time.Duration {
+	if l == nil {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conn == nil || l.user != nil {
+		return 0
+	}
+	return time.Since(l.idleSince)
+}
+
+// lose notes that the transport has closed a connection, as it does when the peer has.
+func (l *link) lose(conn net.Conn) {
+	l.mu.Lock()
+	wasIdle := l.conn == conn && l.user == nil
+	idle := time.Since(l.idleSince)
+	if l.conn == conn {
+		l.conn = nil
+	}
+	l.mu.Unlock()
+	if wasIdle {
+		l.keepAlives.noteClose(l.peer, idle)
+	}
 }
 
 // newTransport returns a transport that shares nothing with any other.
@@ -84,48 +117,89 @@ func (x *exchange) newTransport() *http.Transport {
 	return t
 }
 
-// replace gives the link another transport, and closes the connection of the previous one.
-func (l *link) replace(t *http.Transport) {
-	l.HangUp()
-	l.mu.Lock() // an exchange that is overtaken closes the link from another goroutine
-	defer l.mu.Unlock()
-	l.transport, t.DialContext = t, l.dial
-}
-
 // HangUp closes the connection without blocking. The next request dials again.
 func (l *link) HangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.setConn(nil)
+}
+
+// interrupt closes the connection for good, unless the exchange has returned the link.
+func (l *link) interrupt(x *exchange) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.user == x {
+		l.closed = true
+		l.setConn(nil)
+	}
+}
+
+// setConn closes the previous connection. It is called with l.mu held.
+func (l *link) setConn(conn net.Conn) {
 	if l.conn != nil {
 		dial.Abort(l.conn)
 	}
+	l.conn = conn
 }
 
-func (l *link) roundTrip(req *http.Request, direct bool) (*http.Response, error) {
-	if l.dials.Store(0); direct {
-		return l.sendDirect(req)
+// reset closes connection and transport. The next request gets new ones.
+func (l *link) reset() {
+	l.mu.Lock()
+	l.setConn(nil)
+	transport, custom := l.transport, l.custom
+	l.transport, l.custom = nil, nil
+	l.mu.Unlock()
+	if transport != nil {
+		transport.CloseIdleConnections()
 	}
-	return l.transport.RoundTrip(req)
+	if custom != nil {
+		custom.close()
+	}
 }
 
-// mayShare reports whether a request may share a connection. It must be safe to repeat if that is stale, and must neither log the
-// whole connection in nor take it over.
-func mayShare(r *http.Request) bool {
-	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return replayable(r) && !hasBody(r) && r.Header["Upgrade"] == nil && !strings.EqualFold(scheme, "NTLM") && !strings.EqualFold(scheme, "Negotiate")
+func (l *link) close() {
+	l.mu.Lock()
+	l.closed = true
+	l.user = nil
+	l.mu.Unlock()
+	l.reset()
 }
 
-func (l *link) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	conn, err := l.connect(ctx, address)
+func (l *link) roundTrip(x *exchange, req *http.Request) (*http.Response, error) {
+	l.dials.Store(0)
+	if x.isCustom() {
+		return l.sendCustom(x, req)
+	}
+	l.mu.Lock()
+	if l.transport == nil {
+		l.line = nil
+		l.transport = x.newTransport()
+		l.transport.DialContext = l.dial
+	}
+	t := l.transport
+	l.mu.Unlock()
+	if x.direct() {
+		return l.sendDirect(t, req)
+	}
+	return t.RoundTrip(req)
+}
+
+func (l *link) dial(_ context.Context, _, address string) (net.Conn, error) {
+	conn, err := l.connect(address)
 	if err != nil {
 		return nil, err
 	}
-	return forward.Upstream(conn), nil
+	return forward.Upstream(conn, func() { l.lose(conn) }), nil
 }
 
-// connect makes the connection of the link, for the exchange in ctx.
-func (l *link) connect(ctx context.Context, address string) (net.Conn, error) {
-	x, _ := ctx.Value(exchangeKey{}).(*exchange)
+// connect makes the connection of the link, for its exchange.
+func (l *link) connect(address string) (net.Conn, error) {
+	l.mu.Lock()
+	x := l.user
+	l.mu.Unlock()
+	if x == nil {
+		return nil, net.ErrClosed
+	}
 	if l.dials.Add(1) > maxDials {
 		return nil, errRedialing
 	}
@@ -137,22 +211,12 @@ func (l *link) connect(ctx context.Context, address string) (net.Conn, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.closed || l.user != x {
 		dial.Abort(conn)
 		return nil, net.ErrClosed
 	}
-	l.conn = conn
+	l.setConn(conn)
 	return conn, nil
-}
-
-func (l *link) close() {
-	l.mu.Lock()
-	if l.closed = true; l.conn != nil {
-		dial.Abort(l.conn)
-	}
-	t := l.transport
-	l.mu.Unlock()
-	t.CloseIdleConnections()
 }
 
 // dial connects to the proxy of a relayed request, and otherwise through it to the address. It does not use the context of

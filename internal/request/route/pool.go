@@ -2,8 +2,6 @@ package route
 
 import (
 	"container/list"
-	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -16,22 +14,9 @@ const (
 	maxIdle         = 512
 	maxIdlePerProxy = 64
 	maxIdleTime     = 90 * time.Second
+	// soleIdleTime applies to a proxy that allows one connection, which probes need too.
+	soleIdleTime = 5 * time.Second
 )
-
-// Reuse says through which proxies a connection may serve several requests. Package leasehttp documents its values.
-type Reuse string
-
-// Validate returns an error that completes the name of the setting, or nil.
-func (r Reuse) Validate() error {
-	if !slices.Contains([]Reuse{"", "addresses", "all", "off"}, r) {
-		return fmt.Errorf("must be addresses, all or off, not %.64q", r)
-	}
-	return nil
-}
-
-func (r Reuse) allows(e lease.Endpoint) bool {
-	return !e.Rotating && r != "off" && (r == "all" || net.ParseIP(e.Host) != nil)
-}
 
 // pool keeps idle links for reuse. A link serves only a request that has leased its proxy.
 type pool struct {
@@ -40,39 +25,60 @@ type pool struct {
 	mu      sync.Mutex
 	all     list.List          // of *link, oldest first
 	byProxy map[string][]*link // likewise
+	slots   map[string]*slots  // by proxy
+	closed  bool
 }
 
-// take returns the newest link with a key, or nil.
+func newPool(limit int) *pool {
+	return &pool{limit: limit, byProxy: map[string][]*link{}, slots: map[string]*slots{}}
+}
+
+// take returns the most recently used link with a key whose connection is not known to be closed, or nil.
 func (p *pool) take(key linkKey) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, l := range slices.Backward(p.byProxy[key.proxy]) {
-		if l.key == key {
-			return p.remove(l)
+	for _, l := range slices.Backward(p.byProxy[key.proxy]) { // a removal moves only those that were visited
+		if l.key != key {
+			continue
 		}
+		p.remove(l)
+		if l.isOpen() {
+			return l
+		}
+		l.close()
 	}
 	return nil
 }
 
-// put keeps a link, or closes it if it is not for reuse.
-func (p *pool) put(l *link) {
-	if l.key == (linkKey{}) {
+// put keeps a link through a proxy.
+func (p *pool) put(l *link, e *lease.Endpoint) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || !l.isOpen() {
 		l.close()
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if same := p.byProxy[l.key.proxy]; len(same) >= maxIdlePerProxy {
-		p.remove(same[0]).close()
-	} else if p.all.Len() >= p.limit {
+	most, lifetime := idleLimits(e)
+	p.trim(l.key.proxy, most-1)
+	if p.all.Len() >= p.limit {
 		p.closeOldest()
-	}
-	if p.byProxy == nil {
-		p.byProxy = map[string][]*link{}
 	}
 	p.byProxy[l.key.proxy] = append(p.byProxy[l.key.proxy], l)
 	l.idle = p.all.PushBack(l)
-	l.expiry = time.AfterFunc(maxIdleTime, func() { p.expire(l) })
+	l.expiry = time.AfterFunc(lifetime, func() { p.expire(l) })
+}
+
+// idleLimits returns how many links through a proxy may be idle, and for how long.
+func idleLimits(e *lease.Endpoint) (int, time.Duration) {
+	switch {
+	case e.MaxConnections == 1:
+		return 1, soleIdleTime
+	case e.MaxConnections > 1:
+		return lessSpare(e.MaxConnections), maxIdleTime
+	case e.Rotating: // it has the sessions of a whole crawl
+		return maxIdle, maxIdleTime
+	}
+	return maxIdlePerProxy, maxIdleTime
 }
 
 func (p *pool) expire(l *link) {
@@ -87,8 +93,18 @@ func (p *pool) expire(l *link) {
 func (p *pool) drop(proxy string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.byProxy[proxy]) > 0 {
-		p.remove(p.byProxy[proxy][0]).close()
+	p.trim(proxy, 0)
+}
+
+// dropLogin closes the links with the proxy and login of a lease. The other sessions on a rotating proxy have other exits.
+func (p *pool) dropLogin(e lease.Endpoint) {
+	url := e.RevealURL().String()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range slices.Backward(p.byProxy[e.FullName()]) {
+		if l.key.url == url {
+			p.remove(l).close()
+		}
 	}
 }
 
@@ -97,6 +113,21 @@ func (p *pool) dropAll() {
 	defer p.mu.Unlock()
 	for p.all.Len() > 0 {
 		p.closeOldest()
+	}
+}
+
+// close closes all links, also those that are put later.
+func (p *pool) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.dropAll()
+}
+
+// trim closes the oldest links of a proxy until at most n are left.
+func (p *pool) trim(proxy string, n int) {
+	for len(p.byProxy[proxy]) > max(n, 0) {
+		p.remove(p.byProxy[proxy][0]).close()
 	}
 }
 

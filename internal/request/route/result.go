@@ -6,7 +6,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/blame"
 )
 
-// exchangeKey is the key under which the context of a response's Request, and that of its dial, carry the exchange.
+// exchangeKey is the key under which the context of a response's Request carries the exchange.
 type exchangeKey struct{}
 
 // resultOf returns the exchange that got a response, or nil.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
@@ -42,6 +43,8 @@ type Config struct {
 	Buffer int
 	// Base has the settings of connections. Its DialContext is set.
 	Base *http.Transport
+	// TLSTransport replaces Base for https URLs. It may be nil.
+	TLSTransport TLSTransport
 	// ProxyTLS is used towards https proxies, where their endpoints say nothing else. It may be nil.
 	ProxyTLS *tls.Config
 	Reuse    Reuse
@@ -63,7 +66,7 @@ type Router struct {
 	cfg      Config
 	keeper   keeper.Keeper
 	history  *blame.History
-	pool     pool
+	pool     *pool
 	sessions sessionTable
 	room     *room.Room
 	idle     *room.Watch
@@ -91,6 +94,11 @@ type Router struct {
 
 	sent      recent.Map[proxyTarget, sending]
 	http1Only recent.Map[string, bool] // by the host of a URL
+
+	keepAlives keepAlives
+	bypassed   atomic.Bool     // see errBypassed
+	life       context.Context // ends at Close
+	stop       context.CancelFunc
 }
 
 // New returns a router.
@@ -117,7 +125,8 @@ func New(c Config) *Router {
 		rt.tunnels.Workers = rt.workers
 	}
 	rt.idle = room.NewWatch(idler)
-	rt.pool.limit = min(maxIdle, cmp.Or(c.MaxIdle, maxIdle))
+	rt.pool = newPool(min(maxIdle, cmp.Or(c.MaxIdle, maxIdle)))
+	rt.life, rt.stop = context.WithCancel(context.Background())
 	rt.sessions.byKey = map[string]*Session{}
 	return rt
 }
@@ -140,6 +149,25 @@ func (rt *Router) Run(ctx context.Context) {
 // CloseIdleConnections closes the connections that are kept for reuse.
 func (rt *Router) CloseIdleConnections() { rt.pool.dropAll() }
 
+// Close ends the requests of a router without Config.Gateway with [lease.ErrStopped], and closes all connections.
+func (rt *Router) Close() {
+	rt.stop()
+	rt.pool.close()
+}
+
+func (rt *Router) isClosed() bool { return rt.life.Err() != nil }
+
+// onClose has Close call cancel, as [context.AfterFunc] does.
+func (rt *Router) onClose(cancel context.CancelCauseFunc) (stop func() bool) {
+	if rt.cfg.Gateway { // it closes its routes itself
+		return func() bool { return true }
+	}
+	if rt.isClosed() {
+		cancel(lease.ErrStopped)
+	}
+	return context.AfterFunc(rt.life, func() { cancel(lease.ErrStopped) })
+}
+
 func (rt *Router) callFailed(l lease.Lease, call string, err error) {
 	if errors.Is(err, lease.ErrProxyGone) {
 		rt.pool.drop(l.Proxy.FullName())
@@ -154,7 +182,7 @@ func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
 	err := l.Report(r)
 	r.Outcome = faultOf(r)
 	if r.Outcome != lease.OK && r.Outcome != lease.RateLimited { // new connections would only make the next requests irregular
-		rt.pool.drop(l.Proxy.FullName())
+		rt.pool.dropLogin(l.Proxy)
 	}
 	if r.Outcome != lease.OK && s != nil {
 		s.leaveAfter(l, r)

@@ -24,6 +24,7 @@ type Tunnel struct {
 	far     forward.End
 	relay   *forward.Tunnel
 	usage   dial.Usage
+	slot    *slot
 	stopped atomic.Bool
 	overdue atomic.Bool  // see watchReturn
 	silent  atomic.Int64 // its silence at the last call of notePause
@@ -76,13 +77,18 @@ func (t *Tunnel) dial(ctx context.Context, proxy lease.Endpoint, hostPort string
 	bounded, cancel := context.WithTimeout(ctx, rt.tunnelTimeout(a))
 	defer cancel()
 	_, end := rt.span(ctx, "dial", a.Proxy)
+	slot := rt.pool.occupy(ctx, a, 0)
+	slot.makeRoom()
 	var err error
 	t.far.Conn, t.far.Ahead, err = dial.Dialer{DialContext: rt.cfg.Base.DialContext, Usage: &t.usage}.Tunnel(bounded, rt.dialProxy(proxy), hostPort)
-	switch end(err != nil); {
-	case err == nil:
+	end(err != nil)
+	if err == nil {
+		t.slot = slot
 		rt.noteTunnel(a)
 		return nil
-	case ended(ctx):
+	}
+	slot.release()
+	if ended(ctx) {
 		return t.route.failed(abandoned(), err)
 	}
 	return cmp.Or(t.route.closed(&t.usage), t.route.failed(a.dialFailure(err), err))
@@ -165,6 +171,8 @@ func (t *Tunnel) close() {
 	if t.far.Conn != nil {
 		_ = t.far.Conn.Close()
 	}
+	t.slot.release()
+	t.slot = nil
 	r := t.route
 	r.rt.meter.Close(&r.last().flow)
 	r.count(resultFor(r.last().Evidence))

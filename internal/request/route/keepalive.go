@@ -1,0 +1,100 @@
+package route
+
+import (
+	"context"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/recent"
+)
+
+// A server may close an idle connection while a request is on its way, and HTTP/1.1 does not show whether that has arrived. A request
+// that must not be sent twice therefore takes only a connection that is not near its keep-alive timeout. No constant is both safe and
+// useful: timeouts begin well below a second, and a rotation returns to a proxy after several. So the router observes for how long
+// idle connections stay open.
+
+const (
+	// moment is shorter than any keep-alive timeout, and longer than a server without keep-alive takes to close a connection.
+	moment = 25 * time.Millisecond
+	// hastyClose is the idle time below which a close shows that even a moment may be too long.
+	hastyClose = time.Second
+	// maxFresh is shorter than the time after which a NAT or a proxy may drop a connection silently.
+	maxFresh = 15 * time.Second
+)
+
+// peer is the server whose keep-alive timeout applies to a connection: the proxy of a relayed request, or else the site.
+type peer struct{ proxy, host string }
+
+func (x *exchange) peer() peer {
+	if x.relayed() {
+		return peer{proxy: x.attempt.Proxy}
+	}
+	return peer{host: x.request.URL.Host}
+}
+
+// keepAlive is what is known about the timeout of a peer.
+type keepAlive struct {
+	atLeast time.Duration
+	watched *link     // is left idle to raise atLeast; may be nil
+	hasty   time.Time // of the last hasty close
+}
+
+// keepAlives holds that for each peer. Its lock precedes link.mu.
+type keepAlives struct{ byPeer recent.Map[peer, keepAlive] }
+
+// isFresh reports whether the connection of an idle link will be open when a request arrives that is sent after a delay. At a peer
+// that it does not know yet, it may wait for a moment.
+func (k *keepAlives) isFresh(ctx context.Context, l *link, delay time.Duration) bool {
+	backToBack := time.Since(l.answered)+delay <= moment
+	known := k.observe(l)
+	if backToBack && known.atLeast < moment {
+		pause.For(ctx, moment)
+		known = k.observe(l)
+	}
+	// The peer's timer has begun after the last request arrived, so the time between two requests bounds it whatever the latency.
+	age := time.Since(l.asked) + delay
+	switch {
+	case !l.isOpen():
+		return false
+	case backToBack && time.Since(known.hasty) > maxIdleTime:
+		return true
+	}
+	return age <= maxFresh && age+age/8+moment <= known.atLeast
+}
+
+// observe applies the idle times of a link and of the watched one.
+func (k *keepAlives) observe(l *link) (known keepAlive) {
+	k.byPeer.Update(l.peer, maxIdleTime, func(old keepAlive) keepAlive {
+		known = old
+		known.atLeast = max(old.atLeast, l.idleFor(), old.watched.idleFor())
+		return known
+	})
+	return known
+}
+
+// watch makes an idle link the watched one, unless that has been idle for longer. It reports whether it did.
+func (k *keepAlives) watch(l *link) (watched bool) {
+	k.byPeer.Update(l.peer, maxIdleTime, func(known keepAlive) keepAlive {
+		watched = known.watched.idleFor() <= l.idleFor()
+		if watched {
+			known.watched = l
+		}
+		return known
+	})
+	return watched
+}
+
+// noteClose records that a peer has closed a connection after an idle time.
+func (k *keepAlives) noteClose(p peer, idle time.Duration) {
+	if idle > maxFresh {
+		return
+	}
+	k.byPeer.Update(p, maxIdleTime, func(known keepAlive) keepAlive {
+		known.atLeast = idle
+		known.watched = nil
+		if idle < hastyClose {
+			known.hasty = time.Now()
+		}
+		return known
+	})
+}

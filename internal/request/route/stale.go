@@ -1,0 +1,37 @@
+package route
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/http"
+)
+
+// resend returns the request for a new connection if an error shows that a reused one was stale, and nil otherwise. net/http does that
+// by itself for some cases, such as a stream that a GOAWAY has excluded.
+func (x *exchange) resend(req *http.Request, err error) *http.Request {
+	if err == nil || !x.reused.Load() || x.stage.Load() != waiting || x.ctx.Err() != nil {
+		return nil
+	}
+	unsent := !x.sent.Load() || mentions(err, "server closed idle connection") // which net/http has seen before it wrote
+	if !unsent && (!wasClosed(err) || !survivesStale(x.request) || needsOwnConnection(x.request)) {
+		return nil
+	}
+	return x.withBodyAgain(req)
+}
+
+func wasClosed(err error) bool {
+	_, reset := errors.AsType[*net.OpError](err)
+	return (reset && !TimedOut(err)) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
+}
+
+// withBodyAgain returns a copy of a request with an unread body, or nil if there is none.
+func (x *exchange) withBodyAgain(req *http.Request) *http.Request {
+	body, ok := bodyAgain(x.request)
+	if !ok {
+		return nil
+	}
+	again := *req
+	again.Body = body
+	return &again
+}

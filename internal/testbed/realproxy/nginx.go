@@ -1,0 +1,40 @@
+package realproxy
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// Nginx starts a site with a certificate, HTTP/1.1, HTTP/2, and further directives of its server block.
+func Nginx(t testing.TB, certificate tls.Certificate, directives string) int {
+	t.Helper()
+	key, err := x509.MarshalPKCS8PrivateKey(certificate.PrivateKey)
+	testenv.Check(t, err)
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]})
+	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	file := filepath.Join(t.TempDir(), "site.pem")
+	testenv.Check(t, os.WriteFile(file, text, 0o600))
+	return start(t, "event method", `
+daemon off;
+master_process off;
+pid DIR/pid;
+error_log stderr notice;
+events {}
+http {
+	access_log off;
+	client_body_temp_path DIR; proxy_temp_path DIR; fastcgi_temp_path DIR; uwsgi_temp_path DIR; scgi_temp_path DIR;
+	server {
+		listen 127.0.0.1:PORT ssl http2;
+		ssl_certificate "`+file+`";
+		ssl_certificate_key "`+file+`";
+		`+directives+`
+	}
+}
+`, testenv.Installed(t, "/usr/sbin/nginx", "nginx"), "-e", "stderr", "-c")
+}
