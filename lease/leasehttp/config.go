@@ -2,6 +2,7 @@ package leasehttp
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,10 +20,10 @@ type Config struct {
 	Store lease.Store
 	// Target returns the target of a request. A proxy is not leased for a target that has banned them. Defaults to [Domain].
 	Target func(*http.Request) string
-	// Selector lists the attributes that a proxy must have. Defaults to none.
+	// Selector lists the attributes that a proxy must have; see also [WithSelector]. Defaults to none.
 	Selector map[string]string
 	// Session names a series of requests that should go through one proxy for as long as that is possible, such as those
-	// of one host or of one cookie jar. An empty name is no session. Defaults to no sessions.
+	// of one host or of one cookie jar. An empty name is no session. [WithSession] takes precedence. Defaults to no sessions.
 	Session func(*http.Request) string
 	// TTL is the lifetime of each lease, and so how long those of a killed process stay open. Longer requests renew it. Defaults
 	// to 20 seconds, or to the store's default if its maximum is less.
@@ -36,29 +37,41 @@ type Config struct {
 	Timeout time.Duration
 	// Buffer is how many bytes of a body are read before the caller gets the response. The classifier sees them, and a response
 	// that breaks off within them is retried. The lease of a shorter body ends before the caller reads it. Defaults to 1 MiB; a
-	// negative value buffers nothing, for endless streams.
+	// negative value buffers nothing, for endless streams. An event stream (text/event-stream) is never buffered.
 	Buffer int
 	// Classify judges each attempt. Defaults to the verdicts of empty [Signs], except that a refusal is reported only with
 	// evidence: see [Transport].
 	Classify Classifier
-	// Reuse says which connections serve further requests. Defaults to [ReuseAddresses].
+	// Reuse says which connections serve further requests. Defaults to those that hide no rotation; see [Reuse].
 	Reuse Reuse
 	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each connection uses
 	// a clone, which shares no TLS sessions; Base itself is not used, nor is its Proxy. Defaults to 10 seconds for dialling and
 	// for each TLS handshake, and HTTP/2 where the target speaks it.
 	Base *http.Transport
+	// TLSTransport returns a new transport for https requests through a leased proxy, for clients with their own TLS. Requests for
+	// http URLs, and the way to the proxy, keep the settings of Base. It is called concurrently. Defaults to a clone of Base.
+	//
+	// The transport must connect only by dial, which returns a tunnel through the proxy, counts bytes and enforces byte limits. It
+	// must have no proxy or cache of its own, and must not follow redirects. If one answers without having dialed, that request
+	// and all that need a further transport fail. An error from TLSTransport fails only its request.
+	//
+	// Each transport has one connection to one host, and gets one request at a time for as long as Reuse allows. Then its connection
+	// is closed, and its methods CloseIdleConnections and Close are called if it has them. They must not block.
+	TLSTransport func(proxy lease.Endpoint, dial func(ctx context.Context, network, address string) (net.Conn, error)) (http.RoundTripper, error)
 	// Logger receives failed attempts at level debug, and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger
 }
 
-// Reuse says through which proxies a connection may serve several requests. Vendors choose an exit for each connection, so a
-// rotating proxy never reuses one.
+// Reuse says through which proxies a connection may serve several requests. Vendors choose an exit for each connection, and a
+// host name often stands for many exits. The zero value therefore reuses the connections of sticky sessions, and those to a proxy
+// that is not rotating and has an IP address or a constant exit.
 type Reuse string
 
 const (
-	// ReuseAddresses reuses connections to proxies whose host is an IP address. A host name often stands for many exits.
+	// ReuseAddresses reuses only connections to proxies that are not rotating and whose host is an IP address, and only for requests
+	// that have no body and are safe to repeat.
 	ReuseAddresses Reuse = "addresses"
-	// ReuseAll also reuses connections to proxies with a host name.
+	// ReuseAll is like the zero value, but includes every proxy that is not rotating.
 	ReuseAll Reuse = "all"
 	// ReuseOff gives each request a connection of its own.
 	ReuseOff Reuse = "off"
@@ -101,7 +114,7 @@ func (c Config) validate() error {
 		problems = append(problems, fmt.Errorf("leasehttp: Reuse %w", err))
 	}
 	if b := c.Base; b != nil && (b.DialTLSContext != nil || b.DialTLS != nil || b.Dial != nil) { //nolint:staticcheck // deprecated, and here refused
-		problems = append(problems, errors.New("leasehttp: Base must dial by DialContext, and leave TLS to net/http"))
+		problems = append(problems, errors.New("leasehttp: Base must dial by DialContext, and leave TLS to net/http; for other TLS, set TLSTransport"))
 	}
 	return errors.Join(problems...)
 }
@@ -110,7 +123,8 @@ func (c Config) validate() error {
 func (c Config) routing() route.Config {
 	r := route.Config{
 		Store: c.Store, TTL: c.TTL, Retries: c.Retries, DialTimeout: c.Timeout, Timeout: c.Timeout, Buffer: c.Buffer,
-		Base: c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
+		TLSTransport: c.TLSTransport,
+		Base:         c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
 	}
 	if c.Classify != nil {
 		r.Classify = func(resp *http.Response, body []byte, err error) route.Verdict {

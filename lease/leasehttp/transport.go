@@ -64,16 +64,20 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
-	request := route.Request{Selector: t.cfg.Selector, Target: t.cfg.Target(r), Wait: t.cfg.Wait, Patient: t.patient}
-	if t.cfg.Session != nil {
-		request.Session = t.cfg.Session(r)
-	}
+	request := route.Request{Selector: t.cfg.selectorOf(r), Session: t.cfg.sessionOf(r), Target: t.cfg.Target(r), Wait: t.cfg.Wait, Patient: t.patient}
 	way, _ := t.router.Begin(request) // fails only for a gateway
 	return way.RoundTrip(r)
 }
 
 // CloseIdleConnections closes the connections that are kept for reuse.
 func (t *Transport) CloseIdleConnections() { t.router.CloseIdleConnections() }
+
+// Close closes all connections. Requests under way, reads of bodies that are still arriving, and later requests fail with
+// [github.com/proxyfleet/fleet/lease.ErrStopped]. It does not close the store, and returns nil.
+func (t *Transport) Close() error {
+	t.router.Close()
+	return nil
+}
 
 // Flush delivers the latest counts of requests and bytes, if the store is a [github.com/proxyfleet/fleet/traffic.Sink]. The transport
 // does that each second by itself, so a program calls Flush only before it exits.
