@@ -252,6 +252,9 @@ func showLease(l lease.Lease) wire.Lease {
 			Attributes: p.Attributes,
 			Rotating:   p.Rotating,
 			TLS:        wire.TLS(p.TLS),
+
+			ConstantExit:   p.ConstantExit,
+			MaxConnections: p.MaxConnections,
 		},
 		Target:      l.Target,
 		ExpiresAt:   l.Expires.UTC().Truncate(time.Millisecond),

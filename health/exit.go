@@ -17,14 +17,17 @@ const (
 	exitInterval = time.Hour
 	// exitRetry is the time after a failed observation.
 	exitRetry = 5 * time.Minute
+	// exitRepeats is how many further requests must agree before an exit counts as constant.
+	exitRepeats = 2
 	// maxExitBody bounds what is read of the answer of an exit URL.
 	maxExitBody = 256
 )
 
 // exit is what the engine knows of the address that sites see of a proxy.
 type exit struct {
-	address string
-	due     time.Time // of the next observation
+	address  string
+	constant bool
+	due      time.Time // of the next observation
 }
 
 // newExit returns the exit of a target, or nil if none is observed.
@@ -37,8 +40,9 @@ func newExit(t *Target, address string) *exit {
 
 // observation is the outcome of a request for the exit URL.
 type observation struct {
-	address string // empty after a failure
-	problem string
+	address  string // empty after a failure
+	constant bool
+	problem  string
 }
 
 // observe requests the exit URL if that is due and the proxy has just relayed an answer. Otherwise it returns nil. An unexpected
@@ -52,8 +56,27 @@ func (e *Engine) observe(ctx context.Context, p *probe, probed Result) *observat
 		t.TLS = nil // its roots and name are those of another host
 	}
 	t.URL, t.URLs, t.ExpectedStatus = t.ExitURL, nil, []int{http.StatusOK}
+	seen := e.requestExit(ctx, p, t)
+	if seen.address != "" && net.ParseIP(t.Host) == nil { // a name often stands for many exits
+		seen.constant = e.keepsExit(ctx, p, t, seen.address)
+	}
+	return seen
+}
+
+// keepsExit reports whether further connections have the same exit.
+func (e *Engine) keepsExit(ctx context.Context, p *probe, t Target, address string) bool {
+	for range exitRepeats {
+		again := e.requestExit(ctx, p, t)
+		if again.address != address {
+			return false
+		}
+	}
+	return true
+}
+
+func (e *Engine) requestExit(ctx context.Context, p *probe, t Target) *observation {
 	r := e.requestThroughExits(ctx, t)
-	p.exitBytes = r.Bytes
+	p.exitBytes += r.Bytes
 	switch address, err := netip.ParseAddr(r.Exit); {
 	case !r.OK:
 		return &observation{problem: r.Message}
@@ -81,10 +104,10 @@ func (e *Engine) recordExit(known *entry, seen *observation, now time.Time) []lo
 			return nil
 		}
 		return []logLine{{slog.LevelWarn, "exit not observed: check exitURL", []any{"proxy", known.target.key, "message", seen.problem}}}
-	case seen.address != known.exit.address:
+	case seen.address != known.exit.address, seen.constant != known.exit.constant:
 		e.events.push(known.target.key, false)
 	}
-	*known.exit = exit{address: seen.address, due: now.Add(exitInterval)}
+	*known.exit = exit{address: seen.address, constant: seen.constant, due: now.Add(exitInterval)}
 	return nil
 }
 

@@ -122,3 +122,26 @@ func TestOwnIPv6AddressIsAnExit(t *testing.T) {
 		}
 	})
 }
+
+func TestExitOfANamedProxyIsConstantOnlyIfItRepeats(t *testing.T) {
+	for exits, want := range map[string]bool{"111": true, "112": false, "121": false, "1x1": false} {
+		synctest.Test(t, func(t *testing.T) {
+			asked := 0
+			e := run(t, health.Config{Prober: health.ProberFunc(func(_ context.Context, target health.Target) health.Result {
+				if target.URL != exitURL {
+					return ok(0)
+				}
+				asked++
+				return seenAs("192.0.2." + exits[asked-1:asked])
+			})})
+			one := target(key)
+			one.Host = "proxy.test"
+			one.ExitURL = exitURL
+			set(t, e, one)
+			time.Sleep(time.Minute)
+			if s, _ := e.Snapshot(key, one.Incarnation); s.ConstantExit != want || s.Exit != "192.0.2.1" {
+				t.Errorf("exits %s: got %+v", exits, s)
+			}
+		})
+	}
+}

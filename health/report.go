@@ -24,6 +24,8 @@ type Snapshot struct {
 	Suspect string
 	// Exit is the last address that [Target.ExitURL] saw, or empty. For an IPv6 address of another host it is the /64 prefix.
 	Exit string
+	// ConstantExit reports whether three connections in a row had that exit. It is checked only for a Host that is a name.
+	ConstantExit bool
 	// Stale reports whether probes have been spared for lack of requests, and none has confirmed the verdict since [Engine.Active] or
 	// [Engine.Confirm] was called.
 	Stale bool
@@ -41,6 +43,7 @@ func (e *entry) snapshot() Snapshot {
 	s := Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect, Stale: e.stale}
 	if e.exit != nil {
 		s.Exit = e.exit.address
+		s.ConstantExit = e.exit.constant
 	}
 	return s
 }

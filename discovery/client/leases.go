@@ -192,6 +192,9 @@ func read(w wire.Lease) (lease.Lease, error) {
 			Attributes: w.Proxy.Attributes,
 			Rotating:   w.Proxy.Rotating,
 			TLS:        lease.TLS(w.Proxy.TLS),
+
+			ConstantExit:   w.Proxy.ConstantExit,
+			MaxConnections: w.Proxy.MaxConnections,
 		},
 		Target:      w.Target,
 		Expires:     w.ExpiresAt,

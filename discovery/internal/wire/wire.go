@@ -190,6 +190,10 @@ type Endpoint struct {
 	Attributes map[string]string `json:"attributes"`
 	// Rotating marks a proxy that sends each request from another address, so that a retry may use it again.
 	Rotating bool `json:"rotating,omitempty"`
+	// ConstantExit reports whether all connections are known to have the same exit, so that reusing one hides no rotation.
+	ConstantExit bool `json:"constantExit,omitempty"`
+	// MaxConnections is how many connections a client may keep open to the proxy, idle ones included, if that is limited.
+	MaxConnections int `json:"maxConnections,omitempty"`
 	// TLS says how to verify an https proxy, as in its spec.
 	TLS TLS `json:"tls,omitzero"`
 }
