@@ -34,6 +34,7 @@ type Look struct {
 	fingerprint uint64
 	repute      repute
 	login       bool // it asks for a password
+	scripted    bool // it runs a script, and nothing marks it as an application, a login or a missing page
 	byTitle     bool // suspect.Text is made of the title
 	suspect     traffic.Suspect
 }
@@ -59,12 +60,13 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	p := read(decoded)
 	l := Look{suspect: traffic.Suspect{Status: resp.StatusCode, Title: quote(p.title)}}
 	l.login = p.password
-	if len(body) >= SmallPage || len(decoded) >= SmallPage || len(p.text) > maxText {
+	if len(body) >= SmallPage || len(decoded) >= SmallPage || (len(p.text) > maxText && !p.challenge) {
 		return l
 	}
 	l.suspect.Text, l.byTitle = p.titleSign(decoded), true
 	words := p.title + " " + p.text
 	l.repute = p.repute()
+	l.scripted = p.script && !p.mount && !p.password && !p.data && find(words, innocentPhrases()) == ""
 	if phrase := find(words, alarmingPhrases()); phrase != "" && l.repute == alarming {
 		words = p.title + phrase
 		if bytes.Contains(decoded, []byte(phrase)) && (l.suspect.Text == "" || !isAlarmingTitle(p.title)) {
@@ -79,9 +81,9 @@ func (p *page) repute() repute {
 	switch {
 	case p.password:
 		return innocent
-	case p.captcha, isAlarmingTitle(p.title), find(p.text, alarmingPhrases()) != "":
+	case p.captcha, p.challenge, isAlarmingTitle(p.title), find(p.text, alarmingPhrases()) != "":
 		return alarming
-	case find(p.title+" "+p.text, innocentPhrases()) != "", p.text == "", p.script && (p.mount || len(p.text) <= shellText):
+	case find(p.title+" "+p.text, append(innocentPhrases(), "loading")) != "", p.text == "", p.script && (p.mount || len(p.text) <= shellText):
 		return innocent
 	case p.script, p.title == "", len(withoutIDs(p.text)) < distinctWords:
 		return vague
@@ -125,14 +127,14 @@ func alarmingPhrases() []string {
 		"you are human", "you are a human", "you're human", "are you human", "are you a human", "are you a robot", "not a robot", "robot check",
 		"robot or human", "human verification", "access denied", "has been denied", "been blocked", "request blocked", "request rejected",
 		"unusual traffic", "unusual activity", "too many requests", "rate limit exceeded", "attention required",
-		"checking your browser", "pardon our interruption", "security check", "the captcha", "this captcha",
+		"checking your browser", "pardon our interruption", "security check", "the captcha", "this captcha", "not a bot",
 	}
 }
 
 func innocentPhrases() []string {
 	return []string{
 		"not found", "404", "t find", "t be found", "t exist", "nicht gefunden", "introuvable", "no encontrad", "no longer", "not available",
-		"no results", "out of stock", "sold out", "expired", "removed", "log in", "login", "sign in", "loading",
+		"no results", "out of stock", "sold out", "expired", "removed", "log in", "login", "sign in",
 	}
 }
 
@@ -155,6 +157,7 @@ func find(text string, phrases []string) string {
 // The elements that the common captchas and frameworks fill.
 var (
 	captchaTag = regexp.MustCompile(`g-recaptcha|h-captcha|px-captcha|cf-turnstile`)
+	dataTag    = regexp.MustCompile(`ld\+json|__[A-Z]+_DATA__`)
 	mountTag   = regexp.MustCompile(`id=["']?(root|app|__next|__nuxt)["' >]`)
 )
 
@@ -164,6 +167,8 @@ type page struct {
 	rawTitle         string // as the document spells it
 	script, password bool
 	captcha, mount   bool // it has an element for a captcha, or one for an application
+	data             bool // it has content for a script to show
+	challenge        bool // it has the proof-of-work challenge of Anubis
 }
 
 // read stops once the text is too long for a block page.
@@ -194,6 +199,8 @@ func (p *page) open(element string, tag []byte) {
 	switch element {
 	case "script":
 		p.script = true
+		p.data = p.data || dataTag.Match(tag)
+		p.challenge = p.challenge || bytes.Contains(tag, []byte("anubis_challenge"))
 	case "input":
 		p.password = p.password || bytes.Contains(tag, []byte("password"))
 	case "app-root":

@@ -17,6 +17,8 @@ const (
 	memory = 5 * time.Minute
 	// manyURLs is how many different URLs must get the same answer.
 	manyURLs = 8
+	// frequent and nearlyAll are shares of the answers.
+	frequent, nearlyAll = 0.25, 0.9
 	// byChance is the probability below which a series is not taken for chance.
 	byChance = 1e-6
 	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic. A large one shows only which titles good
@@ -31,6 +33,7 @@ const (
 //
 //   - if its words are those of a block page,
 //   - if it is a frequent message or redirect, and nothing shows that it is innocent,
+//   - if it is a script that stands in for nearly every URL, as a proof-of-work challenge does,
 //   - if addresses get it in series, or
 //   - where its words are innocent, if one address gets a long series while others get pages.
 //
@@ -140,23 +143,25 @@ func (t *target) like(fingerprint uint64) (urls []uint64) {
 
 func (t *target) suspects(l Look, session bool) bool {
 	switch {
+	case l.scripted && t.hasShare(l.fingerprint, nearlyAll):
+		return true
 	case l.repute == innocent, l.fingerprint == t.login:
 		return !session && t.singlesOut(l.fingerprint)
-	case l.repute == alarming, l.repute == neutral && t.isFrequent(l.fingerprint):
+	case l.repute == alarming, l.repute == neutral && t.hasShare(l.fingerprint, frequent):
 		return true
 	}
 	return t.comesInSeries(l.fingerprint) || t.singlesOut(l.fingerprint)
 }
 
-// isFrequent reports whether a quarter of the answers or more are this one.
-func (t *target) isFrequent(fingerprint uint64) bool {
+// hasShare reports whether at least a share of the answers are this one.
+func (t *target) hasShare(fingerprint uint64, share float64) bool {
 	same := 0
 	for _, a := range t.answers {
 		if a.fingerprint == fingerprint {
 			same++
 		}
 	}
-	return same >= 2*manyURLs && 4*same >= len(t.answers)
+	return same >= 2*manyURLs && float64(same) >= share*float64(len(t.answers))
 }
 
 // comesInSeries reports whether the next answer to an address is mostly the same again after this answer, and rarely this one

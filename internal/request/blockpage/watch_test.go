@@ -59,17 +59,18 @@ func TestAnswersThatNoAddressExplains(t *testing.T) {
 		look Look
 		want bool
 	}{
-		"message":               {pageOf("<title>Hold on</title>One more step before you go on."), true},
-		"captcha by title":      {pageOf("<title>Captcha</title><script></script>"), true},
-		"captcha by element":    {pageOf(`<title>Shop</title><div class="g-recaptcha"></div><script></script>`), true},
-		"redirect":              {redirectTo("/challenge"), true},
-		"captcha beside logins": {redirectTo("/auth/captcha"), true},
-		"missing page":          {pageOf("<title>Shop</title>Sorry, we couldn't find that page."), false},
-		"little but an ID":      {pageOf("<title>Shop</title>Item 10000001"), false},
-		"spinner":               {pageOf("<title>Shop</title>Just a moment...<script></script>"), false},
-		"shell with a menu":     {pageOf("<title>Shop</title>" + strings.Repeat("Menu ", 30) + `<div id="app"></div><script></script>`), false},
-		"home page":             {redirectTo("/en/"), false},
-		"host for logins":       {LookAtRedirect(http.StatusFound, &url.URL{Host: "login.shop.test", Path: "/start"}), false},
+		"message":                {pageOf("<title>Hold on</title>One more step before you go on."), true},
+		"captcha by title":       {pageOf("<title>Captcha</title><script></script>"), true},
+		"captcha by element":     {pageOf(`<title>Shop</title><div class="g-recaptcha"></div><script></script>`), true},
+		"redirect":               {redirectTo("/challenge"), true},
+		"captcha beside logins":  {redirectTo("/auth/captcha"), true},
+		"missing page":           {pageOf("<title>Shop</title>Sorry, we couldn't find that page."), false},
+		"little but an ID":       {pageOf("<title>Shop</title>Item 10000001"), false},
+		"Anubis in any language": {pageOf(`<title>Un instant</title><script id="anubis_challenge"></script>` + strings.Repeat("Texte. ", 300)), true},
+		"content in a script":    {pageOf(`<title>Shop</title><script type="application/ld+json">{}</script>`), false},
+		"shell with a menu":      {pageOf("<title>Shop</title>" + strings.Repeat("Menu ", 30) + `<div id="app"></div><script></script>`), false},
+		"home page":              {redirectTo("/en/"), false},
+		"host for logins":        {LookAtRedirect(http.StatusFound, &url.URL{Host: "login.shop.test", Path: "/start"}), false},
 	} {
 		for _, tenths := range []int{4, 10} {
 			var w Watch
@@ -87,6 +88,23 @@ func TestAnswersThatNoAddressExplains(t *testing.T) {
 		}
 		if !test.want && name != "little but an ID" && block(new(Watch), test.look) != (traffic.Suspect{}) {
 			t.Errorf("%s is suspected for a whole section", name)
+		}
+	}
+}
+
+func TestAScriptIsSuspectedOnlyInPlaceOfEveryPage(t *testing.T) {
+	for _, text := range []string{"Just a moment...", "Loading", ""} {
+		script := pageOf("<title>Shop</title><script>solve()</script>" + text)
+		if got := block(new(Watch), script); got != (traffic.Suspect{}) {
+			t.Errorf("%q for half of the URLs: %+v", text, got)
+		}
+		var w Watch
+		var last traffic.Suspect
+		for i := range 20 {
+			last = w.Add(request(i%7, fmt.Sprint("/", i)), script)
+		}
+		if last.Text == "" {
+			t.Errorf("%q for all URLs: %+v", text, last)
 		}
 	}
 }
