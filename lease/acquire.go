@@ -41,6 +41,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
+	m.enterPart(&r)
 	recent := m.activity.note(false, int(m.stale.proxies.Load()))
 	a := m.answerOrWait(ctx, r)
 	if a.err != nil {
@@ -85,7 +86,7 @@ func (m *Memory) answerOrEnqueue(r *Request, probe probeWait) (answer, *waiter) 
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)
 		return a, nil
-	case r.Wait > 0:
+	case r.Wait > 0 && !m.isFutile(r, refusal, now):
 		rule := m.rules.of(r.Target)
 		rule.stats.Waits++
 		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.paces.Refuses(r.Target) || m.index.Fallbacks() > 0, now)

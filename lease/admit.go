@@ -72,7 +72,7 @@ func (m *Memory) tryTurn(w *waiter, now time.Time) bool {
 	h, err := m.usable(w.lease)
 	switch {
 	case err != nil:
-	case p.coolsUntil().After(timeline.Later(w.end, now)):
+	case p.coolsUntil().After(timeline.Later(w.end, now)), p.proxy.spentFor(p.target, now) > max(w.end.Sub(now), distantReset):
 		err = p.refusal(&m.rates, now)
 	case p.freeAt().After(now):
 		return false
@@ -104,6 +104,9 @@ func (p pair) freeAt() time.Time {
 
 // refusal returns why the pair allows no turn.
 func (p pair) refusal(rates *rateLimiter, now time.Time) *NoMatch {
+	if left := p.proxy.spentFor(p.target, now); left > distantReset {
+		return &NoMatch{Considered: 1, InCooldown: 1, RetryAfter: left}
+	}
 	if cooling := p.coolsUntil(); cooling.After(now) {
 		return &NoMatch{Considered: 1, InCooldown: 1, RetryAfter: cooling.Sub(now)}
 	}

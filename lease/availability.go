@@ -1,6 +1,10 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+)
 
 // Availability says which of the healthy proxies are in cooldown. It disregards selectors, capacity and paces.
 type Availability struct {
@@ -74,7 +78,7 @@ func coolingTargets(exits [exitKinds]*exit, now time.Time) map[string]bool {
 	for _, e := range exits {
 		for c := range e.all {
 			if !c.opened && c.until.After(now) {
-				targets[c.target] = true
+				targets[limit.Whole(c.target)] = true
 			}
 		}
 	}

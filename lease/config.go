@@ -72,6 +72,7 @@ func (c Config) withDefaults() Config {
 	if c.Observer == nil {
 		c.Observer = nopObserver{}
 	}
+	c.Observer = wholeObserver{c.Observer}
 	return c
 }
 

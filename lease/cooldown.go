@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -142,6 +143,9 @@ func (m *Memory) cool(p *member, by *slot, report Report, silent bool, now time.
 		w.RetryAfter = r.retryAfter(report.RetryAfter)
 	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, last, now); w.RetryAfter == 0 {
 		return
+	}
+	if isShared(w.rest, w.Outcome, w.RetryAfter) && !by.granted.Endpoint.Rotating {
+		report.Target = limit.Whole(report.Target)
 	}
 	for _, e := range m.cooldowns.owners(p, by, report) {
 		c := m.cooldowns.ensure(e, report.Target)

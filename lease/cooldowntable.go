@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -73,7 +74,8 @@ func (t *cooldownTable) latest(p *member, by *slot, target string) (last *cooldo
 		exits[1], exits[2] = p.exits[privateExit].exit, p.exits[formerExit].exit
 	}
 	for _, e := range exits {
-		if c := e.cooldownsFor(target)[0]; c != nil && c.outcome != Unreachable && (last == nil || c.until.After(last.until)) {
+		all := e.cooldownsFor(target)
+		if c := cmp.Or(all[2], all[0]); c != nil && c.outcome != Unreachable && (last == nil || c.until.After(last.until)) {
 			last = c
 		}
 	}

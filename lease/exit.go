@@ -28,15 +28,16 @@ type exitLink struct {
 	at int // in exit.proxies
 }
 
-// cooldownsFor returns the cooldowns that apply to a target: its own and that for all targets. Either may be nil, and so may e.
-func (e *exit) cooldownsFor(target string) [2]*cooldown {
+// cooldownsFor returns the cooldowns that apply to a target: its own, that for all targets and, for a part, the ban of the whole.
+// Each may be nil, and so may e.
+func (e *exit) cooldownsFor(target string) [3]*cooldown {
 	switch {
 	case e == nil || len(e.cooldowns) == 0:
-		return [2]*cooldown{}
+		return [3]*cooldown{}
 	case target == "":
-		return [2]*cooldown{e.cooldowns[""]}
+		return [3]*cooldown{e.cooldowns[""]}
 	}
-	return [2]*cooldown{e.cooldowns[target], e.cooldowns[""]}
+	return [3]*cooldown{e.cooldowns[target], e.cooldowns[""], e.wholeBan(target)}
 }
 
 // all yields the cooldowns of an exit, which may be nil.

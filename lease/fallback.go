@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
@@ -164,6 +165,9 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 func (m *Memory) notePage(by *slot, target string, now time.Time) {
 	if h := by.open; h != nil && h.fallback != nil {
 		h.fallback.page = true
+	}
+	if limit.Whole(target) == limit.Whole(by.target) { // the page may belong to another part than the one whose gate it has passed
+		target = by.target
 	}
 	switch g := m.gates.byTarget[target]; {
 	case g == nil:

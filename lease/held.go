@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
@@ -49,7 +50,7 @@ func (h *held) lease() Lease {
 	if h.vendor != nil {
 		session = h.vendor.name
 	}
-	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target, Expires: h.expires, TTL: h.ttl,
+	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: limit.Whole(h.target), Expires: h.expires, TTL: h.ttl,
 		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining || h.fallback.isOver(),
 		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing}
 }

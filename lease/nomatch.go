@@ -39,6 +39,8 @@ type NoMatch struct {
 	Failure string
 	// Stalled says why a pool adds no matching proxy, if none was considered. RetryAfter is then the time until it can.
 	Stalled string
+	// QuotaReset is the time until the first quota is renewed, if all usable proxies have spent the one that the target states.
+	QuotaReset time.Duration
 }
 
 // noMatch returns the refusal for a census.
@@ -67,6 +69,9 @@ func (e *NoMatch) Error() string {
 	}
 	if e.Considered == 0 {
 		return "lease: no proxy matches the selector"
+	}
+	if e.QuotaReset > 0 {
+		return fmt.Sprintf("lease: the target's quota is spent at every usable address: the first reset is in %v", e.QuotaReset.Round(time.Second))
 	}
 	if e.OverRate {
 		return fmt.Sprintf("lease: the rate of the target allows the next lease in %v", e.RetryAfter.Round(time.Millisecond))

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 // CooldownFilter selects cooldowns. The zero value selects all.
@@ -82,7 +84,7 @@ func (t *cooldownTable) selected(f CooldownFilter, p *member) iter.Seq[*cooldown
 		for e := range t.exits {
 			for c := range e.all {
 				ofProxy := f.Key == "" || f.Key == c.key || p != nil && p.linkTo(e) != nil
-				if ofProxy && (f.Target == "" || f.Target == c.target) && !yield(c) {
+				if ofProxy && (f.Target == "" || f.Target == limit.Whole(c.target)) && !yield(c) {
 					return
 				}
 			}

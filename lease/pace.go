@@ -2,10 +2,10 @@ package lease
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
@@ -134,14 +134,12 @@ func (m *Memory) learnFromPage(p *member, by *slot, r Report, now time.Time) {
 	if rule.Pace == PaceFixed {
 		r.Quota = Quota{}
 	}
-	r.Quota.Reset = min(r.Quota.Reset, rule.MaxCooldown)
 	page := m.paces.Served(v, r.Took, pace.Stated(r.Quota))
 	if page.Reopened && !p.candidate.Fallback {
 		m.rates.shorten(r.Target, m.limitsFor(p, r.Target, rule, now).rate, now)
 	}
-	if page.Counted { // the answer tells more than the grant knew
-		sent := m.usage.began(p, r.Target, v.Sent)
-		m.usage.startInterval(p, r.Target, rule, timeline.Later(now, sent.Add(m.limitsFor(p, r.Target, rule, sent).interval))).began = sent
+	if page.Counted {
+		m.keepQuota(p, r, v.Sent, now)
 	}
 	if r.Took > 0 {
 		m.lags.set(p, r.Target, page.Lag, now)
@@ -172,12 +170,15 @@ func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool 
 	case last != nil && last.outcome == Banned && !last.opened:
 		return last.rest
 	}
-	return m.paces.HasServed(by.at(p, r.Target))
+	return m.paces.HasServed(by.at(p, r.Target)) || m.paces.HasServed(by.at(p, limit.Whole(r.Target)))
 }
 
 // learnFromRefusal passes a refusal to the pace of its target. It returns the rest, or 0 if the last cooldown covers the request.
 func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown, now time.Time) time.Duration {
 	rule, v := m.rules.of(r.Target), m.visit(p, by, r, now)
+	if explained := m.learnSpent(p, v, r); explained {
+		return rule.retryAfter(cmp.Or(r.RetryAfter, r.Quota.Reset))
+	}
 	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown, Confirmed: r.Confirmed, Limit: r.Quota.Limit}
 	switch {
 	case last == nil:
@@ -199,7 +200,7 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown,
 
 // forgetPaces forgets the paces of some targets, and reports whether there were any.
 func (m *Memory) forgetPaces(selected func(target string) bool) (found bool) {
-	targets := m.paces.Forget(func(name string) bool { return selected(strings.TrimSuffix(name, fallbackPace)) })
+	targets := m.paces.Forget(func(name string) bool { return selected(limit.Whole(strings.TrimSuffix(name, fallbackPace))) })
 	for _, target := range targets {
 		m.touched.target(strings.TrimSuffix(target, fallbackPace))
 	}
@@ -223,7 +224,8 @@ type LearnedPace struct {
 	Quota Quota
 }
 
-// Paces returns the learned paces of the ordinary proxies, sorted by target. There are at most 4,096.
+// Paces returns the learned paces of the ordinary proxies, sorted by target. There are at most 4,096. Of several parts of a
+// target it describes the one that allows least.
 func (m *Memory) Paces() []LearnedPace {
 	var all []LearnedPace
 	m.mu.Lock()
@@ -232,13 +234,12 @@ func (m *Memory) Paces() []LearnedPace {
 		if strings.HasSuffix(s.Target, fallbackPace) {
 			continue
 		}
-		p := LearnedPace{Target: s.Target, RefusedAt: s.RefusedAt, Slowed: s.Slowed, Confirmed: s.Confirmed, AtOnce: s.AtOnce, Quota: Quota(s.Quota)}
+		p := LearnedPace{Target: limit.Whole(s.Target), RefusedAt: s.RefusedAt, Slowed: s.Slowed, Confirmed: s.Confirmed, AtOnce: s.AtOnce, Quota: Quota(s.Quota)}
 		if s.Interval > 0 {
 			p.Interval = max(m.rules.of(s.Target).Interval, s.Interval)
 		}
 		all = append(all, p)
 	}
 	m.unlock()
-	slices.SortFunc(all, func(a, b LearnedPace) int { return cmp.Compare(a.Target, b.Target) })
-	return all
+	return tightestParts(all)
 }

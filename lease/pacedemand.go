@@ -16,7 +16,8 @@ const paceMemory = time.Minute
 type PaceDemand struct {
 	// Selector is that of the requests. It must not be modified.
 	Selector map[string]string
-	Target   string
+	// Target may be followed by the name of a Request.Part. [Memory.Hasten] takes it in that form.
+	Target string
 	// Waiting is the number of those that wait now. If none has lately, it is the number of those refused since the last call.
 	Waiting int
 	// Proxies is the number of healthy proxies that the last of them could choose from, or 0 if that is unknown.

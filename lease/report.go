@@ -44,7 +44,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 		return "", ErrUnknown
 	}
 	t.reported = true
-	if r.Target = cmp.Or(r.Target, t.target); r.Target == "" && r.Outcome == Unreachable {
+	if r.Target = cmp.Or(m.keyOf(r.Target, r.Part), t.target); r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
 	m.demand.paced.countReport(r)
@@ -90,6 +90,10 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	case Banned:
 		stats.Bans++
 	case Failed, Unreachable:
+	}
+	if r.statesSpent() && r.Quota.Shared { // a spent key holds no proxy back
+		m.learnSpent(p, m.visit(p, t, r, now), r)
+		return
 	}
 	m.cool(p, t, r, silent, now)
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 // Rule describes what a target allows. One rule applies to a target: that with its exact name, or else that with the longest
@@ -174,6 +176,7 @@ func (s *ruleSet) of(target string) *rule {
 	if len(s.byName) == 0 || target == "" {
 		return s.fallback
 	}
+	target = limit.Whole(target)
 	if r := s.byName[target]; r != nil {
 		return r
 	}

@@ -39,6 +39,9 @@ func (m *Memory) offerToSession(p *member, r *Request, now time.Time) (granted b
 
 // offerToSession is the same by the obstacles of the proxy alone.
 func (p *member) offerToSession(r *Request, now time.Time) (granted bool, refusal *NoMatch) {
+	if p.spentFor(r.Target, now) > max(r.Stay, distantReset) {
+		return false, nil
+	}
 	o, free := p.node.State(r.Selector, r.Target, now)
 	if o == index.InCooldown || o == index.AtCapacity {
 		rested, ok := p.restEnd(r.Target, now)

@@ -48,6 +48,8 @@ type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
 	// Request.Wait has passed or ctx ends. Requests with the same client, selector, target, count and exclusions are served in
 	// the order of arrival. A grant to a caller that has gone is revoked.
+	// Request.Wait has passed or ctx ends. Requests with the same selector, target, count and exclusions are served in the order
+	// of arrival. A grant to a caller that has gone is revoked. A store need not wait for quotas that stay spent much longer.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
 	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.
@@ -123,6 +125,10 @@ type Request struct {
 	// Client names the crawler that asks. Clients that wait for the same target take turns, so that one with many requests does not
 	// starve the others. A store may ignore it. Defaults to one unnamed client, or over the API to the name of the token.
 	Client string
+	// Part names a part of the target that has a limit of its own, such as one host. [Memory] keeps a learned pace and a quota for
+	// each part, unless the rule of the target sets a limit or [PaceFixed]. Bans hold for all parts. A store may ignore it, and remote
+	// ones do. Defaults to the part without a name.
+	Part string
 }
 
 // Grant is the result of a successful request.
@@ -219,8 +225,11 @@ type Report struct {
 	// during an outage. [Memory] weighs other refusals itself before they change the pace. A store may ignore it. Defaults to false.
 	Confirmed bool
 	// Quota is what the response says about the target's quota, for [OK]. [Memory] keeps the proxy within it, unless the target has
-	// [PaceFixed]. With [RateLimited] it is the limit that has refused the request. A store may ignore it. Defaults to none.
+	// [PaceFixed]. With [RateLimited] it is the limit that has refused the request: if that is spent and has a Reset, it explains the
+	// refusal, and the pace stays as it is. A store may ignore it. Defaults to none.
 	Quota Quota
+	// Part is as in [Request], and counts only together with Target. Without that, the report is about the part of the lease.
+	Part string
 }
 
 // Quota is a limit that a target states: so many requests until a reset. The zero value is none.

@@ -18,6 +18,7 @@ type usage struct {
 	open   timeline.Timeline[counted]
 	began  time.Time // of the interval
 	next   time.Time // end of the interval; zero once it has passed
+	reset  time.Time // of the spent quota that has set the interval, or zero
 	timeline.Position
 }
 

@@ -40,6 +40,7 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 		}
 		return answer{err: pair{p, w.request.Target}.refusal(&m.rates, now)}
 	}
+	m.refresh(now) // its leaving may have ended intervals
 	a, refusal := m.tryGrant(&w.request, w.probe, now)
 	if refusal != nil {
 		return m.refuse(&w.request, refusal)
@@ -49,6 +50,7 @@ func (m *Memory) stopWaiting(w *waiter, err error) answer {
 
 func (m *Memory) dequeue(w *waiter, now time.Time) {
 	m.waiting.remove(w)
+	m.hurryQuota(w, now)
 	if w.queue.pinned == nil {
 		m.rules.of(w.request.Target).stats.Waited += max(now.Sub(w.since), 0)
 	}

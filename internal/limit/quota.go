@@ -2,8 +2,12 @@ package limit
 
 import "time"
 
-// spread is the part of the time until the reset over which the second half of a quota is spread. The rest absorbs delays.
-const spread = 0.9
+const (
+	// spread is the part of the time until the reset over which the second half of a quota is spread. The rest absorbs delays.
+	spread = 0.9
+	// MaxSpread is about the longest that a request waits for a quota that is not spent.
+	MaxSpread = 10 * time.Second
+)
 
 // Quota counts the requests within a quota. The zero value is no quota.
 type Quota struct {
@@ -13,18 +17,43 @@ type Quota struct {
 	// Reset is when the present window ends.
 	Reset time.Time
 
-	// Answers overtake each other, and a cache may repeat one. So the count rests on the extremes that they have stated.
-	highest, lowest, answers int
+	left    int
+	ordered bool // no request was under way at the last answer, so the next answer is newer
+	hurried bool // the rest of this window is not spread
 }
 
 // Note adds an answer that states the remaining requests and the time until the reset. underWay is the number of other requests
-// that have no answer yet.
+// that have no answer yet. The site's count wins, because some requests are free and others cost several.
 func (q *Quota) Note(limit, remaining int, reset time.Duration, underWay int, now time.Time) {
-	if !now.Before(q.Reset) || limit != q.Limit || remaining > q.lowest+max(underWay, limit/2) {
-		*q = Quota{Limit: limit, Window: q.Window, Reset: now.Add(reset), highest: remaining, lowest: remaining}
+	switch {
+	case !now.Before(q.Reset), limit != q.Limit, remaining > q.left+max(underWay, limit/2) && q.mayBeRenewed(reset, now):
+		*q = Quota{Limit: limit, Window: q.Window, Reset: now.Add(reset), left: remaining}
+	case remaining == 0 && q.left <= 0:
+		q.left--
+	case q.ordered, remaining < q.left:
+		q.left = remaining
 	}
-	q.highest, q.lowest, q.answers = max(q.highest, remaining), min(q.lowest, remaining), q.answers+1
+	q.ordered = underWay == 0
 	q.Window = max(q.Window, reset)
+}
+
+// mayBeRenewed reports whether a much higher count may be that of a new window, and not of an answer that was overtaken. Resets are
+// too coarse to tell short windows apart.
+func (q *Quota) mayBeRenewed(reset time.Duration, now time.Time) bool {
+	return q.ordered || q.Window <= MaxSpread || now.Add(reset).Sub(q.Reset) > MaxSpread/2
+}
+
+// Count adds an answer that states nothing. If it begins a window, that ends after reset.
+func (q *Quota) Count(reset time.Duration, now time.Time) {
+	if !now.Before(q.Reset) {
+		*q = Quota{Limit: q.Limit, Window: q.Window, Reset: now.Add(reset), left: q.Limit}
+	}
+	q.left--
+}
+
+// Spend adds a refusal that states the quota to be spent.
+func (q *Quota) Spend(limit int, reset time.Duration, now time.Time) {
+	*q = Quota{Limit: limit, Window: max(q.Window, reset), Reset: now.Add(reset)}
 }
 
 // Left returns the requests that remain. It is negative if the site has served more than it has stated.
@@ -32,11 +61,23 @@ func (q *Quota) Left(now time.Time) int {
 	if !now.Before(q.Reset) {
 		return q.Limit
 	}
-	return min(q.lowest, q.highest+1-q.answers)
+	return q.left
+}
+
+// IsSpent reports whether no request remains.
+func (q *Quota) IsSpent(now time.Time) bool { return q.Limit > 0 && q.Left(now) <= 0 }
+
+// Hurry stops spreading until the reset, because requests wait too long. It reports whether they were spread.
+func (q *Quota) Hurry(now time.Time) bool {
+	if q.hurried || q.IsSpent(now) || q.Interval(1, now) == 0 {
+		return false
+	}
+	q.hurried = true
+	return true
 }
 
 // Interval returns the time from a request to the next one. It is 0 for the first half of the quota, so that a short job is quick.
-// The rest is spread, so that no request waits for long. underWay includes the request, unless that has its answer.
+// The rest is spread, if that spares requests a long wait. underWay includes the request, unless that has its answer.
 func (q *Quota) Interval(underWay int, now time.Time) time.Duration {
 	left, until := q.Left(now)-underWay, q.Reset.Sub(now)
 	if until <= 0 {
@@ -45,8 +86,14 @@ func (q *Quota) Interval(underWay int, now time.Time) time.Duration {
 	switch {
 	case q.Limit == 0, left > q.Limit/2:
 		return 0
-	case left <= 0:
+	case left <= 0 && q.IsSpent(now):
 		return until
+	case left <= 0: // the requests under way may fail, or be free
+		return min(until, MaxSpread)
 	}
-	return time.Duration(spread * float64(until) / float64(left+1))
+	interval := time.Duration(spread * float64(until) / float64(left+1))
+	if q.hurried || interval > MaxSpread {
+		return 0
+	}
+	return interval
 }

@@ -17,19 +17,24 @@ func TestQuota(t *testing.T) {
 	}{
 		"no quota":             {nil, 0, 1, 0, 0},
 		"the first half":       {[]int{9, 8, 7}, 0, 1, 7, 0},
-		"the second half":      {[]int{6, 5}, 0, 1, 5, 18 * second},
-		"requests under way":   {[]int{9}, 0, 7, 9, 30 * second},
-		"the last request":     {[]int{1}, 40 * second, 1, 1, 60 * second},
-		"answers out of order": {[]int{3, 5, 4}, 0, 1, 3, 30 * second},
-		"a repeated answer":    {[]int{2, 2, 2, 2}, 0, 0, -1, 100 * second},
-		"an early renewal":     {[]int{1, 9}, 0, 1, 9, 0},
+		"the second half":      {[]int{6, 5}, 50 * second, 1, 5, 9 * second},
+		"a distant reset":      {[]int{6, 5}, 0, 1, 5, 0},
+		"requests under way":   {[]int{9}, 70 * second, 7, 9, 9 * second},
+		"the last request":     {[]int{1}, 40 * second, 1, 1, 10 * second},
+		"all is spent":         {[]int{1, 0}, 40 * second, 0, 0, 60 * second},
+		"answers out of order": {[]int{3, 5, 4}, 70 * second, 1, 3, 9 * second},
+		"a refund":             {[]int{3, 4}, 0, 0, 4, 0},
+		"free requests":        {[]int{2, 2, 2, 2}, 0, 0, 2, 0},
+		"a page beyond it":     {[]int{1, 0, 0}, 0, 0, -1, 100 * second},
+		"an early renewal":     {[]int{1, 9}, 0, 0, 9, 0},
+		"an overtaken answer":  {[]int{2, 9}, 0, 1, 2, 0},
 		"after the reset":      {[]int{0}, 100 * second, 1, 10, 0},
-		"a burst after it":     {[]int{0}, 100 * second, 10, 10, 100 * second},
+		"a burst after it":     {[]int{0}, 100 * second, 10, 10, 10 * second},
 	} {
 		var q Quota
 		now := time.Unix(1e9, 0)
 		for _, remaining := range test.stated {
-			q.Note(10, remaining, 100*second, 0, now)
+			q.Note(10, remaining, 100*second, test.underWay, now)
 		}
 		now = now.Add(test.after)
 		if left, interval := q.Left(now), q.Interval(test.underWay, now); left != test.left || interval != test.interval {
@@ -50,10 +55,10 @@ func TestQuotaIsKeptAndUsed(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		limit, window, workers := 5+random.IntN(100), time.Duration(20+random.IntN(60))*time.Second, 1+random.IntN(16)
 		var (
-			q           Quota
-			underWay    []answer
-			next, ends  time.Time
-			used, pages int
+			q                Quota
+			underWay         []answer
+			sent, next, ends time.Time
+			used, pages      int
 		)
 		began := time.Unix(1e9, 0)
 		for now := began; now.Sub(began) < windows*window; now = now.Add(tick) {
@@ -61,6 +66,7 @@ func TestQuotaIsKeptAndUsed(t *testing.T) {
 				a := underWay[i]
 				underWay = slices.Delete(underWay, i, i+1)
 				q.Note(limit, a.remaining, a.reset, len(underWay), now)
+				next = sent.Add(q.Interval(len(underWay), sent))
 			}
 			if now.Before(next) || len(underWay) == workers || q.Limit == 0 && len(underWay) > 0 {
 				continue
@@ -75,6 +81,7 @@ func TestQuotaIsKeptAndUsed(t *testing.T) {
 			}
 			reset := (ends.Sub(now) + time.Second - 1).Truncate(time.Second)
 			underWay = append(underWay, answer{now.Add(time.Duration(1+random.IntN(50)) * tick), limit - used, reset})
+			sent = now
 			next = now.Add(q.Interval(len(underWay), now))
 		}
 		if pages < windows*limit*8/10 {

@@ -11,6 +11,7 @@
 package quota
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -60,6 +61,17 @@ func Parse(h http.Header, now time.Time) lease.Quota {
 		return lease.Quota{}
 	}
 	return q
+}
+
+// IsSpent reports whether a response states that no request remains until a reset.
+func IsSpent(h http.Header, now time.Time) bool {
+	q := Parse(h, now)
+	return q.Remaining == 0 && q.Reset > 0
+}
+
+// Resource returns the name that a response gives its quota, as GitHub and Discord do, or "".
+func Resource(h http.Header) string {
+	return cmp.Or(first(h["X-Ratelimit-Resource"]), first(h["X-Ratelimit-Bucket"]))
 }
 
 func cached(h http.Header) bool {

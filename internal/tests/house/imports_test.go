@@ -54,7 +54,7 @@ var house = rules{
 			"the provider contract is implemented in other modules: it stands without the model, and its configuration is JSON, not YAML"},
 		{"./health", "./internal/list/placeholder ./secret ./internal/network/dial" + tracing,
 			"the probing engine is fed and lists nothing; it dials as traffic does"},
-		{"./lease", "./internal/decorator ./internal/list/placeholder ./internal/text/causes ./secret ./lease/internal/timeline ./lease/internal/index ./lease/internal/pace",
+		{"./lease", "./internal/decorator ./internal/limit ./internal/list/placeholder ./internal/text/causes ./secret ./lease/internal/timeline ./lease/internal/index ./lease/internal/pace",
 			"a crawler author embeds the lease store alone, and nothing else comes along"},
 		{"./lease/internal/timeline ./lease/internal/index ./lease/internal/pace", "./lease/internal/timeline ./internal/limit ./internal/list/placeholder",
 			"a part of the lease store does not see the store"},

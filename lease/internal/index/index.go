@@ -15,6 +15,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
 )
 
 // Index holds the lanes. It is not safe for concurrent use.
@@ -102,9 +104,9 @@ func (x *Index[P]) Restrict(target string, n int) {
 	}
 }
 
-// laneTarget returns the target if it is restricted. All other targets share the lanes of the empty one.
+// laneTarget returns the target if it is restricted, or part of one that is. All other targets share the lanes of the empty one.
 func (x *Index[P]) laneTarget(target string) string {
-	if x.restricted[target] == 0 {
+	if x.restricted[target] == 0 && x.restricted[limit.Whole(target)] == 0 {
 		return ""
 	}
 	return target

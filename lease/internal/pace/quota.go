@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -27,10 +28,64 @@ func (s *site) noteQuota(a *address, v Visit, q Stated) {
 		a.quota.Note(q.Limit, q.Remaining, q.Reset, v.UnderWay, v.Now)
 		a.derived = false
 	case a.derived:
-		a.quota.Note(a.quota.Limit, a.quota.Limit-1, a.quota.Window-min(v.Now.Sub(v.Sent), a.quota.Window/2)/2, v.UnderWay, v.Now)
+		a.quota.Count(a.quota.Window-min(v.Now.Sub(v.Sent), a.quota.Window/2)/2, v.Now)
 	case !v.Now.Before(a.quota.Reset.Add(a.quota.Window)): // the site has stopped stating it
 		a.quota = limit.Quota{}
 	}
+}
+
+// Spent records a refusal that states a spent quota. It reports whether the quotas of the target are believed. If not, the caller
+// passes the refusal to [Table.Refused].
+func (t *Table) Spent(v Visit, q Stated) (believed bool) {
+	s := t.site(v.Target, v.Now)
+	defer t.recount(s, len(s.addresses))
+	t.markLimiting(s)
+	s.stated, s.statedAt = q, v.Now
+	if q.Shared {
+		return true
+	}
+	if v.Now.Before(s.quotasFrom) && q.Reset < banMemory { // a longer wait would teach a pace that stalls the next window
+		return false
+	}
+	a := s.address(v)
+	a.quota.Spend(q.Limit, q.Reset, v.Now)
+	a.derived = false
+	s.quotasTested = v.Now.Add(max(TTL, q.Reset))
+	if a == s.scout.address {
+		s.scout.refused = true
+		s.scout.postpone(v.Now)
+	}
+	return true
+}
+
+// spentUntil returns the reset of a stated quota, if an interval lasts until then because that is spent.
+func (a *address) spentUntil(interval time.Duration, now time.Time) time.Time {
+	if a.derived || !a.quota.IsSpent(now) || now.Add(interval).Before(a.quota.Reset) {
+		return time.Time{}
+	}
+	return a.quota.Reset
+}
+
+// hurryPause is the least time between two visits of all addresses by Hurry.
+const hurryPause = 100 * time.Millisecond
+
+// Hurry stops spreading the stated quotas of a target until their resets, and returns the proxies that this concerns.
+func (t *Table) Hurry(target string, now time.Time) (proxies []string) {
+	s := t.sites[target]
+	if s == nil || s.stated.Limit == 0 || now.Sub(s.hurried) < hurryPause {
+		return nil
+	}
+	s.hurried = now
+	for _, a := range s.addresses {
+		if a.derived {
+			continue
+		}
+		if spread := a.quota.Hurry(now); spread {
+			proxies = append(proxies, a.proxy)
+		}
+	}
+	slices.Sort(proxies)
+	return proxies
 }
 
 // shortMemory is how long a short quota holds after its last refusal.

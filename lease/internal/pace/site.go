@@ -44,6 +44,7 @@ type site struct {
 
 	stated       Stated
 	statedAt     time.Time
+	hurried      time.Time // when Hurry has last visited its addresses
 	short        shortQuota
 	quotasTested time.Time // until when it is known to enforce them
 	quotasFrom   time.Time // when quotas count again that the site has not enforced
@@ -142,6 +143,7 @@ func (s *site) limitsOf(v Visit) Limits {
 		}
 		if l.Counted {
 			l.Steady = s.short.within(a.quota, v.Now)
+			l.SpentUntil = a.spentUntil(l.Interval, v.Now)
 			return l
 		}
 	}

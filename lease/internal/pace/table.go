@@ -95,6 +95,8 @@ type Limits struct {
 	Steady time.Duration
 	// Scout reports whether the proxy runs ahead of its pace.
 	Scout bool
+	// SpentUntil is the reset of the stated quota that the proxy has spent, or zero.
+	SpentUntil time.Time
 }
 
 // Limits returns the limits of a request.

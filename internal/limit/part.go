@@ -1,0 +1,20 @@
+package limit
+
+import "strings"
+
+// partMark separates a target from the name of one of its parts.
+const partMark = " part:"
+
+// Part returns the key of a part of a target, such as a host with its own quota. The part without a name has that of the target.
+func Part(target, name string) string {
+	if name == "" || target == "" {
+		return target
+	}
+	return target + partMark + name
+}
+
+// Whole returns the target of a key that [Part] has made.
+func Whole(key string) string {
+	target, _, _ := strings.Cut(key, partMark)
+	return target
+}

@@ -1,0 +1,92 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/lease/internal/index"
+	"github.com/proxyfleet/fleet/lease/internal/pace"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+// distantReset is the time from which the reset of a quota is not worth waiting for. Before a nearer one, immediate errors would
+// cost a crawler many more URLs than its timeouts do.
+const distantReset = 2 * time.Minute
+
+// statesSpent reports whether a report is that of a refusal because of a spent quota.
+func (r Report) statesSpent() bool {
+	return r.Outcome == RateLimited && r.Quota.Limit > 0 && r.Quota.Remaining == 0 && r.Quota.Reset > 0
+}
+
+// keepQuota corrects the interval of a proxy after an answer, which tells more about its quota than the grant knew.
+func (m *Memory) keepQuota(p *member, r Report, sent, now time.Time) {
+	rule := m.rules.of(r.Target)
+	sent = m.usage.began(p, r.Target, sent)
+	limits := m.limitsFor(p, r.Target, rule, sent)
+	u := m.usage.startInterval(p, r.Target, rule, timeline.Later(now, sent.Add(limits.interval)))
+	u.began = sent
+	u.reset = limits.learned.SpentUntil
+	if !u.reset.IsZero() { // sessions may now leave it
+		m.touched.pair(p, r.Target)
+	}
+}
+
+// learnSpent applies a refusal that states a spent quota, and reports whether that explains it. p is nil if the proxy is gone.
+func (m *Memory) learnSpent(p *member, v pace.Visit, r Report) bool {
+	if !r.statesSpent() || m.rules.of(r.Target).IgnoreRetryAfter {
+		return false
+	}
+	believed := m.paces.Spent(v, pace.Stated(r.Quota))
+	if believed && p != nil && !r.Quota.Shared {
+		m.keepQuota(p, r, v.Sent, v.Now)
+	}
+	return believed
+}
+
+// hurryQuota stops spreading the quotas of a target if a waiter has waited too long, or as long as it may.
+func (m *Memory) hurryQuota(w *waiter, now time.Time) {
+	r := &w.request
+	if r.Wait <= 0 || now.Sub(w.since) < min(r.Wait, limit.MaxSpread)-time.Millisecond {
+		return
+	}
+	rule := m.rules.of(r.Target)
+	for _, key := range m.paces.Hurry(r.Target, now) {
+		if p := m.members[key]; p != nil && p.usage[r.Target] != nil {
+			m.usage.adjust(p.usage[r.Target], rule, m.limitsFor(p, r.Target, rule, now).interval, now)
+		}
+	}
+}
+
+// spentFor returns the time until the spent quota of the proxy is renewed, or 0.
+func (p *member) spentFor(target string, now time.Time) time.Duration {
+	if u := p.usage[target]; u != nil && u.next.After(now) && u.reset.After(now) {
+		return u.reset.Sub(now)
+	}
+	return 0
+}
+
+// quotaReset returns NoMatch.QuotaReset for a refusal. In a large fleet it is that of a sample.
+func (m *Memory) quotaReset(r *Request, e *NoMatch, now time.Time) time.Duration {
+	if e.OverRate || e.Eligible > 0 || e.Paced+e.InCooldown == 0 || e.RetryAfter <= limit.MaxSpread {
+		return 0
+	}
+	l := m.index.Pin(r.Selector, now)
+	defer m.index.Unpin(l)
+	var first time.Time
+	for i := range min(l.Len(), failureSample) {
+		p, obstacle := l.At(i * sampleStride % l.Len())
+		switch left := p.spentFor(r.Target, now); {
+		case obstacle == index.Unhealthy, obstacle == index.Closed, p.candidate.Fallback, !p.node.Matches(r.Selector):
+		case left > 0:
+			first = timeline.Earlier(first, now.Add(left))
+		case pair{p, r.Target}.coolsUntil().Sub(now) < distantReset:
+			return 0
+		}
+	}
+	return max(first.Sub(now), 0)
+}
+
+// isFutile reports whether a request would wait in vain for spent quotas. A pool may add a proxy with a fresh one.
+func (m *Memory) isFutile(r *Request, e *NoMatch, now time.Time) bool {
+	return e.RetryAfter-distantReset > r.Wait && !selectsAny(r.Selector, m.demand.expected) && m.quotaReset(r, e, now) > 0
+}
