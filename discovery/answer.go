@@ -95,6 +95,7 @@ func noMatch(e *lease.NoMatch) wire.NoMatch {
 
 		ClosedReason:      e.ClosedReason,
 		RetryAfterSeconds: wire.Seconds(e.RetryAfter),
+		QuotaResetSeconds: wire.Seconds(e.QuotaReset),
 	}
 }
 

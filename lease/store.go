@@ -48,8 +48,7 @@ type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
 	// Request.Wait has passed or ctx ends. Requests with the same client, selector, target, count and exclusions are served in
 	// the order of arrival. A grant to a caller that has gone is revoked.
-	// Request.Wait has passed or ctx ends. Requests with the same selector, target, count and exclusions are served in the order
-	// of arrival. A grant to a caller that has gone is revoked. A store need not wait for quotas that stay spent much longer.
+	// A store need not wait for quotas that stay spent much longer.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
 	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.

@@ -72,6 +72,7 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 			Stalled:    said.Stalled,
 			Excluded:   said.Excluded,
 			RetryAfter: e.RetryAfter,
+			QuotaReset: wire.Duration(said.QuotaResetSeconds),
 
 			Closed:       said.Closed,
 			ClosedReason: said.ClosedReason,

@@ -45,6 +45,10 @@ func (f *Facts) findings() []finding {
 		return all // nothing else can improve until there is a proxy
 	}
 	add(f.blockPage())
+	if add(f.spentQuota()) {
+		add(f.banned())
+		return all // the refusals, the waits and the losses are its effects
+	}
 	if add(f.boundLogin(), f.refusedEverywhere()) || f.cutOff() && add(f.unreached()) {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong

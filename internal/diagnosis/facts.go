@@ -43,6 +43,8 @@ type Facts struct {
 	// Waiting counts the requests that wait now. Obstacles are the latest reasons for which requests have waited or were refused.
 	Waiting   int
 	Obstacles []lease.NoMatch
+	// QuotaReset is when the first quota is renewed, if a request has found all of them spent.
+	QuotaReset time.Time
 }
 
 // Tally has the sums of some time. The request path and the lease store both see the requests of a gateway; only the store sees

@@ -66,35 +66,6 @@ func (f *Facts) progress() string {
 	return text
 }
 
-// quotaHolds reports whether requests wait for a stated quota. An address spends the first half of one without waiting, so any other
-// pace is then the likelier cause.
-func (f *Facts) quotaHolds() bool {
-	q, m := f.Learned.Quota, f.Minute
-	switch {
-	case q.Limit == 0, 2*q.Remaining > q.Limit && (f.rulePaces() || f.Learned.Interval > 0 || f.Learned.AtOnce > 0):
-		return false
-	case q.Shared: // the request path waits for it, and the lease store sees nothing of that
-		return 2*q.Remaining <= q.Limit && (m.unserved() > 0 || isLong(time.Duration(m.WaitMillis)*time.Millisecond, m.Requests))
-	}
-	return f.waitsForTarget()
-}
-
-func (f *Facts) quota() finding {
-	q := f.Learned.Quota
-	evidence := fmt.Sprintf("The site states a quota of %s, with %d left in its latest answer.", count(q.Limit, "request", "requests"), q.Remaining)
-	if q.Reset > 0 {
-		evidence += " It is renewed in " + span(q.Reset) + "."
-	}
-	switch {
-	case q.Shared:
-		return found(traffic.Slowed, "limit_in_total", f.site()+" limits all addresses together",
-			evidence+" It falls with the requests of every address.", noAddresses)
-	case f.Used > 1 && !f.Scope.isShared():
-		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address", evidence, f.moreAddresses())
-	}
-	return found(traffic.Slowed, "limit", f.site()+" limits the rate", evidence+" "+unknownScope, tryAddresses)
-}
-
 const (
 	unknownScope = "It is not known whether the site counts each address or all together."
 	tryAddresses = "More addresses help only if it counts each one: add a few, and see whether the pages a minute rise."

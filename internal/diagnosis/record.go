@@ -47,9 +47,10 @@ type record struct {
 	suspect    traffic.Suspect
 	status     int
 
-	waiting   int
-	obstacles []lease.NoMatch
-	hindered  time.Time
+	waiting    int
+	obstacles  []lease.NoMatch
+	hindered   time.Time
+	quotaReset time.Time
 }
 
 // pair is the recent past of a proxy at the target.
@@ -126,6 +127,9 @@ func (r *record) refuse(witness int, p *pair, n int64, now time.Time) *Series {
 }
 
 func (r *record) hinder(why lease.NoMatch, now time.Time) {
+	if why.QuotaReset > 0 {
+		r.quotaReset = now.Add(why.QuotaReset)
+	}
 	if r.waiting <= 1 && now.Sub(r.hindered) > obstacleMemory {
 		r.obstacles = r.obstacles[:0]
 	}
@@ -220,6 +224,7 @@ func (r *record) facts(now time.Time) *Facts {
 	}
 	if r.waiting > 0 || now.Sub(r.hindered) <= obstacleMemory || f.Minute.unserved() > 0 {
 		f.Obstacles = slices.Clone(r.obstacles)
+		f.QuotaReset = r.quotaReset
 	}
 	r.addProxies(f)
 	return f

@@ -39,6 +39,8 @@ type NoMatch struct {
 	Failure string `json:"failure,omitempty"`
 	// Stalled says why a pool adds no matching proxy.
 	Stalled string `json:"stalled,omitempty"`
+	// QuotaResetSeconds is the time until the first reset, if all usable proxies have spent the quota of the target.
+	QuotaResetSeconds int64 `json:"quotaResetSeconds,omitempty"`
 }
 
 // The codes of errors, each with its HTTP status and its cause.
