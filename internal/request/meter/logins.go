@@ -3,6 +3,8 @@ package meter
 import (
 	"crypto/sha256"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -16,29 +18,74 @@ const (
 	AnyExit = "(any)"
 )
 
+// loginURL matches the usual hosts and paths of login forms.
+var loginURL = regexp.MustCompile(`(?i)(^|/|wp-)(log|sign)[-_]?(in|on)($|[/.;])`)
+
 // Logins remembers at which address sites have seen cookies and keys. The zero value is ready, and safe for concurrent use.
 type Logins struct {
-	homes recent.Map[[sha256.Size]byte, home] // by the digest of a cookie or an Authorization
+	homes        recent.Map[[sha256.Size]byte, home]        // by the digest of a cookie or an Authorization
+	destinations recent.Map[[sha256.Size]byte, destination] // by the digest of host and path
 }
 
 // Answer is a response that accepts or denies the credentials of its request.
 type Answer struct {
-	Target, Proxy     string
-	Request, Response http.Header
+	Target, Proxy string
+	Request       *http.Request
+	Response      http.Header
+	// Redirect is where it leads, or nil.
+	Redirect *url.URL
 	// Denied reports whether its status is 401 or 403, and Last whether the client gets it.
 	Denied, Last bool
 }
 
-// Moved reports whether the site has last seen a credential of the request at another address, and notes the present one.
-func (l *Logins) Moved(a Answer) (moved bool) {
-	for _, credential := range credentialsOf(a.Request) {
+// Moved reports whether the site has last seen a credential of the request at another address, and notes the present one. It also
+// reports whether the site has answered that move with a redirect to what may be a login form.
+func (l *Logins) Moved(a Answer) (moved, loggedOut bool) {
+	credentials := credentialsOf(a.Request.Header)
+	if len(credentials) > 0 && a.Request.Method != http.MethodPost {
+		if l.destinations.Get(placeOf(a.Request.URL)).login {
+			return false, false // the form is served to every address
+		}
+		loggedOut = l.noteRedirect(a)
+	}
+	if loggedOut {
+		// The home stays, so that a later page through another proxy shows that only this URL was private.
+		a.Denied = true
+		a.Last = false
+	}
+	for _, credential := range credentials {
 		moved = l.note(a, credential) || moved
 	}
 	for _, line := range firstCookies(a.Response["Set-Cookie"]) {
 		cookie, _, _ := strings.Cut(line, ";")
 		l.note(a, cookie)
 	}
-	return moved
+	moved = moved && (a.Denied || !isLogin(a.Request.URL)) // nothing is bound before the login
+	return moved, moved && loggedOut
+}
+
+// destination is a place that redirects lead to.
+type destination struct {
+	from  [sha256.Size]byte // the place of the latest request
+	login bool              // it has the name of a login form, or different places lead to it
+}
+
+func placeOf(u *url.URL) [sha256.Size]byte { return sha256.Sum256([]byte(u.Hostname() + u.Path)) }
+
+func isLogin(u *url.URL) bool { return loginURL.MatchString(u.Hostname() + u.Path) }
+
+// noteRedirect reports whether an answer leads to what may be a login form.
+func (l *Logins) noteRedirect(a Answer) (login bool) {
+	if a.Redirect == nil || isLogin(a.Request.URL) {
+		return false
+	}
+	from := placeOf(a.Request.URL)
+	named := isLogin(a.Redirect)
+	l.destinations.Update(placeOf(a.Redirect), loginMemory, func(d destination) destination {
+		login = named || d.login || (d != destination{} && d.from != from)
+		return destination{from, login}
+	})
+	return login
 }
 
 func (l *Logins) note(a Answer, credential string) (moved bool) {

@@ -33,6 +33,7 @@ func (x *exchange) observe(how ending) {
 	}
 	switch {
 	case !r.rt.meter.Observes():
+	case r.canary && r.visit.Credentials: // it had none, so its success would hide a locked account
 	case x.resp != nil:
 		x.observeResponse(suspect)
 	case x.failure != nil && (x.failure.By != Client || connecting):
@@ -46,10 +47,15 @@ func (x *exchange) observe(how ending) {
 
 func (x *exchange) observeResponse(suspect traffic.Suspect) {
 	r := x.route
+	result := x.observedResult()
+	moved, loggedOut := x.moved()
+	if loggedOut {
+		result = traffic.Forbidden
+	}
 	r.rt.meter.Observe(traffic.Observation{
-		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: x.observedResult(), Status: x.resp.StatusCode, Suspect: suspect,
+		Target: r.request.Target, Proxy: x.attempt.Proxy, Result: result, Status: x.resp.StatusCode, Suspect: suspect,
 		Inspected: r.rt.cfg.Gateway && x.request.URL.Scheme == "https", Credentials: r.visit.Credentials, Session: r.request.Session != "",
-		Moved: x.moved(),
+		Moved: moved,
 	})
 }
 
@@ -64,17 +70,20 @@ func (x *exchange) observedResult() traffic.Result {
 	return resultFor(x.attempt.Evidence)
 }
 
-// moved reports whether the site has last seen a credential of the request at another address.
-func (x *exchange) moved() bool {
+// moved reports whether the site has last seen a credential of the request at another address, and whether it has then
+// redirected to a login.
+func (x *exchange) moved() (moved, loggedOut bool) {
 	r, status, here := x.route, x.resp.StatusCode, x.attempt.Proxy
 	if x.attempt.Rotating && r.request.Session == "" {
 		here = meter.AnyExit
 	}
 	denied := status == http.StatusUnauthorized || status == http.StatusForbidden
 	if x.mark != "" || !denied && (!x.last || x.observedResult() != traffic.OK) {
-		return false
+		return false, false
 	}
-	return r.rt.logins.Moved(meter.Answer{
-		Target: r.request.Target, Proxy: here, Request: x.request.Header, Response: x.resp.Header, Denied: denied, Last: x.last,
-	})
+	answer := meter.Answer{Target: r.request.Target, Proxy: here, Request: x.request, Response: x.resp.Header, Denied: denied, Last: x.last}
+	if redirects(x.resp) {
+		answer.Redirect, _ = x.resp.Location() // a malformed one leads nowhere
+	}
+	return r.rt.logins.Moved(answer)
 }
