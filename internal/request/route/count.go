@@ -27,10 +27,15 @@ type record struct {
 	refusal           string
 	status            int
 	canaries          []traffic.Request
+	counted           func() // is called once there is a result, or nil
 }
 
 // Flush delivers the counts so far, if the store is a [traffic.Sink].
 func (rt *Router) Flush(ctx context.Context) error { return rt.meter.Flush(ctx) }
+
+// OnResult has done called once the request has its result: at a failure, or at the end of the body. That may be before
+// [Route.RoundTrip] returns.
+func (r *Route) OnResult(done func()) { r.counted = done }
 
 // Summary describes a route that is closed.
 func (r *Route) Summary() traffic.Request {
@@ -71,6 +76,9 @@ func (r *Route) count(result traffic.Result) {
 		c.Unserved = 1
 	}
 	r.rt.meter.Count(r.key(), c)
+	if r.counted != nil {
+		r.counted()
+	}
 }
 
 // countUnleased counts a request without an attempt. A client that tires of waiting has had no proxy, too.
