@@ -37,6 +37,7 @@ func (p *plan) markBanned() {
 	for _, m := range p.kept {
 		m.readBans(p.spec.ReplaceOnBan, series)
 	}
+	p.parkRecycled()
 	banned, refused := count(p.kept, func(m *member) bool { return m.banned }), count(p.kept, func(m *member) bool { return m.refused })
 	switch total := len(p.kept) + len(p.due); {
 	case banned == 0:
@@ -56,12 +57,21 @@ func (s *BanSeries) madeDuring(m *member) bool {
 	return !s.Since.IsZero() && !m.Created.Std().Before(s.Since.Std())
 }
 
-// readBans sets banned and refused. For a successor, a ban that its exit had before is enough.
+// readBans sets banned, inherited and refused. For a successor, a ban that its exit had before is enough.
 func (m *member) readBans(rule *ReplaceOnBan, series *BanSeries) {
 	successor := series.madeDuring(m)
-	m.banned = slices.ContainsFunc(m.load.Bans, func(b lease.Ban) bool {
-		return slices.Contains(rule.Targets, b.Target) && (b.InARow >= int(rule.After) || successor && b.Since.Before(m.planned()))
-	})
+	var old, own bool
+	for _, b := range m.load.Bans {
+		switch {
+		case !slices.Contains(rule.Targets, b.Target):
+		case successor && b.Since.Before(m.planned()):
+			old = true
+		case b.InARow >= int(rule.After):
+			own = true
+		}
+	}
+	m.banned = old || own
+	m.inherited = old && !own
 	m.refused = m.banned && successor
 }
 

@@ -22,11 +22,11 @@ func (d *decision) acts() bool {
 	return d.remove || len(d.create)+len(d.update)+len(d.drain)+len(d.delete) > 0
 }
 
-// plan is a decision in the making. Each member is in one of kept, due and leaving.
+// plan is a decision in the making. Each member is in one of kept, due, parked and leaving.
 type plan struct {
 	*facts
 	decision
-	kept, due, leaving []*member
+	kept, due, parked, leaving []*member
 
 	zones  zones
 	budget int // the creates that are left, after those that members still need
@@ -52,6 +52,7 @@ func decide(f *facts) decision {
 		p.shrink()
 		p.relocate()
 		p.grow()
+		p.releaseParked()
 		p.editInPlace()
 	}
 	p.summarize()
@@ -91,7 +92,7 @@ func (p *plan) separateDue() {
 	})
 }
 
-func (p *plan) active() []*member { return slices.Concat(p.kept, p.due) }
+func (p *plan) active() []*member { return slices.Concat(p.kept, p.due, p.parked) }
 
 // deleteDrained deletes the members whose drain is over, and gives DrainTimeout to each drain without an end.
 func (p *plan) deleteDrained() {

@@ -29,6 +29,8 @@ type member struct {
 	young   bool      // below MinAge
 	banned  bool
 	refused bool // banned, although it was made after a ban
+
+	inherited bool // banned only because its exit was, before the member had it
 }
 
 // The causes for which a member leaves.

@@ -352,7 +352,7 @@ func TestReplaceOnBan(t *testing.T) {
 		"rate limits":          {1, 2, []lease.Outcome{ban, limit, limit, ban}, false, 0, "WithinLimits"},
 		"no spare place":       {1, 1, []lease.Outcome{ban, ban}, false, 0, "MaxInstances"},
 		"all members":          {3, 5, []lease.Outcome{ban, ban}, false, 1, "BansPersist"},
-		"the address returns":  {1, 2, []lease.Outcome{ban, ban}, true, 3, "BansPersist"},
+		"a shared address":     {1, 2, []lease.Outcome{ban, ban}, true, 3, "BansPersist"},
 		"new addresses banned": {1, 2, []lease.Outcome{ban, ban, ban, ban, ban, ban, ban, ban, ban}, false, 3, "BansPersist"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -52,6 +52,8 @@ type world struct {
 	troubles
 	instances        map[string]provider.Request // by incarnation
 	created, deleted []time.Time
+	addresses        map[string]string // by incarnation
+	released         []string          // addresses
 	puts             int
 	replaced         map[string]bool // the UIDs whose working instance was deleted for a successor
 	held             map[string]lease.Lease
@@ -61,6 +63,7 @@ type troubles struct {
 	full                                                []string // zones
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
 	refusesCreates, slowPuts                            bool
+	recycles                                            bool        // a new instance gets the address that was released last
 	uncached, dead                                      string      // the name of a record
 	slowPool                                            string      // the name of a pool whose status takes a minute to write
 	fails                                               func() bool // whether a write of the controller fails, before or after its effect
@@ -77,7 +80,7 @@ func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)
 		secrets := storetest.NewSecrets()
 		w := &world{T: t, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
 			pools: pool.NewMemory(nil), spec: spec, boot: boot, replaced: map[string]bool{},
-			instances: map[string]provider.Request{}, held: map[string]lease.Lease{}}
+			instances: map[string]provider.Request{}, addresses: map[string]string{}, held: map[string]lease.Lease{}}
 		w.password("first")
 		for _, prepare := range before {
 			prepare(w)
@@ -277,6 +280,11 @@ func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instanc
 	in, err := c.Provider.Create(ctx, plain)
 	if _, known := w.instances[in.Incarnation]; err == nil && !known {
 		w.instances[in.Incarnation], w.created = r, append(w.created, time.Now())
+		w.addresses[in.Incarnation] = in.Incarnation + ".test"
+		if last := len(w.released) - 1; w.recycles && last >= 0 {
+			w.addresses[in.Incarnation] = w.released[last]
+			w.released = w.released[:last]
+		}
 		if len(w.instances) > int(spec.MaxInstances)+w.otherPlaces {
 			w.Errorf("there are %d instances", len(w.instances))
 		}
@@ -301,7 +309,7 @@ func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error)
 	case c.w.diesAtBoot:
 		in.State = provider.Stopped
 	case !c.w.oneAddress:
-		in.Host = in.Incarnation + ".test"
+		in.Host = c.w.addresses[in.Incarnation]
 	}
 	return in, err
 }
@@ -319,6 +327,7 @@ func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
 	err := c.Provider.Delete(ctx, ref)
 	if _, known := w.instances[ref.Incarnation]; known && err == nil {
 		delete(w.instances, ref.Incarnation)
+		w.released = append(w.released, w.addresses[ref.Incarnation])
 		w.deleted, w.replaced[ref.UID] = append(w.deleted, time.Now()), retired
 	}
 	return err
