@@ -90,7 +90,7 @@ func (c *client) connect() (*http.Client, error) {
 	return authorized, nil
 }
 
-// call makes one request with a client of the library, which is made for this request because its list methods drop their context.
+// call makes one request with a client of the library, which is made for this request so that ctx bounds every method.
 // The connections are shared, so that client needs no Close.
 func call[API, T any](
 	ctx context.Context, c *client, newAPI func(context.Context, ...option.ClientOption) (API, error), request func(API) (T, error),

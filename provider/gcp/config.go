@@ -40,6 +40,9 @@ type Config struct {
 	ServiceAccount string `json:"serviceAccount,omitempty"`
 	// DiskType is the type of the boot disk, such as "pd-balanced". Defaults to that of Compute Engine.
 	DiskType string `json:"diskType,omitempty"`
+	// SecureBoot creates Shielded VMs with Secure Boot, as the organization policy compute.requireShieldedVm demands. The image must
+	// support it. Existing machines are not replaced. Defaults to false.
+	SecureBoot bool `json:"secureBoot,omitempty"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without
 	// credentials.

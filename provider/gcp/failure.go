@@ -132,18 +132,23 @@ func failure(ctx context.Context, op string, err error) *provider.Error {
 	return &provider.Error{Op: op, Class: provider.ErrTransient, Reason: unreachable, Err: err}
 }
 
+// classifyResponse classifies an error response by its first known code, or else by its status.
+func classifyResponse(status int, words []string) (v verdict, known bool) {
+	if status == http.StatusUnauthorized { // whatever word comes with it
+		return classifyStatus(status), true
+	}
+	for _, word := range words {
+		if of, ok := classifyCode(word); ok {
+			return of, true
+		}
+	}
+	return classifyStatus(status), false
+}
+
 // responseError classifies an error response.
 func responseError(op string, answer *googleapi.Error) *provider.Error {
 	words := codesOf(answer)
-	v := classifyStatus(answer.Code)
-	known := answer.Code == http.StatusUnauthorized // whatever word comes with it
-	for _, word := range words {
-		if !known {
-			if of, ok := classifyCode(word); ok {
-				v, known = of, true
-			}
-		}
-	}
+	v, known := classifyResponse(answer.Code, words)
 	text := sanitize(answer.Message)
 	switch {
 	case len(words) == 0 && answer.Message == "" && answer.Code < http.StatusInternalServerError && !known:
@@ -153,6 +158,8 @@ func responseError(op string, answer *googleapi.Error) *provider.Error {
 		v.reason = projectNotFound
 	case v.reason == zoneExhausted:
 		text = exhausted(infoOf(answer), text)
+	case v.reason == permissionDenied:
+		text = withPermissions(text, denials(answer))
 	}
 	wait := v.wait
 	if seconds, err := strconv.Atoi(answer.Header.Get("Retry-After")); err == nil {
@@ -281,16 +288,24 @@ func outcome(op *computepb.Operation) *provider.Error {
 		if ok && !known {
 			v, known = of, true
 		}
-		text := sanitize(f.GetMessage())
-		if of.reason == zoneExhausted {
-			text = exhausted(detailsOf(f, op), text)
-		}
-		texts = append(texts, fmt.Sprintf("%s: %s", f.GetCode(), text))
+		texts = append(texts, fmt.Sprintf("%s: %s", f.GetCode(), describe(f, op, of.reason)))
 	}
 	if len(texts) == 0 {
 		texts = []string{sanitize(op.GetHttpErrorMessage())}
 	}
 	return &provider.Error{Class: v.class, Reason: v.reason, RetryAfter: v.wait, Err: errors.New(strings.Join(texts, "; "))}
+}
+
+// describe returns the text for one error of an operation.
+func describe(f *computepb.Errors, op *computepb.Operation, reason string) string {
+	text := sanitize(f.GetMessage())
+	switch reason {
+	case zoneExhausted:
+		return exhausted(detailsOf(f, op), text)
+	case permissionDenied:
+		return withPermissions(text, f.GetMessage())
+	}
+	return text
 }
 
 func detailsOf(f *computepb.Errors, op *computepb.Operation) map[string]string {

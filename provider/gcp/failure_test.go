@@ -139,6 +139,13 @@ func TestInsertRefused(t *testing.T) {
 		{"a page of something else", 404, "<html>", "", provider.Error{Class: transient, Reason: "Unreachable"}, "no answer of the Compute Engine API"},
 		{"a redirect", 302, "", "", provider.Error{Class: transient, Reason: "Unreachable"}, ""},
 		{"a proxy in between", 502, "<html>", "", provider.Error{Class: transient, Reason: "BackendError"}, ""},
+		{"a permission about metadata", 403,
+			body(403, "forbidden", "Required 'compute.instances.setMetadata' permission for 's3cret'", ""), "",
+			provider.Error{Class: permanent, Reason: "PermissionDenied"}, "compute.instances.setMetadata"},
+		{"several permissions", 403, `{"error": {"code": 403, "message": "Required 'compute.subnetworks.useExternalIp' permission", "errors": [
+			{"reason": "forbidden", "message": "Required 'compute.subnetworks.use' permission for 'compute.googleapis.com/s'"},
+			{"reason": "forbidden", "message": "Required 'compute.instances.setTags' permission"}]}}`, "",
+			provider.Error{Class: permanent, Reason: "PermissionDenied"}, "compute.subnetworks.use, compute.instances.setTags"},
 		{"a field that is quoted", 400,
 			body(400, "invalid", "Invalid value for field 'resource.metadata.items[0].value': '#cloud-config s3cret-of-the-suite'", ""), "",
 			provider.Error{Class: permanent, Reason: "InvalidRequest"}, "withheld"},
@@ -202,6 +209,8 @@ func TestCreateFailed(t *testing.T) {
 		{"deleted while it was made (cloud-gpu-reliability#5)", failed("CONFLICTING_OPERATION", "deleted", ""), 409,
 			provider.Error{Class: transient, Reason: "CreateFailed"}, ""},
 		{"an unknown code", failed("SOLAR_FLARE", "Ions", ""), 503, provider.Error{Class: transient, Reason: "CreateFailed"}, "SOLAR_FLARE: Ions"},
+		{"a permission about metadata", failed("PERMISSIONS_ERROR", "Required 'compute.instances.setMetadata' permission", ""), 403,
+			provider.Error{Class: permanent, Reason: "PermissionDenied"}, "compute.instances.setMetadata"},
 		{"metadata that is quoted", failed("INVALID_FIELD_VALUE", "Invalid value for field 'resource.metadata': 's3cret-of-the-suite'", ""), 400,
 			provider.Error{Class: permanent, Reason: "InvalidRequest"}, "withheld"},
 	}

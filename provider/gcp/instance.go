@@ -73,6 +73,11 @@ func (s settings) resource(r provider.Request) (*computepb.Instance, error) {
 	if len(s.Tags) > 0 {
 		vm.Tags = &computepb.Tags{Items: s.Tags}
 	}
+	if s.SecureBoot {
+		vm.ShieldedInstanceConfig = &computepb.ShieldedInstanceConfig{
+			EnableSecureBoot: new(true), EnableVtpm: new(true), EnableIntegrityMonitoring: new(true),
+		}
+	}
 	if s.ServiceAccount != "" {
 		vm.ServiceAccounts = []*computepb.ServiceAccount{{
 			Email:  new(s.ServiceAccount),

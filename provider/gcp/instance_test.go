@@ -100,6 +100,13 @@ func TestInsertedMachine(t *testing.T) {
 				}
 			},
 		},
+		"Secure Boot": {
+			map[string]any{"provisioning": "onDemand", "address": "internal", "secureBoot": true}, func(vm *computepb.Instance) {
+				vm.ShieldedInstanceConfig = &computepb.ShieldedInstanceConfig{
+					EnableSecureBoot: new(true), EnableVtpm: new(true), EnableIntegrityMonitoring: new(true),
+				}
+			},
+		},
 		"all the rest": {
 			map[string]any{"provisioning": "onDemand", "address": "internal", "tags": []string{"proxy"}, "diskType": "pd-balanced",
 				"serviceAccount": "sa@p.iam.gserviceaccount.com"},
