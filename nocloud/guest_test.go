@@ -250,7 +250,7 @@ type guest struct {
 // The start of the domain XML for each firmware. The test images are not signed.
 const (
 	bios = "<os>"
-	uefi = "<os firmware='efi'><firmware><feature name='secure-boot' enabled='no'/></firmware>"
+	uefi = "<os firmware='efi'><firmware><feature name='enrolled-keys' enabled='no'/></firmware>"
 )
 
 // domain is the XML of a guest, with its name, memory, firmware and directory.

@@ -45,3 +45,21 @@ func TestSetUpIsRepeated(t *testing.T) {
 		}
 	}
 }
+
+// A guest agent that cannot be installed must not cut the tunnels of a working proxy at each attempt.
+func TestMissingAgentDoesNotRestartSquid(t *testing.T) {
+	if os.Geteuid() != 0 {
+		testenv.Unavailable(t, errors.New("to mount file systems takes root"))
+	}
+	testenv.Installed(t, "/usr/sbin/squid", "squid")
+	const noPackages = "ln -s /bin/false apt-get; ln -s /bin/true apt-cache\n"
+	p := sample()
+	p.GuestAgent = true
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation", "private", "sh", "-c", stubbed)
+	cmd.Env = append(os.Environ(), "FAILURES=0")
+	cmd.Stdin = strings.NewReader(noPackages + strings.ReplaceAll(vendorData(t, p).Reveal(), "qemu-ga ", "missing-agent "))
+	output, err := cmd.Output()
+	if err == nil || strings.Count(string(output), "restart squid") != 1 {
+		t.Errorf("want a failure and one restart, got %v after:\n%s", err, output)
+	}
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/secret"
 )
 
-func TestLifeOfAMachine(t *testing.T) { bed.Life(t) }
+func TestLifeOfAMachine(t *testing.T) { bed.Life(t, "bios") }
 
 // QEMU pauses a machine whose disk is full. The provider reports the reason, so that the fleet replaces it.
 func TestDiskFull(t *testing.T) {

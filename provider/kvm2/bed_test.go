@@ -23,7 +23,7 @@ func TestConformanceOverQEMU(t *testing.T) {
 	bed.ConformanceOverQEMU(t, "create-unanswered", "restart")
 }
 
-func TestLifeOfAMachine(t *testing.T) { bed.Life(t) }
+func TestLifeOfAMachine(t *testing.T) { bed.Life(t, "efi") }
 
 func TestRequests(t *testing.T) { bed.Requests(t, 17) }
 

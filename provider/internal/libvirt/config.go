@@ -26,7 +26,8 @@ type Config struct {
 	// "kvm" alone.
 	DomainTypes []string `json:"domainTypes,omitempty"`
 	// AddressSources lists where to find a machine's address, in order: "lease" is the DHCP server of a libvirt network, "agent" the
-	// guest agent, "arp" the host's neighbour table. Defaults to lease, arp, agent for kvm, and the reverse for kvm2.
+	// guest agent, which is then installed along with Squid, and "arp" the host's neighbour table.
+	// Defaults to lease, arp, agent for kvm, and the reverse for kvm2.
 	AddressSources []string `json:"addressSources,omitempty"`
 	// Proxy is "squid" to set up the proxy through vendor-data, or "none" if the image or the user's cloud-init sets it up, including its
 	// credentials. Defaults to "squid".

@@ -113,8 +113,9 @@ func (c *Conn) handshake(ctx context.Context, config *ssh.ClientConfig) error {
 	forwarded, err := c.client.DialContext(ctx, "unix", c.host.Socket)
 	if err != nil {
 		_ = c.client.Close()
-		return dialError(SocketRefused, "%s is not reachable for user %s: check whether libvirtd runs, whether the user may use that "+
-			"socket (group libvirt), and whether sshd has AllowStreamLocalForwarding: %w", c.host.Socket, c.host.User, err)
+		return dialError(SocketRefused, "%s is not reachable for user %s: check whether libvirtd runs (with modular daemons, as on RHEL: "+
+			"virtproxyd.socket), whether the user may use that socket (group libvirt), and whether sshd has AllowStreamLocalForwarding: %w",
+			c.host.Socket, c.host.User, err)
 	}
 	c.libvirt = golibvirt.NewWithDialer(dialers.NewAlreadyConnected(&framedConn{Conn: forwarded}))
 	if err := c.libvirt.ConnectToURI(golibvirt.ConnectURI(c.host.URI)); err != nil {

@@ -64,6 +64,7 @@ func (c Config) squid(r provider.Request) nocloud.Proxy {
 		Name: r.Name, Port: r.Port,
 		Username: r.Credentials.Username, Password: r.Credentials.Password,
 		AllowedClients: c.AllowedClients, AllowedDestinations: c.AllowedDestinations, AllowMailPorts: c.AllowMailPorts,
+		GuestAgent: slices.Contains(c.AddressSources, Agent), // cloud images lack it, and a bridge has no other source
 	}
 }
 
@@ -120,7 +121,8 @@ func (m machine) bootFrom(guest libvirtxml.CapsGuestArch) *libvirtxml.DomainOS {
 	}
 	if m.image.Firmware == efi {
 		os.Firmware = "efi"
-		os.FirmwareInfo = &libvirtxml.DomainOSFirmwareInfo{Features: []libvirtxml.DomainOSFirmwareFeature{{Enabled: "no", Name: "secure-boot"}}}
+		// Without keys, Secure Boot is off. Asking for firmware without that feature would select the build for AMD SEV.
+		os.FirmwareInfo = &libvirtxml.DomainOSFirmwareInfo{Features: []libvirtxml.DomainOSFirmwareFeature{{Enabled: "no", Name: "enrolled-keys"}}}
 	}
 	return os
 }

@@ -87,9 +87,11 @@ runcmd:
 `
 
 // Life makes a machine, uses its proxy, and deletes it: nothing is left.
-func (b *Bed) Life(t *testing.T) {
+func (b *Bed) Life(t *testing.T, firmware string) {
 	b.Start(t)
-	p := b.Open(t, "fleet-life", b.Config(t, ServeImage(t, b.Image)))
+	p := b.Open(t, "fleet-life", b.Config(t, ServeImage(t, b.Image), func(config map[string]any) {
+		config["images"].([]any)[0].(map[string]any)["firmware"] = firmware
+	}))
 	Run(t, p)
 	target := Serve(t, b.Gateway, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello") }))
 
