@@ -36,6 +36,11 @@ type History struct {
 	hosts     recent[digest, bool]   // that have served
 	bars      recent[digest, []Bar]  // by URL
 	redirects recent[digest, string] // the IDs of leases, by client and destination
+
+	resources recent[digest, *resources] // by target
+	coverages recent[digest, coverage]
+	readings  recent[through, reading]
+	spent     recent[digest, *spentKey]
 }
 
 // digest stands for a target or a URL, which may be long or hold secrets.
@@ -87,6 +92,8 @@ func NewHistory() *History {
 	h.targets.ttl, h.pairs.ttl, h.unreached.ttl = seriesMemory, seriesMemory, seriesMemory
 	h.sites.ttl, h.addresses.ttl, h.callers.ttl, h.clients.ttl, h.hosts.ttl = seriesMemory, seriesMemory, seriesMemory, seriesMemory, seriesMemory
 	h.bars.ttl, h.redirects.ttl, h.sites.size = seriesMemory, followTime, maxSites
+	h.resources.ttl, h.coverages.ttl, h.readings.ttl, h.spent.ttl = quotaMemory, quotaMemory, quotaMemory, quotaMemory
+	h.resources.size, h.spent.size = maxSites, maxSites
 	return h
 }
 

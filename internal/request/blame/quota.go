@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -12,6 +13,8 @@ const (
 	sharedAfter = 6
 	// quotaTrust is how long the result of asking beyond a quota counts.
 	quotaTrust = time.Hour
+	// longReset is the longest that an address waits for a quota that may be that of a key.
+	longReset = 2 * time.Minute
 )
 
 // callerQuota finds out whether a stated quota belongs to a caller, and then keeps the caller within it.
@@ -23,30 +26,75 @@ type callerQuota struct {
 
 	count            limit.Quota // zero unless it is the caller's
 	answered, ended  int         // the numbers of the latest answer that has stated it, and of any
-	next             time.Time
+	last, next       time.Time   // of its requests
+	maxWait          time.Duration
 	tested, disabled time.Time // until when the caller does not ask beyond it, and until when it is ignored
 }
 
-// Quota notes what a page says about a quota, and reports whether that belongs to the caller.
-func (v *Visit) Quota(a Answer, q lease.Quota) (shared bool) {
+func (c *callerQuota) isShared() bool { return c.falls >= sharedAfter }
+
+// Quota notes what a page says about a quota, and returns what the store should be told.
+func (v *Visit) Quota(a Answer, q lease.Quota) lease.Quota {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
-	c, number := &v.who.quota, a.Number[ofCaller]
+	r := v.noteResource(a, q, now)
+	if r != nil && r.part == v.site.part {
+		q.Shared = v.who.quota.note(a, q, v.who.attempts, now)
+	}
+	v.noteRemaining(a, q, now)
+	if r == nil || (v.Keys != "" && !q.Shared && q.Reset > longReset) { // one key must not take an address from the others for long
+		q.Reset = 0
+	}
+	return q
+}
+
+// note counts a page, and reports whether its quota belongs to the caller.
+func (c *callerQuota) note(a Answer, q lease.Quota, attempts int, now time.Time) (shared bool) {
+	number := a.Number[ofCaller]
 	if number > c.arrived && a.Proxy != c.proxy {
 		c.compare(q, number)
-		c.remaining, c.proxy, c.number, c.arrived = q.Remaining, a.Proxy, number, v.who.attempts
+		c.remaining, c.proxy, c.number, c.arrived = q.Remaining, a.Proxy, number, attempts
 	}
 	c.answered = max(c.answered, number)
-	shared = c.falls >= sharedAfter
-	if !shared || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {
+	if !c.isShared() || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {
 		c.count = limit.Quota{}
-		return shared
+		return c.isShared()
 	}
-	c.count.Note(q.Limit, q.Remaining, min(q.Reset, a.maxWait()), v.who.attempts-number, now)
+	c.maxWait = a.maxWait()
+	if number == c.answered || !now.Before(c.count.Reset) || q.Remaining <= max(c.count.Left(now), 0) { // or else it was overtaken
+		c.count.Note(q.Limit, q.Remaining, q.Reset, attempts-number, now)
+	}
 	if c.count.Left(now) < 0 { // the site serves more than it states
-		c.count, c.next, c.disabled = limit.Quota{}, time.Time{}, now.Add(quotaTrust)
+		c.count = limit.Quota{}
+		c.disabled = now.Add(quotaTrust)
 	}
+	c.schedule(attempts, now)
 	return true
+}
+
+// quotaWait returns the wait of a request for the quota of its caller. Only one that is spent can make it fail.
+func (v *Visit) quotaWait(now time.Time) Wait {
+	if k := v.spent(now); k != nil && now.Before(k.until) {
+		return Wait{For: k.until.Sub(now), Asked: k.until.Sub(now)}
+	}
+	c := &v.who.quota
+	v.heldAt = cmp.Or(v.heldAt, now)
+	if now.Sub(v.heldAt) >= limit.MaxSpread {
+		c.hurry(v.who.attempts, now)
+	}
+	wait := Wait{For: c.turn(v.who.attempts, now)}
+	if wait.For == 0 {
+		v.heldAt = time.Time{}
+	} else if c.count.IsSpent(now) {
+		wait.Asked = wait.For
+	}
+	return wait
+}
+
+func (c *callerQuota) hurry(attempts int, now time.Time) {
+	if spread := c.count.Hurry(now); spread {
+		c.schedule(attempts, now)
+	}
 }
 
 // takesAtItsWord reports whether a refusal and its Retry-After need no comparison. Under a fixed pace, [Judge] reports it.
@@ -64,7 +112,7 @@ func (v *Visit) isStated(r *refusal) bool {
 	if r.Limit == 0 || r.Busy || r.RetryAfter == 0 || r.RetryAfter > 2*firstHold {
 		return false
 	}
-	return !v.Credentials && v.who.quota.falls < sharedAfter && !r.shared && !v.site.isApart(r)
+	return !v.Credentials && !v.who.quota.isShared() && !r.shared && !v.site.isApart(r)
 }
 
 // isApart reports whether over a third of the latest pages have another host or path than a refusal.
@@ -93,7 +141,7 @@ func (c *callerQuota) compare(q lease.Quota, number int) {
 	}
 }
 
-// turn returns how long a request must wait for the quota. Until the site has enforced that, the caller asks for one request more.
+// turn returns how long a request must wait for the quota.
 func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
 	if c.count.Limit == 0 {
 		return 0
@@ -108,17 +156,28 @@ func (c *callerQuota) turn(attempts int, now time.Time) time.Duration {
 	if !now.Before(c.count.Reset) { // errors count against the window that a page has stated, and against no later one
 		c.answered = max(c.answered, c.ended)
 	}
-	underWay := attempts - c.answered
-	if now.Before(c.tested) {
-		underWay++
-	}
-	c.next = now.Add(c.count.Interval(underWay, now))
+	c.last = now
+	c.schedule(attempts+1, now)
 	return 0
+}
+
+// schedule sets the time of the next request. Until the site has enforced the quota, the caller asks for one request more.
+func (c *callerQuota) schedule(attempts int, now time.Time) {
+	underWay := attempts - c.answered
+	if !now.Before(c.tested) {
+		underWay--
+	}
+	from := c.last
+	if c.count.IsSpent(now) {
+		from = now
+	}
+	c.next = from.Add(min(c.count.Interval(underWay, now), c.maxWait))
 }
 
 // refused notes a refusal. One beyond the quota shows that the site enforces it.
 func (c *callerQuota) refused(attempts int, now time.Time) {
 	if c.count.Limit > 0 && c.count.Left(now) < attempts-c.answered {
-		c.tested, c.next = now.Add(quotaTrust), c.count.Reset
+		c.tested = now.Add(quotaTrust)
+		c.next = now.Add(min(c.count.Reset.Sub(now), c.maxWait))
 	}
 }

@@ -36,6 +36,11 @@ type Refusal struct {
 	Busy bool
 	// Limit is that of a quota which it states to be spent, or 0.
 	Limit int
+	// Reset is the time until that is renewed, if it explains the refusal. Shared reports whether it may be that of a key.
+	Reset  time.Duration
+	Shared bool
+	// Part is as in [Visit.Part].
+	Part string
 }
 
 // refusal is a Refusal with all that comparisons need.

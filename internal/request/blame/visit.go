@@ -11,6 +11,7 @@ import (
 // site is what a target has answered lately.
 type site struct {
 	holder
+	division
 	// id is part of the keys of its addresses and callers. They hold numbers of its attempts, so they must be forgotten with it.
 	id digest
 
@@ -68,7 +69,7 @@ type Caller struct {
 // Place is what a request asks for.
 type Place struct {
 	Target, Host string
-	// Section is the first segment of its path, if more follows.
+	// Section is the start of its path, such as "search" or "api/v1/search".
 	Section string
 	// URL includes the method and the body.
 	URL string
@@ -83,7 +84,9 @@ type Visit struct {
 	client digest
 	site   *site
 	who    *caller
-	checks *hold // for which it sends a canary request, or nil
+	begun  bool      // it has had an attempt
+	heldAt time.Time // since when it waits for the quota of its caller
+	checks *hold     // for which it sends a canary request, or nil
 }
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
@@ -93,13 +96,7 @@ func (h *History) Visit(p Place, c Caller) *Visit {
 	v.Page = Page{h, h.digest(p.Target), h.digest(p.URL) ^ v.caller}
 	now := h.lock()
 	defer h.mu.Unlock()
-	v.site = fetch(&h.sites, v.target, now)
-	if v.site.id == 0 {
-		h.lastSite++
-		v.site.id = h.lastSite
-	}
-	v.who = fetch(&h.callers, v.caller^v.site.id, now)
-	v.who.name = v.caller
+	v.locate(now)
 	return v
 }
 
@@ -117,6 +114,7 @@ func (v *Visit) address(proxy string, now time.Time) *address {
 func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Duration) {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
+	v.begun = true
 	a := v.address(proxy, now)
 	if !rotating { // its next exit is another one, so there is nothing to compare
 		v.site.attempts++
@@ -144,6 +142,9 @@ type Answer struct {
 	Hard       bool
 	// Spent is the limit of a quota that a refusal states to be spent, or 0.
 	Spent int
+	// Reset is the time until that is renewed, or 0. Resource is the name of the quota of any answer, if it has one.
+	Reset    time.Duration
+	Resource string
 	// Body reports whether the request has a body, so that Took is no measure for other requests.
 	Body bool
 	// Final reports whether the request cannot be repeated, so that no retry can clear its URL.
@@ -179,7 +180,8 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
 	switch {
 	case a.Evidence.Succeeded():
-		return Verdict{Confirmed: v.notePage(a, now)}
+		confirmed := v.divide(a, v.notePage(a, now), now)
+		return Verdict{Confirmed: append(confirmed, v.spentAddresses(now)...)}
 	case a.Evidence == SiteError && !a.Shed:
 		v.returnTurn(a, now)
 		return Verdict{}
@@ -187,7 +189,11 @@ func (v *Visit) Weigh(a Answer) Verdict {
 		return Verdict{}
 	}
 	a.RetryAfter = min(a.RetryAfter, a.maxWait()) // or one absurd time would be the measure for all later ones
+	if verdict, spent := v.weighSpent(a, now); spent {
+		return verdict
+	}
 	verdict := v.noteRefusal(v.addRefusal(a, now), a, now)
+	verdict.Confirmed = v.divide(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
 }
@@ -212,7 +218,7 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		at.usual = smoothed(at.usual, a.Took)
 	}
 	v.h.hosts.put(v.host, true, now)
-	fetch(&v.h.clients, v.client, now).serve(v.target, now)
+	fetch(&v.h.clients, v.client, now).serve(s.id, now)
 	if a.Rotating { // it has no number, and confirms nothing. But it may be the only proxy that is left to end a hold.
 		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
 			v.reopen(h, l)
@@ -269,6 +275,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: a.Evidence, RetryAfter: a.RetryAfter, Stranger: at.served == 0, Busy: !a.Hard, Limit: a.Spent},
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Evidence == Limited,
 	}
+	r.Part = s.part
 	if v.Session && v.Credentials && !r.Stranger && a.Evidence.blocks() { // a block may be over in seconds, and a login may not survive a move
 		series := at.series(ofAddress)
 		r.stays = len(series) == 0 || now.Sub(series[0].at) < maxHold

@@ -51,7 +51,7 @@ func (c *crawl) spend(pages int, remaining func(page int) int) (shared bool, wai
 		v := c.visit("")
 		waited += awaitTurn(v)
 		a := c.begin(v, "*200")
-		shared = v.Quota(a, lease.Quota{Limit: 100, Remaining: remaining(i), Reset: time.Until(reset)})
+		shared = v.Quota(a, lease.Quota{Limit: 100, Remaining: remaining(i), Reset: time.Until(reset)}).Shared
 		v.Weigh(a)
 	}
 	return shared, waited

@@ -18,10 +18,10 @@ type Wait struct {
 func (v *Visit) Hold() Wait {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
+	v.locate(now)
 	h, _ := v.holding()
 	if h == nil {
-		wait := v.who.quota.turn(v.who.attempts, now)
-		return Wait{For: wait, Asked: wait}
+		return v.quotaWait(now)
 	}
 	v.noteCrowding(h.hold, now)
 	refused := slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url })
@@ -32,7 +32,7 @@ func (v *Visit) Hold() Wait {
 // noteCrowding finds out whether a hold starves the client's other sites: these have had no page for a while, or have had pages since
 // its requests stopped waiting. After a longer pause the client has no other sites.
 func (v *Visit) noteCrowding(h *hold, now time.Time) {
-	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target))
+	idle := now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.site.id))
 	lasting := h.cause != causeUnknown || now.Before(v.site.canary.pauseEnd)
 	h.crowding = lasting && idle < checkTime/2 && (h.crowding || idle > minPatience)
 }
@@ -42,7 +42,7 @@ const patienceJitter = 10
 
 // client is what a client has got from all targets.
 type client struct {
-	target         digest    // of its last page
+	target         digest    // the id of the site of its last page
 	served, before time.Time // the times of that, and of the last page of another target
 
 	patience time.Duration // after which it has last given up
@@ -100,11 +100,11 @@ func (v *Visit) bar(a Answer, now time.Time) {
 	}
 }
 
-// Bars returns the bars of the URL. They must not be changed, and may have ended.
+// Bars returns the bars of the URL and of a spent quota. They may have ended.
 func (v *Visit) Bars() []Bar {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
-	return v.h.bars.get(v.url, now)
+	return append(v.spentBars(now), v.h.bars.get(v.url, now)...)
 }
 
 // HasServed reports whether the host has served a page lately.

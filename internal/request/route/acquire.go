@@ -141,6 +141,7 @@ func (s *search) excluded() []string {
 func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	rt := s.route.rt
 	s.request.Exclude = s.excluded()
+	s.request.Part = s.route.part()
 	if !s.moveAt.IsZero() && !time.Now().Before(s.moveAt) {
 		s.request.Stay = 0
 	}

@@ -47,12 +47,30 @@ func withContent(req *http.Request) (*http.Request, string) {
 }
 
 // sectionOf returns the first segment of a path, if more of the path or a query follows. Sites limit such parts, as with /search.
+// After the prefix of an API, such as /api/v3, it includes the next segment.
 func sectionOf(u *url.URL) string {
-	first, _, more := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
-	if more || u.RawQuery != "" {
-		return first
+	path := strings.TrimPrefix(u.Path, "/")
+	segment, rest, more := strings.Cut(path, "/")
+	if !more && u.RawQuery == "" && segment != "graphql" {
+		return ""
 	}
-	return ""
+	end := len(segment)
+	for i := 0; i < maxPrefixes && more && isAPIPrefix(segment); i++ {
+		segment, rest, more = strings.Cut(rest, "/")
+		if !isAPIPrefix(segment) && strings.ContainsAny(segment, "0123456789") { // the ID of one item
+			break
+		}
+		end += len("/") + len(segment)
+	}
+	return path[:end]
+}
+
+// maxPrefixes is the most segments of the prefix of an API.
+const maxPrefixes = 3
+
+func isAPIPrefix(segment string) bool {
+	version, marked := strings.CutPrefix(segment, "v")
+	return segment == "api" || segment == "rest" || (marked && version != "" && strings.Trim(version, "0123456789.") == "")
 }
 
 // addressOf returns a URL in the form in which a client asks for it after a redirect.

@@ -32,6 +32,8 @@ func VerdictOnResponse(resp *http.Response) Verdict {
 		return Verdict{lease.Banned, true}
 	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable && quota.RetryAfter(resp.Header, time.Now()) > 0:
 		return Verdict{lease.RateLimited, true}
+	case code == http.StatusForbidden && quota.IsSpent(resp.Header, time.Now()):
+		return Verdict{lease.RateLimited, true}
 	case code == http.StatusForbidden, code == http.StatusUnavailableForLegalReasons:
 		return Verdict{lease.Banned, true}
 	case code >= http.StatusInternalServerError:

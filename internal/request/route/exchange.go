@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -155,7 +156,8 @@ func (x *exchange) noteRetryAfter() {
 	if a := x.attempt; x.verdict.refuses() && !a.lease.Pacing.IgnoreRetryAfter {
 		a.retryAfter = quota.RetryAfter(x.resp.Header, time.Now())
 		if q := quota.Parse(x.resp.Header, time.Now()); a.Evidence == blame.Limited && q.Remaining == 0 {
-			a.spent = q.Limit
+			a.spent, a.reset = q.Limit, q.Reset
+			a.retryAfter = cmp.Or(a.retryAfter, q.Reset)
 		}
 	}
 }
@@ -181,6 +183,7 @@ func (x *exchange) classify() {
 	a.busy = x.verdict.Outcome == "" && x.resp.StatusCode == http.StatusServiceUnavailable
 	a.Shed = x.route.rt.cfg.Classify == nil && a.busy
 	a.exitSuspect = a.Rotating && a.Evidence == blame.Unanswered && a.unclear && x.resp.StatusCode != http.StatusServiceUnavailable
+	a.resource = quota.Resource(x.resp.Header)
 	x.noteRetryAfter()
 	if a.Evidence.Succeeded() {
 		x.noteQuota()
@@ -194,7 +197,7 @@ func (x *exchange) classify() {
 func (x *exchange) noteQuota() {
 	r, a := x.route, x.attempt
 	if a.quota = quota.Parse(x.resp.Header, time.Now()); a.quota.Limit > 0 && r.compares() && !a.Rotating {
-		a.quota.Shared = r.visit.Quota(r.answer(a), a.quota)
+		a.quota = r.visit.Quota(r.answer(a), a.quota)
 	}
 }
 

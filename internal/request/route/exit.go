@@ -123,7 +123,9 @@ func (r *Route) retriesLeft(fresh *attempt) int {
 	halves := 2 * len(r.attempts)
 	if time.Since(slices.MinFunc(r.attempts, func(a, b *attempt) int { return a.began.Compare(b.began) }).began) < lastCall {
 		for _, a := range r.attempts {
-			if a.exitSuspect || a == fresh {
+			if a.excused && r.rt.cfg.Retries > 0 && len(r.attempts) < maxExcluded {
+				halves -= 2
+			} else if a.exitSuspect || a == fresh {
 				halves--
 			}
 		}

@@ -15,10 +15,17 @@ import (
 const holdCheck = 100 * time.Millisecond
 
 // HeldError means that a request was not sent, because the target refuses it for longer than it may wait.
-type HeldError struct{ RetryAfter time.Duration }
+type HeldError struct {
+	RetryAfter time.Duration
+	// QuotaReset is the time until the spent quota of the client is renewed, if that is the cause.
+	QuotaReset time.Duration
+}
 
 // Error names the cause and the time.
 func (e *HeldError) Error() string {
+	if e.QuotaReset > 0 {
+		return fmt.Sprintf("the target's quota for this client is spent: the reset is in %v", max(e.QuotaReset.Round(time.Second), time.Second))
+	}
 	return fmt.Sprintf("the target has refused this client or this URL through every proxy that was tried: ask again in %v", max(e.RetryAfter.Round(time.Second), time.Second))
 }
 
@@ -59,10 +66,10 @@ func (r *Route) holdBack(ctx context.Context) error {
 		case wait.For == 0:
 			return nil
 		case wait.Asked > r.request.Wait, wait.Crowding:
-			return &HeldError{wait.For}
+			return &HeldError{wait.For, r.visit.QuotaReset()}
 		case wait.Asked > 0, r.request.Wait > spare:
 		case len(r.attempts) > 0:
-			return &HeldError{wait.For}
+			return &HeldError{RetryAfter: wait.For}
 		default:
 			return nil
 		}

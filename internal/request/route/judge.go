@@ -14,6 +14,14 @@ import (
 // decides by itself.
 func (r *Route) compares() bool { return r.visit != nil && !r.canary && r.rt.cfg.Classify == nil }
 
+// part returns the part of the target whose limits hold for the request.
+func (r *Route) part() string {
+	if !r.compares() {
+		return ""
+	}
+	return r.visit.Part()
+}
+
 // judge sends the reports that follow from the attempts so far.
 func (r *Route) judge(ctx context.Context) {
 	for _, a := range r.attempts {
@@ -71,7 +79,7 @@ func (r *Route) compare(ctx context.Context, a *attempt, answer blame.Answer) {
 func (r *Route) answer(a *attempt) blame.Answer {
 	return blame.Answer{
 		Attempt: a.Attempt, Number: a.number, Lease: a.lease.ID, Pacing: a.lease.Pacing, Took: a.took, RetryAfter: a.retryAfter,
-		Hard: a.status != http.StatusServiceUnavailable, Spent: a.spent, Body: r.body, Final: r.final,
+		Hard: a.status != http.StatusServiceUnavailable, Spent: a.spent, Reset: a.reset, Resource: a.resource, Body: r.body, Final: r.final,
 		Fallback: a.lease.Fallback, HasFallback: a.lease.HasFallback,
 	}
 }
@@ -82,6 +90,7 @@ func (r *Route) confirm(refusal blame.Refusal) {
 	for _, a := range slices.Backward(r.attempts) {
 		if a.lease.ID == refusal.Lease && !a.Evidence.Succeeded() {
 			a.fault = faultOf(report)
+			a.excused = refusal.Reset > 0
 			_ = r.rt.report(a.lease, r.session, report) // the keeper logs an error
 			return
 		}
@@ -92,10 +101,11 @@ func (r *Route) confirm(refusal blame.Refusal) {
 // reportOf returns the report of a confirmed refusal. A limit without a word of the site travels as Unreachable, which is too little
 // for the cooldown of a fixed pace.
 func reportOf(refusal blame.Refusal, target string) lease.Report {
-	report := lease.Report{Outcome: lease.Unreachable, Target: target, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
+	report := lease.Report{Outcome: lease.Unreachable, Target: target, Part: refusal.Part, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
 	switch e := refusal.Evidence; {
 	case e == blame.Limited:
-		report.Outcome, report.Quota.Limit = lease.RateLimited, refusal.Limit
+		report.Outcome = lease.RateLimited
+		report.Quota = lease.Quota{Limit: refusal.Limit, Reset: refusal.Reset, Shared: refusal.Shared}
 	case e.Refuses():
 		report.Outcome = lease.Banned
 	case e == blame.Unanswered && refusal.Stranger:
@@ -116,7 +126,7 @@ func faultOf(r lease.Report) lease.Outcome {
 
 // report sends a success, or what Judge has found. It names the target, because the lease of a session may be for another one.
 func (r *Route) report(a *attempt, outcome lease.Outcome) {
-	report := lease.Report{Outcome: outcome, Target: r.request.Target, RetryAfter: a.retryAfter}
+	report := lease.Report{Outcome: outcome, Target: r.request.Target, Part: r.part(), RetryAfter: a.retryAfter}
 	switch outcome {
 	case lease.OK:
 		// A broken proxy may send errors itself, so they must not spare its probes. Nor must a block page make others look slow.

@@ -101,7 +101,7 @@ func (r *Route) barWait(l *keeper.Lease, err error) time.Duration {
 // awaitBar waits for a bar to end, if that is likely to help.
 func (r *Route) awaitBar(ctx context.Context, wait time.Duration) error {
 	if wait > r.request.Wait || r.visit.Budget(blame.Limited) != blame.Ample && !r.held {
-		return &HeldError{wait}
+		return &HeldError{wait, r.visit.QuotaReset()}
 	}
 	return r.sleep(ctx, wait)
 }

@@ -69,6 +69,9 @@ type attempt struct {
 	retryAfter time.Duration
 	quota      lease.Quota
 	spent      int            // the limit of the quota that has refused it
+	reset      time.Duration  // until that is renewed, or 0
+	resource   string         // the name of its quota, if any
+	excused    bool           // a spent quota explains its refusal, so that it uses up no retry
 	late       bool           // its answer did not come within the usual time
 	pending    bool           // it is late, and goes on beside further attempts
 	held       bool           // see blame.Verdict

@@ -1,0 +1,180 @@
+package blame
+
+import (
+	"slices"
+	"time"
+)
+
+// A limit holds only where it was seen, so a target has parts. Each is a site of its own here, and has its own pace in the store.
+// Sections that state the same quota form a part (resource.go). The others form one more, until refusals single out a host or a
+// section: that keeps the part with what it has learned, and the rest moves to a new one until it is refused too.
+
+const (
+	// restMark follows the name of a part for the requests outside its reach.
+	restMark = "+"
+	// provenAfter is how many refusals prove a reach. It doubles each time that the rest turns out to be limited too.
+	provenAfter = 8
+)
+
+// reach is the host or the section to which the limit of a site is confined. The zero value is the whole site.
+type reach struct {
+	host, path digest // path is 0 for the whole host
+	proven     bool   // the rest was served meanwhile; otherwise it only has not been refused yet
+}
+
+func (r reach) has(x scope) bool {
+	return r.host == 0 || (r.host == x.host && (r.path == 0 || r.path == x.path))
+}
+
+// widened returns the narrowest reach that also has a scope outside this one.
+func (r reach) widened(x scope) reach {
+	if r.host != x.host {
+		return reach{}
+	}
+	return reach{host: r.host}
+}
+
+// division is the place of a site among the parts of its target.
+type division struct {
+	part    string
+	reach   reach
+	widened int // how often the reach was too narrow
+}
+
+// Part returns the name for Request.Part and Report.Part of package lease. An answer may change it.
+func (v *Visit) Part() string {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	return v.part(now)
+}
+
+func (v *Visit) part(now time.Time) string {
+	name, stated := v.quotaPart(now)
+	if s := v.h.sites.get(v.keyOf(name), now); !stated && s != nil && !s.reach.has(v.scope) {
+		return name + restMark
+	}
+	return name
+}
+
+func (v *Visit) keyOf(part string) digest {
+	if part == "" {
+		return v.target
+	}
+	return v.target ^ v.h.digest(part)
+}
+
+// locate sets the site and the caller. They stay from the first attempt on, because they number the attempts.
+func (v *Visit) locate(now time.Time) {
+	if v.begun {
+		return
+	}
+	h, part := v.h, v.part(now)
+	if v.site != nil && v.site.part == part {
+		return
+	}
+	if name, _ := v.quotaPart(now); name != part { // the store keeps its pace, so its reach must not expire
+		fetch(&h.sites, v.keyOf(name), now)
+	}
+	v.site = fetch(&h.sites, v.keyOf(part), now)
+	if v.site.id == 0 {
+		h.lastSite++
+		v.site.id = h.lastSite
+		v.site.part = part
+	}
+	v.who = fetch(&h.callers, v.caller^v.site.id, now)
+	v.who.name = v.caller
+}
+
+// divide adjusts the reach of a limit after an answer. It returns the confirmed refusals, with any that a new reach confirms.
+func (v *Visit) divide(a Answer, confirmed []Refusal, now time.Time) []Refusal {
+	name, stated := v.quotaPart(now)
+	s := v.h.sites.get(v.keyOf(name), now)
+	h, _ := v.holding()
+	limited := len(confirmed) > 0 || (h != nil && !h.hold.asked.IsZero())
+	switch {
+	case stated, s == nil:
+	case !s.reach.has(v.scope):
+		v.testReach(s, a, confirmed)
+	case s != v.site, s.reach.proven, len(s.refusals) == 0:
+	default:
+		confirmed = append(confirmed, s.narrow(v.scope, limited)...)
+	}
+	return confirmed
+}
+
+// testReach widens the reach of a site if an answer outside it shows the same limit. The confirmed refusals are then the site's.
+func (v *Visit) testReach(s *site, a Answer, confirmed []Refusal) {
+	refused := s.refusesWith(a.Evidence)
+	if s.reach.proven {
+		refused = v.site != s && slices.ContainsFunc(confirmed, func(r Refusal) bool { return s.refusesWith(r.Evidence) })
+	}
+	if !refused {
+		return
+	}
+	s.reach = s.reach.widened(v.scope)
+	s.widened++
+	for i := range confirmed {
+		confirmed[i].Part = s.part
+	}
+}
+
+// refusesWith reports whether a third or more of the site's refusals have some evidence.
+func (s *site) refusesWith(e Evidence) bool {
+	return 3*sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.Evidence == e }).Refusals >= len(s.refusals)
+}
+
+// narrow confines the limit of a site to the section or the host of a scope, if the refusals allow that. limited reports whether they
+// have just been taken for a limit.
+func (s *site) narrow(x scope, limited bool) []Refusal {
+	for _, r := range []reach{{host: x.host, path: x.path}, {host: x.host}} {
+		r.proven = limited && s.proves(r)
+		if !r.proven && !(limited && s.suggests(r)) {
+			continue
+		}
+		s.reach = r
+		s.pages = slices.DeleteFunc(s.pages, func(p page) bool { return !r.has(p.scope) })
+		if !r.proven {
+			return nil
+		}
+		return s.confirmReach()
+	}
+	return nil
+}
+
+// confirmReach confirms the refusals within a proven reach. The pages outside it have shown that they are not chance.
+func (s *site) confirmReach() []Refusal {
+	own := slices.DeleteFunc(slices.Clone(s.refusals), func(r *refusal) bool { return !s.reach.has(r.scope) })
+	confirmed := s.confirmAll(own)
+	for _, r := range own {
+		r.claimed = false
+	}
+	s.claimFrom = 0
+	s.helped = true
+	s.badURLs = false // those pages have made any URL look bad that was refused twice
+	return confirmed
+}
+
+// proves reports whether pages within a reach are refused far more often than others, and not because of their URLs.
+func (s *site) proves(within reach) bool {
+	var pages, refusals split
+	for _, p := range s.pages {
+		pages.add(within.has(p.scope), false)
+	}
+	for _, r := range s.refusals {
+		if r.cleared && !r.isForeign() {
+			refusals.add(within.has(r.scope), false)
+		}
+	}
+	oftener := refusals.own*pages.others > othersPerRefusal*(refusals.others+1)*pages.own
+	return oftener && pages.own > 0 && refusals.own>>s.widened >= provenAfter
+}
+
+// suggests reports whether a reach has had pages, and all refusals. A block needs proof, because the rest may earn a ban meanwhile.
+func (s *site) suggests(within reach) bool {
+	contradicts := func(r *refusal) bool { return !within.has(r.scope) || (r.Evidence != Limited && !r.Busy) }
+	return s.widened == 0 && !slices.ContainsFunc(s.refusals, contradicts) && s.hasPageIn(within)
+}
+
+func (s *site) hasPageIn(within reach) bool {
+	return slices.ContainsFunc(s.pages, func(p page) bool { return within.has(p.scope) })
+}

@@ -1,0 +1,128 @@
+package blame
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// keySpentAfter is how many addresses in a row must state a spent quota so that it is taken for that of the key.
+const keySpentAfter = 8
+
+// spentKey has the refusals that have stated a spent quota to a key or a cookie since its last page. No header says whose quota that
+// is, so they keep only this caller from their addresses.
+type spentKey struct {
+	refusals  []spentRefusal
+	ofAddress bool      // a later page has stated that requests remain, so the site counts addresses
+	until     time.Time // of the wait of the caller, once the quota is known to be its own
+}
+
+type spentRefusal struct {
+	Refusal
+	at time.Time
+}
+
+func (r spentRefusal) end() time.Time { return r.at.Add(r.RetryAfter) }
+
+func (v *Visit) spentKey(now time.Time) digest {
+	if v.Keys == "" {
+		return v.keyOf(v.part(now)) ^ v.caller
+	}
+	return v.keyOf(v.part(now)) ^ v.h.digest(v.Keys)
+}
+
+// spent returns the spent quota of the visit's caller, or nil.
+func (v *Visit) spent(now time.Time) *spentKey {
+	if !v.Credentials {
+		return nil
+	}
+	k := v.h.spent.get(v.spentKey(now), now)
+	if k != nil {
+		k.refusals = slices.DeleteFunc(k.refusals, func(r spentRefusal) bool { return !now.Before(r.end()) })
+	}
+	return k
+}
+
+// weighSpent applies a refusal that states the quota of its section to be spent, and reports whether it is one. A quota that the pages
+// do not state may be that of one URL, and needs the comparisons.
+func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
+	if a.Reset == 0 || a.RetryAfter <= 2*firstHold || a.Pacing.Fixed {
+		return Verdict{}, false
+	}
+	r := v.resource(now)
+	if r == nil && !v.site.hasPageIn(reach{host: v.host, path: v.path}) {
+		r = v.noteResource(a, lease.Quota{Limit: a.Spent, Reset: a.Reset}, now)
+	}
+	if r == nil || r.limit != a.Spent {
+		return Verdict{}, false
+	}
+	refusal := Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: Limited, RetryAfter: a.RetryAfter, Limit: a.Spent, Reset: a.Reset, Part: r.part}
+	if k := v.spent(now); v.Credentials && (k == nil || !k.ofAddress) {
+		v.noteSpentKey(refusal, now)
+		refusal.Shared = true
+		refusal.RetryAfter = 0 // a store that does not know Shared would take the proxy from other callers
+	}
+	return Verdict{Compared: true, Confirmed: []Refusal{refusal}}, true
+}
+
+func (v *Visit) noteSpentKey(r Refusal, now time.Time) {
+	k := fetch(&v.h.spent, v.spentKey(now), now)
+	k.refusals = slices.DeleteFunc(k.refusals, func(old spentRefusal) bool { return old.Proxy == r.Proxy })
+	k.refusals = withLast(k.refusals, spentRefusal{r, now}, keySpentAfter)
+	if v.who.quota.isShared() || len(k.refusals) == keySpentAfter {
+		k.until = now.Add(r.RetryAfter)
+		v.who.quota.tested = now.Add(max(quotaTrust, r.Reset))
+	}
+}
+
+// noteRemaining applies a page that states a quota to the earlier refusals of its caller. Resets are rounded, so a page just before one
+// shows nothing.
+func (v *Visit) noteRemaining(a Answer, q lease.Quota, now time.Time) {
+	switch k := v.spent(now); {
+	case k == nil:
+	case q.Shared:
+		k.ofAddress = false
+	case q.Remaining > 0 && len(k.refusals) > 0:
+		first := k.refusals[0]
+		k.ofAddress = !now.Add(-a.Took).Before(first.at) && first.end().Sub(now) > 2*firstHold
+	}
+}
+
+// spentAddresses returns the refusals whose quota a page shows to be that of their address.
+func (v *Visit) spentAddresses(now time.Time) (confirmed []Refusal) {
+	k := v.spent(now)
+	if k == nil || !k.ofAddress {
+		return nil
+	}
+	for _, r := range k.refusals {
+		r.RetryAfter -= now.Sub(r.at)
+		r.Reset -= now.Sub(r.at)
+		confirmed = append(confirmed, r.Refusal)
+	}
+	*k = spentKey{ofAddress: true}
+	return confirmed
+}
+
+// spentBars returns the bars of a caller whose quota is spent.
+func (v *Visit) spentBars(now time.Time) (bars []Bar) {
+	if k := v.spent(now); k != nil {
+		for _, r := range k.refusals {
+			bars = append(bars, Bar{r.Proxy, r.end()})
+		}
+	}
+	return bars
+}
+
+// QuotaReset returns the time until the spent quota of the caller is renewed, or 0.
+func (v *Visit) QuotaReset() time.Duration {
+	now := v.h.lock()
+	defer v.h.mu.Unlock()
+	if k := v.spent(now); k != nil && len(k.refusals) > 0 {
+		return k.refusals[0].Reset - now.Sub(k.refusals[0].at)
+	}
+	if c := &v.who.quota.count; c.IsSpent(now) {
+		return c.Reset.Sub(now)
+	}
+	return 0
+}
