@@ -77,7 +77,7 @@ func (c *crawling) says(path string, texts ...string) {
 func TestPageShowsTheDiagnosis(t *testing.T) {
 	for want, counts := range map[string]traffic.Counts{
 		"All 2 proxies are ready":                           {},
-		"The crawl is working The last minute had 90 pages": {Requests: 100, Successes: 95, Pageless: 5},
+		"The crawl is working In the last minute: 90 pages": {Requests: 100, Successes: 95, Pageless: 5},
 		"--gateway-inspect '*.shop.test'":                   {Requests: 100, Successes: 100, Tunneled: 90},
 		"Requests for shop.test fail 50 of 100":             {Requests: 100, Successes: 50},
 	} {

@@ -21,49 +21,79 @@ const (
 // blockPage finds answers that the crawler takes for pages, and the request path suspects.
 func (f *Facts) blockPage() finding {
 	m, s := f.Minute, f.Suspect
-	if m.Suspected == 0 {
+	if m.Suspected == 0 || (s.Redirect != "" && f.movesAreRedirected()) {
 		return finding{}
 	}
-	what, field := "the same small page, which has no title", ""
+	what, field := "the same small, untitled page", ""
 	switch {
 	case s.Redirect != "":
 		what, field = "a redirect to "+s.Redirect, "blockedRedirect="+ruleText(s.Redirect)
 	case s.Title != "":
-		what = fmt.Sprintf("the same small page, with the title “%s”", s.Title)
+		what = fmt.Sprintf("the same small page, titled “%s”", s.Title)
 	}
 	if s.Text != "" {
 		field = "blockedText=" + ruleText(s.Text)
 	}
 	one := found(traffic.Failing, "block_page", f.site()+" may be sending a block page",
-		fmt.Sprintf("Many different URLs get %s (status %d): at least %d of the last %d answers.",
+		fmt.Sprintf("Many different URLs return %s (status %d): at least %d of the last %d responses.",
 			what, s.Status, m.Suspected, max(m.Suspected, m.answered())),
-		"Look at one of them. If it is a block page, give it a sign: the fleet then slows down and tries another proxy.")
+		"Check one of the responses. If it is a block page, add a block-page matcher, so that the fleet backs off and retries through another proxy.")
+	switch {
+	case s.Redirect != "" && f.Moves.Redirected > 0:
+		one.Remedy += " If it is a login page, use one sticky session per login instead."
+	case s.Redirect == "":
+		one.Remedy += " If every proxy gets a JavaScript or proof-of-work challenge, more proxies will not help: the site requires a browser."
+	}
 	if field == "" || s.Redirect == "/" {
-		one.Remedy += " The sign is blockedText in the rule of the target, with words that only this page has."
+		one.Remedy += " Set blockedText in the target's rule to text that appears only on this page."
 		return one
 	}
 	return f.withRule(one, field)
 }
 
-// boundLogin finds a site that ties its cookies or keys to one address.
-func (f *Facts) boundLogin() finding {
+// movesAreDenied reports whether 401 or 403 mostly follows a change of address.
+func (f *Facts) movesAreDenied() bool {
 	m := f.Moves
 	frequent := !m.Past && (m.Denied >= several || f.Series.Refusals >= several)
 	// A 403 counts as a ban, so the moves end once only the address of the login is left.
 	cornered := m.Accepted == 0 && !m.Session && len(f.Banned) > 1 && f.usable() == 1
-	if m.Denied <= m.Accepted || !frequent && !cornered || f.Minute.requests() == 0 {
+	return m.Denied > m.Accepted && (frequent || cornered)
+}
+
+// movesAreRedirected reports whether a redirect to a login nearly always follows a change of address. A site that revokes the login
+// shows that only once, so it is enough that redirects continue: with the login forms, they are then half of the responses.
+func (f *Facts) movesAreRedirected() bool {
+	const outnumber, longRun = 4, 2 * longSeries
+	m := f.Moves
+	repeated := !m.Past && m.Redirected > several
+	continuing := f.Minute.Pageless >= longRun && 3*f.Minute.Pageless >= f.Minute.Requests
+	return m.Redirected > outnumber*m.Accepted && (repeated || continuing)
+}
+
+// boundLogin finds a site that ties its cookies or keys to one address.
+func (f *Facts) boundLogin() finding {
+	m := f.Moves
+	var reaction string
+	switch {
+	case f.Minute.requests() == 0:
+		return finding{}
+	case f.movesAreDenied():
+		reaction = fmt.Sprint("401 or 403 for ", m.Denied)
+	case f.movesAreRedirected():
+		reaction = fmt.Sprint("what looks like a login redirect for ", m.Redirected)
+	default:
 		return finding{}
 	}
-	remedy := "Use one session for each login, so that it stays with one proxy: the user name session=NAME at the gateway, or Session in leasehttp."
+	remedy := "Use one sticky session per login: set the proxy user name to session=NAME (--gateway-user for a command), or set Session in leasehttp."
 	if m.Session {
-		remedy = "Give each login a session of its own, and log in again after the session has moved to another proxy."
+		remedy = "Give each login its own sticky session, and log in again when the session moves to another proxy."
 	}
 	if len(f.Banned) > 0 {
-		remedy += ` The refusals have put proxies in cooldown, which "proxyfleet cooldown clear" ends.`
+		remedy += hintClear
 	}
 	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login to one address",
-		fmt.Sprintf("Status 401 or 403 has followed %d of %s, in which a cookie or key came through another proxy than before.",
-			m.Denied, count(m.Denied+m.Accepted, "change of address", "changes of address")), remedy)
+		fmt.Sprintf("The site returned %s of %s whose cookie or token it had last seen from a different address.",
+			reaction, count(m.Denied+m.Redirected+m.Accepted, "request", "requests")), remedy)
 }
 
 // refusedEverywhere finds a site that refuses every request, in a way that no limit explains.
@@ -72,43 +102,54 @@ func (f *Facts) refusedEverywhere() finding {
 	if !f.seriesIsTelling() || m.requests() == 0 && f.usable() > 0 {
 		return finding{}
 	}
-	evidence := "It has refused " + f.seriesEvidence()
-	who, check := "this client", "Check that the pages are public, and compare the headers of the client with those of a browser."
+	evidence := "It refused " + f.seriesEvidence()
+	who, check := "this client", "Check that the pages are public, and compare the client's headers with a browser's."
 	if s.Credentials || s.Status == http.StatusUnauthorized {
 		who, check = "this client or this login", "Check whether the login has expired, or the account is locked or out of quota."
 	}
 	if s.Inspected && s.Status != http.StatusUnauthorized {
-		check += " With inspection the site sees the TLS handshake of the gateway, which may be the cause: try --gateway-inspect off, or name only other hosts there."
+		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-inspect off, or list only other hosts."
 	}
 	if s.Fresh >= several {
 		return found(traffic.Failing, "client_refused", f.site()+" refuses "+who,
-			fmt.Sprintf("%s. It had never served %d of them, so it refuses fresh addresses too.", evidence, s.Fresh),
+			fmt.Sprintf("%s. It never served %d of them, so it refuses new addresses too.", evidence, s.Fresh),
 			"More proxies of this kind would not help. "+check)
 	}
+	if s.Served && s.Status != http.StatusUnauthorized {
+		check = "The site may have banned every proxy: wait for the ban to end, then crawl more slowly. " + check
+	}
 	return found(traffic.Failing, "all_refused", f.site()+" refuses every request",
-		evidence+". Too few fresh addresses were tried to tell whether it refuses the addresses or "+who+".",
+		evidence+". Too few new addresses were tried to tell whether it blocks the addresses or "+who+".",
 		check+" Try one request from a new address before you add proxies.")
 }
 
 func (f *Facts) seriesEvidence() string {
 	s := f.Series
-	text := fmt.Sprintf("all %d attempts of the last %s, through %s", s.Refusals, span(f.Now.Sub(s.Since)), count(s.Addresses, "proxy", "proxies"))
+	text := fmt.Sprintf("all %d attempts in the last %s, through %s", s.Refusals, span(f.Now.Sub(s.Since)), count(s.Addresses, "proxy", "proxies"))
 	if s.Status != 0 {
 		text += fmt.Sprint(", most recently with status ", s.Status)
 	}
 	return text
 }
 
-// outage finds a site that serves no address. The request path holds most requests back meanwhile, so few are lost or refused.
+// outage finds a site that serves no address, because it is down or blocks them all. The request path holds most requests back
+// meanwhile, so few are lost or refused.
 func (f *Facts) outage() finding {
 	s := f.Series
 	everywhere := s.Refusals >= several && s.Addresses >= min(several, f.Used) && f.Minute.refusals()+f.Minute.Errors > 0
 	if !everywhere || !f.stalled() {
 		return finding{}
 	}
-	return found(traffic.Failing, "outage", f.site()+" serves no page", "It has refused or failed "+f.seriesEvidence()+".",
-		"Check whether the site is down. It may also have blocked the crawl for a while, or a quota may be spent. "+
-			"The fleet keeps trying, and continues when the site serves again.")
+	const keepsTrying = " The fleet keeps retrying, and resumes when the site serves pages again."
+	if s.Passing && s.Status >= http.StatusInternalServerError {
+		return found(traffic.Failing, "outage", f.site()+" serves no page", "It failed "+f.seriesEvidence()+".",
+			"Check from another address whether the site is down. Some sites also use this status to block a crawl."+keepsTrying)
+	}
+	if len(f.Banned) > 0 && f.usable() == 0 {
+		return finding{} // the finding about bans says so
+	}
+	return found(traffic.Failing, "all_blocked", f.site()+" is blocking all proxies", "It refused "+f.seriesEvidence()+".",
+		"The site is up, but may have banned these addresses, or a quota may be spent. If this recurs, set an interval in the target's rule."+keepsTrying)
 }
 
 func (f *Facts) seriesIsTelling() bool {
@@ -132,18 +173,18 @@ func (f *Facts) lostPages() finding {
 	if m.lost() < several || lossShare*m.lost() < m.Requests {
 		return finding{}
 	}
-	evidence := fmt.Sprintf("%d of %d requests in the last minute have failed.", m.lost(), m.Requests)
+	evidence := fmt.Sprintf("%d of %d requests failed in the last minute.", m.lost(), m.Requests)
 	switch {
 	case 2*m.Errors >= m.lost() && m.Errors >= m.Denied:
-		return found(traffic.Failing, "site_errors", f.site()+" answers with errors",
+		return found(traffic.Failing, "site_errors", f.site()+" returns server errors",
 			fmt.Sprintf("%s The latest error had status %d.", evidence, f.Status),
 			"The site may be overloaded or broken. Crawl it more slowly, or later; the access log has the result of each request.")
 	case m.Denied >= m.lost():
 		return found(traffic.Failing, "pages_refused", f.site()+" refuses some requests",
-			fmt.Sprintf("%s The latest refusal had status %d, and no address is shown to be the cause.", evidence, f.Status),
-			"Check whether these pages are private, and whether the site limits the login or key of the client.")
+			fmt.Sprintf("%s The latest refusal had status %d, and nothing points to a particular address.", evidence, f.Status),
+			"Check whether these pages are private, and whether the site limits the client's account or API key.")
 	}
 	return found(traffic.Failing, "requests_fail", "Requests for "+f.site()+" fail",
-		evidence+" Most got no complete answer, or their client gave up.",
-		"The access log (--access-log) has the result of each. Check the timeouts of the client, and whether the host names exist.")
+		evidence+" Most got no complete response, or the client gave up.",
+		"The access log (--access-log) has the result of each. Check the client's timeouts, and that the host names resolve.")
 }

@@ -33,6 +33,8 @@ type diagnosed struct {
 	rules            []lease.Rule
 	sessions, logins bool // each worker has a session; it keeps its cookie, and logs in again after a 401
 	workers, proxies int
+	follows          bool // workers follow redirects
+	separate         bool // each worker has a transport of its own, as in a process of its own
 }
 
 type countingStore struct {
@@ -40,8 +42,8 @@ type countingStore struct {
 	*traffic.Ledger
 }
 
-func send(rt http.RoundTripper, r *http.Request) (*http.Response, string, error) {
-	resp, err := rt.RoundTrip(r)
+func send(do func(*http.Request) (*http.Response, error), r *http.Request) (*http.Response, string, error) {
+	resp, err := do(r)
 	if err != nil {
 		return nil, "", err
 	}
@@ -68,13 +70,21 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 	if c.sessions {
 		config.Session = func(r *http.Request) string { return r.Header.Get("Worker") }
 	}
-	rt, err := leasehttp.New(config)
-	testenv.Check(t, err)
-	t.Cleanup(rt.CloseIdleConnections)
+	var client *http.Client
 	ctx, stop := context.WithCancel(t.Context())
 	var paths, good atomic.Int32
 	var workers sync.WaitGroup
 	for i := range c.workers {
+		if client == nil || c.separate {
+			rt, err := leasehttp.New(config)
+			testenv.Check(t, err)
+			t.Cleanup(rt.CloseIdleConnections)
+			client = &http.Client{Transport: rt}
+		}
+		do := client.Transport.RoundTrip
+		if c.follows {
+			do = client.Do
+		}
 		workers.Go(func() {
 			for cookie := ""; ctx.Err() == nil; time.Sleep(time.Duration(i+1) * time.Millisecond) {
 				path := fmt.Sprint("/", paths.Add(1))
@@ -85,7 +95,7 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 				if r.Header.Set("Worker", fmt.Sprint(i)); cookie != "" {
 					r.Header.Set("Cookie", cookie)
 				}
-				switch resp, body, err := send(rt, r); {
+				switch resp, body, err := send(do, r); {
 				case err != nil:
 					time.Sleep(time.Second)
 				case resp.StatusCode == http.StatusUnauthorized, path == "/login":
@@ -358,8 +368,12 @@ func TestRefusalsWithoutALimitNameNone(t *testing.T) {
 					}
 				})
 			})
+			want := test.kind
+			if want == "outage" && status != http.StatusServiceUnavailable {
+				want = "all_blocked"
+			}
 			untrue := func(kind string) bool { return strings.Contains(all, kind) }
-			if slices.ContainsFunc([]string{"limit", "all_refused", "unreachable"}, untrue) || !strings.Contains(all, test.kind) {
+			if slices.ContainsFunc([]string{"limit", "all_refused", "unreachable"}, untrue) || !strings.Contains(all, want) {
 				t.Errorf("%s, with status %d:%s", name, status, all)
 			}
 		}

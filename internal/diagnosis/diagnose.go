@@ -44,7 +44,7 @@ func (f *Facts) findings() []finding {
 	if f.Healthy == 0 && add(f.waits(false, false)) {
 		return all // nothing else can improve until there is a proxy
 	}
-	add(f.blockPage())
+	add(f.blockPage(), f.blockStatus())
 	if add(f.spentQuota()) {
 		add(f.banned())
 		return all // the refusals, the waits and the losses are its effects
@@ -68,7 +68,7 @@ func (f *Facts) withLosses(all []finding, explained bool) []finding {
 	if f.fewUnreached() {
 		slices.Reverse(last)
 	}
-	if !explained && len(f.Unreached) == 0 {
+	if !explained && len(f.Unreached) == 0 && f.Odd.Status == 0 {
 		all = slices.Insert(all, 0, f.lostPages())
 	}
 	return present(append(all, last...))
@@ -105,13 +105,13 @@ func (f *Facts) summary() string {
 	}
 	switch {
 	case len(parts) > 0:
-		return "The last minute had " + enumerate(parts) + "."
+		return "In the last minute: " + enumerate(parts) + "."
 	case m.Grants > 0:
-		return fmt.Sprintf("The last minute had %s, but no result.", count(m.Grants, "lease", "leases"))
+		return fmt.Sprintf("In the last minute: %s, but no result.", count(m.Grants, "lease", "leases"))
 	case f.Waiting > 0:
-		return "The last minute had only requests that wait."
+		return "All requests are still waiting for a proxy."
 	}
-	return "The last minute had no request."
+	return "There were no requests in the last minute."
 }
 
 // responseTime returns a further sentence for the summary, or "". It lets a user tell a slow site from a slow crawler.

@@ -72,7 +72,7 @@ func TestDiagnose(t *testing.T) {
 		want   string // the state, and the kinds
 		says   string
 	}{
-		"pages":                          {func(*Facts) {}, "working", "had 300 pages."},
+		"pages":                          {func(*Facts) {}, "working", "300 pages."},
 		"many 404":                       {func(f *Facts) { f.Minute.Pageless = 200 }, "working", "100 pages and 200 redirects or client errors"},
 		"no request":                     {func(f *Facts) { f.Minute = Tally{} }, "idle", "no request"},
 		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
@@ -81,33 +81,33 @@ func TestDiagnose(t *testing.T) {
 		"limit for each address":    {limited(own), "slowed limit_per_address", "12 proxies, the fleet can get about 330 pages a minute"},
 		"limit, and few sessions":   {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
 		"limit for all":             {limited(shared), "slowed limit_in_total", "More addresses would not help"},
-		"limit for a network":       {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "other networks"},
+		"limit for a network":       {both(limited(shared), func(f *Facts) { f.Scope.uneven = true }), "slowed limit_per_network", "subnets"},
 		"limit of unknown scope":    {limited(neutral), "slowed limit", "not known whether"},
-		"limit on requests at once": {both(limited(shared), func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed limit_at_once", "2 requests under way"},
+		"limit on requests at once": {both(limited(shared), func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed limit_at_once", "2 requests in flight"},
 		"spent quota": {both(limited(own), refusing(Series{Served: true, Passing: true, Status: 429}), paced),
 			"failing limit_per_address", "refused every attempt for 40 s"},
 
-		"slowdown on trial":                          {both(limited(shared), unconfirmed), "slowed slowdown", "not yet known whether that lowers"},
+		"slowdown on trial":                          {both(limited(shared), unconfirmed), "slowed slowdown", "not yet known"},
 		"refusals at a pace that hinders no request": {both(limited(shared), func(f *Facts) { f.Minute.Waited = 0 }), "working", "9 refusals"},
-		"requests at once on trial":                  {both(paced, func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed slowdown", "may send 2 requests at once"},
+		"requests at once on trial":                  {both(paced, func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed slowdown", "may send 2 requests"},
 		"slowdown that is over":                      {paced, "working", ""},
 		"refusals by chance":                         {func(f *Facts) { f.Minute.Denied, f.Minute.Refusals = 60, 30 }, "working", "60 refusals"},
 		"bad URLs":                                   {func(f *Facts) { f.Minute.Successes, f.Minute.Denied = 250, 100 }, "failing pages_refused", "50 of 300"},
-		"outage":                                     {refusing(Series{Served: true, Passing: true, Status: 503}), "failing outage", "all 30 attempts of the last 40 s"},
+		"outage":                                     {refusing(Series{Served: true, Passing: true, Status: 503}), "failing outage", "all 30 attempts in the last 40 s"},
 		"run of private URLs": {both(refusing(Series{Served: true, Status: 403, Credentials: true}), func(f *Facts) { f.Series.Since = noon }),
 			"failing pages_refused", "private"},
 		"outage from the start": {refusing(Series{Fresh: 12, Passing: true, Status: 503}), "failing outage", "status 503"},
-		"outage with 429":       {both(limited(shared), unconfirmed, refusing(Series{Served: true, Passing: true, Status: 429})), "failing outage", ""},
+		"429 for all":           {both(limited(shared), unconfirmed, refusing(Series{Served: true, Passing: true, Status: 429})), "failing all_blocked", ""},
 
 		"quota": {both(stating(lease.Quota{Limit: 30, Remaining: 4, Reset: time.Minute}), paced),
-			"slowed limit_per_address", "quota of 30 requests, with 4 left in its latest answer. It is renewed in 60 s"},
+			"slowed limit_per_address", "quota of 30 requests, with 4 left in its latest response. It resets in 60 s"},
 		"quota, and one proxy": {both(stating(lease.Quota{Limit: 30}), paced, func(f *Facts) { f.Used = 1 }), "slowed limit", "not known whether"},
 		"quota of a key": {both(stating(lease.Quota{Limit: 30, Shared: true}), func(f *Facts) { f.Minute.WaitMillis = 300_000 }),
 			"slowed limit_in_total", "More addresses would not help"},
 		"quota that hinders no request": {stating(lease.Quota{Limit: 30, Remaining: 4}), "working", ""},
 		"ample quota, and a rule":       {both(stating(lease.Quota{Limit: 5000, Remaining: 4000}), paced, ruled), "slowed wait_paced", "Relax the rule"},
 
-		"fresh addresses": {refusing(Series{Fresh: 12, Status: 403, Inspected: true}), "failing client_refused", "TLS handshake"},
+		"fresh addresses": {refusing(Series{Fresh: 12, Status: 403, Inspected: true}), "failing client_refused", "TLS fingerprint"},
 		"locked account":  {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
 		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), paced),
 			"failing limit_per_address", ""},
@@ -116,7 +116,7 @@ func TestDiagnose(t *testing.T) {
 		"private pages":                  {func(f *Facts) { f.Moves = Moves{Denied: 9, Accepted: 200} }, "working", ""},
 
 		"block page":                   {captcha, "failing block_page", `--rule 'shop.test,blockedText=It'\''s busy'`},
-		"block page, and a rule":       {both(captcha, func(f *Facts) { f.Rule.Name = "*" }), "failing block_page", "Add blockedText=It's busy to the rule"},
+		"block page, and a rule":       {both(captcha, func(f *Facts) { f.Rule.Name = "*" }), "failing block_page", "Add blockedText=It's busy to"},
 		"tunnels":                      {inTunnels, "unknown tunnels", "6 of 12 proxies carry it"},
 		"one is unreached, in tunnels": {both(inTunnels, func(f *Facts) { f.Unreached = proxies(1, Proxy{}) }), "unknown tunnels unreachable", "11 ["},
 		"firewall": {both(inTunnels, func(f *Facts) { f.Unreached, f.LastAnswer = proxies(12, Proxy{Served: true}), noon.Add(-time.Minute) }),
@@ -130,7 +130,7 @@ func TestDiagnose(t *testing.T) {
 		"capacity": {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
 		"rule":     {both(ruled, waiting(lease.NoMatch{Considered: 2, OverRate: true})), "slowed wait_paced", "more would not help"},
 		"cooldown": {waiting(lease.NoMatch{Considered: 2, InCooldown: 2}), "slowed wait_in_cooldown", "get cooldowns"},
-		"pool":     {both(waiting(lease.NoMatch{Starting: true}), func(f *Facts) { f.Healthy = 0 }), "slowed wait_starting", "a pool that starts"},
+		"pool":     {both(waiting(lease.NoMatch{Starting: true}), func(f *Facts) { f.Healthy = 0 }), "slowed wait_starting", "a pool to start"},
 		"bytes":    {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), "slowed wait_byte_limit", "5 GB are used"},
 		"bytes after a slow start": {both(waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Closed: 2, ClosedReason: "5 GB are used"}), func(f *Facts) {
 			starting := lease.NoMatch{Considered: 2, Unhealthy: 2}
@@ -138,7 +138,7 @@ func TestDiagnose(t *testing.T) {
 		}), "slowed wait_byte_limit", "5 GB are used"},
 		"no health": {both(waiting(lease.NoMatch{Considered: 2, Unhealthy: 2, Failure: "proxy_traffic: used up"}), func(f *Facts) {
 			f.Healthy, f.Minute.Successes, f.Minute.Unserved = 0, 100, 100
-		}), "failing wait_unhealthy", "proxy_traffic: used up. Buy traffic"},
+		}), "failing wait_unhealthy", "proxy_traffic: used up. Buy"},
 		"a start that is over": {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2}), "working", ""},
 		"selector":             {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "failing wait_no_match", "1 request got no proxy"},
 	} {
@@ -148,6 +148,9 @@ func TestDiagnose(t *testing.T) {
 		got := string(d.State)
 		for _, one := range d.Findings {
 			got += " " + one.Kind
+			if remedy := AfterShutdown(one).Remedy; one.Kind != kindTunnels && (remedy == "" || strings.Contains(remedy, `"proxyfleet `)) {
+				t.Errorf("%s: without a server, the remedy is %q", name, remedy)
+			}
 			if strings.Contains(one.Cause, "limit") != strings.Contains(one.Kind, "limit") {
 				t.Errorf("%s: the cause of %s is %q", name, one.Kind, one.Cause)
 			}

@@ -36,6 +36,7 @@ type Facts struct {
 	Scope   Scope
 	Series  Series
 	Moves   Moves
+	Odd     OddStatus
 	// Suspect is the latest answer that may be a block page, and Status that of the latest answer that was no success.
 	Suspect traffic.Suspect
 	Status  int
@@ -121,8 +122,9 @@ type Series struct {
 
 // Moves counts the requests whose cookie or key the site had last seen at another address.
 type Moves struct {
-	Accepted, Denied int64
-	// Session reports whether the latest denied one had a session.
+	// Denied ones have got 401 or 403, and redirected ones were sent to a login.
+	Accepted, Denied, Redirected int64
+	// Session reports whether the latest denied or redirected one had a session.
 	Session bool
 	// Past reports whether the site has accepted requests since, and had no move in the last minute.
 	Past bool

@@ -52,6 +52,7 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 		j.label(f.Banned)
+		j.label(f.Odd.Blocked)
 		j.label(f.Unreached)
 	}
 	return all

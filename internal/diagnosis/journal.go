@@ -142,10 +142,10 @@ func (j *Journal) Add(b traffic.Batch) {
 // statuses that the request path does not count as refusals.
 func accepted(o traffic.Observation) bool {
 	switch o.Status {
-	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusNotAcceptable, http.StatusTeapot, http.StatusUnavailableForLegalReasons:
+	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusNotAcceptable, http.StatusUnavailableForLegalReasons:
 		return false
 	}
-	return o.Result == traffic.OK
+	return (o.Result == traffic.OK && !isNonstandard(o.Status)) || isLogout(o)
 }
 
 // Active reports whether any target had a request in the last minute.

@@ -21,8 +21,8 @@ func (f *Facts) limit() (one finding) {
 	case f.quotaHolds():
 		one = f.quota()
 	case held && learned.AtOnce > 0:
-		one = found(traffic.Slowed, "limit_at_once", f.site()+" limits the requests at once",
-			fmt.Sprintf("The fleet keeps %s under way for each address. %s", count(learned.AtOnce, "request", "requests"), unknownScope), tryAddresses)
+		one = found(traffic.Slowed, "limit_at_once", f.site()+" limits concurrent requests",
+			fmt.Sprintf("The fleet keeps at most %s in flight per address. %s", count(learned.AtOnce, "request", "requests"), unknownScope), tryAddresses)
 	case held && learned.Interval > 0:
 		one = f.rate()
 	default:
@@ -42,15 +42,15 @@ func (f *Facts) slowdown() finding {
 	case !f.waitsForTarget():
 		return finding{}
 	case l.Interval > f.Rule.Interval:
-		pace = "one request in " + span(l.Interval)
+		pace = "one request every " + span(l.Interval)
 	case l.AtOnce > 0:
-		pace = count(l.AtOnce, "request", "requests") + " at once"
+		pace = count(l.AtOnce, "request", "requests") + " at a time"
 	default:
 		return finding{}
 	}
-	return found(traffic.Slowed, "slowdown", "The fleet has slowed down after refusals of "+f.site(),
-		fmt.Sprintf("%s Each address may send %s. It is not yet known whether that lowers the refusals.", f.progress(), pace),
-		"Let the crawl go on. The fleet speeds up again unless the refusals return.")
+	return found(traffic.Slowed, "slowdown", "The fleet has slowed down after refusals from "+f.site(),
+		fmt.Sprintf("%s Each address may send %s. It is not yet known whether that reduces refusals.", f.progress(), pace),
+		"No action is needed. The fleet speeds up again unless the refusals return.")
 }
 
 func (f *Facts) stalled() bool {
@@ -59,7 +59,7 @@ func (f *Facts) stalled() bool {
 
 func (f *Facts) progress() string {
 	m := f.Minute
-	text := "The last minute had " + count(m.pages(), "page", "pages") + " and " + count(m.refusals(), "refusal", "refusals") + "."
+	text := "In the last minute: " + count(m.pages(), "page", "pages") + " and " + count(m.refusals(), "refusal", "refusals") + "."
 	if f.stalled() {
 		text += " The site has refused every attempt for " + span(f.Now.Sub(f.Series.Since)) + "."
 	}
@@ -67,26 +67,26 @@ func (f *Facts) progress() string {
 }
 
 const (
-	unknownScope = "It is not known whether the site counts each address or all together."
-	tryAddresses = "More addresses help only if it counts each one: add a few, and see whether the pages a minute rise."
-	noAddresses  = "More addresses would not help, unless the site counts by network and they are in another one. It may count by login or key: " +
-		"crawl at this rate, or ask it for a higher limit."
+	unknownScope = "It is not known whether the limit is per address or shared by all addresses."
+	tryAddresses = "More addresses help only if the limit is per address: add a few and see whether throughput rises."
+	noAddresses  = "More addresses would not help, unless the limit is per subnet and they are in a different one. It may be per account or API key: " +
+		"crawl at this rate, or ask the site for a higher limit."
 )
 
 // rate describes a learned pace that has lowered the refusals.
 func (f *Facts) rate() finding {
-	s, pace := f.Scope, "The learned pace is one request in "+span(f.Learned.Interval)+" for each address. "
+	s, pace := f.Scope, "The learned pace is one request every "+span(f.Learned.Interval)+" per address. "
 	switch {
 	case s.isShared() && s.uneven:
 		return found(traffic.Slowed, "limit_per_network", f.site()+" limits some addresses together",
-			pace+"Some addresses are refused after far fewer pages than others get, as if the site counted by network.",
-			"More addresses would help only if they are in other networks than the present ones.")
+			pace+"Some addresses are refused after far fewer pages than others, which suggests a limit per subnet.",
+			"More addresses would help only if they are in different subnets.")
 	case s.isShared():
 		return found(traffic.Slowed, "limit_in_total", f.site()+" limits "+choose(s.widespread, "all", "several")+" addresses together",
-			pace+"The site refuses addresses that have had fewer pages than others that it serves.", noAddresses)
+			pace+"The site refuses some addresses while it still serves busier ones.", noAddresses)
 	case s.isOwn():
 		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address",
-			pace+f.yield()+"The site refuses the addresses that have had the most pages, and goes on serving the others.", f.moreAddresses())
+			pace+f.yield()+"The site refuses the busiest addresses and keeps serving the others.", f.moreAddresses())
 	}
 	return found(traffic.Slowed, "limit", f.site()+" limits the rate", pace+unknownScope, tryAddresses)
 }
@@ -113,9 +113,9 @@ func (f *Facts) usesAllItCan() bool {
 func (f *Facts) moreAddresses() string {
 	if idle := f.usable() - f.Used; 4*idle >= f.Healthy && idle > 0 && f.usesAllItCan() {
 		return fmt.Sprintf("More addresses would help, but the crawl uses only %d of %d proxies. "+
-			"Unless its selector or their role as fallbacks excludes the others, give it more sessions first.", f.Used, f.Healthy)
+			"Use more sticky sessions first, unless the other proxies are fallbacks or do not match the selector.", f.Used, f.Healthy)
 	}
-	return "More addresses would help: add proxies, or enlarge the pool. The fleet keeps the pace by itself."
+	return "More addresses would help: add proxies, or enlarge the pool. The fleet throttles requests automatically."
 }
 
 // delays finds late answers, unless a limit explains them.
@@ -124,9 +124,9 @@ func (f *Facts) delays(limited bool) finding {
 	if limited || m.Late < 2*several || rareShare*m.Late < m.Requests {
 		return finding{}
 	}
-	return found(traffic.Slowed, "late_answers", "Some answers of "+f.site()+" come late",
-		fmt.Sprintf("In the last minute, %d attempts took many times the usual time, and were given up for another proxy.", m.Late),
-		"These pages may just be slow. If they are quick from another address, the site may slow down those that ask too often: "+
+	return found(traffic.Slowed, "late_answers", "Some responses from "+f.site()+" are slow",
+		fmt.Sprintf("In the last minute, %d attempts took far longer than usual and were replaced by hedged requests through another proxy.", m.Late),
+		"These pages may just be slow. If they are fast from another address, the site may be throttling busy addresses: "+
 			"crawl more slowly, or add proxies. If it is always the same proxies, replace them.")
 }
 
@@ -146,15 +146,14 @@ func (f *Facts) banned() finding {
 		}
 	}
 	one := found(traffic.Slowed, "banned", fmt.Sprintf("%s has banned %d of %s", f.site(), n, count(max(n, f.Healthy), "proxy", "proxies")),
-		fmt.Sprintf("In cooldown: %s. The next one is tried again in %s.", names(f.Banned), span(next.Sub(f.Now))),
-		`Replace the proxies that stay banned, if the others are too few. "proxyfleet get cooldowns" lists them.`)
+		fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now))),
+		"If too few proxies remain, replace those that stay banned."+hintCooldowns)
 	if f.usable() == 0 {
 		one.state, one.Cause = traffic.Failing, f.site()+" has no proxy left"
 	}
 	if 2*served > n {
 		one.Evidence += " The site had served " + choose(n == 1, "it", "them") + " before."
-		one.Remedy = "Crawl more slowly, with an interval in the rule of the target: at this pace, new proxies may be banned too. " +
-			`"proxyfleet cooldown clear" ends the cooldowns.`
+		one.Remedy = "Set an interval in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
 	}
 	return one
 }

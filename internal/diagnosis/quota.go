@@ -40,14 +40,14 @@ func (f *Facts) quotaHolds() bool {
 
 func (f *Facts) quota() finding {
 	q := f.Learned.Quota
-	evidence := fmt.Sprintf("The site states a quota of %s, with %d left in its latest answer.", count(q.Limit, "request", "requests"), q.Remaining)
+	evidence := fmt.Sprintf("The site states a quota of %s, with %d left in its latest response.", count(q.Limit, "request", "requests"), q.Remaining)
 	if q.Reset > 0 {
-		evidence += " It is renewed in " + span(q.Reset) + "."
+		evidence += " It resets in " + span(q.Reset) + "."
 	}
 	switch {
 	case q.Shared:
 		return found(traffic.Slowed, "limit_in_total", f.site()+" limits all addresses together",
-			evidence+" It falls with the requests of every address.", noAddresses)
+			evidence+" Requests from every address count against it.", noAddresses)
 	case f.Used > 1 && !f.Scope.isShared():
 		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address", evidence, f.moreAddresses())
 	}

@@ -25,21 +25,21 @@ func (f *Facts) unreached() finding {
 	}
 	since := f.Unreached[0].Since
 	one := found(traffic.Slowed, "unreachable",
-		fmt.Sprintf("%d of %s %s not reach %s", n, count(max(n, f.Healthy), "proxy", "proxies"), choose(n == 1, "does", "do"), f.site()),
+		fmt.Sprintf("%d of %s cannot reach %s", n, count(max(n, f.Healthy), "proxy", "proxies"), f.site()),
 		fmt.Sprintf("Connections through %s fail or time out, %ssince %s (%s ago).",
 			names(f.Unreached), choose(n == 1, "", "the first "), since.UTC().Format("15:04:05 UTC"), span(f.Now.Sub(since))),
-		"Replace these proxies if it lasts: the site or their vendor may block the connection.")
+		"Replace these proxies if this persists: the site or the proxy vendor may be blocking the connection.")
 	served := slices.ContainsFunc(f.Unreached, func(p Proxy) bool { return p.Served })
 	if served && !f.fewUnreached() {
-		one.Evidence += " They have reached it before."
-		one.Remedy = "A firewall may drop addresses that ask too often. Wait for the block to end, and crawl more slowly: " +
-			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "with --gateway-inspect the fleet learns the pace, or give", "give") + " the rule of the target an interval."
+		one.Evidence += " They could reach it earlier."
+		one.Remedy = "A firewall may be dropping addresses that send too many requests. Wait for the block to end, and crawl more slowly: " +
+			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "with --gateway-inspect the fleet learns the pace, or set", "set") + " an interval in the target's rule."
 	}
 	if f.cutOff() {
 		one.state = traffic.Failing
 		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy,
-			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the error of a request says which. "+
-				"A private CA belongs in --gateway-site-ca-file.")
+			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the request's error message says which. "+
+				"Pass a private CA with --gateway-site-ca-file.")
 	}
 	return one
 }
@@ -51,11 +51,11 @@ func (f *Facts) tunnels() finding {
 		return finding{}
 	}
 	one := found(traffic.Unknown, kindTunnels, "The results for "+f.site()+" are unknown",
-		fmt.Sprintf("The traffic is in tunnels, where a refusal looks like a page. %d of %s %s it.",
+		fmt.Sprintf("The traffic passes through encrypted tunnels, so the fleet cannot tell refusals from pages. %d of %s %s it.",
 			f.Tunneling, count(max(f.Tunneling, f.Healthy), "proxy", "proxies"), choose(f.Tunneling == 1, "carries", "carry")),
-		"Inspect the site, so that the fleet sees refusals and chooses a proxy for each request. Clients must trust the certificate of \"proxyfleet ca\".")
+		"Enable TLS inspection, so that the fleet sees refusals and rotates proxies per request. Clients must trust the certificate from \"proxyfleet ca\".")
 	if f.Tunneling < f.usable() {
-		one.Remedy += " Or close connections more often: each one stays with its proxy."
+		one.Remedy += " Or close connections more often: each connection is tied to one proxy."
 	}
 	if hosts := hostsOf(f.Target); hosts != "" {
 		one.Flag = "--gateway-inspect " + shellWord(hosts)

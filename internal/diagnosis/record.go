@@ -46,6 +46,7 @@ type record struct {
 	movedAt    time.Time
 	suspect    traffic.Suspect
 	status     int
+	oddAt      time.Time // of the latest odd status
 
 	waiting    int
 	obstacles  []lease.NoMatch
@@ -62,6 +63,7 @@ type pair struct {
 	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
 	served         [witnesses]bool
 	refusedIn      [witnesses]int // the number of the last series with it, plus one
+	statuses       statusCount
 
 	failures     int64 // attempts in a row that have not got through
 	since, until time.Time
@@ -166,6 +168,7 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	}
 	r.answered(p, now)
 	r.observeMove(o, now)
+	r.observeStatus(p, o, now)
 	failed := o.Result == traffic.SiteError || o.Result == traffic.Failed
 	p.erring = p.erring || o.Result == traffic.SiteError || o.Status == http.StatusServiceUnavailable
 	switch {
@@ -180,7 +183,19 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 		t.Denied, r.status = t.Denied+o.Count, o.Status
 	}
 	s := r.refuse(observed, p, o.Count, now)
-	s.Status, s.Passing, s.Inspected, s.Credentials = o.Status, failed || o.Result == traffic.RateLimited, o.Inspected, o.Credentials
+	s.Status, s.Passing, s.Inspected, s.Credentials = o.Status, isPassing(o), o.Inspected, o.Credentials
+}
+
+// isPassing reports whether a response is a rate limit or an error of the site.
+func isPassing(o traffic.Observation) bool {
+	return o.Result != traffic.OK && o.Result != traffic.Forbidden && !isNonstandard(o.Status)
+}
+
+func (r *record) observeStatus(p *pair, o traffic.Observation, now time.Time) {
+	p.statuses.add(o, now)
+	if isOdd(o) {
+		r.oddAt = now
+	}
 }
 
 func (p *pair) fail(n int64, lastAnswer, now time.Time) {
@@ -197,11 +212,22 @@ func (r *record) observeMove(o traffic.Observation, now time.Time) {
 	if now.Sub(r.movedAt) > troubleMemory {
 		r.moves = Moves{}
 	}
-	if r.movedAt = now; o.Status == http.StatusUnauthorized || o.Status == http.StatusForbidden {
-		r.moves.Denied, r.moves.Session = r.moves.Denied+o.Count, o.Session
-	} else {
+	r.movedAt = now
+	switch {
+	case isLogout(o):
+		r.moves.Redirected += o.Count
+		r.moves.Session = o.Session
+	case o.Status == http.StatusUnauthorized, o.Status == http.StatusForbidden:
+		r.moves.Denied += o.Count
+		r.moves.Session = o.Session
+	default:
 		r.moves.Accepted += o.Count
 	}
+}
+
+// isLogout reports whether a site has answered a move with a redirect to a login. The page may just be private, so it is no refusal.
+func isLogout(o traffic.Observation) bool {
+	return o.Moved && o.Result == traffic.Forbidden && o.Status/100 == 3
 }
 
 // facts returns all facts that do not come from the state of the lease store.
@@ -209,7 +235,7 @@ func (r *record) facts(now time.Time) *Facts {
 	r.advance(now)
 	f := &Facts{
 		Target: r.target, Now: now, LastAnswer: r.lastAnswer, Series: r.series[observed], Scope: r.scope.evidence(now),
-		Suspect: r.suspect, Status: r.status, Waiting: r.waiting,
+		Suspect: r.suspect, Status: r.status, Odd: r.oddStatus(now), Waiting: r.waiting,
 		Span: min(now.Sub(r.began), (slots-1)*slotLength+time.Duration(now.UnixNano()%int64(slotLength))),
 	}
 	for _, t := range r.minute {

@@ -26,7 +26,7 @@ func (f *Facts) site() string {
 // withRule adds the field of a rule to a finding: as a flag, or as a sentence if that flag would not work.
 func (f *Facts) withRule(one finding, field string) finding {
 	if f.Rule.Name != "" || f.Target == "" || strings.ContainsAny(f.Target, "*=, ") || printable(f.Target) != f.Target {
-		one.Remedy += " Add " + field + " to the rule of the target."
+		one.Remedy += " Add " + field + " to the target's rule."
 	} else {
 		one.Flag = "--rule " + shellWord(f.Target+","+field)
 	}

@@ -79,14 +79,14 @@ func (f *Facts) waits(slowed, banned bool) finding {
 		return finding{}
 	}
 	what, remedy := waitFor(reason, &n)
-	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Clients of %s wait for %s", f.site(), what), "", remedy)
+	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Requests to %s are waiting for %s", f.site(), what), "", remedy)
 	if f.Minute.Waited >= minWaited {
-		one.Evidence = fmt.Sprintf("Requests have waited %s on average in the last minute. ", span(mean(f.Minute.Waited, f.asked())))
+		one.Evidence = fmt.Sprintf("Requests waited %s on average in the last minute. ", span(mean(f.Minute.Waited, f.asked())))
 	}
 	if lost := f.Minute.unserved(); lost > 0 && reason != starting {
 		one.state, one.Evidence = traffic.Failing, one.Evidence+count(lost, "request", "requests")+" got no proxy. "
 	}
-	one.Evidence += "The latest reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
+	one.Evidence += "Most recent reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
 	return one
 }
 
@@ -111,9 +111,9 @@ func remedyForFailure(failure string) string {
 	case "":
 		return "New proxies need a moment for their first probe."
 	case "proxy_traffic":
-		return "Buy traffic from the vendor, or add other proxies. They return by themselves."
+		return "Buy more bandwidth from the vendor, or add other proxies. The proxies recover automatically."
 	case "proxy_auth":
-		return "Correct the login of the proxies, or check the account at the vendor."
+		return "Correct the proxy credentials, or check your account with the vendor."
 	}
 	return "Repair or replace the proxies."
 }
@@ -121,21 +121,21 @@ func remedyForFailure(failure string) string {
 func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
 	switch reason {
 	case starting:
-		return "a pool that starts", `Let them wait until its first proxy is ready, or keep some running with replicas. "proxyfleet get pools" shows the progress.`
+		return "a pool to start", "Wait until its first proxy is ready, or set replicas to keep some running." + hintPools
 	case shortage.Paced:
-		return "its pace", choose(n.OverRate, "The rate holds for all proxies together, so more would not help.", "The limit holds for each proxy, so more would help.") +
-			` Relax the rule if the site allows it, or let clients wait longer. "proxyfleet get targets" shows the rule.`
+		return "the pace set by its rule", choose(n.OverRate, "The rate is shared by all proxies, so more would not help.", "The limit is per proxy, so more would help.") +
+			" Relax the rule if the site allows it, or let clients wait longer." + hintRules
 	case shortage.AtCapacity:
-		return "capacity", "Add proxies, raise maxLeases (--proxies-max-leases), or lower the concurrency of the crawlers."
+		return "capacity", "Add proxies, raise maxLeases (--proxies-max-leases), or lower the crawlers' concurrency."
 	case shortage.InCooldown:
-		return "the end of a cooldown", `"proxyfleet get cooldowns" shows the cause and the end of each. If they recur, crawl the site more slowly.`
+		return "a cooldown to end", "If cooldowns recur, crawl the site more slowly." + hintCooldowns
 	case shortage.ByteLimit:
-		return "the end of a byte limit", "Raise the limit, add proxies without one, or wait for its next period."
+		return "a byte limit to reset", "Raise the limit, add proxies without one, or wait for its next period."
 	case shortage.Unhealthy:
-		return "a healthy proxy", remedyForFailure(n.Failure) + ` "proxyfleet get proxies" shows the state of each.`
+		return "a healthy proxy", remedyForFailure(n.Failure) + hintProxies
 	}
 	if n.Stalled != "" {
-		return "a pool that cannot start a proxy", `"proxyfleet explain pool/NAME" shows what holds the pool back, and for how long.`
+		return "a pool that cannot start a proxy", "Check the pool's limits and its provider." + hintPool
 	}
-	return "a proxy that matches", `Compare the attributes that they ask for with "proxyfleet get proxies -o wide".`
+	return "a matching proxy", "Check that the requested attributes match at least one proxy." + hintProxies
 }

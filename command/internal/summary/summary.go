@@ -102,7 +102,7 @@ func (c Crawl) printFindings(w io.Writer) {
 		}
 	}
 	for _, f := range slices.Concat(all[:min(len(all), maxFindings)], tunnels) {
-		cli.PrintFinding(w, f)
+		cli.PrintFinding(w, diagnosis.AfterShutdown(f))
 	}
 	if more := len(all) - maxFindings; more > 0 {
 		fmt.Fprintf(w, "\nFindings that are left out: %d\n", more)
