@@ -5,6 +5,11 @@
 // It follows the links of each page that stay on the host, and prints a line for each page: status, URL, and the proxy that
 // served it. A page that could not be fetched gets a line with the party that failed.
 //
+// If the site has a block page with status 200, name it in the fleet's configuration:
+//
+//	targets:
+//	- {name: example.com, blockedText: "Are you human?"}
+//
 // [gocolly/colly]: https://github.com/gocolly/colly
 package main
 
@@ -86,11 +91,7 @@ func newTransport(fleet string) (http.RoundTripper, error) {
 	if err != nil {
 		return nil, err
 	}
-	return leasehttp.New(leasehttp.Config{
-		Store: leases,
-		// A text on this site's block page. Each site has its own.
-		Classify: leasehttp.Signs{Texts: []string{"Are you human?"}}.Classify,
-	})
+	return leasehttp.New(leasehttp.Config{Store: leases})
 }
 
 // served puts the name of the proxy where colly's callbacks see it: they get the header of a response and nothing else.

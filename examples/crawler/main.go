@@ -4,6 +4,11 @@
 //
 // It follows the links of each page that stay on the host, and prints a line for each page: status, URL, and the proxy that
 // served it. A page that could not be fetched gets a line with the party that failed.
+//
+// If the site has a block page with status 200, name it in the fleet's configuration:
+//
+//	targets:
+//	- {name: example.com, blockedText: "Are you human?"}
 package main
 
 import (
@@ -21,6 +26,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -55,11 +61,7 @@ func run(ctx context.Context, fleet string, workers int, args []string, out io.W
 		defer cancel()
 		_ = leases.Flush(ctx)
 	}()
-	transport, err := leasehttp.New(leasehttp.Config{
-		Store: leases,
-		// A text on this site's block page. Each site has its own.
-		Classify: leasehttp.Signs{Texts: []string{"Are you human?"}}.Classify,
-	})
+	transport, err := leasehttp.New(leasehttp.Config{Store: leases})
 	if err != nil {
 		return err
 	}
@@ -122,6 +124,10 @@ func (c *crawl) fetch(ctx context.Context, page *url.URL) []*url.URL {
 	text, err := io.ReadAll(io.LimitReader(resp.Body, longestPage))
 	if err != nil {
 		c.print("broken", page, err.Error())
+		return nil
+	}
+	if resp.StatusCode == http.StatusOK && leasehttp.VerdictOf(resp).Outcome == lease.Banned {
+		c.print("blocked", page, leasehttp.Served(resp))
 		return nil
 	}
 	c.print(resp.StatusCode, page, leasehttp.Served(resp))

@@ -69,6 +69,8 @@ func (r *Trial) declare(made ...string) string {
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
 healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 8} # a crawler finds a killed proxy before the probes do
+targets:
+- {name: "*", blockedText: "Are you human?"}
 providers:
 - name: here
   type: local
@@ -204,7 +206,9 @@ func (r *Trial) Check(printed string) {
 	seen := map[string]bool{}
 	bySource := map[string]int{}
 	for _, h := range r.site.hits {
-		bySource[h.source]++
+		if h.path != "/" { // a canary request uses the lease of a refused one
+			bySource[h.source]++
+		}
 		if h.status == http.StatusOK && hosts[served[h.path]] == h.source {
 			seen[h.path] = true
 		}
