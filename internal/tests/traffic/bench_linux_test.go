@@ -61,12 +61,46 @@ func BenchmarkGateway(b *testing.B) {
 			b.ReportMetric(median(subjects[2].cpu)/median(subjects[1].cpu), "gateway/"+subjects[1].name+"-CPU")
 		})
 	}
+	b.Run("posts", func(b *testing.B) { benchmarkPosts(b, program) })
+}
+
+// benchmarkPosts compares the time of one client with keep-alive at a new gateway, first connections included, with its time at one
+// proxy of its own. HAProxy gives it that.
+func benchmarkPosts(b *testing.B, program world.Program) {
+	const posts, most = 500, 1.25
+	l := load{secure: true, post: true, rtt: distance}
+	seconds := func(s *subject) float64 {
+		c := client{load: l, proxy: s.address}
+		defer c.close()
+		began := time.Now()
+		for range posts {
+			if err := c.fetch(); err != nil {
+				b.Errorf("%s: %v", s.name, err)
+				break
+			}
+		}
+		return time.Since(began).Seconds()
+	}
+	var ratios []float64
+	for range 3 * b.N {
+		subjects := startSubjects(b, program, l)
+		own := make(chan float64)
+		go func() { own <- seconds(subjects[0]) }()
+		rotated := seconds(subjects[2])
+		ratios = append(ratios, rotated / <-own)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(ratios), "time/own-proxy")
+	if median(ratios) > most {
+		b.Errorf("POSTs take %.2f times as long as with one proxy, want at most %v", ratios, most)
+	}
 }
 
 type load struct {
 	name    string
 	fresh   bool // each page has a tunnel of its own
 	secure  bool // pages are HTTPS, and the gateway inspects them
+	post    bool // secure pages are asked for with a body
 	clients int
 	rtt     time.Duration // between subject and proxies
 }

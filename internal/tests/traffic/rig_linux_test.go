@@ -135,6 +135,7 @@ func (s site) upstream(c net.Conn) {
 		if err != nil {
 			return
 		}
+		io.Copy(io.Discard, r.Body)
 		pause.For(context.Background(), s.rtt)
 		if r.Method == http.MethodConnect {
 			io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
@@ -175,6 +176,8 @@ func (c *client) fetch() error {
 	}
 	c.conn.SetDeadline(time.Now().Add(time.Minute))
 	switch {
+	case c.post:
+		return c.exchange("POST /", securePageSize)
 	case c.secure:
 		return c.exchange("GET /", securePageSize)
 	case c.fresh:
@@ -201,7 +204,11 @@ func (c *client) connect() (err error) {
 }
 
 func (c *client) exchange(request string, size int64) error {
-	io.WriteString(c.conn, request+" HTTP/1.1\r\nHost: shop.test\r\n\r\n")
+	rest := "\r\n"
+	if strings.HasPrefix(request, http.MethodPost) {
+		rest = "Content-Length: 7\r\n\r\n{items}"
+	}
+	io.WriteString(c.conn, request+" HTTP/1.1\r\nHost: shop.test\r\n"+rest)
 	response, err := http.ReadResponse(&c.in, nil)
 	if err != nil {
 		return err
