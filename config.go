@@ -115,6 +115,7 @@ func (c Config) withDefaults() Config {
 		c.TracerProvider = noop.NewTracerProvider()
 	}
 	c.Health.Prober = cmp.Or[Prober](c.Prober, c.Health.Prober, health.HTTPProber{})
+	c.Lease.RandomStart = true
 	c.Lease.Policy = cmp.Or(c.LeasePolicy, c.Lease.Policy)
 	if c.Health.Logger == nil {
 		c.Health.Logger = c.Logger

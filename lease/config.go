@@ -24,6 +24,9 @@ type Config struct {
 	MaxCooldown time.Duration
 	// Policy is the order in which proxies are offered. Defaults to [FewestActive], and to [Spread] for requests that ask for it.
 	Policy Policy
+	// RandomStart offers the proxies that were never used in random order for Request.Spread, unless there is a Policy. Short runs
+	// then do not all use the same one. A fleet sets it. Defaults to the order of the keys.
+	RandomStart bool
 	// Targets are the rules for single targets. [Memory.SetTargets] replaces them. Defaults to none.
 	Targets []Rule
 	// Failed is called with the key of a proxy that is reported as [Failed], at most once per 5 seconds and proxy. It runs on the

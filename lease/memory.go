@@ -83,7 +83,7 @@ var _ Store = (*Memory)(nil)
 func NewMemory(c Config) (*Memory, error) {
 	var spread *order
 	if c.Policy == nil {
-		spread = newOrder(Spread{}, -1) // rules number theirs from 0
+		spread = newOrder(c.rotation(), -1) // rules number theirs from 0
 		spread.Last = (*member).lagsFor
 	}
 	ownWindow := c.CooldownWindow != 0
