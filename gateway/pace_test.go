@@ -156,7 +156,7 @@ func TestSessionIsPacedForEachTarget(t *testing.T) {
 				f.ask("session=s", "GET http://cdn.test/")
 			}
 		}), "2s")
-		f.equal("calls for a target without a rule", strings.Count(f.store.admits.String(), "cdn.test"), 1)
+		f.equal("calls for a target without a rule", strings.Count(f.store.admits.String(), "cdn.test"), 3) // each request asks whether the session has moved
 		f.equal("without a wait", f.ask("session=s,wait=0s", get), 503)
 		f.store.Report(f.Context(), id, lease.Report{Outcome: lease.Banned, Target: "shop.test"})
 		f.equal("after a ban that another client has reported", f.ask("session=s", get), "200 b")

@@ -21,6 +21,7 @@ type Pacer interface {
 	//
 	// The error is a [*NoMatch] once wait has passed, or at once, with InCooldown, if a ban or rate limit of the proxy outlasts
 	// the wait. It is [ErrNotSupported] if a remote store is too old; the caller then does not pace. Others are those of Renew.
+	// [ErrProxyGone] may also mean, whether the target is paced or not, that the session of the lease has moved to another proxy.
 	Admit(ctx context.Context, id, target string, wait time.Duration) (paced bool, err error)
 }
 
@@ -53,6 +54,9 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 	h, err := m.usable(id)
 	if err != nil {
 		return nil, err
+	}
+	if h.superseded(m.members, cmp.Or(target, h.target), now) {
+		return nil, errSessionMoved
 	}
 	if target = cmp.Or(target, h.target); !m.isPaced(h.proxy, target) {
 		return nil, nil

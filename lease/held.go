@@ -28,6 +28,8 @@ type held struct {
 	idle    bool        // see Idler
 	spread  bool        // see Request.Spread; not logged
 
+	siblingBanned bool // another lease of its session has reported a ban of its exit; not logged
+
 	fallback    *fallbackUse // nil on an ordinary proxy
 	hasFallback bool         // see Lease.HasFallback
 

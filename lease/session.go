@@ -2,6 +2,7 @@ package lease
 
 import (
 	"container/list"
+	"fmt"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -102,3 +103,39 @@ func (c *cooldown) waitedOutBy(h *held) bool {
 }
 
 func (s *session) Due() time.Time { return s.forget }
+
+var errSessionMoved = fmt.Errorf("%w: its session has moved on", ErrProxyGone)
+
+// superseded reports whether the session of a lease has left its proxy or exit by way of another lease, such as that of another
+// gateway. A lease stays valid while the new proxy has no room for its holder, or the holders would move the session back and forth.
+func (h *held) superseded(members memberTable, target string, now time.Time) bool {
+	p := members.ofSession(h.session)
+	switch {
+	case p == nil, h.detour:
+		return false
+	case h.siblingBanned:
+		return true
+	case p == h.proxy:
+		return h.hasFormerExit()
+	}
+	o, _ := p.Obstacle(target, now)
+	return p.candidate.Fallback == h.granted.Fallback && (o == index.None || o == index.Paced)
+}
+
+// hasFormerExit reports whether a lease of a session has an exit of a rotating proxy that the session has left.
+func (h *held) hasFormerExit() bool {
+	v := h.vendor
+	return v != nil && v.replaces == nil && v != h.session.vendors[h.country]
+}
+
+// banSiblings passes the ban of a lease, which may be nil, to the other leases of its session at the same exit.
+func (h *held) banSiblings() {
+	if h == nil || h.session == nil || h.session.leases == 1 {
+		return
+	}
+	for _, other := range h.proxy.open.Items() {
+		if other != h && other.session == h.session && other.vendor == h.vendor {
+			other.siblingBanned = true
+		}
+	}
+}

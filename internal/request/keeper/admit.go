@@ -13,12 +13,15 @@ const (
 	// maxAdmitWait bounds the wait in one call. It is also the longest cooldown that a request waits for on its lease.
 	maxAdmitWait = 30 * time.Second
 	maxTargets   = 1024
+	// checkTimeout bounds a call that the request can do without.
+	checkTimeout = time.Second
 )
 
 // pacing is what the store has said about targets since the last renewal, so that those without a pace cost no call.
 type pacing struct {
 	own    bool
 	others map[string]bool
+	silent bool // a check has got no answer
 }
 
 // Paces reports whether the store paces a target, and whether that is known.
@@ -47,6 +50,33 @@ func (l *Lease) Admit(ctx context.Context, target string, wait time.Duration) er
 	return l.awaitTurn(ctx, target, time.Now().Add(wait))
 }
 
+// AdmitChecked is like Admit, but asks the store about a target without a pace too, so that it learns when another holder has moved
+// the session of the lease. If the store does not answer, it stops asking until a renewal succeeds.
+func (l *Lease) AdmitChecked(ctx context.Context, target string, wait time.Duration) error {
+	if paced, _ := l.Paces(target); paced || l.isSilent() {
+		return l.Admit(ctx, target, wait)
+	}
+	brief, cancel := WithDeadline(ctx, time.Now().Add(checkTimeout))
+	defer cancel()
+	err := l.admitOnce(brief, target, 0)
+	switch _, refused := errors.AsType[*lease.NoMatch](err); {
+	case err == nil, errors.Is(err, lease.ErrProxyGone), ctx.Err() != nil:
+		return err
+	case refused:
+		return l.awaitTurn(ctx, target, time.Now().Add(wait))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pacing.silent = true
+	return nil
+}
+
+func (l *Lease) isSilent() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pacing.silent || l.failing
+}
+
 func (l *Lease) awaitTurn(ctx context.Context, target string, end time.Time) error {
 	for {
 		next := time.Now().Add(retryInterval)
@@ -67,7 +97,7 @@ func NeedsAnother(err error) bool {
 }
 
 func (l *Lease) admitOnce(ctx context.Context, target string, wait time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, wait+CallTimeout)
+	ctx, cancel := WithDeadline(ctx, time.Now().Add(wait+CallTimeout))
 	defer cancel()
 	paced, err := false, lease.ErrNotSupported
 	if pacer, ok := lease.As[lease.Pacer](l.keeper.Store); ok {

@@ -2,18 +2,23 @@ package route
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/lease"
 )
 
 // maxWarned bounds the targets for which a warning is logged.
 const maxWarned = 1024
 
+// tunnelCheckInterval limits the calls for requests within the tunnels of a session, which otherwise cost the server nothing.
+const tunnelCheckInterval = time.Second
+
 // admittedLease returns a lease of the session on which the store allows the route one request. The session leaves a lease on
-// which that would take too long.
+// which that would take too long, or from which another gateway has moved it.
 func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, error) {
 	target := r.request.Target
 	for moves := 0; ; moves++ {
@@ -30,18 +35,32 @@ func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, e
 		if l.Release(); !keeper.NeedsAnother(err) || moves == r.rt.cfg.Retries {
 			return nil, err
 		}
-		s.update(func() {
-			if s.current == l {
-				s.current, s.target = nil, target
-			}
-		})
+		s.leaveUnadmitted(l, target, err)
 	}
+}
+
+// leaveUnadmitted takes the session off a lease on which the store allows no request. If the session has moved, its tunnels end
+// with their next request, so that their clients follow.
+func (s *Session) leaveUnadmitted(l *keeper.Lease, target string, err error) {
+	s.update(func() {
+		if s.current != l {
+			return
+		}
+		s.current = nil
+		if !errors.Is(err, lease.ErrProxyGone) {
+			s.target = target
+			return
+		}
+		for t := range s.tunnels {
+			t.overdue.Store(true)
+		}
+	})
 }
 
 // admit spends a part of the wait on the turn of a further request within a lease.
 func (r *Route) admit(ctx context.Context, l *keeper.Lease) error {
 	end := time.Now().Add(r.request.Wait)
-	err := l.Admit(ctx, r.request.Target, r.request.Wait)
+	err := l.AdmitChecked(ctx, r.request.Target, r.request.Wait)
 	r.request.Wait = max(0, time.Until(end))
 	return err
 }
@@ -59,7 +78,7 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 	if !t.requests.Multiplexed() {
 		r.presumeServed(l)
 		began := time.Now()
-		err := l.Admit(ctx, target, forward.IdleTimeout)
+		err := t.admit(ctx, l)
 		if r.last().flow.Held.Add(time.Since(began).Milliseconds()); err == nil {
 			r.last().flow.Further.Add(1)
 		}
@@ -70,6 +89,31 @@ func (t *Tunnel) hold(ctx context.Context, message []byte, answered bool) error 
 			"inspect the hosts of the target (--gateway-inspect), or make the client use HTTP/1.1", "target", target)
 	}
 	return nil
+}
+
+// admit waits for the turn of a further request within a tunnel.
+func (t *Tunnel) admit(ctx context.Context, l *keeper.Lease) error {
+	s := t.route.session
+	target := t.route.request.Target
+	if s == nil || !s.checkDue(l) {
+		return l.Admit(ctx, target, forward.IdleTimeout)
+	}
+	err := l.AdmitChecked(ctx, target, forward.IdleTimeout)
+	if errors.Is(err, lease.ErrProxyGone) {
+		s.leaveUnadmitted(l, target, err)
+	}
+	return err
+}
+
+// checkDue reports whether a request within a tunnel should ask the store whether the session has moved, and records that it does.
+func (s *Session) checkDue(l *keeper.Lease) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != l || time.Since(s.checked) < tunnelCheckInterval {
+		return false
+	}
+	s.checked = time.Now()
+	return true
 }
 
 // warned is a bounded set of targets. The zero value is ready, and safe for concurrent use.

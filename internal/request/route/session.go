@@ -45,10 +45,11 @@ type Session struct {
 // tenure is what a session knows about its latest lease. The next lease resets it.
 type tenure struct {
 	proxy       string
-	leaving     bool     // the next lease avoids the proxy
-	unconfirmed bool     // the store has not moved the session to the proxy yet
-	dead        []string // the destinations of the last tunnels in a row that ended without an answer
-	unjudged    string   // the target of the last tunnel that ended with an answer, until the next request
+	leaving     bool      // the next lease avoids the proxy
+	unconfirmed bool      // the store has not moved the session to the proxy yet
+	dead        []string  // the destinations of the last tunnels in a row that ended without an answer
+	checked     time.Time // see checkDue
+	unjudged    string    // the target of the last tunnel that ended with an answer, until the next request
 }
 
 // State returns the lease of the session, which is zero if there is none, and the text of the last failure.
