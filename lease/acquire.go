@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -151,7 +152,7 @@ func (m *Memory) chooseAtLevel(r *Request, fallback bool, now time.Time) ([]*mem
 		return nil, refusal
 	}
 	q := m.query(r, fallback)
-	proxies, census := m.index.Choose(&q, preferred, now)
+	proxies, census := m.chooseFree(r, &q, preferred, now)
 	switch {
 	case proxies != nil:
 		return proxies, nil
@@ -206,9 +207,9 @@ func (m *Memory) query(r *Request, fallback bool) index.Query[*member] {
 func (m *Memory) orderFor(r *Request) *order {
 	o := m.rules.of(r.Target).order
 	if o == nil && r.Spread {
-		return m.spread
+		o = m.spread
 	}
-	return o
+	return cmp.Or(o, m.chooserOrder)
 }
 
 // grant opens a lease on each proxy, and records the session and the ID of the request.

@@ -16,7 +16,7 @@ func (m *Memory) Remembered() int {
 	size := m.index.Size()
 	n := len(m.members) + size.Entries + size.Other + len(m.expiry.lists) + m.leases.kept() + len(m.requests) + len(m.sessions.byID) +
 		m.sessions.unused.regular.Len() + m.sessions.unused.other.Len() + m.sessions.rests.Len() +
-		m.cooldowns.order.Len() + m.failures.order.Len() + m.usage.order.Len() + m.lags.order.Len() + len(m.rates.byTarget) +
+		m.cooldowns.order.Len() + m.failures.order.Len() + m.usage.order.Len() + m.lags.order.Len() + m.results.order.Len() + len(m.rates.byTarget) +
 		m.waiting.count + len(m.waiting.byTarget) + len(m.waiting.byLane) + len(m.waiting.byID) +
 		len(m.waiting.bySession) + len(m.waiting.byAwaited) + len(m.gates.byTarget) + m.gates.order.Len()
 	for _, p := range m.members {

@@ -40,12 +40,13 @@ type member struct {
 	node    index.Node[*member]
 
 	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
-	closedIn    *closureList      // nil unless it is closed for some countries
-	turns       map[string]*queue // pinned to it, by target
-	failedExits int               // of a rotating proxy: those that have failed since a success, less the leases that have not
-	notified    time.Time         // when Config.Failed was last called
-	asked       time.Time         // when Config.Probe was last called
-	served      time.Time         // when Config.Served was last called
+	closedIn    *closureList            // nil unless it is closed for some countries
+	results     map[string]*pairResults // by target; only for a Chooser
+	turns       map[string]*queue       // pinned to it, by target
+	failedExits int                     // of a rotating proxy: those that have failed since a success, less the leases that have not
+	notified    time.Time               // when Config.Failed was last called
+	asked       time.Time               // when Config.Probe was last called
+	served      time.Time               // when Config.Served was last called
 }
 
 // The types of the index, for the store's proxies.
@@ -56,7 +57,11 @@ type (
 
 // newOrder returns the order of a policy other than the store's.
 func newOrder(policy Policy, id int) *order {
-	return &order{ID: id, Rank: func(p *member, front index.Rank) index.Rank { return p.rankBy(policy, Rank(front), rand.Float64()) }}
+	o := &order{ID: id, Rank: func(p *member, front index.Rank) index.Rank { return p.rankBy(policy, Rank(front), rand.Float64()) }}
+	if _, ok := policy.(Chooser); ok {
+		o.Last = (*member).failsFor
+	}
+	return o
 }
 
 // rerank updates the rank under the store's policy. The inputs of random policies change only with its leases or its penalty.

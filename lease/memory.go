@@ -32,10 +32,11 @@ import (
 // It forgets a session Config.MaxTTL after its last grant or renewal. Of the sessions without an open lease it keeps the latest 65,536
 // that were asked for again or have renewed a lease for two minutes, and the latest 65,536 others.
 type Memory struct {
-	config    Config
-	spread    *order // for Request.Spread; nil if the configuration names a policy
-	ownWindow bool   // the configuration has set CooldownWindow
-	jitter    func(interval time.Duration) time.Duration
+	config       Config
+	spread       *order // for Request.Spread; nil if the configuration names a policy
+	chooserOrder *order // nil unless the policy of the configuration is a Chooser
+	ownWindow    bool   // the configuration has set CooldownWindow
+	jitter       func(interval time.Duration) time.Duration
 
 	activity activity
 	stale    staleTable
@@ -57,6 +58,7 @@ type Memory struct {
 	rates     rateLimiter
 	paces     pace.Table
 	lags      lagTable
+	results   resultTable
 	gates     gateTable
 	demand    demandTable
 	closures  closureList
@@ -109,6 +111,10 @@ func NewMemory(c Config) (*Memory, error) {
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
+	m.results = resultTable{index: m.index, touched: &m.touched}
+	if _, ok := c.Policy.(Chooser); ok {
+		m.chooserOrder = newOrder(c.Policy, -1)
+	}
 	m.gates = gateTable{byTarget: map[string]*gate{}, touched: &m.touched}
 	m.activity.tell, m.activity.always = c.Active, c.Confirm == nil
 	m.paces.Save = m.log.pace
@@ -149,6 +155,7 @@ func (m *Memory) Set(c Candidate) {
 		m.cooldowns.dropPrivate(p)
 		m.lags.forget(p)
 	}
+	m.results.update(p, &c)
 	if c.Disposable && (!p.known || p.candidate.Incarnation != c.Incarnation) {
 		m.disinherit(p, c.Incarnation, now)
 	}
@@ -196,6 +203,7 @@ func (m *Memory) Remove(key string) {
 		m.stale.update(p, nil)
 		m.failures.forget(p)
 		m.lags.forget(p)
+		m.results.forget(p)
 		p.known, p.drawn = false, false
 		m.touched.proxy(p)
 	}
@@ -230,6 +238,7 @@ func (m *Memory) advance() time.Time {
 	m.usage.expire(now)
 	m.sessions.expire(now)
 	m.lags.expire(now)
+	m.results.expire(now)
 	m.gates.expire(now)
 	m.paces.Trim(now)
 	m.settle(now)

@@ -7,7 +7,7 @@ import (
 )
 
 // Policy decides the order in which free proxies are offered. The store decides which are free. The package has
-// [FewestActive], [Spread], [Fastest] and [Random].
+// [FewestActive], [Spread], [Fastest] and [Random]. A policy that needs the target, results or weights also implements [Chooser].
 //
 // Rank returns the rank of a proxy. The store calls it when the proxy or its leases change, and keeps the result, so it must
 // depend only on the standing. It is called with the store locked: it must return at once and must not call the store.
@@ -44,7 +44,8 @@ type Standing struct {
 	Used uint64
 	// Front is the rank of the most recently granted proxy, as of when this proxy was first set or its leases last changed.
 	Front Rank
-	// Random is a number from 0 up to 1, drawn anew whenever Front changes.
+	// Random is a number from 0 up to 1, drawn anew whenever Front changes. A rank is kept until the proxy is used, so one that
+	// is made of Random without Front lets unlucky proxies starve. The examples of [Chooser] show weighted random policies.
 	Random float64
 }
 

@@ -48,6 +48,7 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 		r.Outcome = Failed
 	}
 	m.demand.paced.countReport(r)
+	m.noteResult(m.members.ofLease(t), r, now)
 	switch p := m.members.ofLease(t); {
 	case p == nil && t.exitName(p) == "", p.excuses(t, r.Outcome):
 	case r.Outcome != Failed:
@@ -89,6 +90,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		stats.RateLimits++
 	case Banned:
 		stats.Bans++
+		t.open.banSiblings()
 	case Failed, Unreachable:
 	}
 	if r.statesSpent() && r.Quota.Shared { // a spent key holds no proxy back

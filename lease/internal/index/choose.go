@@ -15,6 +15,9 @@ type Query[P Proxy[P]] struct {
 	Exclude []string
 	// Count is at least 1.
 	Count int
+	// Spare is how many further proxies the caller wants to choose from, if so many are free. With any, all that it gets are ranked
+	// anew, so that those that it passes over do not stay at the front of a random order.
+	Spare int
 	// Order defaults to that of Node.Rank.
 	Order *Order[P]
 	// Fallback asks for fallback proxies instead of ordinary ones.
@@ -51,6 +54,7 @@ func (x *Index[P]) scopeOf(q *Query[P]) scope[P] {
 // valid until the next call. If there are too few, it is nil and the census says why.
 func (x *Index[P]) Choose(q *Query[P], preferred *Node[P], now time.Time) ([]P, Census) {
 	x.chosen = x.chosen[:0]
+	defer x.rerankOffered()
 	if preferred != nil {
 		x.chosen = append(x.chosen, preferred.Proxy)
 	}
@@ -62,7 +66,7 @@ func (x *Index[P]) Choose(q *Query[P], preferred *Node[P], now time.Time) ([]P, 
 			return nil, Census{}
 		}
 		skipped := x.pick(q, l, false, cost, now)
-		if len(x.chosen) == q.Count && !worthBuilding(skipped, cost) {
+		if q.isAnswered(len(x.chosen), skipped) && !worthBuilding(skipped, cost) {
 			return x.chosen, Census{}
 		}
 		l = x.build(s, now)
@@ -73,11 +77,25 @@ func (x *Index[P]) Choose(q *Query[P], preferred *Node[P], now time.Time) ([]P, 
 	return x.chosen, Census{}
 }
 
+// isAnswered reports whether the proxies found in a lane that is not exact are enough, and as many as an exact one would give.
+func (q *Query[P]) isAnswered(found, skipped int) bool {
+	return found == q.Count+q.Spare || (found >= q.Count && skipped == 0)
+}
+
+// rerankOffered implements Query.Spare. A lane must not change while the cursor reads it.
+func (x *Index[P]) rerankOffered() {
+	for _, e := range x.offered {
+		e.lane.setReady(e)
+	}
+	clear(x.offered)
+	x.offered = x.offered[:0]
+}
+
 // pick adds proxies of a lane to x.chosen until the query has enough. In a lane that is not exact it skips those that do not suit
 // the query, and stops after maxSkipped of them.
 func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now time.Time) (skipped int) {
 	x.cursor.begin(l)
-	for len(x.chosen) < q.Count && skipped <= maxSkipped {
+	for len(x.chosen) < q.Count+q.Spare && skipped <= maxSkipped {
 		switch p := x.cursor.next(); {
 		case p == nil:
 			return skipped
@@ -86,9 +104,11 @@ func (x *Index[P]) pick(q *Query[P], l *Lane[P], exact bool, maxSkipped int, now
 			skipped++
 		case x.mayJoin(p.Proxy, q.Target):
 			x.chosen = append(x.chosen, p.Proxy)
-			if !p.Proxy.Demoted() {
-				l.front = l.ready[x.cursor.last].rank
+			at := l.ready[x.cursor.last]
+			if q.Spare > 0 {
+				x.offered = append(x.offered, l.entries[at.index])
 			}
+			l.moveFront(at)
 		}
 	}
 	return skipped

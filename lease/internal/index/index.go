@@ -34,6 +34,7 @@ type Index[P Proxy[P]] struct {
 	// Buffers that are reused between calls.
 	scratch []byte
 	chosen  []P
+	offered []*entry[P]
 	cursor  cursor[P]
 }
 

@@ -123,6 +123,18 @@ func (l *Lane[P]) update(e *entry[P], now time.Time) {
 
 func (l *Lane[P]) node(p place) *Node[P] { return l.entries[p.index].node }
 
+// moveFront notes that a proxy was chosen. Penalties are no part of the front.
+func (l *Lane[P]) moveFront(to place) {
+	p := l.node(to).Proxy
+	if p.Demoted() {
+		return
+	}
+	l.front = to.rank
+	if to.rank.A >= lastBit && l.order.putsLast(p, l.target) {
+		l.front.A &^= lastBit
+	}
+}
+
 // setReady inserts an entry into the heap, or moves it to its new rank.
 func (l *Lane[P]) setReady(e *entry[P]) {
 	this := place{e.node.Rank, int32(e.index)}

@@ -1,0 +1,142 @@
+package lease
+
+import (
+	"cmp"
+	"math/bits"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/lease/internal/index"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
+)
+
+const (
+	resultMemory = time.Hour // outlasts the first cooldowns after a ban
+	maxResults   = 1 << 17
+)
+
+// Results counts the last 16 reports of one proxy for one target. The zero value means that there are none. The store forgets them
+// an hour after the last report, when the proxy is replaced, and at a restart. It keeps those of the latest 131,072 pairs.
+type Results struct {
+	// Successes counts [OK], RateLimits counts [RateLimited], and Failures counts all other outcomes.
+	Successes, RateLimits, Failures int
+	// Took is the latest Report.Took of a success, or 0.
+	Took time.Duration
+	// Last is the time of the latest report.
+	Last time.Time
+}
+
+// Failing reports whether there are more failures than successes.
+func (r Results) Failing() bool { return r.Failures > r.Successes }
+
+// pairResults holds the [Results] of a pair.
+type pairResults struct {
+	pair
+	successes, rateLimits, failures uint16 // one bit for each report; the lowest is the latest
+	took                            time.Duration
+	last                            time.Time
+	timeline.Position
+}
+
+func (r *pairResults) Due() time.Time { return r.last.Add(resultMemory) }
+
+func (r *pairResults) add(report Report, now time.Time) {
+	r.last = now
+	r.successes <<= 1
+	r.rateLimits <<= 1
+	r.failures <<= 1
+	switch report.Outcome {
+	case OK:
+		r.successes |= 1
+		r.took = cmp.Or(max(report.Took, 0), r.took)
+	case RateLimited:
+		r.rateLimits |= 1
+	default:
+		r.failures |= 1
+	}
+}
+
+func (p *member) resultsFor(target string) Results {
+	r := p.results[limit.Whole(target)]
+	if r == nil {
+		return Results{}
+	}
+	return Results{
+		Successes: bits.OnesCount16(r.successes), RateLimits: bits.OnesCount16(r.rateLimits), Failures: bits.OnesCount16(r.failures),
+		Took: r.took, Last: r.last,
+	}
+}
+
+// failsFor is false for the empty target, because all unrestricted targets share its lanes.
+func (p *member) failsFor(target string) bool { return target != "" && p.resultsFor(target).Failing() }
+
+// resultTable holds the results, which are in member.results.
+type resultTable struct {
+	order   timeline.Timeline[*pairResults]
+	index   *index.Index[*member]
+	touched *touched
+	options []Option // reused by chooseAmong
+}
+
+func (t *resultTable) add(p pair, report Report, now time.Time) {
+	r := p.proxy.results[p.target]
+	if r == nil {
+		r = t.create(p)
+	}
+	failed := p.proxy.failsFor(p.target)
+	r.add(report, now)
+	t.order.Put(r)
+	t.reorder(p, failed)
+}
+
+func (t *resultTable) create(p pair) *pairResults {
+	if oldest, _ := t.order.First(); t.order.Len() >= maxResults {
+		t.drop(oldest)
+	}
+	if p.proxy.results == nil {
+		p.proxy.results = map[string]*pairResults{}
+	}
+	r := &pairResults{pair: p}
+	p.proxy.results[p.target] = r
+	return r
+}
+
+func (t *resultTable) drop(r *pairResults) {
+	failed := r.proxy.failsFor(r.target)
+	t.order.Drop(r)
+	delete(r.proxy.results, r.target)
+	t.reorder(r.pair, failed)
+}
+
+// reorder tells the index if a pair has begun or ceased to fail.
+func (t *resultTable) reorder(p pair, failed bool) {
+	switch fails := p.proxy.failsFor(p.target); {
+	case fails == failed:
+		return
+	case fails:
+		t.index.Restrict(p.target, 1)
+	default:
+		t.index.Restrict(p.target, -1)
+	}
+	t.touched.load(p.proxy)
+}
+
+func (t *resultTable) expire(now time.Time) {
+	for r := range t.order.Until(now) {
+		t.drop(r)
+	}
+}
+
+// update drops the results of a proxy that is about to be set with another incarnation.
+func (t *resultTable) update(p *member, c *Candidate) {
+	if p.candidate.Incarnation != c.Incarnation {
+		t.forget(p)
+	}
+}
+
+// forget drops the results of a proxy.
+func (t *resultTable) forget(p *member) {
+	for _, r := range p.results {
+		t.drop(r)
+	}
+}
