@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -28,8 +28,6 @@ type Reservation struct {
 const (
 	// reservationGrace is how long a reservation stays although its member shows no replacement yet.
 	reservationGrace = time.Minute
-	// budgetSpent begins the text of each refusal by the budget.
-	budgetSpent = "the pool has used its"
 )
 
 // CreatesLeft returns how many more instances the budget of the pool allows at a time.
@@ -52,7 +50,7 @@ func (s Status) createsLeft(spec *Spec, now time.Time) int {
 }
 
 func (s Status) budgetMessage(spec *Spec, now time.Time) string {
-	text := fmt.Sprintf("%s %d createsPerHour", budgetSpent, spec.CreatesPerHour)
+	text := fmt.Sprintf("the pool has used its %d createsPerHour", spec.CreatesPerHour)
 	if recent := s.recentCreates(now); len(recent) > 0 {
 		text += fmt.Sprintf("; it gets more at %v", recent[0].Until)
 	}
@@ -104,7 +102,7 @@ func (s *Status) countCreate(_ string, now time.Time) {
 // awaitsBudget reports whether the budget has refused the member an instance, or the replacement of the one that it has.
 func (m *member) awaitsBudget() bool {
 	c := m.provisioned()
-	return c.Reason == proxy.ReasonCreateRefused || strings.Contains(c.Message, budgetSpent)
+	return c.Reason == proxy.ReasonCreateRefused || message.HasReason(c.Message, proxy.ReasonCreateRefused)
 }
 
 // PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or

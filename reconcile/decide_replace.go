@@ -18,7 +18,7 @@ func decideReplace(f *facts, s *status) step {
 	case f.external(): // no successor follows
 	case f.desired.err != nil: // even a stopped instance stays
 		n := errorNote(f.desired.err, CauseEditNotApplied)
-		n.text = message.Join(message.EditNotApplied, n.text)
+		n.text = message.Join(CauseEditNotApplied, n.text)
 		return keep(f, s, n)
 	case c.Status == proxy.True && f.instance.State == provider.Running:
 		return decideRetire(f, s)
@@ -37,7 +37,7 @@ func decideRetire(f *facts, s *status) step {
 		st.after = f.intervals.ProvisioningPoll
 		return st
 	case errors.As(f.permitErr, new(refusedError)):
-		return keep(f, s, note{text: message.Join("replacement waits", f.permitErr.Error())})
+		return keep(f, s, note{text: message.Join(ReasonCreateRefused, "replacement waits: "+f.permitErr.Error())})
 	case f.permitErr != nil:
 		return fail(f.permitErr)
 	}

@@ -53,5 +53,9 @@ func withoutDigits(text string) string {
 	}, text)
 }
 
-// EditNotApplied is in the message of a proxy that serves on although its edited spec cannot be fulfilled.
-const EditNotApplied = "the edit is not applied"
+// HasReason reports whether a message was joined with a reason. A condition that stays True keeps its own reason, on which scripts
+// rely, so that of a problem leads its message.
+func HasReason(text, reason string) bool {
+	first, _, _ := strings.Cut(text, ":")
+	return first == reason
+}
