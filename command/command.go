@@ -71,19 +71,19 @@ func (p Program) Run(ctx context.Context, args []string, stdout, stderr io.Write
 func newRoot(p Program) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "proxyfleet",
-		Short: "Keep a fleet of forward proxies, and lease them to crawlers",
-		Long: `proxyfleet keeps a fleet of forward proxies for web crawlers. It makes the proxies that YAML
-documents declare, probes each through itself, and leases the healthy ones.
+		Short: "Manage a fleet of forward proxies for web crawlers",
+		Long: `proxyfleet manages forward proxies for web crawling and scraping. It reads proxy lists or provisions its own proxies,
+checks their health, and rotates requests across the healthy ones.
 
-Run a crawler through the proxies of a list:
+Run a crawler through a proxy list:
 
   proxyfleet run --proxies proxies.txt -- python crawl.py
 
-Or start the server, which stays in the foreground:
+Or start a server in the foreground:
 
   proxyfleet run -f fleet.yaml
 
-Most other commands are clients of a running server:
+Most other commands talk to a running server:
 
   proxyfleet get proxies
   proxyfleet lease run --target example.com -- curl https://example.com/`,

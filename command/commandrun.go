@@ -95,7 +95,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 func describeInspection(hosts []string) string {
 	switch list := strings.Join(hosts, ", "); list {
 	case "":
-		return "inspecting no HTTPS: refusals stay unseen, and each connection stays with one proxy"
+		return "inspecting no HTTPS: blocks are not detected, and each connection is pinned to one proxy"
 	case "*":
 		return "inspecting HTTPS to all hosts (--gateway-inspect changes that)"
 	default:
@@ -173,6 +173,7 @@ func (c *commandRun) awaitProxies(ctx context.Context) error {
 		return fmt.Errorf("%w by --proxies-probe-url, or in healthCheck", err)
 	case err == nil:
 		c.say("proxies: %v; status page: %s", census, c.apiServer.URL())
+		c.warnOfSelector(ctx)
 	}
 	return err
 }

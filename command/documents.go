@@ -39,20 +39,20 @@ type documents struct {
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` of YAML documents: Proxy, ProxyPool, ProxySource, Secret and FleetConfiguration; may be repeated")
-	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` of further Secrets, laid out as NAMESPACE/NAME/KEY")
-	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` or URL with a proxy on each line, such as host:port:user:pass, or CSV or JSON; may be repeated")
-	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` of listed proxies that name none: http, https or socks5h (default: http)")
-	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each listed proxy (default: the fleet's health check)")
-	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "time between two probes of each listed proxy; vendors bill them (default: the fleet's, or 30s, and fewer while idle or serving)")
-	flags.Func("proxies-max-leases", "`N` leases of each listed proxy may be open at once (default: 100)", positive(&d.maxLeases))
-	flags.Func("proxies-max-entries", "`N` entries may be listed, counting each port of a range (default: 150000)", positive(&d.maxEntries))
-	flags.BoolVar(&d.rotating, "proxies-rotating", false, "listed proxies change their exit with each connection, so bans start no cooldown")
-	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "time between two downloads of a list (default: 10m)")
+	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` with YAML manifests: Proxy, ProxyPool, ProxySource, Secret and FleetConfiguration; may be repeated")
+	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` with additional Secrets, laid out as NAMESPACE/NAME/KEY")
+	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` or URL with one proxy per line, such as host:port:user:pass, or CSV or JSON; may be repeated")
+	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` for list entries without one: http, https or socks5h (default: http)")
+	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "health check `URL` for listed proxies; must return 200 or 204 (default: the fleet's health check)")
+	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "health check interval for listed proxies; probes use paid bandwidth (default: the fleet's, or 30s; longer while a proxy is idle or serving pages)")
+	flags.Func("proxies-max-leases", "allow `N` concurrent leases per listed proxy (default: 100)", positive(&d.maxLeases))
+	flags.Func("proxies-max-entries", "accept up to `N` list entries, counting each port of a range (default: 150000)", positive(&d.maxEntries))
+	flags.BoolVar(&d.rotating, "proxies-rotating", false, "treat listed proxies as rotating: the exit IP changes with each connection, so bans start no cooldown")
+	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "how often to download a list (default: 10m)")
 	flags.BoolVar(&d.allowInternal, "proxies-allow-internal", false, "accept downloaded entries with loopback or private addresses")
 	d.fallback.addFlags(flags)
-	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the name of the first -f file, or else list, with the extension .db); providers keep their files in a folder of that name with .d instead")
-	flags.IntVar(&d.allowDelete, "allow-delete", 0, "`N` proxies may be deleted at the start, even if that looks like an accident")
+	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the first -f file or list, with the extension .db); providers store their files in a directory with the extension .d")
+	flags.IntVar(&d.allowDelete, "allow-delete", 0, "allow up to `N` proxies to be deleted at startup, overriding the deletion limit")
 }
 
 // positive returns the parser of a flag for a positive number.

@@ -15,8 +15,8 @@ type fallbackLists struct {
 }
 
 func (f *fallbackLists) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.lists, "fallback-proxies", nil, "`FILE` or URL like --proxies, of proxies for the sites that refuse all others; may be repeated")
-	flags.BoolVar(&f.rotating, "fallback-proxies-rotating", false, "like --proxies-rotating, for the fallback proxies alone")
+	flags.StringArrayVar(&f.lists, "fallback-proxies", nil, "`FILE` or URL with fallback proxies, used for sites that block all others; may be repeated")
+	flags.BoolVar(&f.rotating, "fallback-proxies-rotating", false, "like --proxies-rotating, but only for the fallback proxies")
 }
 
 // validate checks the flags against the lists of ordinary proxies.

@@ -16,14 +16,14 @@ import (
 	"github.com/proxyfleet/fleet/metrics"
 )
 
-const gatewayHelp = `gateway serves one proxy address in front of a running server, for programs that take a proxy URL and nothing else.
-It speaks HTTP and SOCKS5, and leases a proxy for each tunnel or request. Start as many as the traffic needs;
-"run --gateway-listen" serves one within the server.
+const gatewayHelp = `gateway runs a rotating proxy in front of a running server, for programs that accept only a proxy URL.
+It supports HTTP and SOCKS5, and leases a proxy for each tunnel or request. Run several to scale out, or use
+"run --gateway-listen" to run one inside the server.
 
-The password is a token of --clients-file, or the gateway's own. The user name is a list of these, separated by commas:
+The password is a token from --clients-file, or the gateway's own token. The user name is a comma-separated list of options:
 
-  session=NAME   stay with one proxy
-  target=NAME    file bans under this name (default: the registrable domain)
+  session=NAME   sticky session: keep the same proxy
+  target=NAME    record bans under this name (default: the registrable domain)
   wait=30s       wait this long for a free proxy: 0s to 5m (default: 1m, or 5m while a pool starts)
   NAME=VALUE     use only proxies with this attribute`
 
@@ -38,7 +38,7 @@ func newGateway(p Program) *cobra.Command {
 	var server remote.Server
 	cmd := &cobra.Command{
 		Use:     "gateway",
-		Short:   "Serve one proxy address in front of a running server",
+		Short:   "Start a rotating proxy in front of a running server",
 		Long:    gatewayHelp,
 		Example: gatewayExamples,
 		Args:    cobra.NoArgs,

@@ -38,18 +38,18 @@ type gatewayFlags struct {
 
 func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault string) {
 	f.prefix = prefix
-	flags.StringVar(&f.listen, prefix+"listen", "", "`ADDRESS` of the gateway, an HTTP and SOCKS5 proxy over the whole fleet, or off (default: "+listenDefault+")")
+	flags.StringVar(&f.listen, prefix+"listen", "", "`ADDRESS` of the gateway, an HTTP and SOCKS5 proxy that rotates over the fleet; also accepts off (default: "+listenDefault+")")
 	flags.StringArrayVar(&f.ports, prefix+"port", nil,
-		"`[HOST:]PORT=USER` of the gateway for clients that cannot log in, such as 8801=region=eu; on loopback without HOST; may be repeated")
+		"`[HOST:]PORT=USER` adds a gateway port for clients that cannot authenticate, such as 8801=region=eu; HOST defaults to loopback; may be repeated")
 	flags.StringArrayVar(&f.allowed, prefix+"allow-destination", nil,
-		"internal `NETWORK` that clients of the gateway may ask for, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
+		"internal `NETWORK` that gateway clients may connect to, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
 	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
-		"`N` clients may be connected to the gateway (default: 16384, or a sixteenth of the open-file limit if that is less)")
+		"allow `N` concurrent client connections (default: 16384, or a sixteenth of the open-file limit if that is less)")
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
 		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
-	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "how long each proxy may take to open a tunnel or to begin a response")
-	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, ask for a login and accept any password, so that browsers send their session")
-	flags.StringVar(&f.accessLog, "access-log", "", "`FILE` that gets a line of JSON for each tunnel or request of the gateway, or - for stdout; SIGHUP opens it again")
+	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "timeout per attempt for opening a tunnel or receiving response headers")
+	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, request proxy authentication and accept any password, so that browsers send their session name")
+	flags.StringVar(&f.accessLog, "access-log", "", "write a JSON access log of the gateway to `FILE`, or - for stdout; SIGHUP reopens it")
 	f.inspect.addFlags(flags, prefix)
 }
 

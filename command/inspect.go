@@ -30,10 +30,10 @@ func (f *inspectFlags) addFlags(flags *pflag.FlagSet, prefix string) {
 		inspectDefault = " (default: * with a command, which also takes off; else none)"
 	}
 	flags.StringArrayVar(&f.hosts, prefix+"inspect", nil,
-		"`PATTERN` of hosts whose HTTPS the gateway decrypts, to see bans and pace each request: a host, *.example.com or *; may be repeated"+inspectDefault)
-	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "`FILE` with the certificate of the CA for that (default: one generated beside the state file)")
-	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "`FILE` with the key of that CA")
-	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with certificates by which "+verifier+" sites, besides those of the system")
+		"`PATTERN` of hosts for TLS inspection (MITM), which lets the gateway detect blocks and pace each HTTPS request: a host, *.example.com or *; may be repeated"+inspectDefault)
+	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "`FILE` with the CA certificate for TLS inspection (default: generated next to the state file)")
+	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "`FILE` with the CA's private key")
+	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with additional root CAs against which "+verifier+" sites")
 }
 
 // defaultCA returns what makes the CA if the flags name none, or nil for a process that must be given one. The CA of a command

@@ -58,25 +58,25 @@ type runOptions struct {
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
-	flags.StringVar(&o.leases, "leases", "", "`FILE` of leases and cooldowns, or the URL of an engine (default: the state file's name with the extension .leases.db)")
-	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "polling interval of the files; a change is applied when two polls agree")
+	flags.StringVar(&o.leases, "leases", "", "`FILE` that stores leases and cooldowns, or a Valkey or Redis URL (default: the state file's name with the extension .leases.db)")
+	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "how often to check files for changes; a change is applied once two reads agree")
 	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor need not restart")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
 	}
 	o.addProcessFlags(flags)
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
-	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a crawler that logs in, or region=eu")
+	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a sticky session, or region=eu to select proxies")
 	flags.StringSliceVar(&o.direct, "direct", nil,
-		"`HOSTS` that COMMAND reaches without a proxy, besides loopback: names, *.example.com, addresses or 10.1.0.0/16, with commas; may be repeated")
-	flags.BoolVar(&o.catchDirect, "catch-direct", false, "lead the connections of COMMAND through the proxies even if it ignores https_proxy; needs Linux, and sudo fails below it")
+		"`HOSTS` that COMMAND reaches without a proxy, besides loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
+	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)
 }
 
 func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
-	flags.BoolVar(&o.kubernetes, "kubernetes", false, "keep the Proxy objects of a Kubernetes cluster, instead of documents; -f then holds a FleetConfiguration at most, and the flags of lists and local files are rejected")
+	flags.BoolVar(&o.kubernetes, "kubernetes", false, "run as a Kubernetes controller; -f may then contain only a FleetConfiguration, and flags for lists and local files are rejected")
 	var mode pflag.FlagSet
 	o.program.Cluster.AddFlags(&mode)
 	mode.VisitAll(func(f *pflag.Flag) {
@@ -86,65 +86,65 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 takes a free one, as a run with a command does")
-	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the tokens that clients may send, one per line; changes apply at once (default: the value of PROXYFLEET_TOKEN)")
-	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "let other machines in without a token")
-	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "`NAME` of a reverse proxy under which a server without a token may be read, or *; may be repeated")
+	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 picks a free port, which is the default with COMMAND")
+	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the accepted API tokens, one per line; reloaded on change (default: the value of PROXYFLEET_TOKEN)")
+	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "allow remote access without a token")
+	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "allow read access without a token under this host `NAME`, as behind a reverse proxy, or *; may be repeated")
 	o.addServingFlags(flags)
-	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "make a span of each probe, where OTEL_* variables ask for spans")
-	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
-	flags.StringVar(&o.service.ExitURL, "exit-url", "", "`URL` that answers with the client's IP address, to observe the exit of each proxy (default: exitURL of the FleetConfiguration)")
+	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "create a span for each probe, if OTEL_* variables enable tracing")
+	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "run up to `N` probes concurrently")
+	flags.StringVar(&o.service.ExitURL, "exit-url", "", "`URL` that returns the client's IP address, used to detect each proxy's exit IP (default: exitURL of the FleetConfiguration)")
 }
 
 // addServingFlags adds the flags that the command gateway has, too.
 func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.clientsFile, "clients-file", "", "`FILE` with lines NAME ROLE TOKEN; the roles are gateway, lease, read and admin; changes apply at once")
-	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the TLS certificate to serve with, read again when it changes; an invalid pair leaves the last one in use (default: no TLS)")
-	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the key of that certificate")
-	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "how long a clean shutdown may take; the gateway has a quarter of it, API requests half")
+	flags.StringVar(&o.clientsFile, "clients-file", "", "`FILE` with lines NAME ROLE TOKEN; the roles are gateway, lease, read and admin; reloaded on change")
+	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the server's TLS certificate; reloaded on change, unless the new pair is invalid (default: no TLS)")
+	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the server's TLS private key")
+	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "timeout for a graceful shutdown; the gateway gets a quarter of it, API requests half")
 
 	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
 	o.logFormat = logging.Auto
-	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "`FORMAT` of the log: text or json; auto is text at a terminal, else json")
-	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "least `LEVEL` that is logged: debug, info, warn or error")
+	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "log `FORMAT`: text, json, or auto for text in a terminal and json otherwise")
+	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "minimum log `LEVEL`: debug, info, warn or error")
 }
 
 func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	l := &o.service.Lease
-	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "TTL of a lease whose request names none")
-	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "longest TTL that may be asked for")
-	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown of a proxy for a target after a first ban; giving it turns learning of paces off, so a 429 starts it too")
-	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "each further ban in a row makes the cooldown `N` times longer; 1 keeps it as it is")
-	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "longest cooldown after bans in a row")
-	flags.Func("rule", "`NAME,FIELD=VALUE,...` limits a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
-	flags.Func("byte-limit", "`SIZE/PERIOD` that all proxies may carry per day or month (UTC), or those with some attributes, as in 5GB/month,fallback=true; may be repeated", o.addByteLimit)
-	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "let COMMAND go on when a limit per month has closed all proxies; otherwise it is ended, and the run fails")
+	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "default lease TTL")
+	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "maximum lease TTL")
+	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown after a target first bans a proxy; setting it disables adaptive pacing, so a 429 also starts this cooldown")
+	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "multiply the cooldown by `N` after each consecutive ban; 1 keeps it constant")
+	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "maximum cooldown after consecutive bans")
+	flags.Func("rule", "`NAME,FIELD=VALUE,...` sets limits (interval, rate, maxPerProxy) or block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText) for a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
+	flags.Func("byte-limit", "bandwidth limit as `SIZE/PERIOD`, per day or month (UTC), for all proxies or those with given attributes, such as 5GB/month,fallback=true; may be repeated", o.addByteLimit)
+	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "keep COMMAND running when a monthly limit has disabled all proxies; by default it is stopped and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
-		"`POLICY` by which proxies are offered: fewest-active, spread, fastest or random (default: spread for the gateway, leasehttp and Scrapy, else fewest-active)")
+		"`POLICY` for choosing a proxy: fewest-active, spread, fastest or random (default: spread for the gateway, leasehttp and Scrapy, else fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.
 func (o *runOptions) addProviderFlags(flags *pflag.FlagSet) {
 	checks, gc := &o.service.Checks, &o.service.GC
-	cli.DurationOrOffVar(flags, &checks.Interval, "provider-check-interval", time.Minute, "time from one check of all providers to the next, at least 10s; 0 is off")
-	cli.DurationVar(flags, &checks.Timeout, "provider-check-timeout", 0, "how long a check may take (default: 15s, or the interval if that is shorter)")
-	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "time until the first search for orphans, and between two: instances that no proxy holds")
-	cli.DurationVar(flags, &gc.MinAge, "gc-min-age", 10*time.Minute, "how old an orphan must be to be deleted")
+	cli.DurationOrOffVar(flags, &checks.Interval, "provider-check-interval", time.Minute, "how often to check the providers, at least 10s; 0 disables checks")
+	cli.DurationVar(flags, &checks.Timeout, "provider-check-timeout", 0, "timeout per provider check (default: 15s, or the interval if that is shorter)")
+	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "how often to delete orphaned instances; also the delay before the first run")
+	cli.DurationVar(flags, &gc.MinAge, "gc-min-age", 10*time.Minute, "minimum age of an orphaned instance before it is deleted")
 }
 
 func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {
 	i, d := &o.service.Intervals, fleet.Intervals{}.WithDefaults()
-	cli.DurationVar(flags, &i.ProvisioningPoll, "provisioning-poll", d.ProvisioningPoll, "polling interval of an instance that is being created")
-	cli.DurationVar(flags, &i.DeletionPoll, "deletion-poll", d.DeletionPoll, "polling interval of an instance that is being deleted")
-	cli.DurationVar(flags, &i.DriftPoll, "drift-poll", d.DriftPoll, "polling interval of an instance that runs")
+	cli.DurationVar(flags, &i.ProvisioningPoll, "provisioning-poll", d.ProvisioningPoll, "how often to poll an instance that is being created")
+	cli.DurationVar(flags, &i.DeletionPoll, "deletion-poll", d.DeletionPoll, "how often to poll an instance that is being deleted")
+	cli.DurationVar(flags, &i.DriftPoll, "drift-poll", d.DriftPoll, "how often to poll a running instance")
 	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay before the next automatic step")
-	cli.DurationVar(flags, &i.Call, "call-timeout", d.Call, "timeout of each call of a provider")
-	cli.DurationVar(flags, &i.FirstRetry, "first-retry", d.FirstRetry, "time until the second attempt; it doubles with each one")
-	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "longest time between two attempts")
-	cli.DurationVar(flags, &i.QuotaRetry, "quota-retry", d.QuotaRetry, "time until the next attempt after a quota error")
-	cli.DurationVar(flags, &i.PermanentRetry, "permanent-retry", d.PermanentRetry, "time until the next attempt after a permanent error")
-	cli.DurationVar(flags, &i.Stable, "stable-after", d.Stable, "time after which an instance that still runs counts as a success")
-	cli.DurationVar(flags, &i.Drain, "drain-timeout", d.Drain, "how long a proxy that is to be replaced waits for its open leases")
+	cli.DurationVar(flags, &i.Call, "call-timeout", d.Call, "timeout per provider call")
+	cli.DurationVar(flags, &i.FirstRetry, "first-retry", d.FirstRetry, "initial backoff after a failed create; doubles with each attempt")
+	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "maximum backoff")
+	cli.DurationVar(flags, &i.QuotaRetry, "quota-retry", d.QuotaRetry, "backoff after a quota error")
+	cli.DurationVar(flags, &i.PermanentRetry, "permanent-retry", d.PermanentRetry, "backoff after a permanent error")
+	cli.DurationVar(flags, &i.Stable, "stable-after", d.Stable, "how long an instance must run before its backoff is reset")
+	cli.DurationVar(flags, &i.Drain, "drain-timeout", d.Drain, "how long to wait for open leases before replacing a proxy")
 }
 
 // minCheckInterval is the shortest interval that the monitor accepts.

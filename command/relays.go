@@ -17,7 +17,7 @@ const maxRelayed = 4096
 
 const (
 	kindTunnels = "tunnels" // of the finding that a server has for relayed traffic
-	trustAdvice = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which leaves refusals unseen."
+	trustAdvice = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which disables block detection for HTTPS."
 )
 
 // relays knows why traffic of a command is not inspected, and gives advice that works in a run.
@@ -82,12 +82,12 @@ func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (
 }
 
 func (r *relays) finding(target string) traffic.Finding {
-	f := traffic.Finding{Kind: kindTunnels, Cause: "The traffic to " + target + " was relayed without inspection"}
+	f := traffic.Finding{Kind: kindTunnels, Cause: "The traffic to " + target + " passed through without TLS inspection"}
 	hosts, _ := destination.ParseHosts("", r.inspect)
 	switch o := r.obstacles[target]; {
 	case o.Kind == gateway.ObstacleBrowser:
-		f.Evidence = "The client has the TLS handshake of a browser, which a site may check."
-		f.Remedy = "Report its blocks to the gateway. Or make it trust the first certificate in $SSL_CERT_FILE, and name the site to inspect it."
+		f.Evidence = "The client has a browser's TLS fingerprint, which inspection would change."
+		f.Remedy = "Report blocks to the gateway yourself, or make the client trust the first certificate in $SSL_CERT_FILE and enable inspection for this site."
 		if !r.askLogin {
 			f.Evidence += " A browser sends the session of a context only with --gateway-ask-login."
 		}
@@ -95,13 +95,13 @@ func (r *relays) finding(target string) traffic.Finding {
 	case o.Kind == gateway.ObstacleCA:
 		f.Evidence, f.Remedy = "The client has rejected the CA of this run.", trustAdvice
 	case len(r.inspect) == 0:
-		f.Evidence, f.Remedy = "Inspection is off.", "Remove --gateway-inspect off, so that the fleet sees refusals and chooses a proxy for each request."
+		f.Evidence, f.Remedy = "Inspection is off.", "Remove --gateway-inspect off, so that the fleet can detect blocks and rotate proxies on each request."
 	case o.Kind != gateway.ObstacleProtocol && !hosts.Has("*."+target):
-		f.Evidence, f.Remedy = "--gateway-inspect names other hosts.", "Name this site too, so that the fleet sees refusals and chooses a proxy for each request."
+		f.Evidence, f.Remedy = "--gateway-inspect does not include this site.", "Add this site, so that the fleet can detect blocks and rotate proxies on each request."
 		f.Flag = inspectFlag(target)
 	default:
 		f.Evidence = "It cannot be inspected: " + cmp.Or(o.Reason, "the tunnels carry no HTTPS that the gateway can answer") + "."
-		f.Remedy = "Close connections more often, because each one stays with its proxy."
+		f.Remedy = "Close connections more often, because each connection is pinned to one proxy."
 	}
 	return f
 }

@@ -17,42 +17,64 @@ import (
 	"github.com/proxyfleet/fleet/internal/invalid"
 )
 
-const runHelp = `run keeps the fleet that lists or YAML documents declare.
+// runShortHelp fits a terminal of 80 by 24.
+const runShortHelp = `Run a crawler through a fleet of proxies. Without COMMAND, run a server.
 
-With a COMMAND after "--", it waits for a healthy proxy, runs COMMAND through the fleet, prints a table of the sites, and
-exits with the code of COMMAND. COMMAND gets http_proxy, https_proxy and a CA bundle. Loopback and the hosts of --direct
-get no proxy. HTTPS to all hosts is inspected, so that each request has its own proxy; --gateway-inspect names fewer hosts,
-or off. Cooldowns and paces are kept for the next run.
-A crawler that logs in needs --gateway-user session=me.
+Usage:
+  proxyfleet run (--proxies FILE | -f FILE)... [flags] [-- COMMAND [ARG...]]
 
-A client that ignores the variables connects directly, without a proxy: aiohttp without trust_env=True, and the fetch of
-Node before 22.21 and 24, which know NODE_USE_ENV_PROXY.
+Examples:
+  proxyfleet run --proxies proxies.txt -- python crawl.py
+  proxyfleet run --proxies proxies.txt    # a rotating proxy on localhost:8888
 
-Without a command, run serves the HTTP API until it is interrupted.
+Common flags:
+      --proxies FILE              proxy list, one per line; also accepts a URL
+  -f, --file FILE                 YAML manifests
+      --proxies-probe-url URL     health check URL; must return 200 or 204
+      --gateway-user NAME         session=me for a sticky session, or region=eu
+      --gateway-inspect PATTERN   hosts for TLS inspection (MITM), or off
+      --rule NAME,FIELD=VALUE     per-site limits: example.com,interval=200ms
+      --byte-limit SIZE/PERIOD    bandwidth limit, such as 5GB/month
+      --catch-direct              proxy clients that ignore https_proxy (Linux)
+      --direct HOSTS              hosts that COMMAND reaches without a proxy
 
-A list (--proxies) has an existing proxy on each line: host:port, host:port:user:pass, user:pass@host:port or
-scheme://user:pass@host:port. It may also be CSV or JSON, and be named by its URL.
-With a list, or with --gateway-listen, run also serves one proxy address for the whole fleet: see "proxyfleet gateway --help".
+Use "proxyfleet run --help" for all flags.`
 
-The documents have the format of kubectl apply: the kinds Proxy, ProxyPool, ProxySource and Secret, and one
-FleetConfiguration. They are applied at the start and whenever a file changes; an invalid edit changes nothing. Records
-are kept in a state file, and leases in a lease file beside it, so the fleet continues after a crash.
+const runHelp = `run manages the proxies from proxy lists or YAML manifests.
 
-Without a command, the first interrupt or SIGTERM drains the requests and then stops the fleet; the second ends the
-process at once. Instances that outlive the process keep running. SIGHUP reads the files again, or, at a terminal, acts
-as SIGTERM.`
+With a COMMAND after "--", it waits for a healthy proxy, runs COMMAND, prints a summary per site, and exits with COMMAND's
+exit code. It sets http_proxy, https_proxy and a CA bundle for COMMAND. Loopback and --direct hosts bypass the proxies.
+TLS inspection (MITM) is on for all hosts, so that each HTTPS request can use a different proxy; use --gateway-inspect to
+restrict it or turn it off. Cooldowns and learned paces carry over to the next run. A crawler that logs in needs a sticky
+session: --gateway-user session=me.
 
-const runExamples = `  # Run a crawler through the proxies of a list.
+Clients that ignore these variables connect directly, without a proxy, unless you use --catch-direct. Examples are aiohttp
+without trust_env=True, and fetch in Node before 22.21 and 24.
+
+Without a command, run serves the HTTP API until it is interrupted. With a list or --gateway-listen, it also serves the
+gateway, a single proxy address that rotates over the fleet: see "proxyfleet gateway --help".
+
+A list (--proxies) is a file or URL with one proxy per line: host:port, host:port:user:pass, user:pass@host:port or
+scheme://user:pass@host:port. CSV and JSON also work.
+
+Manifests (-f) use the same format as kubectl apply, with the kinds Proxy, ProxyPool, ProxySource, Secret and at most one
+FleetConfiguration. They are applied at startup and whenever a file changes; invalid changes are rejected. State and
+leases are stored on disk, so the fleet recovers after a crash.
+
+A server shuts down gracefully on the first interrupt or SIGTERM, and exits immediately on the second. VMs and pods keep
+running. SIGHUP reloads the files; in a terminal, it acts like SIGTERM.`
+
+const runExamples = `  # Run a crawler through a proxy list.
   proxyfleet run --proxies proxies.txt -- python crawl.py
 
-  # Make one proxy address of a list, and use it from another terminal.
+  # Turn a list into one rotating proxy, and use it from another terminal.
   proxyfleet run --proxies proxies.txt
   curl -x http://localhost:8888 https://example.com/
 
-  # A fleet for this machine only; its state is in fleet.db.
+  # Serve local clients only. State is stored in fleet.db.
   proxyfleet run -f fleet.yaml
 
-  # A fleet for other machines, whose clients must send the token.
+  # Serve remote clients, which must send the token.
   proxyfleet run -f fleet.yaml --listen :8090 --token-file token --tls-cert-file cert.pem --tls-key-file key.pem`
 
 const engineHelp = `
@@ -63,9 +85,9 @@ options: replicas=N (WAIT), master_set=NAME (Sentinel), addr=HOST:PORT, db, term
 
 const clusterHelp = `
 
-With --kubernetes, the proxies, their status and the Secrets are objects of a cluster. Several replicas may run: the
-leader keeps the fleet, and all of them answer requests. A leader that ends in order hands its leases over.
-"proxyfleet crds" prints the definitions that the cluster needs.`
+With --kubernetes, proxies and Secrets are Kubernetes objects. Run several replicas for high availability: the leader
+manages the fleet, and all replicas serve requests. A leader that shuts down gracefully hands over its leases.
+"proxyfleet crds" prints the required CRDs.`
 
 const clusterExample = `
 
@@ -75,11 +97,12 @@ const clusterExample = `
 func newRun(p Program) *cobra.Command {
 	o := runOptions{program: p}
 	cmd := &cobra.Command{
-		Use:     "run (--proxies FILE | -f FILE)... [flags] [-- COMMAND [ARG...]]",
-		Short:   "Run a crawler through a fleet of proxies, or serve the fleet",
-		Long:    runHelp,
-		Example: runExamples,
-		Args:    runArguments,
+		Use:         "run (--proxies FILE | -f FILE)... [flags] [-- COMMAND [ARG...]]",
+		Short:       "Run a crawler through a fleet of proxies, or start a server",
+		Long:        runHelp,
+		Example:     runExamples,
+		Annotations: map[string]string{cli.ShortHelp: runShortHelp},
+		Args:        runArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, o.command = splitArguments(cmd, args)
 			if err := o.complete(cmd.Flags()); err != nil {
@@ -101,10 +124,11 @@ func newRun(p Program) *cobra.Command {
 	cmd.SetFlagErrorFunc(explainFlagError)
 	cmd.Flags().SortFlags = false
 	o.addFlags(cmd.Flags())
+	cmd.Flags().BoolP("help", "h", false, "show this help; -h shows a summary")
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
 	cli.GroupFlags(cmd,
 		cli.FlagGroup{Title: "Common flags", Names: "proxies file catch-direct direct gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
-		cli.FlagGroup{Title: "Lists and documents", Names: "proxies-* fallback-proxies* byte-limit* secrets-dir documents-poll allow-delete invalid-exit-code"},
+		cli.FlagGroup{Title: "Proxy lists and manifests", Names: "proxies-* fallback-proxies* byte-limit* secrets-dir documents-poll allow-delete invalid-exit-code"},
 		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
 		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-* max-lease-ttl *cooldown* exit-url"},
 		cli.FlagGroup{Title: "Server", Names: "listen state leases token-file clients-file insecure-no-token allow-host tls-* health-workers shutdown-timeout"},

@@ -20,19 +20,19 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-const validateHelp = `validate reports what run would reject, and changes nothing. It also warns of likely mistakes, of skipped
-lines of a list, and of proxies that could not be created as declared. It checks the files of --token-file
-and --clients-file too, with or without documents.
+const validateHelp = `validate reports the errors that run would report, without changing anything. It also warns about likely mistakes,
+skipped list entries, and proxies that could not be created. It checks --token-file and --clients-file too, with or
+without manifests.
 
-If the state file exists, validate compares the files with it, to find too many deletions and changes of mode or
-fleetID. If a running fleet holds the state file, validate asks the server at --server for the state. If that
-fails, it warns that it checked the documents alone.`
+If a state file exists, validate compares the files with it to detect mass deletions and changes of mode or fleetID.
+If a running server has locked the state file, validate fetches the state from --server. If that fails, it prints a
+warning and checks only the files.`
 
 func newValidate(types map[string]ProviderType) *cobra.Command {
 	var d documents
 	cmd := &cobra.Command{
 		Use:     "validate (-f FILE | --proxies FILE | --token-file FILE | --clients-file FILE)...",
-		Short:   "Check documents, lists and files of tokens without applying them",
+		Short:   "Check manifests, proxy lists and token files for errors",
 		Long:    validateHelp,
 		Example: "  proxyfleet validate -f fleet.yaml\n  proxyfleet validate --proxies proxies.txt\n  proxyfleet validate --clients-file clients",
 		Args:    filesNeedFlags,

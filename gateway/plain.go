@@ -11,10 +11,10 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/route"
 )
 
-type routeKey struct{}
+type visitKey struct{}
 
-func routeOf(r *http.Request) *route.Route {
-	found, _ := r.Context().Value(routeKey{}).(*route.Route)
+func visitOf(r *http.Request) *visit {
+	found, _ := r.Context().Value(visitKey{}).(*visit)
 	return found
 }
 
@@ -55,13 +55,13 @@ func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to addr
 		return err
 	}
 	defer g.end(&v)
-	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(ctx, routeKey{}, v.Route)))
+	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(ctx, visitKey{}, &v)))
 	return nil
 }
 
 // refusePlain answers a request that has no response.
 func (g *Gateway) refusePlain(w http.ResponseWriter, req *http.Request, err error) {
-	g.refuseRequest(w, req, g.routeRefusal(routeOf(req), err, req.Context().Err() != nil))
+	g.refuseRequest(w, req, g.routeRefusal(visitOf(req), err, req.Context().Err() != nil))
 }
 
 // routeTransport sends a request along the route in its context.
@@ -71,7 +71,7 @@ func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err := makeRepeatable(req); err != nil {
 		return nil, err
 	}
-	r := routeOf(req)
+	r := visitOf(req)
 	resp, err := r.RoundTrip(req)
 	if err != nil {
 		return nil, err

@@ -1,18 +1,21 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/text/nearest"
 	"github.com/proxyfleet/fleet/internal/text/shortage"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -64,7 +67,7 @@ func prohibited(format string, args ...any) *refusal {
 
 // routeRefusal is the refusal of a route that has failed. It is noted in the session. ended reports whether the context of the route
 // has ended, which makes any error a consequence.
-func (g *Gateway) routeRefusal(way *route.Route, err error, ended bool) (r *refusal) {
+func (g *Gateway) routeRefusal(way *visit, err error, ended bool) (r *refusal) {
 	switch failure, ok := errors.AsType[*route.Error](err); {
 	case ended && g.ctx.Err() != nil:
 		r = refusalOf(errors.New("the gateway is shutting down"))
@@ -73,6 +76,9 @@ func (g *Gateway) routeRefusal(way *route.Route, err error, ended bool) (r *refu
 		r.cause = "abandoned"
 	case ok && (failure.By == route.Fleet || dial.IsLocal(err)):
 		r = refusalOf(failure.Err)
+		if r.cause == shortage.NoMatch {
+			r.text += describeSelector(way.user.selector)
+		}
 	case !ok, failure.By == route.Client:
 		r = badRequest("%v", err)
 	default:
@@ -81,6 +87,19 @@ func (g *Gateway) routeRefusal(way *route.Route, err error, ended bool) (r *refu
 	r.routed = true
 	way.NoteFailure(r.reason(), r.Error())
 	return r
+}
+
+// describeSelector names the attributes that a client has asked for. A misspelled option of the user name becomes one.
+func describeSelector(selector map[string]string) string {
+	if len(selector) == 0 {
+		return ""
+	}
+	names := slices.Sorted(maps.Keys(selector))
+	hint := ""
+	for _, name := range names {
+		hint = cmp.Or(hint, nearest.Hint(name, []string{"session", "target", "wait"}))
+	}
+	return fmt.Sprintf("; the user name selects by %.100s%s", strings.Join(names, ", "), hint)
 }
 
 // proxyFailure is the refusal after the last attempt has failed.

@@ -42,7 +42,7 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 	ended := ctx.Err() != nil
 	stopWatching()
 	if err != nil {
-		return g.routeRefusal(v.Route, err, ended)
+		return g.routeRefusal(&v, err, ended)
 	}
 	if _, err := c.Write(p.opened(v.Lease())); err == nil {
 		t.Relay(g.ctx, forward.End{Conn: c.Conn, Ahead: c.ahead})

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/file/misplaced"
+	"github.com/proxyfleet/fleet/internal/text/nearest"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -68,9 +69,19 @@ func (d *decoder) object(path string, v any, to reflect.Value) {
 		if field, ok := fieldOf(to, name); ok {
 			d.value(join(path, name), object[name], field)
 		} else {
-			d.add(join(path, name), "unknown field")
+			d.add(join(path, name), "unknown field"+nearest.Hint(name, fieldNames(to.Type())))
 		}
 	}
+}
+
+// fieldNames returns the JSON names of the fields of a struct.
+func fieldNames(t reflect.Type) (names []string) {
+	for field := range t.Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" && name != "-" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // fieldOf returns the field of a struct that has a JSON name. The case must match, as it must for Kubernetes.

@@ -1,13 +1,17 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
+	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/proxyfleet/fleet/internal/text/nearest"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -22,20 +26,37 @@ func ParseRule(text string) (rule lease.Rule, warning string, err error) {
 	if err != nil {
 		return rule, "", err
 	}
+	if err := checkRuleFields(fields); err != nil {
+		return rule, "", err
+	}
 	c := Configuration{Targets: make([]Target, 1)}
 	problems := decode(fields, &c.Targets[0])
 	withoutPath := strings.NewReplacer("targets[0].", "", "\n", "; ")
 	if err := errors.Join(append(problems, c.validateTargets()...)...); err != nil {
-		message := withoutPath.Replace(err.Error())
-		if t := c.Targets[0]; t.BlockedHeader+t.BlockedRedirect+t.BlockedText != "" && strings.Contains(message, "unknown field") {
-			message += `; put a text that has ",WORD=" in double quotes`
-		}
-		return rule, "", errors.New(message)
+		return rule, "", errors.New(withoutPath.Replace(err.Error()))
 	}
 	if all := errors.Join(c.targetWarnings()...); all != nil {
 		warning = withoutPath.Replace(all.Error())
 	}
 	return c.Rules()[0], warning, nil
+}
+
+// checkRuleFields refuses an unknown field. It suggests a similar one, or else lists all.
+func checkRuleFields(fields map[string]any) error {
+	known := slices.DeleteFunc(fieldNames(reflect.TypeFor[Target]()), func(name string) bool { return name == "name" })
+	synonyms := map[string]string{"delay": "interval", "concurrency": "maxPerProxy", "rps": "rate"} // as crawlers call them
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if name == "name" || slices.Contains(known, name) {
+			continue
+		}
+		problem := join("", name) + ": unknown field"
+		if cmp.Or(fields[headerSign], fields[redirectSign], fields[textSign]) != nil {
+			problem += `; put a text that has ",WORD=" in double quotes`
+		}
+		hint := nearest.Hint(cmp.Or(synonyms[name], name), known)
+		return errors.New(problem + cmp.Or(hint, "; the fields are "+strings.Join(known, ", ")))
+	}
+	return nil
 }
 
 // nextField matches the beginning of each field after the name. It includes unknown ones, so that a misspelt field is an error and

@@ -133,7 +133,7 @@ func TestRefusals(t *testing.T) {
 		{name: "no server", args: []string{"get", "proxies", "--server", "http://127.0.0.1:1"}, want: `connection refused: is "proxyfleet run" running there?`},
 		{name: "no URL", args: []string{"get", "proxies", "--server", "localhost"}, code: 2, want: "http://localhost"},
 		{name: "a lease without an ID", args: []string{"lease", "release"}, code: 2, want: "ID is missing"},
-		{name: "backup over a file", args: []string{"backup", "{dir}/token"}, want: "{dir}/token exists: choose another name, or say --force to replace it"},
+		{name: "backup over a file", args: []string{"backup", "{dir}/token"}, want: "{dir}/token exists: choose another name, or use --force to replace it"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

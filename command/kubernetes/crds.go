@@ -9,9 +9,9 @@ import (
 func newCRDs() *cobra.Command {
 	return &cobra.Command{
 		Use:   "crds",
-		Short: "Print the definitions that a Kubernetes cluster needs",
-		Long: `crds prints the CustomResourceDefinitions of the objects that this release keeps in a Kubernetes cluster, as YAML:
-Proxy, ProxyPool, ProxySource and ProviderHealth. Apply them before you install or upgrade proxyfleet there.`,
+		Short: "Print the Kubernetes CRDs",
+		Long: `crds prints this release's CustomResourceDefinitions as YAML: Proxy, ProxyPool, ProxySource and ProviderHealth.
+Apply them before you install or upgrade proxyfleet in a cluster.`,
 		Example: `  proxyfleet crds | kubectl apply --server-side -f -`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -29,14 +29,14 @@ type mode struct {
 
 // AddFlags defines the flags that need --kubernetes.
 func (m *mode) AddFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&m.kubeconfig, "kubeconfig", "", "`FILE` that names the cluster (default: the one that this process runs in, else as kubectl finds it)")
-	flags.StringVar(&m.namespace, "namespace", "", "`NAMESPACE` whose proxies are kept, and no others (default: all)")
-	flags.StringVar(&m.fleetID, "fleet-id", "", "`ID` of the fleet in a cluster, instead of the configuration's fleetID (default, if all instances are pods: made from the election's namespace)")
-	flags.BoolVar(&m.elect, "leader-elect", true, "take part in the election of a leader; false is for one replica alone")
-	flags.StringVar(&m.electionID, "leader-election-id", "proxyfleet", "`NAME` of the Lease by which replicas elect the leader")
+	flags.StringVar(&m.kubeconfig, "kubeconfig", "", "kubeconfig `FILE` (default: the in-cluster configuration, or else the same as kubectl)")
+	flags.StringVar(&m.namespace, "namespace", "", "manage only the proxies in this `NAMESPACE` (default: all)")
+	flags.StringVar(&m.fleetID, "fleet-id", "", "`ID` of the fleet in a cluster, instead of the configuration's fleetID (default, if all instances are pods: derived from the leader election namespace)")
+	flags.BoolVar(&m.elect, "leader-elect", true, "enable leader election; disable it only with a single replica")
+	flags.StringVar(&m.electionID, "leader-election-id", "proxyfleet", "`NAME` of the Lease used for leader election")
 	flags.StringVar(&m.electionNamespace, "leader-election-namespace", "", "`NAMESPACE` of that Lease (default: the one that this process runs in)")
-	flags.StringVar(&m.advertise, "advertise-address", "", "`ADDRESS` at which the other replicas reach this one's API, with a port or with that of --listen (default: that of --listen, which must then name a host)")
-	flags.BoolVar(&m.gcNamespaced, "gc-allow-namespaced", false, "with --namespace, which otherwise turns garbage collection off, delete instances that no proxy there holds: only if no other process keeps proxies under this fleet ID")
+	flags.StringVar(&m.advertise, "advertise-address", "", "`ADDRESS` at which the other replicas reach this one's API; the port is optional (default: --listen, which must then include a host)")
+	flags.BoolVar(&m.gcNamespaced, "gc-allow-namespaced", false, "enable garbage collection despite --namespace; safe only if no other process uses this fleet ID")
 }
 
 // Validate refuses invalid names and addresses.

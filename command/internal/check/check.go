@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/health"
@@ -35,7 +36,7 @@ func Command() *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "check LIST",
-		Short: "Probe each proxy of a list once",
+		Short: "Test each proxy in a list",
 		Long: `check probes each entry of a list once, and prints the results. It needs no server and writes no file.
 LIST is a file, or - for standard input. The exit code is 1 if no entry works.`,
 		Example: "  proxyfleet check proxies.txt\n  proxyfleet check proxies.txt -o list > working.txt",
@@ -43,17 +44,27 @@ LIST is a file, or - for standard input. The exit code is 1 if no entry works.`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	flags, usual := cmd.Flags(), proxy.HealthCheck{}.WithDefaults(proxy.HealthCheck{})
-	flags.StringVar(&o.list.Scheme, "proxies-scheme", "http", "`SCHEME` of entries that name none: http, https or socks5h")
+	flags.StringVar(&o.list.Scheme, "proxies-scheme", "http", "`SCHEME` for list entries without one: http, https or socks5h")
 	flags.BoolVar(&o.list.Rotating, "proxies-rotating", false, "the entries are rotating proxies, whose login may hold placeholders such as {id}")
-	flags.IntVar(&o.list.MaxEntries, "proxies-max-entries", 0, "`N` entries may be listed, counting each port of a range (default: 150000)")
-	flags.StringVar(&o.probeURL, "proxies-probe-url", "", "`URL` that must answer 200 or 204 through each entry (default: 204 from "+usual.URL+")")
-	flags.StringVar(&o.exitURL, "exit-url", "", "`URL` that answers with the client's IP address, to show exits and duplicates")
-	flags.StringVar(&o.siteCAFile, "gateway-site-ca-file", "", "`FILE` with certificates by which the probes verify sites, besides those of the system")
-	cli.DurationVar(flags, &o.timeout, "timeout", time.Duration(usual.Timeout), "how long a probe may take")
-	flags.IntVar(&o.workers, "health-workers", health.DefaultWorkers, "`N` probes may run at once")
+	flags.IntVar(&o.list.MaxEntries, "proxies-max-entries", 0, "accept up to `N` list entries, counting each port of a range (default: 150000)")
+	flags.StringVar(&o.probeURL, "proxies-probe-url", "", "health check `URL`; must return 200 or 204 (default: 204 from "+usual.URL+")")
+	flags.StringVar(&o.exitURL, "exit-url", "", "`URL` that returns the client's IP address, used to show exit IPs and duplicates")
+	flags.StringVar(&o.siteCAFile, "gateway-site-ca-file", "", "`FILE` with additional root CAs against which the probes verify sites")
+	cli.DurationVar(flags, &o.timeout, "timeout", time.Duration(usual.Timeout), "timeout per probe")
+	flags.IntVar(&o.workers, "health-workers", health.DefaultWorkers, "run up to `N` probes concurrently")
 	flags.StringVarP(&o.output, "output", "o", "table", "`FORMAT`: table, json, or list for the working entries with their passwords")
 	cli.CompleteFlag(cmd, "output", cli.Words("table", "json", "list"))
+	cmd.SetFlagErrorFunc(explainFlagError)
 	return cmd
+}
+
+// explainFlagError helps a user who names the list as for run.
+func explainFlagError(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if ok && slices.Contains([]string{"proxies", "proxy", "file", "f"}, unknown.GetSpecifiedName()) {
+		return fmt.Errorf(`%w; the list is an argument, as in "%s proxies.txt"`, err, cmd.CommandPath())
+	}
+	return cli.SuggestFlag(cmd, err)
 }
 
 func (o *options) validate() error {

@@ -4,14 +4,12 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strconv"
-	"text/tabwriter"
 
-	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/proxylist"
 )
@@ -79,23 +77,27 @@ func printerOf(format string) func(*report, io.Writer) error {
 }
 
 func (r *report) printTable(w io.Writer) error {
-	buffer := bufio.NewWriter(w)
-	table := tabwriter.NewWriter(buffer, 0, 0, 3, ' ', 0)
-	exit := func(cell string) string {
-		if !r.withExits {
-			return ""
+	cells := func(exit, detail string, first ...string) []string {
+		if r.withExits {
+			first = append(first, cmp.Or(exit, "-"))
 		}
-		return cmp.Or(cell, "-") + "\t"
+		return append(first, cmp.Or(detail, "-"))
 	}
-	fmt.Fprintf(table, "LINE\tPROXY\tRESULT\tLATENCY\t%sDETAIL\n", exit("EXIT"))
+	var rows [][]string
 	for _, p := range r.Rows {
 		result := "ok"
 		if !p.OK {
 			result = "failed: " + string(p.Cause)
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%dms\t%s%s\n", p.Line, p.Proxy, result, p.LatencyMillis, exit(p.Exit), cmp.Or(cli.Printable(p.Message), "-"))
+		rows = append(rows, cells(p.Exit, p.Message, strconv.Itoa(p.Line), p.Proxy, result, fmt.Sprintf("%dms", p.LatencyMillis)))
 	}
-	return errors.Join(table.Flush(), buffer.Flush())
+	t := table.Table{Screen: table.ScreenOf(w), Layout: table.Layout{
+		Header: cells("EXIT", "DETAIL", "LINE", "PROXY", "RESULT", "LATENCY"),
+		Minor:  []string{"LINE", "LATENCY"},
+		Prose:  []string{"DETAIL"},
+		Wrap:   true,
+	}}
+	return t.Print(w, rows)
 }
 
 func (r *report) printJSON(w io.Writer) error {

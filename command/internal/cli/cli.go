@@ -40,7 +40,7 @@ func Result(ctx context.Context, root *cobra.Command, args []string, stdout, std
 	}
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
-	root.SetFlagErrorFunc(suggestFlags)
+	root.SetFlagErrorFunc(SuggestFlag)
 	fitHelp(root)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -69,7 +69,7 @@ func PrintError(w io.Writer, err error) {
 	for line := range strings.Lines(err.Error()) {
 		line = Printable(strings.TrimRight(line, "\n"))
 		text := strings.TrimLeft(line, " ")
-		fmt.Fprintln(w, hang(prefix+line[:len(line)-len(text)], text, width))
+		fmt.Fprintln(w, Hang(prefix+line[:len(line)-len(text)], text, width))
 	}
 }
 

@@ -15,10 +15,17 @@ const maxTermWidth = 30
 // listItem matches an indented term, such as a flag, and its description.
 var listItem = regexp.MustCompile(`^( +\S.*?)( {2,})(\S.*)$`)
 
+// ShortHelp is the key of a command's annotation with the text for -h. Without it, -h is --help.
+const ShortHelp = "short-help"
+
 // fitHelp makes the help of all commands fit [Width], so that their texts need no care for it.
 func fitHelp(root *cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if short := cmd.Annotations[ShortHelp]; short != "" && slices.Contains(args, "-h") && !slices.Contains(args, "--help") {
+			fmt.Fprintln(cmd.OutOrStdout(), short)
+			return
+		}
 		var text strings.Builder
 		out := cmd.OutOrStdout()
 		cmd.SetOut(&text)
@@ -59,7 +66,7 @@ func fitLine(line string, synopsis bool) string {
 	case length(line) <= Width:
 		return line
 	case indent == "":
-		return hang("", text, Width)
+		return Hang("", text, Width)
 	case isComment:
 		return indent + "# " + strings.Join(wrap(comment, Width-len(indent+"# ")), "\n"+indent+"# ")
 	case synopsis:
@@ -70,7 +77,7 @@ func fitLine(line string, synopsis bool) string {
 
 func fitItem(term string, column int, description string) string {
 	if length(term)+2 > column {
-		return term + "\n" + hang(strings.Repeat(" ", column), description, Width)
+		return term + "\n" + Hang(strings.Repeat(" ", column), description, Width)
 	}
-	return hang(fmt.Sprintf("%-*s", column, term), description, Width)
+	return Hang(fmt.Sprintf("%-*s", column, term), description, Width)
 }

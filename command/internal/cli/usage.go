@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/proxyfleet/fleet/internal/text/nearest"
 )
 
 // Args requires exactly the arguments that the command's Use names, such as ID and RESULT in "report ID RESULT".
@@ -40,8 +42,8 @@ func OneOf(text string, words []string) (string, error) {
 	return "", fmt.Errorf("must be one of %s, not %.100q", strings.Join(words, ", "), text)
 }
 
-// suggestFlags adds the flags with similar names to the error about an unknown one.
-func suggestFlags(cmd *cobra.Command, err error) error {
+// SuggestFlag adds the most similar flag to the error about an unknown one.
+func SuggestFlag(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err
@@ -50,16 +52,16 @@ func suggestFlags(cmd *cobra.Command, err error) error {
 	if group := unknown.GetSpecifiedShortnames(); group != "" { // such as -server
 		typed, _, _ = strings.Cut(group, "=")
 	}
-	// Cobra measures the similarity of commands only, so each flag becomes one.
-	flags := cobra.Command{SuggestionsMinimumDistance: 2}
+	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		flags.AddCommand(&cobra.Command{Use: f.Name, SuggestFor: strings.Split(f.Name, "-"), Hidden: f.Hidden, RunE: RequireSubcommand})
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
 	})
-	similar := slices.Compact(flags.SuggestionsFor(typed))
-	if len(similar) == 0 {
-		return err
+	if name := nearest.Name(typed, names); name != "" {
+		return fmt.Errorf("%w; did you mean --%s?", err, name)
 	}
-	return fmt.Errorf("%w; did you mean --%s?", err, strings.Join(similar, " or --"))
+	return err
 }
 
 // CompleteFlag makes the shell complete the value of a flag. It panics if cmd has no such flag.

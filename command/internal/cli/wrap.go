@@ -54,8 +54,8 @@ func wrap(text string, width int) (lines []string) {
 	return append(lines, line)
 }
 
-// hang returns head and text as lines of at most width characters, with text indented as far as head reaches.
-func hang(head, text string, width int) string {
+// Hang returns head and text as lines of at most width characters, with text indented as far as head reaches.
+func Hang(head, text string, width int) string {
 	if length(head+text) <= width {
 		return head + text
 	}

@@ -20,10 +20,9 @@ func newBackup() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Save a consistent copy of the fleet's state",
-		Long: `backup writes the state of a running fleet, as it is at one moment, to a file that only you can read. There are
-no Secrets in it, and no leases, which would all be over when it is needed. To restore it, stop the fleet and put
-the file in the place of its state file; the lease file stays as it is.`,
+		Short: "Back up the state of a running server",
+		Long: `backup writes a consistent snapshot of a running server's state to a file that only you can read. It contains no
+Secrets or leases. To restore it, stop the server and replace its state file with the backup. Keep the lease file.`,
 		Example: `  proxyfleet backup fleet-2026-01-31.db`,
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -32,7 +31,7 @@ the file in the place of its state file; the lease file stays as it is.`,
 				return cli.Usagef("FILE %v", err)
 			}
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !force {
-				return fmt.Errorf("%s exists: choose another name, or say --force to replace it", path)
+				return fmt.Errorf("%s exists: choose another name, or use --force to replace it", path)
 			}
 			return c.call(func(fleet *client.Client) error { return save(cmd.Context(), fleet, path) })
 		},

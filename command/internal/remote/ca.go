@@ -13,9 +13,9 @@ func newCA() *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Print the certificate that clients of an inspecting gateway must trust",
-		Long: `ca prints the certificate with which "run --gateway-inspect" signs for inspected hosts, without its key.
-Give it to your crawlers only, and not to the trust store of a machine.`,
+		Short: "Print the CA certificate for TLS inspection",
+		Long: `ca prints the CA certificate that the gateway uses for TLS inspection (MITM), without the private key.
+Configure only your crawlers to trust it; do not add it to the system trust store.`,
 		Example: "  proxyfleet ca > ca.pem\n  curl --cacert ca.pem -x http://localhost:8888 https://example.com/",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {

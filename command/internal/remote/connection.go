@@ -31,9 +31,9 @@ type connection struct {
 // addFlags adds them to a command and its subcommands.
 func (c *connection) addFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(cli.ServerVariable), "http://127.0.0.1:8090"), "`URL` of the fleet (env "+cli.ServerVariable+")")
-	flags.StringVar(&c.tokenFile, "token-file", "", "`FILE` with the token of the fleet (default: the value of "+cli.TokenVariable+")")
-	flags.StringVar(&c.caFile, "ca-file", "", "`FILE` of certificates that are trusted instead of the system's")
+	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(cli.ServerVariable), "http://127.0.0.1:8090"), "server `URL` (env "+cli.ServerVariable+")")
+	flags.StringVar(&c.tokenFile, "token-file", "", "`FILE` with the API token (default: the value of "+cli.TokenVariable+")")
+	flags.StringVar(&c.caFile, "ca-file", "", "`FILE` with root CAs to trust instead of the system's")
 	flags.BoolVar(&c.serverProxy, "server-proxy", false, "reach an http:// server through the proxy in http_proxy, which can then read the token")
 }
 

@@ -7,18 +7,37 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 func addCooldownFlags(cmd *cobra.Command, c *connection, f *lease.CooldownFilter) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.Key, "proxy", "", "only those of the proxy `NAME`, or NAMESPACE/NAME")
-	flags.StringVar(&f.Target, "target", "", "only those for the target with exactly this `NAME`")
-	cli.CompleteFlag(cmd, "proxy", c.completeProxies(&namespace{name: "default", flag: &pflag.Flag{}}))
+	flags.StringVar(&f.Key, "proxy", "", "filter by proxy: `NAME`, NAMESPACE/NAME or HOST:PORT")
+	flags.StringVar(&f.Target, "target", "", "filter by exact target `NAME`")
+	cli.CompleteFlag(cmd, "proxy", c.completeProxies(defaultNamespace()))
+}
+
+// resolveFilter replaces the value of --proxy by the key of that proxy. A deleted proxy is known for as long as it has cooldowns.
+func (c *connection) resolveFilter(ctx context.Context, f *lease.CooldownFilter) error {
+	if f.Key == "" {
+		return nil
+	}
+	return c.call(func(fleet *client.Client) error {
+		in, name, err := defaultNamespace().find(ctx, fleet, f.Key)
+		if err != nil {
+			return err
+		}
+		f.Key = in + "/" + name
+		list, err := fleet.ListCooldowns(ctx, lease.CooldownFilter{Key: f.Key})
+		if err == nil && list.Count == 0 {
+			_, err = fleet.GetProxy(ctx, in, name)
+		}
+		return err
+	})
 }
 
 func newGetCooldowns(c *connection) *cobra.Command {
@@ -27,12 +46,15 @@ func newGetCooldowns(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "cooldowns",
 		Aliases: []string{"cooldown"},
-		Short:   "List which proxies are kept from which targets, and why",
-		Long: `cooldowns lists the pairs of proxy and target for which a ban or a rate limit was reported. A pair is cooling
-until its time has passed, and then half-open: one lease may try it.`,
+		Short:   "List the proxies in cooldown, by target",
+		Long: `cooldowns lists the proxies that a target has banned or rate limited. The state is cooling until the cooldown
+expires, and then half-open: one trial lease is allowed.`,
 		Example: "  proxyfleet get cooldowns\n  proxyfleet get cooldowns --target example.com",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := c.resolveFilter(cmd.Context(), &filter); err != nil {
+				return err
+			}
 			return flags.run(cmd, c, func(ctx context.Context, fleet *client.Client) (listing, error) {
 				list, err := fleet.ListCooldowns(ctx, filter)
 				return cooldownListing(list), err
@@ -45,7 +67,11 @@ until its time has passed, and then half-open: one lease may try it.`,
 }
 
 func cooldownListing(list client.CooldownList) listing {
-	l := listing{document: list, header: []string{"PROXY", "TARGET", "STATE", "UNTIL", "REPORT", "REPORTED", "IN A ROW", "EXIT"},
+	layout := table.Layout{
+		Header: []string{"PROXY", "TARGET", "STATE", "UNTIL", "REPORT", "REPORTED", "IN A ROW", "EXIT"},
+		Minor:  []string{"EXIT", "IN A ROW", "REPORTED", "STATE", "REPORT"},
+	}
+	l := listing{document: list, layout: layout,
 		empty: "No cooldowns found.", summary: fmt.Sprintf("%d cooldowns", list.Count)}
 	if n := len(list.Cooldowns); n < list.Count {
 		l.warnings = []string{fmt.Sprintf("only the first %d are shown; --proxy and --target narrow the list", n)}
@@ -63,7 +89,7 @@ func cooldownListing(list client.CooldownList) listing {
 
 func newCooldown() *cobra.Command {
 	var c connection
-	cmd := &cobra.Command{Use: "cooldown", Short: "Undo cooldowns", Args: cli.Args, RunE: cli.RequireSubcommand}
+	cmd := &cobra.Command{Use: "cooldown", Short: "Manage cooldowns", Args: cli.Args, RunE: cli.RequireSubcommand}
 	c.addFlags(cmd)
 	cmd.AddCommand(newCooldownClear(&c))
 	return cmd
@@ -74,11 +100,11 @@ func newCooldownClear(c *connection) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "clear",
-		Short: "End cooldowns at once",
-		Long: `clear ends cooldowns, for example after a crawler has mistaken pages for bans. The next ban then counts as a
-first one. "proxyfleet get cooldowns" with the same --proxy and --target shows what it would end.
+		Short: "End cooldowns immediately",
+		Long: `clear ends cooldowns and resets their backoff, for example after a crawler has reported bans by mistake. To preview
+the effect, run "proxyfleet get cooldowns" with the same --proxy and --target.
 
-Without --proxy, it also forgets the learned paces of those targets. The number that it prints does not include them.`,
+Without --proxy, it also resets the learned paces of those targets. The printed count does not include them.`,
 		Example: "  proxyfleet cooldown clear --target example.com\n  proxyfleet cooldown clear --proxy one\n  proxyfleet cooldown clear --all",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -90,6 +116,9 @@ Without --proxy, it also forgets the learned paces of those targets. The number 
 			if unfiltered := filter == (lease.CooldownFilter{}); unfiltered != all {
 				return cli.Usagef("choose the cooldowns either with --proxy and --target, or with --all")
 			}
+			if err := c.resolveFilter(cmd.Context(), &filter); err != nil {
+				return err
+			}
 			return c.call(func(fleet *client.Client) error {
 				n, err := fleet.ClearCooldowns(cmd.Context(), filter)
 				if err == nil {
@@ -100,6 +129,6 @@ Without --proxy, it also forgets the learned paces of those targets. The number 
 		},
 	}
 	addCooldownFlags(cmd, c, &filter)
-	cmd.Flags().BoolVar(&all, "all", false, "those of all proxies and targets")
+	cmd.Flags().BoolVar(&all, "all", false, "clear all cooldowns")
 	return cmd
 }

@@ -18,14 +18,15 @@ func newDrain() *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "drain NAME",
-		Short: "Close a proxy to new leases, and let the open ones finish",
-		Long: `drain closes a proxy to new leases, and returns at once. Sessions move their new connections to another proxy
-and finish their open ones. A pool then replaces its member; any other proxy stays closed until --undo.`,
+		Short: "Take a proxy out of service gracefully",
+		Long: `drain stops new leases on a proxy and returns immediately. Open connections finish, and sticky sessions move to
+another proxy. A pool member is then replaced; any other proxy stays out of service until --undo.
+NAME may also be the proxy's HOST:PORT.`,
 		Example:           "  proxyfleet drain one --timeout 10m\n  proxyfleet drain one --undo",
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, name, err := namespace.of(args[0])
+			in, name, err := c.findProxy(cmd.Context(), &namespace, args[0])
 			switch {
 			case err != nil:
 				return err
@@ -51,7 +52,7 @@ and finish their open ones. A pool then replaces its member; any other proxy sta
 	c.addFlags(cmd)
 	namespace.addFlag(cmd.Flags())
 	cli.DurationVar(cmd.Flags(), &timeout, "timeout", 30*time.Minute, "`DURATION` after which open leases cannot be renewed")
-	cmd.Flags().BoolVar(&undo, "undo", false, "open the proxy again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "return the proxy to service")
 	return cmd
 }
 

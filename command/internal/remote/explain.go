@@ -2,15 +2,16 @@ package remote
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net"
 	"strconv"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -21,17 +22,18 @@ func newExplain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "explain NAME",
 		SuggestFor: []string{"describe", "inspect", "why"},
-		Short:      "Say why a proxy, a pool or the crawl of a target is in its state",
-		Long: `explain prints on one page why a proxy is in its phase and what happens next: its conditions, its instance as it is
-recorded and as its provider sees it now, its last probes, its leases and cooldowns, and the last pass that the
-fleet made over it. For pool/NAME it says what the pool does next, and why it waits.
+		Short:      "Explain the state of a proxy, pool or target",
+		Long: `explain shows why a proxy, pool or target is in its current state.
 
-For target/NAME it says how the crawl of that site goes, with the cause, the evidence and the remedy of each
-finding. If a proxy in the namespace "target" has that name, the proxy is meant, unless -n names another namespace.`,
+For a proxy (NAME, NAMESPACE/NAME or HOST:PORT), it shows conditions, instance, recent probes, leases, cooldowns and
+the last reconciliation. For pool/NAME, it shows the pool's next action and what it is waiting for. For a site (DOMAIN or
+target/NAME), it shows how the crawl is going, with the cause, evidence and remedy for each finding.
+
+If a name also matches a proxy, the proxy takes precedence.`,
 		Example: `  proxyfleet explain one
-  proxyfleet explain crawl/one
+  proxyfleet explain 192.0.2.7:8080
   proxyfleet explain pool/eu
-  proxyfleet explain target/example.com
+  proxyfleet explain example.com
   proxyfleet explain one -o json | jq .lastPass`,
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
@@ -42,12 +44,11 @@ finding. If a proxy in the namespace "target" has that name, the proxy is meant,
 			if isTarget, err := explainTarget(cmd, &c, &namespace, args[0], &output); isTarget {
 				return err
 			}
-			in, name, err := namespace.of(args[0])
-			if err != nil {
-				return err
-			}
 			return c.call(func(fleet *client.Client) error {
-				e, err := fleet.Explain(cmd.Context(), in, name)
+				e, err := explainProxy(cmd.Context(), fleet, &namespace, args[0])
+				if isUnknownProxy(err) {
+					return explainSite(cmd, fleet, args[0], &output, err)
+				}
 				if err != nil {
 					return err
 				}
@@ -65,6 +66,14 @@ finding. If a proxy in the namespace "target" has that name, the proxy is meant,
 	return cmd
 }
 
+func explainProxy(ctx context.Context, fleet *client.Client, n *namespace, called string) (client.Explanation, error) {
+	in, name, err := n.find(ctx, fleet, called)
+	if err != nil {
+		return client.Explanation{}, err
+	}
+	return fleet.Explain(ctx, in, name)
+}
+
 // maxRows is how many leases and cooldowns explain prints.
 const maxRows = 10
 
@@ -72,33 +81,30 @@ const maxRows = 10
 type explanation struct{ client.Explanation }
 
 func (e explanation) print(w io.Writer) error {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, e.verdict())
-	e.section(table, "Proxy", e.proxy())
-	e.section(table, "Conditions", e.conditions())
+	screen := table.ScreenOf(w)
+	text := screen.Paragraph("", e.verdict())
+	section := func(heading string, rows [][]string) {
+		if len(rows) == 0 {
+			heading += ": none"
+		}
+		text += "\n" + heading + "\n" + screen.Details(2, rows)
+	}
+	section("Proxy", e.proxy())
+	section("Conditions", e.conditions())
 	if e.Instance != nil || e.Observed != nil {
-		e.section(table, "Instance", e.instance())
+		section("Instance", e.instance())
 	}
-	e.section(table, "Probes, newest first", e.probes())
-	e.section(table, fmt.Sprintf("Leases, %d of %d", e.openLeases(), e.Proxy.MaxLeases), e.leases())
-	e.section(table, "Cooldowns", e.cooldowns())
-	e.section(table, "Passes", e.passes())
-	return table.Flush()
+	section("Probes, newest first", e.probes())
+	section(fmt.Sprintf("Leases, %d of %d", e.openLeases(), e.Proxy.MaxLeases), e.leases())
+	text += omitted(len(e.Leases), e.LeaseCount)
+	section("Cooldowns", e.cooldowns())
+	text += omitted(len(e.Cooldowns), e.CooldownCount)
+	section("Passes", e.passes())
+	_, err := io.WriteString(w, text)
+	return err
 }
 
-// section prints a heading and its rows, whose cells are separated by tabs.
-func (e explanation) section(w io.Writer, heading string, rows []string) {
-	if len(rows) == 0 {
-		fmt.Fprintf(w, "\n%s: none\n", heading)
-		return
-	}
-	fmt.Fprintf(w, "\n%s\n", heading)
-	for _, row := range rows {
-		fmt.Fprintln(w, "  "+row)
-	}
-}
-
-func (e explanation) proxy() []string {
+func (e explanation) proxy() [][]string {
 	p := e.Proxy
 	declared := p.Mode
 	if by := cmp.Or(p.DeclaredProvider, p.Provider); by != "" && p.Mode == "Managed" {
@@ -107,54 +113,54 @@ func (e explanation) proxy() []string {
 	if p.ObservedGeneration < p.Generation {
 		declared += "; the last edit has not been reconciled yet"
 	}
-	rows := []string{
-		row("Declared", declared),
-		row("Attributes", cmp.Or(formatAttributes(p.Attributes), "-")),
-		row("Address", address(p)),
-		row("Latency", latency(p)),
+	rows := [][]string{
+		cells("Declared", declared),
+		cells("Attributes", cmp.Or(formatAttributes(p.Attributes), "-")),
+		cells("Address", address(p)),
+		cells("Latency", latency(p)),
 	}
 	if e.Problem != "" {
-		rows = append(rows, row("Problem", e.Problem))
+		rows = append(rows, cells("Problem", e.Problem))
 	}
 	if p.Deleting {
-		rows = append(rows, row("Deleting", "the record goes as soon as the instance is gone"))
+		rows = append(rows, cells("Deleting", "the record goes as soon as the instance is gone"))
 	}
 	return rows
 }
 
-func (e explanation) conditions() []string {
-	var rows []string
+func (e explanation) conditions() [][]string {
+	var rows [][]string
 	for _, c := range e.Proxy.Conditions {
-		rows = append(rows, row(c.Type, c.Status, ago(e.At, c.LastTransitionTime), reason(c)))
+		rows = append(rows, cells(c.Type, c.Status, ago(e.At, c.LastTransitionTime), reason(c)))
 	}
 	return rows
 }
 
-func (e explanation) instance() []string {
-	var rows []string
+func (e explanation) instance() [][]string {
+	var rows [][]string
 	if i := e.Instance; i != nil {
-		rows = append(rows, row("ID", cmp.Or(i.ID, "-")), row("Incarnation", cmp.Or(i.Incarnation, "-")))
+		rows = append(rows, cells("ID", cmp.Or(i.ID, "-")), cells("Incarnation", cmp.Or(i.Incarnation, "-")))
 		if i.Account != "" {
-			rows = append(rows, row("Account", i.Account))
+			rows = append(rows, cells("Account", i.Account))
 		}
 		if e.Proxy.DeclaredProvider != "" {
-			rows = append(rows, row("Provider", i.Provider+", and not yet "+e.Proxy.DeclaredProvider))
+			rows = append(rows, cells("Provider", i.Provider+", and not yet "+e.Proxy.DeclaredProvider))
 		}
 		if i.Retiring != "" {
-			rows = append(rows, row("Replaces", i.Retiring))
+			rows = append(rows, cells("Replaces", i.Retiring))
 		}
 		if i.Attempt > 0 {
-			rows = append(rows, row("Attempt", fmt.Sprintf("%d, begun %s", i.Attempt, ago(e.At, i.Planned))))
+			rows = append(rows, cells("Attempt", fmt.Sprintf("%d, begun %s", i.Attempt, ago(e.At, i.Planned))))
 		}
 	}
 	if e.Backoff.After(e.At) {
-		rows = append(rows, row("Next attempt", "not before "+stamp(e.Backoff)+", "+until(e.At, e.Backoff)))
+		rows = append(rows, cells("Next attempt", "not before "+stamp(e.Backoff)+", "+until(e.At, e.Backoff)))
 	}
 	if e.Outdated {
-		rows = append(rows, row("Outdated", "it was made from other inputs than are declared now, and is to be replaced"))
+		rows = append(rows, cells("Outdated", "it was made from other inputs than are declared now, and is to be replaced"))
 	}
 	if e.Observed != nil {
-		rows = append(rows, row("Provider says", e.observed()))
+		rows = append(rows, cells("Provider says", e.observed()))
 	}
 	return rows
 }
@@ -184,8 +190,8 @@ func (e explanation) observed() string {
 	return said
 }
 
-func (e explanation) probes() []string {
-	var rows []string
+func (e explanation) probes() [][]string {
+	var rows [][]string
 	for _, p := range e.Probes {
 		outcome, detail := "ok", ""
 		if p.StatusCode != 0 {
@@ -194,7 +200,7 @@ func (e explanation) probes() []string {
 		if !p.OK {
 			outcome, detail = "failed", joined(p.Party, p.Message)
 		}
-		rows = append(rows, row(ago(e.At, p.At), outcome, millis(p.LatencyMillis), detail))
+		rows = append(rows, cells(ago(e.At, p.At), outcome, millis(p.LatencyMillis), detail))
 	}
 	return rows
 }
@@ -202,39 +208,43 @@ func (e explanation) probes() []string {
 // openLeases returns the number of open leases. Servers of the first release list all of them and send no count.
 func (e explanation) openLeases() int { return max(e.LeaseCount, len(e.Leases)) }
 
-func (e explanation) leases() []string {
-	return firstOf(e.Leases, e.LeaseCount, func(l client.OpenLease) string {
+func (e explanation) leases() [][]string {
+	return firstOf(e.Leases, func(l client.OpenLease) []string {
 		granted := "granted before the fleet was started"
 		if !l.GrantedAt.IsZero() {
 			granted = "granted " + ago(e.At, l.GrantedAt)
 		}
-		return row(cmp.Or(l.Target, "no target"), granted, "ends "+until(e.At, l.ExpiresAt))
+		return cells(cmp.Or(l.Target, "no target"), granted, "ends "+until(e.At, l.ExpiresAt))
 	})
 }
 
-func (e explanation) cooldowns() []string {
-	return firstOf(e.Cooldowns, e.CooldownCount, func(c client.Cooldown) string {
+func (e explanation) cooldowns() [][]string {
+	return firstOf(e.Cooldowns, func(c client.Cooldown) []string {
 		what := "cooling, ends " + until(e.At, c.Until)
 		if c.State != "cooling" {
 			what = "may be tried by one lease at a time"
 		}
-		return row(cmp.Or(c.Target, "every target"), what)
+		return cells(cmp.Or(c.Target, "every target"), what)
 	})
 }
 
-// firstOf formats up to maxRows elements, and counts the rest of total.
-func firstOf[T any](all []T, total int, show func(T) string) []string {
-	var rows []string
-	for i, one := range all {
-		if i == maxRows {
-			return append(rows, fmt.Sprintf("and %d more; -o json shows the first %d", max(total, len(all))-i, len(all)))
-		}
+// firstOf formats up to maxRows elements.
+func firstOf[T any](all []T, show func(T) []string) (rows [][]string) {
+	for _, one := range all[:min(len(all), maxRows)] {
 		rows = append(rows, show(one))
 	}
 	return rows
 }
 
-func (e explanation) passes() []string {
+// omitted returns the line about the elements that firstOf leaves out, or "".
+func omitted(listed, total int) string {
+	if listed <= maxRows {
+		return ""
+	}
+	return fmt.Sprintf("  and %d more; -o json shows the first %d\n", max(total, listed)-maxRows, listed)
+}
+
+func (e explanation) passes() [][]string {
 	if e.LastPass == nil {
 		return nil
 	}
@@ -247,5 +257,5 @@ func (e explanation) passes() []string {
 	if !p.Next.IsZero() {
 		next = until(e.At, p.Next) + ", or when something happens"
 	}
-	return []string{row("Last", last), row("Next", next)}
+	return [][]string{cells("Last", last), cells("Next", next)}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -43,10 +43,11 @@ func explainPool(cmd *cobra.Command, c *connection, in *namespace, called string
 
 func printPool(w io.Writer, p client.Pool) error {
 	var b strings.Builder
+	screen := table.ScreenOf(w)
 	row := func(title, format string, args ...any) {
-		fmt.Fprintln(&b, cli.Printable(fmt.Sprintf("  %-17s", title)+fmt.Sprintf(format, args...)))
+		b.WriteString(screen.Paragraph(fmt.Sprintf("  %-17s", title), fmt.Sprintf(format, args...)))
 	}
-	fmt.Fprint(&b, cli.Printable(fmt.Sprintf("Pool %s/%s has %d of %d members Ready. It %s.", p.Namespace, p.Name, p.Ready, p.Desired, p.Next)), "\n\n")
+	fmt.Fprint(&b, screen.Paragraph("", fmt.Sprintf("Pool %s/%s has %d of %d members Ready. It %s.", p.Namespace, p.Name, p.Ready, p.Desired, p.Next)), "\n")
 	row("Provider", "%s", p.Provider)
 	row("Size", "replicas %d, maxInstances %d", p.Replicas, p.MaxInstances)
 	row("Members", "%d, of which %d are due for replacement; %d more are leaving", p.Members, p.Due, p.Leaving)

@@ -3,12 +3,14 @@ package remote
 import (
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -39,6 +41,25 @@ func explainTarget(cmd *cobra.Command, c *connection, in *namespace, called stri
 	return isTarget, err
 }
 
+// explainSite explains the target that a host or URL belongs to. If there is none, it extends noProxy, the error about a proxy of
+// that name.
+func explainSite(cmd *cobra.Command, fleet *client.Client, called string, output *format, noProxy error) error {
+	list, err := fleet.ListTargets(cmd.Context())
+	if u, _ := url.Parse(called); u != nil && u.Host != "" && u.Port() == "" {
+		called = u.Host
+	}
+	switch t, found := findTarget(list.Targets, called); {
+	case err != nil, !found && !strings.Contains(called, "."):
+		return noProxy
+	case !found:
+		return fmt.Errorf("not a recent target, and %w", noProxy)
+	case output.isDocument():
+		return output.print(cmd.OutOrStdout(), t)
+	default:
+		return printTarget(cmd.OutOrStdout(), t)
+	}
+}
+
 // findTarget returns the target with a name, or else the one that a host of that name belongs to.
 func findTarget(all []client.TargetInfo, name string) (client.TargetInfo, bool) {
 	names := []string{name}
@@ -55,7 +76,8 @@ func findTarget(all []client.TargetInfo, name string) (client.TargetInfo, bool) 
 
 func printTarget(w io.Writer, t client.TargetInfo) error {
 	var b strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintln(&b, cli.Printable(fmt.Sprintf(format, args...))) }
+	screen := table.ScreenOf(w)
+	line := func(format string, args ...any) { b.WriteString(screen.Paragraph("", fmt.Sprintf(format, args...))) }
 	if d := t.Diagnosis; d == nil {
 		line("Target %s has no diagnosis: it had no recent request, or the server is older than this command.", t.Name)
 	} else {

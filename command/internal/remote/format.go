@@ -30,7 +30,7 @@ func (f *format) addFlag(cmd *cobra.Command, others ...format) {
 	for _, other := range others {
 		names = append(names, string(other))
 	}
-	cmd.Flags().FuncP("output", "o", "`FORMAT` of the output: "+strings.Join(names, ", ")+" (default: for people)", func(text string) error {
+	cmd.Flags().FuncP("output", "o", "output `FORMAT`: "+strings.Join(names, ", ")+" (default: human-readable)", func(text string) error {
 		name, err := cli.OneOf(text, names)
 		*f = format(name)
 		return err

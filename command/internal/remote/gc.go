@@ -7,11 +7,12 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"text/tabwriter"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -29,7 +30,7 @@ func newGC() *cobra.Command {
 	var o gcOptions
 	cmd := &cobra.Command{
 		Use:   "gc",
-		Short: "Delete the instances that no proxy has",
+		Short: "Delete orphaned instances",
 		Long: `gc runs garbage collection now: it deletes this fleet's instances that have no proxy, unless they were created
 recently. The server also does so every few minutes. --dry-run prints what would be deleted, and why.
 
@@ -50,10 +51,10 @@ gc exits with 1, also with --dry-run, if a provider could not be listed, the lim
 	}
 	c.addFlags(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&o.dryRun, "dry-run", false, "say what a sweep would do, and delete nothing")
+	flags.BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, without deleting it")
 	flags.StringVar(&o.allow, "allow", "", "lift the deletion limit of `PROVIDER` for one sweep")
-	flags.IntVar(&o.most, "max", 0, "how many instances that sweep may delete: if it finds more than `N`, it deletes none")
-	flags.BoolVar(&o.all, "all", false, "list each instance that is kept, and not only how many are")
+	flags.IntVar(&o.most, "max", 0, "with --allow, delete nothing if there are more than `N` orphans")
+	flags.BoolVar(&o.all, "all", false, "list the kept instances instead of counting them")
 	o.output.addFlag(cmd)
 	cli.CompleteFlag(cmd, "allow", c.completeProviders())
 	return cmd
@@ -69,7 +70,7 @@ func (o *gcOptions) validate(given func(flag string) bool) error {
 	case given("max") && o.most < 1:
 		return cli.Usagef("--max must be at least 1")
 	case o.dryRun && given("allow"):
-		return cli.Usagef("--dry-run changes nothing, and --allow lets a sweep delete: say one of them")
+		return cli.Usagef("--dry-run changes nothing, and --allow lets a sweep delete: use only one")
 	}
 	return nil
 }
@@ -107,29 +108,33 @@ func (o *gcOptions) ask(cmd *cobra.Command, fleet *client.Client) (client.SweepP
 
 // print lists each orphan, and counts the kept instances unless --all is set.
 func (o *gcOptions) print(w io.Writer, plan client.SweepPlan) error {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	screen := table.ScreenOf(w)
+	var text strings.Builder
 	for i, p := range plan.Providers {
 		if i > 0 {
-			fmt.Fprintln(table)
+			text.WriteString("\n")
 		}
-		fmt.Fprintln(table, cli.Printable(o.headline(p)))
+		text.WriteString(screen.Paragraph("", o.headline(p)))
+		var rows [][]string
 		kept := map[string]int{}
 		for _, v := range p.Instances {
 			if v.Action == client.SweepKeep && !o.all {
 				kept[v.Reason]++
 				continue
 			}
-			fmt.Fprintln(table, "  "+row(o.done(v), v.ID, "made "+ago(plan.At, v.CreatedAt), joined(v.Reason, meaning(v))))
+			rows = append(rows, cells(o.done(v), v.ID, "made "+ago(plan.At, v.CreatedAt), joined(v.Reason, meaning(v))))
 		}
 		for _, reason := range slices.Sorted(maps.Keys(kept)) {
 			sum := client.InstanceSweep{Reason: reason}
-			fmt.Fprintln(table, "  "+row("keep", instances(kept[reason]), "", joined(reason, meaning(sum))))
+			rows = append(rows, cells("keep", instances(kept[reason]), "", joined(reason, meaning(sum))))
 		}
+		text.WriteString(screen.Details(2, rows))
 		if p.Omitted != (client.SweepCounts{}) {
-			fmt.Fprintf(table, "  and %d more\n", p.Listed-len(p.Instances))
+			fmt.Fprintf(&text, "  and %d more\n", p.Listed-len(p.Instances))
 		}
 	}
-	return table.Flush()
+	_, err := io.WriteString(w, text.String())
+	return err
 }
 
 // headline summarises a provider.

@@ -60,7 +60,7 @@ idle: 0 listed, 0 to delete
 		{"no deletion allowed", sweeps{}, []string{"--allow", "cloud", "--max", "0"}, called{code: cli.ExitUsage,
 			stderr: "proxyfleet: --max must be at least 1 (see 'proxyfleet gc --help')\n"}},
 		{"a deletion that is allowed and a plan", sweeps{}, []string{"--dry-run", "--allow", "cloud", "--max", "1"}, called{code: cli.ExitUsage,
-			stderr: "proxyfleet: --dry-run changes nothing, and --allow lets a sweep delete: say one of them (see 'proxyfleet gc --help')\n"}},
+			stderr: "proxyfleet: --dry-run changes nothing, and --allow lets a sweep delete: use only one (see 'proxyfleet gc --help')\n"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/traffic"
@@ -19,8 +20,8 @@ func newGetClients(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clients",
 		Short: "List the traffic of each client",
-		Long: `clients lists what gateways and Go crawlers have counted since the server started or the leader changed. A client is
-the name of a token, or else an address.`,
+		Long: `clients lists the traffic reported by gateways and Go crawlers since the server started or the leader changed.
+Clients are identified by token name, or else by IP address.`,
 		Example: "  proxyfleet get clients",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,7 +36,11 @@ the name of a token, or else an address.`,
 }
 
 func clientListing(t client.Traffic) listing {
-	l := listing{document: t, header: append([]string{"CLIENT"}, trafficTitles()...),
+	layout := table.Layout{
+		Header: append([]string{"CLIENT"}, trafficTitles()...),
+		Minor:  []string{"LIMITED", "BANS", "BYTES"},
+	}
+	l := listing{document: t, layout: layout,
 		empty: "No traffic was counted.", summary: fmt.Sprintf("%d clients", len(t.Clients))}
 	for _, c := range t.Clients {
 		cells := append([]string{c.Name}, trafficCells(c.Traffic, c.Traffic.Requests)...)

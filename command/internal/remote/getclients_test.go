@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
@@ -38,7 +39,7 @@ func TestTrafficInTables(t *testing.T) {
 		targetListing(client.TargetList{Targets: []client.TargetInfo{{Name: name, Traffic: counts}}}),
 	} {
 		var out strings.Builder
-		err := (&table{header: l.header}).print(&out, l.items[0].rows)
+		err := (&table.Table{Layout: l.layout}).Print(&out, l.items[0].rows)
 		if got := out.String(); err != nil || strings.ContainsAny(got, "\x1b\u202e") || strings.Count(got, "\n") != 2 ||
 			!strings.HasSuffix(strings.TrimSuffix(strings.Join(strings.Fields(got), " "), " - - - - - -"), "1000 99% 2 3 1.0 MB") {
 			t.Errorf("%q, %v", got, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -25,7 +26,7 @@ func newGetLeases(c *connection) *cobra.Command {
 		Use:     "leases",
 		Aliases: []string{"lease"},
 		Short:   "List the open leases",
-		Long:    `leases lists the open leases. It shows their IDs only with --show-ids, because an ID allows ending the lease.`,
+		Long:    `leases lists the open leases. IDs are hidden without --show-ids, because anyone with an ID can release the lease.`,
 		Example: `  proxyfleet get leases --watch
   proxyfleet get leases -l region=eu --show-ids -o name | xargs -n1 proxyfleet lease release`,
 		Args:              cli.Args,
@@ -48,7 +49,11 @@ func (q *leaseQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 	if err != nil {
 		return listing{}, err
 	}
-	l := listing{document: list, header: q.row("NAMESPACE", "ID", "PROXY", "TARGET", "GRANTED", "EXPIRES"), empty: q.none("open leases")}
+	layout := table.Layout{
+		Header: q.row("NAMESPACE", "ID", "PROXY", "TARGET", "GRANTED", "EXPIRES"),
+		Minor:  []string{"GRANTED", "EXPIRES"},
+	}
+	l := listing{document: list, layout: layout, empty: q.none("open leases")}
 	proxies, alike := map[string]bool{}, map[string]int{}
 	for _, open := range list.Leases {
 		proxies[open.Namespace+"/"+open.Proxy] = true

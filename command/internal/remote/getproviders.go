@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -17,8 +18,8 @@ func newGetProviders(c *connection) *cobra.Command {
 		Use:     "providers",
 		Aliases: []string{"provider"},
 		Short:   "List the providers, with the reason if one is not ready",
-		Long: `providers lists what the last check of each provider found: whether the backend can be reached and used.
-Providers that have no check are Unknown, and so is each one before its first check.`,
+		Long: `providers shows whether each provider's backend was reachable and usable at the last check. The status is Unknown
+before the first check, and for providers that do not support checks.`,
 		Example: `  proxyfleet get providers
   proxyfleet get providers -o json | jq '.providers[].targets[] | select(.ready | not)'`,
 		Args:              cli.Args,
@@ -35,7 +36,13 @@ func listProviders(ctx context.Context, fleet *client.Client) (listing, error) {
 	if err != nil {
 		return listing{}, err
 	}
-	l := listing{document: list, header: []string{"PROVIDER", "READY", "TARGETS", "LAST CHECK", "REASON"}, empty: "No providers are configured."}
+	layout := table.Layout{
+		Header: []string{"PROVIDER", "READY", "TARGETS", "LAST CHECK", "REASON"},
+		Minor:  []string{"LAST CHECK", "TARGETS"},
+		Prose:  []string{"REASON"},
+		Status: "READY",
+	}
+	l := listing{document: list, layout: layout, empty: "No providers are configured."}
 	counts := map[string]int{}
 	for _, p := range list.Providers {
 		counts[p.Ready]++

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -37,8 +37,8 @@ func newGetProxies(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "proxies",
 		Short: "List the proxies, with the reason if one is not Ready",
-		Long: `proxies lists the proxies. At a terminal, the table is cut to its width unless -o wide is given, and phases have
-colours unless NO_COLOR is set.`,
+		Long: `proxies lists the proxies. In a terminal, columns that do not fit are hidden unless you use -o wide, and phases are
+colored unless NO_COLOR is set.`,
 		Example: `  proxyfleet get proxies --watch
   proxyfleet get proxies --all-namespaces -l region=eu -o wide
   proxyfleet get proxies --phase Failed -o name | xargs -n1 proxyfleet retry`,
@@ -68,7 +68,7 @@ func newGetProxy(c *connection) *cobra.Command {
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&q.namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, name, err := q.namespace.of(args[0])
+			in, name, err := c.findProxy(cmd.Context(), &q.namespace, args[0])
 			if err != nil {
 				return err
 			}
@@ -114,6 +114,8 @@ func (q *proxyQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 	empty := q.none("proxies")
 	if list.Count > 0 {
 		empty = "No proxies match --phase and --provider."
+	} else if hint := unmatched(ctx, fleet, q.selector); hint != "" {
+		empty += " Note: " + hint
 	}
 	list.Proxies = append([]client.Proxy{}, slices.DeleteFunc(list.Proxies, q.excludes)...) // never null
 	list.Count, list.Exits = len(list.Proxies), countExits(list.Proxies)
@@ -140,7 +142,13 @@ func (q *proxyQuery) one(namespace, name string) func(context.Context, *client.C
 
 func (q *proxyQuery) listing(document any, proxies ...client.Proxy) listing {
 	columns := proxyColumns()
-	l := listing{document: document, header: q.header(columns)}
+	layout := table.Layout{
+		Header: q.header(columns),
+		Minor:  []string{"LATENCY", "LEASES", "PROVIDER", "ADDRESS"},
+		Prose:  []string{"REASON"},
+		Status: "PHASE",
+	}
+	l := listing{document: document, layout: layout}
 	counts := map[string]int{}
 	for _, p := range proxies {
 		counts[p.Phase]++
@@ -174,8 +182,8 @@ func openLeases(p client.Proxy) string {
 
 // printProxy prints all that is known of a proxy.
 func printProxy(w io.Writer, p client.Proxy) error {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	line := func(name, value string) { fmt.Fprintln(table, row(name+":", value)) }
+	var fields [][]string
+	line := func(name, value string) { fields = append(fields, cells(name+":", value)) }
 	line("Name", p.Namespace+"/"+p.Name)
 	line("UID", p.UID)
 	line("Phase", p.Phase)
@@ -189,11 +197,13 @@ func printProxy(w io.Writer, p client.Proxy) error {
 	line("Latency", latency(p))
 	line("Leases", fmt.Sprintf("%s of %d", openLeases(p), p.MaxLeases))
 	line("Attributes", cmp.Or(formatAttributes(p.Attributes), "-"))
-	fmt.Fprintln(table, "\nCONDITION\tSTATUS\tSINCE\tREASON")
+	conditions := [][]string{{"CONDITION", "STATUS", "SINCE", "REASON"}}
 	for _, c := range p.Conditions {
-		fmt.Fprintln(table, row(c.Type, c.Status, stamp(c.LastTransitionTime), reason(c)))
+		conditions = append(conditions, cells(c.Type, c.Status, stamp(c.LastTransitionTime), reason(c)))
 	}
-	return table.Flush()
+	screen := table.ScreenOf(w)
+	_, err := io.WriteString(w, screen.Details(0, fields)+"\n"+screen.Details(0, conditions))
+	return err
 }
 
 // providerOf names the provider of the instance, and that of the spec if it differs.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -22,15 +23,18 @@ func newGetTargets(c *connection) *cobra.Command {
 		Use:     "targets",
 		Aliases: []string{"target"},
 		Short:   "List the busiest targets with their traffic, rules, learned paces and findings",
-		Long: `targets lists the limits of each rule, and each target that has limited the rate within the last hour. LEARNED is
-the time between two requests of one proxy now, and REFUSED AT the one that was too short for the site.
-QUOTA is what the site has last stated, and RENEWED its reset. AT ONCE is the learned limit on the requests that one
-proxy has under way.
+		Long: `targets lists the busiest targets, those with a rule, and those that have rate limited the fleet in the last hour.
+Traffic is counted since the server started or the leader changed. In a terminal, use -o wide to see all columns.
 
-The busiest targets have their traffic since the server started or the leader changed; "(other)" has the rest. USABLE
-is the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it. SIGNS are the
-marks of block pages in the rule. STATE and FINDING sum up the last minute; "explain target/NAME" has the evidence and
-the remedy. The row "(none)" is about the leases without a target. -o name leaves out "(none)" and "(other)".`,
+  LEARNED          current request interval per proxy
+  REFUSED AT       interval that triggered the site's rate limit
+  USABLE           healthy proxies that can reach the target and are not in cooldown
+  SIGNS            the rule's block-page matchers
+  STATE, FINDING   summary of the last minute; "explain NAME" has the details
+  QUOTA, RENEWED   quota that the site last announced, and when it resets
+  AT ONCE          learned limit on concurrent requests per proxy
+
+The row "(other)" sums up the remaining targets, and "(none)" covers leases without a target. -o name omits both.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,7 +51,12 @@ the remedy. The row "(none)" is about the leases without a target. -o name leave
 func targetListing(list client.TargetList) listing {
 	header := slices.Concat([]string{"TARGET", "RULE", "LEARNED", "REFUSED AT", "SLOWED", "USABLE"}, trafficTitles(),
 		[]string{"SIGNS", "STATE", "FINDING", "QUOTA", "RENEWED", "AT ONCE"})
-	l := listing{document: list, header: header, empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
+	layout := table.Layout{
+		Header: header,
+		Minor:  []string{"SLOWED", "REFUSED AT", "SIGNS", "RENEWED", "RULE", "BYTES", "AT ONCE", "QUOTA", "LIMITED", "BANS", "USABLE", "LEARNED", "FINDING", "OK"},
+		Prose:  []string{"RULE", "SIGNS"},
+	}
+	l := listing{document: list, layout: layout, empty: "No targets found.", summary: fmt.Sprintf("%d targets", len(list.Targets))}
 	for _, t := range list.Targets {
 		rule, pace := formatRule(t.Rule), cmp.Or(t.Learned, &client.Pace{})
 		usable := usableProxies(t)

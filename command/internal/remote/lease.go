@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,28 +64,33 @@ you are done. "proxyfleet lease run" does both.`,
 	}
 	flags := cmd.Flags()
 	addRequestFlags(flags, &r)
-	flags.StringVar(&r.ID, "request-id", "", "`ID` under which the same request gets the same lease again")
-	flags.IntVar(&r.Count, "count", 1, "how many leases, each of another proxy: all `N` or none")
+	flags.StringVar(&r.ID, "request-id", "", "idempotency key: a repeated request with this `ID` gets the same lease")
+	flags.IntVar(&r.Count, "count", 1, "lease `N` different proxies, or none if too few are free")
 	output.addFlag(cmd)
 	return cmd
 }
 
 // addRequestFlags adds the flags that acquire and run share.
 func addRequestFlags(flags *pflag.FlagSet, r *lease.Request) {
-	flags.StringVar(&r.Target, "target", "", "`NAME` of what is to be crawled, mostly a host: proxies that it banned are left out")
+	flags.StringVar(&r.Target, "target", "", "`NAME` of the site to crawl, usually its domain; proxies that it has banned are skipped")
 	addSelector(flags, &r.Selector)
-	cli.DurationVar(flags, &r.TTL, "ttl", 0, "how long the lease lasts (default: what the fleet is set to)")
-	cli.DurationVar(flags, &r.Wait, "wait", 0, "how long to wait for a proxy to come free (default: not at all)")
-	flags.StringVar(&r.Session, "session", "", "`NAME` of requests that stay with one proxy while that is possible")
+	cli.DurationVar(flags, &r.TTL, "ttl", 0, "lease duration (default: the server's --lease-ttl)")
+	cli.DurationVar(flags, &r.Wait, "wait", 0, "how long to wait for a free proxy (default: no wait)")
+	flags.StringVar(&r.Session, "session", "", "`NAME` of a sticky session, which keeps the same proxy while possible")
 }
 
 // acquire asks for leases, and describes a refusal in terms of the flags.
-func acquire(ctx context.Context, store lease.Store, r lease.Request) (lease.Grant, error) {
-	grant, err := store.Acquire(ctx, r)
-	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
-		err = errors.New(refusal(r, none))
+func acquire(ctx context.Context, fleet *client.Client, r lease.Request) (lease.Grant, error) {
+	grant, err := fleet.Acquire(ctx, r)
+	none, ok := errors.AsType[*lease.NoMatch](err)
+	if !ok {
+		return grant, err
 	}
-	return grant, err
+	text := refusal(r, none)
+	if none.Considered == 0 && !none.Starting && none.Stalled == "" {
+		text += "\n" + unmatched(ctx, fleet, r.Selector)
+	}
+	return grant, errors.New(strings.TrimSpace(text))
 }
 
 func refusal(r lease.Request, none *lease.NoMatch) string {
@@ -156,7 +162,7 @@ func newLeaseRenew(c *connection) *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:     "renew ID",
-		Short:   "Let a lease last longer, from now on",
+		Short:   "Extend a lease",
 		Example: `  proxyfleet lease renew ID --ttl 10m`,
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -173,7 +179,7 @@ func newLeaseRenew(c *connection) *cobra.Command {
 			})
 		},
 	}
-	cli.DurationVar(cmd.Flags(), &ttl, "ttl", 0, "how long it lasts from now on (default: as long as it was granted for)")
+	cli.DurationVar(cmd.Flags(), &ttl, "ttl", 0, "new duration, counted from now (default: the lease's TTL)")
 	output.addFlag(cmd)
 	return cmd
 }
@@ -211,10 +217,10 @@ func newLeaseReport(c *connection) *cobra.Command {
 	outcomes := []string{string(lease.OK), string(lease.RateLimited), string(lease.Banned), string(lease.Failed), string(lease.Unreachable)}
 	cmd := &cobra.Command{
 		Use:   "report ID RESULT",
-		Short: "Tell what came back: ok, rate_limited, banned, failed or unreachable",
-		Long: `report tells what came back from a target. rate_limited and banned keep the proxy from that target for a while;
-failed has the proxy probed at once and offered last; three in a row suspend it. unreachable means that this
-proxy does not get through to the target although another does, and keeps it from that target for a short time.`,
+		Short: "Report a result: ok, rate_limited, banned, failed or unreachable",
+		Long: `report records the result of a request. rate_limited and banned start a cooldown for that proxy and target. failed
+triggers an immediate health check and deprioritizes the proxy; three in a row suspend it. unreachable means that this
+proxy cannot reach the target although others can, and starts a short cooldown.`,
 		Example: `  proxyfleet lease report ID banned --target example.com`,
 		Args:    cli.Args,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -229,8 +235,8 @@ proxy does not get through to the target although another does, and keeps it fro
 			})
 		},
 	}
-	cmd.Flags().StringVar(&target, "target", "", "`NAME` of what answered (default: the target of the lease)")
-	cli.DurationVar(cmd.Flags(), &retryAfter, "retry-after", 0, "how long the target has asked to wait (default: the cooldown of the fleet)")
+	cmd.Flags().StringVar(&target, "target", "", "`NAME` of the site that responded (default: the target of the lease)")
+	cli.DurationVar(cmd.Flags(), &retryAfter, "retry-after", 0, "the site's Retry-After (default: the server's cooldown)")
 	return cmd
 }
 

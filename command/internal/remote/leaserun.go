@@ -29,7 +29,7 @@ func newLeaseRun(c *connection) *cobra.Command {
 		Use:   "run [flags] -- COMMAND [ARG...]",
 		Short: "Run a command through a leased proxy",
 		Long: `run leases a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. Without a lease it
-does not start COMMAND and exits with 1. Otherwise it passes signals on and exits with the code of COMMAND.
+does not start COMMAND and exits with 1. Otherwise it forwards signals and exits with COMMAND's exit code.
 
 COMMAND gets these variables, the first four also in upper case:
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/pause"
 )
@@ -19,7 +20,7 @@ import (
 // listing is a result of get, in the forms that the output formats need.
 type listing struct {
 	document  any // for JSON and YAML
-	header    []string
+	layout    table.Layout
 	items     []item
 	summary   string   // stands above a long table
 	summarize bool     // also above a short one
@@ -53,14 +54,14 @@ type listFlags struct {
 
 func (f *listFlags) add(cmd *cobra.Command) {
 	f.output.addFlag(cmd, wide, asName)
-	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep running, and print what has changed every two seconds")
+	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "watch for changes, polling every two seconds")
 }
 
 // run prints what read returns, once or until the command is interrupted.
 func (f *listFlags) run(cmd *cobra.Command, c *connection, read func(context.Context, *client.Client) (listing, error)) error {
-	p := listPrinter{output: f.output, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), table: table{screen: screenOf(cmd.OutOrStdout())}}
+	p := listPrinter{output: f.output, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), table: table.Table{Screen: table.ScreenOf(cmd.OutOrStdout())}}
 	if f.output == wide {
-		p.table.width = 0
+		p.table.Width = 0
 	}
 	return c.call(func(fleet *client.Client) error {
 		next := func() (listing, error) {
@@ -88,7 +89,7 @@ func (f *listFlags) run(cmd *cobra.Command, c *connection, read func(context.Con
 type listPrinter struct {
 	output         format
 	stdout, stderr io.Writer
-	table          table
+	table          table.Table
 	printed        map[string]item // by key; nil before the first listing
 	warnings       warner
 }
@@ -127,7 +128,7 @@ func (p *listPrinter) print(l listing) error {
 		}
 		return p.output.print(p.stdout, l.document)
 	case len(changed) == 0:
-		fmt.Fprintln(p.stderr, cli.Printable(l.empty))
+		fmt.Fprint(p.stderr, table.ScreenOf(p.stderr).Paragraph("", l.empty))
 		return nil
 	case p.output == asName:
 		return p.printNames(changed)
@@ -168,15 +169,20 @@ func (p *listPrinter) printNames(items []item) error {
 }
 
 func (p *listPrinter) printRows(l listing, items []item) error {
-	if p.table.terminal && (l.summarize || len(items) > longList) { // scripts expect the header in the first line
+	if p.table.Terminal && (l.summarize || len(items) > longList) { // scripts expect the header in the first line
 		fmt.Fprintf(p.stdout, "%s\n\n", cli.Printable(l.summary))
 	}
 	var rows [][]string
 	for _, it := range items {
 		rows = append(rows, it.rows...)
 	}
-	p.table.header = l.header
-	return p.table.print(p.stdout, rows)
+	first := p.table.Header == nil
+	p.table.Layout = l.layout
+	err := p.table.Print(p.stdout, rows)
+	if first && p.table.Omits() {
+		fmt.Fprintln(p.stderr, "Some columns do not fit; -o wide shows all.")
+	}
+	return err
 }
 
 // formatCounts returns a text such as "2 Failed, 40 Ready".

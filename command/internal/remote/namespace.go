@@ -14,8 +14,11 @@ type namespace struct {
 	flag *pflag.Flag
 }
 
+// defaultNamespace is that of a command without the flag.
+func defaultNamespace() *namespace { return &namespace{name: "default", flag: &pflag.Flag{}} }
+
 func (n *namespace) addFlag(flags *pflag.FlagSet) {
-	flags.StringVarP(&n.name, "namespace", "n", "default", "`NAMESPACE` in which names are looked up")
+	flags.StringVarP(&n.name, "namespace", "n", "default", "`NAMESPACE` to use")
 	n.flag = flags.Lookup("namespace")
 }
 

@@ -6,6 +6,8 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/cli"
 )
 
+func cells(all ...string) []string { return all }
+
 // row joins cells with tabs, without control characters.
 func row(cells ...string) string {
 	var line []string

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
@@ -18,7 +19,7 @@ func newGetPools(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "pools",
 		Aliases:           []string{"pool"},
-		Short:             "List the pools, with what each does next",
+		Short:             "List the pools and their next actions",
 		Long:              "pools lists each pool with its Ready and desired members, its instance hours, and what it does next.",
 		Example:           "  proxyfleet get pools\n  proxyfleet get pools -A -o json",
 		Args:              cli.Args,
@@ -38,9 +39,14 @@ func (s *scope) listPools(ctx context.Context, fleet *client.Client) (listing, e
 	}
 	list.Pools = slices.DeleteFunc(list.Pools, func(p client.Pool) bool { return !s.all && p.Namespace != s.namespace.name })
 	list.Count = len(list.Pools)
+	layout := table.Layout{
+		Header: s.withNamespace("NAMESPACE", []string{"NAME", "READY", "LEAVING", "MAX", "HOURS", "LIMITED", "NEXT"}),
+		Minor:  []string{"HOURS", "LEAVING", "MAX", "LIMITED"},
+		Prose:  []string{"NEXT"},
+	}
 	l := listing{
 		document: list, empty: s.none("pools"), summary: fmt.Sprintf("%d pools", list.Count),
-		header: s.withNamespace("NAMESPACE", []string{"NAME", "READY", "LEAVING", "MAX", "HOURS", "LIMITED", "NEXT"}),
+		layout: layout,
 	}
 	for _, p := range list.Pools {
 		cells := []string{p.Name, fmt.Sprintf("%d/%d", p.Ready, p.Desired), strconv.Itoa(p.Leaving), strconv.Itoa(int(p.MaxInstances)),

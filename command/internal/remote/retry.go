@@ -14,14 +14,14 @@ func newRetry() *cobra.Command {
 	var namespace namespace
 	cmd := &cobra.Command{
 		Use:   "retry NAME",
-		Short: "Try at once to make a proxy, whatever failed before",
-		Long: `retry asks for another attempt at a proxy that could not be made, without waiting for the backoff.
-Use it after you have fixed the cause.`,
+		Short: "Retry a failed proxy immediately",
+		Long: `retry skips the backoff of a proxy that could not be created, and tries again immediately. Use it after you have
+fixed the cause.`,
 		Example:           `  proxyfleet retry one`,
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, name, err := namespace.of(args[0])
+			in, name, err := c.findProxy(cmd.Context(), &namespace, args[0])
 			if err != nil {
 				return err
 			}

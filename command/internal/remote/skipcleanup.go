@@ -14,14 +14,14 @@ func newSkipCleanup() *cobra.Command {
 	var namespace namespace
 	cmd := &cobra.Command{
 		Use:   "skip-cleanup NAME",
-		Short: "Forget a proxy that is deleted, without deleting its instance",
-		Long: `skip-cleanup lets the fleet forget a proxy whose instance it cannot delete, because its provider is gone for
-good. It takes effect once the proxy is deleted. What is left of the instance is for you to remove.`,
+		Short: "Remove a deleted proxy but leave its instance",
+		Long: `skip-cleanup lets a proxy be removed without deleting its instance, for example when the provider no longer exists.
+It takes effect when the proxy is deleted. You must delete any remaining resources yourself.`,
 		Example:           `  proxyfleet skip-cleanup one`,
 		Args:              cli.Args,
 		ValidArgsFunction: c.completeProxies(&namespace),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, name, err := namespace.of(args[0])
+			in, name, err := c.findProxy(cmd.Context(), &namespace, args[0])
 			if err != nil {
 				return err
 			}

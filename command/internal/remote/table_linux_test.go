@@ -9,10 +9,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proxyfleet/fleet/command/internal/table"
 	"github.com/proxyfleet/fleet/discovery/client"
 )
 
 func TestTableAtATerminal(t *testing.T) {
+	const red, reset = "\x1b[31m", "\x1b[0m"
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -26,9 +28,9 @@ func TestTableAtATerminal(t *testing.T) {
 	for i := range 30 {
 		proxies = append(proxies, client.Proxy{Name: fmt.Sprint(name, i), Phase: "Failed", Conditions: []client.Condition{{Type: "Healthy", Message: message}}})
 	}
-	printed := func(s screen) string {
+	printed := func(s table.Screen) string {
 		var out strings.Builder
-		p := listPrinter{stdout: &out, table: table{screen: s}}
+		p := listPrinter{stdout: &out, table: table.Table{Screen: s}}
 		if err := p.print(new(proxyQuery).listing(nil, proxies...)); err != nil {
 			t.Fatal(err)
 		}
@@ -36,14 +38,14 @@ func TestTableAtATerminal(t *testing.T) {
 	}
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
-	if got := printed(screenOf(terminal)); !strings.Contains(got, red+"Failed"+reset) {
+	if got := printed(table.ScreenOf(terminal)); !strings.Contains(got, red+"Failed"+reset) {
 		t.Errorf("no colours:\n%s", got)
 	}
-	if got := printed(screenOf(&strings.Builder{})); !strings.HasPrefix(got, "NAME") || !strings.Contains(got, message) || strings.Contains(got, red) {
+	if got := printed(table.ScreenOf(&strings.Builder{})); !strings.HasPrefix(got, "NAME") || !strings.Contains(got, message) || strings.Contains(got, red) {
 		t.Errorf("a pipe gets:\n%s", got)
 	}
 	t.Setenv("NO_COLOR", "1")
-	got := printed(screenOf(terminal))
+	got := printed(table.ScreenOf(terminal))
 	if strings.Contains(got, red) || !strings.Contains(got, "30 Failed\n\nNAME") || !strings.Contains(got, name+"29") || !strings.Contains(got, message[:40]) {
 		t.Errorf("want a summary, whole names, readable reasons and no colours:\n%s", got)
 	}

@@ -52,7 +52,7 @@ func (f *Fleet) crawl() (c crawl) {
 		c.Chart, c.Figures = new(chartOf(fitted(s))), figuresOf(hour)
 	}
 	targets := f.crawlTargets(s)
-	c.Window, c.Targets, c.MoreTargets = span(time.Since(s.RecentSince)), firstN(targets, crawlRows), max(0, len(targets)-crawlRows)
+	c.Window, c.Targets, c.MoreTargets = window(time.Since(s.RecentSince)), firstN(targets, crawlRows), max(0, len(targets)-crawlRows)
 	worst := f.Traffic.Worst(crawlRows - 1)
 	for i, name := range f.Labels(showEach(worst, func(r traffic.Row) string { return r.Name })...) {
 		c.Worst = append(c.Worst, f.worstProxy(worst[i], name))
@@ -181,4 +181,12 @@ func (f *Fleet) whyHeld(key string) why {
 		w.Message = fmt.Sprintf("and %d more", len(cooling)-1)
 	}
 	return w
+}
+
+// window formats the time that counts cover. Whole minutes would distort the rate of a short crawl.
+func window(d time.Duration) string {
+	if d < 3*time.Minute {
+		return fmt.Sprintf("%d s", max(d, 0)/time.Second)
+	}
+	return span(d.Round(time.Minute))
 }
