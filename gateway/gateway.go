@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/request/spans"
 	"github.com/proxyfleet/fleet/internal/workers"
 )
 
@@ -40,8 +41,8 @@ type Gateway struct {
 	allowed   destination.List
 	inspector *inspector
 	router    *route.Router
-	tracer    *tracer    // or nil
-	accessLog *accessLog // or nil
+	tracer    *spans.Tracer // or nil
+	accessLog *accessLog    // or nil
 
 	workers *workers.Pool
 	slots   chan struct{} // has an element for each client, and for each stream of HTTP/2 beyond its first
@@ -76,8 +77,8 @@ func New(c Config) (*Gateway, error) {
 	g.workers = workers.New()
 	routing := c.routing()
 	routing.Recorder = recorder
-	if g.tracer = newTracer(c.TracerProvider); g.tracer != nil {
-		routing.Span = g.tracer.step
+	if g.tracer = spans.New(c.TracerProvider, "gateway"); g.tracer != nil {
+		routing.Span = g.tracer.Step
 	}
 	g.router, g.accessLog = route.New(routing), newAccessLog(c)
 	g.ctx, g.abort = context.WithCancel(context.Background())

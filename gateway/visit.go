@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/request/spans"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -40,7 +41,7 @@ func (g *Gateway) begin(ctx context.Context, u user, to address, tunnel bool) (c
 	}
 	v := visit{Route: r, user: u, to: to, tunnel: tunnel}
 	if g.tracer != nil {
-		ctx, v.span = g.tracer.begin(ctx, tunnel)
+		ctx, v.span = g.tracer.Begin(ctx, trace.SpanKindServer, tunnel)
 	}
 	return ctx, v, nil
 }
@@ -53,7 +54,7 @@ func (g *Gateway) end(v *visit) {
 	}
 	r := v.describe(v.Summary())
 	if v.span != nil {
-		endSpan(v.span, r)
+		spans.End(v.span, r)
 	}
 	g.record(r)
 }

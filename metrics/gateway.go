@@ -6,7 +6,7 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// Gateway is the Recorder of package gateway. Its labels have fixed values, whatever clients ask for.
+// Gateway is the Recorder of packages gateway and leasehttp. Its labels have fixed values, whatever clients ask for.
 type Gateway struct {
 	connections, sessions             prometheus.Gauge
 	results                           map[traffic.Result]prometheus.Counter
@@ -15,8 +15,11 @@ type Gateway struct {
 	waited, firstByte                 prometheus.Histogram
 }
 
-// NewGateway adds the series of a gateway. It fails if they are registered already; several gateways may share the result.
-func (p *Process) NewGateway() (*Gateway, error) {
+// NewGateway adds the series of crawled requests. All gateways and transports of a process share them, so further calls return the
+// same result. It fails if another Process has registered them.
+func (p *Process) NewGateway() (*Gateway, error) { return p.gateway() }
+
+func (p *Process) newGateway() (*Gateway, error) {
 	opts := func(name, help string) prometheus.CounterOpts {
 		return prometheus.CounterOpts{Namespace: namespace, Subsystem: "gateway", Name: name, Help: help}
 	}

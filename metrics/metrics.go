@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,9 @@ type Config struct {
 	// Registry is where the series are registered. Defaults to a new one, which also has those of the Go runtime and of the
 	// process.
 	Registry *prometheus.Registry
+	// Registerer also gets the series, except those of the Go runtime and of the process. To let several fleets share a registry,
+	// give each a label with [prometheus.WrapRegistererWith]. It must not be set with Registry. Defaults to none.
+	Registerer prometheus.Registerer
 	// Logger gets a line for each incomplete scrape. Defaults to none.
 	Logger *slog.Logger
 }
@@ -72,6 +76,8 @@ type Process struct {
 	registry *prometheus.Registry
 	log      *slog.Logger
 	known    providers
+	shared   prometheus.Registerer // Config.Registerer, or nil
+	gateway  func() (*Gateway, error)
 
 	// perProxy has the series of each proxy. It is registry itself if the caller has given that.
 	perProxy *prometheus.Registry
@@ -81,16 +87,20 @@ type Process struct {
 // NewProcess returns the metrics of a process that runs a fleet only at times, such as a replica while it leads. It fails if a
 // series is already registered.
 func NewProcess(c Config) (*Process, error) {
+	if c.Registry != nil && c.Registerer != nil {
+		return nil, errors.New("metrics: Registerer must not be set with Registry: remove one")
+	}
 	p := &Process{requests: newRequests(), registry: c.Registry, perProxy: c.Registry, log: c.Logger, known: newProviders(c.Providers)}
-	series := []prometheus.Collector{p.requests, buildInfo(c.Version)}
+	p.shared = c.Registerer
+	p.gateway = sync.OnceValues(p.newGateway)
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
 	if p.registry == nil {
 		p.registry, p.perProxy = prometheus.NewRegistry(), prometheus.NewRegistry()
-		series = append(series, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+		p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
-	return p, p.register(series...)
+	return p, p.register(p.requests, buildInfo(c.Version))
 }
 
 // NewFleet adds the series of a fleet, which begin at zero. There is one fleet at a time: call [Metrics.Forget] on the previous
@@ -104,8 +114,8 @@ func (p *Process) NewFleet() (*Metrics, error) {
 		passes:  newPasses(p.known),
 		sweeps:  newSweeps(p.known),
 	}
-	if err := p.perProxy.Register(m.probes); err != nil {
-		return m, fmt.Errorf("metrics: %w", err)
+	if err := p.registerIn(p.perProxy, m.probes); err != nil {
+		return m, err
 	}
 	p.current.Store(m.probes)
 	return m, m.add(m.leases, m.probes.totals(), m.calls, m.passes, m.sweeps)
@@ -120,9 +130,9 @@ func (m *Metrics) add(series ...prometheus.Collector) error {
 // Forget removes the series of the fleet and their sources. The series of the process stay.
 func (m *Metrics) Forget() {
 	m.current.CompareAndSwap(m.probes, nil)
-	m.perProxy.Unregister(m.probes)
+	m.unregisterIn(m.perProxy, m.probes)
 	for _, s := range m.fleet {
-		m.registry.Unregister(s)
+		m.unregisterIn(m.registry, s)
 	}
 }
 
@@ -134,11 +144,31 @@ func (p *Process) Requested(route string, code int, took time.Duration) {
 func (p *Process) register(series ...prometheus.Collector) error {
 	var problems []error
 	for _, s := range series {
-		if err := p.registry.Register(s); err != nil {
-			problems = append(problems, fmt.Errorf("metrics: %w", err))
-		}
+		problems = append(problems, p.registerIn(p.registry, s))
 	}
 	return errors.Join(problems...)
+}
+
+// registerIn adds series to a registry of the process, and to the shared one.
+func (p *Process) registerIn(own *prometheus.Registry, s prometheus.Collector) error {
+	if err := own.Register(s); err != nil {
+		return fmt.Errorf("metrics: %w", err)
+	}
+	if p.shared == nil {
+		return nil
+	}
+	if err := p.shared.Register(s); err != nil {
+		own.Unregister(s)
+		return fmt.Errorf("metrics: Registerer: %w; give each fleet its own value of a label with prometheus.WrapRegistererWith", err)
+	}
+	return nil
+}
+
+func (p *Process) unregisterIn(own *prometheus.Registry, s prometheus.Collector) {
+	registered := own.Unregister(s)
+	if registered && p.shared != nil {
+		p.shared.Unregister(s)
+	}
 }
 
 // buildInfo is always 1: its labels hold the information.

@@ -93,7 +93,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 	}
 	c.Health.Recorder, c.Lease.Recorder = probeRecorder{m, c.API.Traffic, map[string]bool{}}, m
 	c.Health.Prober = s.limits.Prober(c.Health.Prober)
-	c.Lease.Observer = &s.journal
+	c.Lease.Observer = s.observer()
 	s.journal.Labels = func(proxies ...string) []string { return label.In(context.Background(), s.cfg.Store, proxies...) }
 	c.API.Traffic.Watch(s.journal.Add)
 	var writers int
@@ -140,6 +140,9 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Warnings = s.warnings
 	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.receiveTraffic
 	api.Pools, api.ProxySources = s.listPools, s.ProxySources
+	if api.Name == unnamed {
+		api.Name = ""
+	}
 	if api.Ending == nil {
 		api.Ending = s.ending
 	}

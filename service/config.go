@@ -27,6 +27,9 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
+// unnamed is the identity of a fleet in memory that was given none.
+const unnamed = "memory"
+
 // Config configures a [Service]. It needs Documents, StateFile, both, or Store and Fleet.
 type Config struct {
 	// Fleet is the identity that marks every instance: 1 to 63 characters of [a-z0-9-]. It must not change, and no other
@@ -66,7 +69,7 @@ type Config struct {
 	ExitURL string
 	// Health configures the probes, with the defaults of [fleet.Config]. The service sets its Recorder.
 	Health health.Config
-	// Lease configures the lease store. Each field has a default. The service sets its Recorder and its Observer.
+	// Lease configures the lease store. Each field has a default. The service sets its Recorder, and calls its Observer beside its own.
 	//
 	// The caller closes its Log. The service is not ready during an outage of a [lease.RemoteLog], and stops when a log fails that
 	// has the methods Failed and Err, as boltlog and valkeylog do.
@@ -178,7 +181,7 @@ func (c Config) withDefaults(f files) Config {
 		c.API.Traffic = traffic.NewLedger()
 	}
 	if c.inMemory() {
-		c.Fleet = cmp.Or(c.Fleet, "memory")
+		c.Fleet = cmp.Or(c.Fleet, unnamed)
 		c.Store = proxy.NewMemory(proxy.MemoryConfig{Fleet: c.Fleet, Secrets: c.Secrets})
 		c.Pools = pool.NewMemory(nil)
 	}

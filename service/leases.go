@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 const startPoll = 50 * time.Millisecond
 
 // Leases returns the lease store for crawlers and gateways in this process. It has all methods of [lease.Memory], and takes their
-// counts for [Service.Traffic].
+// counts for [Service.Traffic]. A transport over it uses the metrics and the tracing of the service.
 //
 // Its Acquire returns [lease.ErrNotReady] while [Service.Ready] fails, so a refusal never comes from records that are not read
 // yet. It waits for the start of the service as part of [lease.Request.Wait]. Once the service stops, the error is [lease.ErrStopped].
@@ -52,7 +53,7 @@ func (l readyLeases) ready(ctx context.Context) error {
 	case err == nil:
 		return nil
 	case l.service.stopping():
-		return errors.Join(lease.ErrStopped, l.service.files.err())
+		return errors.Join(lease.ErrStopped, cmp.Or(l.service.Err(), l.service.files.err()))
 	default:
 		return fmt.Errorf("%w: %w", lease.ErrNotReady, err)
 	}

@@ -9,6 +9,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ type Service struct {
 	handler     http.Handler
 	started     time.Time
 	ending      chan struct{} // closed when Run begins to stop, or by Close
+	failure     error         // why the service has stopped by itself; set before ending is closed
 	endOnce     sync.Once
 	fileErr     error        // the failure of a file that Run returned
 	stop        func() error // ends the Run that Start began, or is nil
@@ -73,7 +75,8 @@ func New(c Config) (*Service, error) {
 }
 
 // Start calls [New] and [Service.Apply], and runs the service in the background until [Service.Close], which returns the error of
-// [Service.Run]. The context bounds only the start, so that clients can drain after it has ended.
+// [Service.Run]. The context bounds only the start, so that clients can drain after it has ended. If the service stops by
+// itself, it logs why; see [Service.Done].
 func Start(ctx context.Context, c Config) (*Service, error) {
 	s, err := New(c)
 	if err != nil {
@@ -96,14 +99,14 @@ func Start(ctx context.Context, c Config) (*Service, error) {
 // (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
 func (s *Service) Run(ctx context.Context) error {
 	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
-		s.end()
+		s.end(err)
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() {
 		s.files.waitForFailure(ctx, s.cfg.Logger)
-		s.end()
+		s.end(s.files.err())
 		stop()
 	})
 	s.limits.Load(ctx)
@@ -121,6 +124,10 @@ func (s *Service) Run(ctx context.Context) error {
 		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
 	}
 	err := s.fleet.Run(ctx)
+	if err != nil && s.stop != nil { // after Start, no caller gets the error before Close
+		s.cfg.Logger.Error("the service has stopped, and grants no more leases", "err", err)
+	}
+	s.end(cmp.Or(err, s.files.err()))
 	stop()
 	parts.Wait()
 	s.fileErr = s.files.err()
@@ -135,7 +142,7 @@ func (s *Service) Close() (err error) {
 			err = s.stop()
 		}
 		if s.fleet != nil {
-			s.end() // if Run was never called
+			s.end(nil) // if Run was never called
 		}
 		if s.metrics != nil {
 			s.metrics.Forget()
@@ -151,7 +158,7 @@ func (s *Service) Ready(ctx context.Context) error {
 		return err
 	}
 	if s.stopping() {
-		return errors.New("service: it has stopped, and its proxies are no longer probed")
+		return errors.Join(errors.New("service: it has stopped, and its proxies are no longer probed"), s.Err())
 	}
 	if remote, ok := decorator.As[lease.RemoteLog](s.cfg.Lease.Log); ok {
 		if err := remote.Ready(); err != nil {
@@ -166,9 +173,22 @@ func (s *Service) Ready(ctx context.Context) error {
 	return s.fleet.Ready(ctx)
 }
 
+// Done returns a channel that is closed when the service stops granting leases, by itself or on request. The caller must still
+// call [Service.Close].
+func (s *Service) Done() <-chan struct{} { return s.ending }
+
+// Err returns why the service has stopped by itself. It is nil before [Service.Done] is closed, and after a stop on request.
+func (s *Service) Err() error {
+	if !s.stopping() {
+		return nil
+	}
+	return s.failure
+}
+
 // end stops the leases, and the requests that wait for the service.
-func (s *Service) end() {
+func (s *Service) end(failure error) {
 	s.endOnce.Do(func() {
+		s.failure = failure
 		s.fleet.Leases().Stop()
 		close(s.ending)
 	})

@@ -27,6 +27,8 @@ func (s *Service) WaitForProxies(ctx context.Context) error {
 
 func (s *Service) census(ctx context.Context) (startup.Census, error) {
 	switch {
+	case s.Err() != nil:
+		return startup.Census{}, errors.Join(lease.ErrStopped, s.Err())
 	case s.stopping():
 		return startup.Census{}, lease.ErrStopped
 	case s.fleet.Ready(ctx) != nil:

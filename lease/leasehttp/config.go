@@ -10,8 +10,11 @@ import (
 	"net/http"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // Config configures a [Transport]. Only Store is required.
@@ -58,6 +61,12 @@ type Config struct {
 	// Each transport has one connection to one host, and gets one request at a time for as long as Reuse allows. Then its connection
 	// is closed, and its methods CloseIdleConnections and Close are called if it has them. They must not block.
 	TLSTransport func(proxy lease.Endpoint, dial func(ctx context.Context, network, address string) (net.Conn, error)) (http.RoundTripper, error)
+	// Recorder counts requests, attempts and bytes; see [github.com/proxyfleet/fleet/metrics.Process.NewGateway]. Defaults to the
+	// metrics of the service if Store is that of one in this process, and otherwise to none.
+	Recorder traffic.Recorder
+	// TracerProvider makes a span for each request, below that of its context, with children for each lease, attempt and dial. No
+	// trace header is sent to the site. Defaults to that of the service, like Recorder.
+	TracerProvider trace.TracerProvider
 	// Logger receives failed attempts at level debug, and failed calls of the store as warnings. Defaults to none.
 	Logger *slog.Logger
 }

@@ -43,6 +43,7 @@ import (
 type Transport struct {
 	cfg     Config
 	router  *route.Router
+	monitor monitor
 	patient bool // Config.Wait was not set
 }
 
@@ -53,7 +54,8 @@ func New(c Config) (*Transport, error) {
 	}
 	patient := c.Wait == 0
 	c = c.withDefaults()
-	return &Transport{c, route.New(c.routing()), patient}, nil
+	m := newMonitor(c)
+	return &Transport{c, route.New(m.connect(c.routing())), m, patient}, nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -66,7 +68,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	request := route.Request{Selector: t.cfg.selectorOf(r), Session: t.cfg.sessionOf(r), Target: t.cfg.Target(r), Wait: t.cfg.Wait, Patient: t.patient}
 	way, _ := t.router.Begin(request) // fails only for a gateway
-	return way.RoundTrip(r)
+	return t.monitor.roundTrip(way, r, request.Session)
 }
 
 // CloseIdleConnections closes the connections that are kept for reuse.
