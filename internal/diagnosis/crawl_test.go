@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/diagnosis"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -86,7 +87,11 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 			do = client.Do
 		}
 		workers.Go(func() {
-			for cookie := ""; ctx.Err() == nil; time.Sleep(time.Duration(i+1) * time.Millisecond) {
+			// Workers that act at the same instant would do so in a random order.
+			skew := time.Duration((i + 1) * (i + 997))
+			time.Sleep(skew)
+			ctx := pause.WithSkew(ctx, skew)
+			for cookie := ""; ctx.Err() == nil; time.Sleep(time.Duration(i+1)*time.Millisecond + skew) {
 				path := fmt.Sprint("/", paths.Add(1))
 				if c.logins && cookie == "" {
 					path = "/login"
@@ -429,7 +434,8 @@ func TestLimitOnRequestsAtOnceIsNotCalledShared(t *testing.T) {
 			defer busy.Delete(login)
 			pages(w, r)
 		}}.run(t, 3*time.Minute)
-		if text := fmt.Sprint(all); strings.Contains(text, "would not help") || strings.Contains(text, "limit_per_network") {
+		if text := fmt.Sprint(all); !strings.Contains(text, "limit_at_once") || strings.Contains(text, "would not help") ||
+			strings.Contains(text, "limit_per_network") {
 			t.Error(text)
 		}
 	})
@@ -447,31 +453,31 @@ func limitKind(t *testing.T, s limitedSite, length time.Duration) (kind string, 
 	return firstFinding(d).Kind, pages
 }
 
-// usualScope returns the first finding that three crawls agree on, with the pages of the last. The scope of a limit rests on a sample
-// of refusals: a crawl may draw too few of them, and a few crawls are misled. TestScopeOfLimits bounds the share of those.
-func usualScope(t *testing.T, s limitedSite) (kind string, pages int) {
-	votes := map[string]int{}
-	for range 24 {
-		kind, pages = limitKind(t, s, 8*time.Minute)
-		if votes[kind]++; kind != "limit" && votes[kind] == 3 {
-			break
-		}
-	}
-	return kind, pages
-}
-
+// The scope of a limit rests on a sample of refusals, which for a shared limit is often still too small after eight minutes. Most of
+// five longer crawls must name it, and none a wrong one.
 func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 	testenv.LongSimulation(t)
 	for want, s := range map[string]limitedSite{
-		"limit_per_address": {Counts: "address", Interval: 3 * time.Second, Burst: 5},
-		"limit_in_total":    {Counts: "all", Interval: time.Second / 3, Burst: 5},
+		"limit_per_address": {Counts: "address", Interval: 10 * time.Second, Burst: 5},
+		"limit_in_total":    {Counts: "all", Interval: time.Second, Burst: 5},
 	} {
 		s.Limit, s.Refusal, s.Workers, s.Proxies, s.Latency = mocknet.Bucket, "429", 6, 12, time.Second/2
-		kind, before := usualScope(t, s)
+		found := map[string]int{}
+		var kind string
+		var before int
+		for range 5 {
+			s.Latency += 7 * time.Millisecond
+			kind, before = limitKind(t, s, 20*time.Minute)
+			found[kind]++
+		}
+		t.Log(found)
+		if found[want] < 3 || found[want]+found["limit"] < 5 {
+			t.Errorf("want %s, got %v", want, found)
+		}
 		s.Proxies *= 2
-		_, after := limitKind(t, s, 8*time.Minute)
-		if kind != want || (2*after > 3*before) != (want == "limit_per_address") {
-			t.Errorf("%s, want %s; twice the addresses get %d pages after %d", kind, want, after, before)
+		_, after := limitKind(t, s, 20*time.Minute)
+		if (2*after > 3*before) != (want == "limit_per_address") {
+			t.Errorf("%s: twice the addresses get %d pages after %d", want, after, before)
 		}
 	}
 }
@@ -488,7 +494,7 @@ func TestScopeOfLimits(t *testing.T) {
 	t.Log(results)
 	right := results["address: limit_per_address"] + results["all: limit_in_total"]
 	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["all: limit_per_address"]
-	if right < sites/8 || wrong > 1+sites/20 {
+	if right < sites/4 || 8*wrong > right {
 		t.Errorf("of %d sites, %d are right and %d wrong", sites, right, wrong)
 	}
 }
