@@ -40,6 +40,7 @@
 //	state      event                                            next state
 //	unleased   a route takes the turn, and the store grants     leased
 //	leased     a route finds the lease lost or draining         unleased
+//	           another gateway has moved the session            unleased; the tunnels end with their next request
 //	           a fault is reported, by a route or the client    unleased; a ban or rate limit closes the tunnels
 //	           the site refuses a request                       unleased, unless it has tunnels
 //	           a cooldown outlasts a request's wait for a turn  unleased

@@ -26,7 +26,7 @@ type Tunnel struct {
 	usage   dial.Usage
 	slot    *slot
 	stopped atomic.Bool
-	overdue atomic.Bool  // see watchReturn
+	overdue atomic.Bool  // its next request ends it
 	silent  atomic.Int64 // its silence at the last call of notePause
 	moved   atomic.Int64 // its bytes at that time
 
