@@ -93,7 +93,7 @@ func (r *report) printTable(w io.Writer) error {
 	}
 	t := table.Table{Screen: table.ScreenOf(w), Layout: table.Layout{
 		Header: cells("EXIT", "DETAIL", "LINE", "PROXY", "RESULT", "LATENCY"),
-		Minor:  []string{"LINE", "LATENCY"},
+		Minor:  []string{"LATENCY"}, // LINE tells entries with one address apart
 		Prose:  []string{"DETAIL"},
 		Wrap:   true,
 	}}

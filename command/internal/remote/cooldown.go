@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -57,6 +58,11 @@ expires, and then half-open: one trial lease is allowed.`,
 			}
 			return flags.run(cmd, c, func(ctx context.Context, fleet *client.Client) (listing, error) {
 				list, err := fleet.ListCooldowns(ctx, filter)
+				if flags.output == people && table.ScreenOf(cmd.OutOrStdout()).Terminal {
+					for i, one := range list.Cooldowns {
+						list.Cooldowns[i].Proxy = strings.TrimPrefix(one.Proxy, "default/") // room is scarce
+					}
+				}
 				return cooldownListing(list), err
 			})
 		},

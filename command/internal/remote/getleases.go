@@ -51,7 +51,7 @@ func (q *leaseQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 	}
 	layout := table.Layout{
 		Header: q.row("NAMESPACE", "ID", "PROXY", "TARGET", "GRANTED", "EXPIRES"),
-		Minor:  []string{"GRANTED", "EXPIRES"},
+		Minor:  []string{"GRANTED", "EXPIRES", "TARGET"},
 	}
 	l := listing{document: list, layout: layout, empty: q.none("open leases")}
 	proxies, alike := map[string]bool{}, map[string]int{}
