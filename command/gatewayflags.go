@@ -46,7 +46,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
 		"allow `N` concurrent client connections (default: 16384, or a sixteenth of the open-file limit if that is less)")
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
-		"`WHICH` proxies keep a connection for further plain requests: addresses (those with an IP address; the default), all, or off")
+		"`WHICH` proxies keep connections for reuse: all, addresses (those with an IP address, and not for POSTs) or off "+
+			"(default: those with a constant exit, and all in a sticky session)")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "timeout per attempt for opening a tunnel or receiving response headers")
 	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, request proxy authentication and accept any password, so that browsers send their session name")
 	flags.StringVar(&f.accessLog, "access-log", "", "write a JSON access log of the gateway to `FILE`, or - for stdout; SIGHUP reopens it")

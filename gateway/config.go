@@ -81,7 +81,7 @@ type Config struct {
 	CA tls.Certificate
 	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.
 	SiteRoots *x509.CertPool
-	// Reuse says which connections to proxies serve several plain requests. Defaults to [leasehttp.ReuseAddresses].
+	// Reuse says which connections to proxies serve several plain or inspected requests. Defaults as [leasehttp.Reuse] says.
 	Reuse leasehttp.Reuse
 	// Recorder receives the events. Defaults to none.
 	Recorder Recorder

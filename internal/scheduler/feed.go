@@ -118,6 +118,7 @@ func (f *feed) offer(k proxy.Key, c lease.Candidate, trusted bool) {
 	if probed {
 		c.Exit = known.Exit
 	}
+	c.Endpoint.ConstantExit = known.ConstantExit || c.Disposable // a Managed proxy is one instance
 	c.FormerExit = f.formerExit(c)
 	f.leases.Set(c)
 }
@@ -202,7 +203,8 @@ func endpoint(p *proxy.Proxy, in proxy.Inputs) lease.Endpoint {
 		}
 	}
 	return lease.Endpoint{Namespace: p.Namespace, Name: p.Name, Scheme: string(scheme), Host: p.Status.Instance.Host,
-		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password, Rotating: p.Spec.Rotating, TLS: verify}
+		Port: int(p.Status.Instance.Port), User: in.Username, Password: in.Password, Rotating: p.Spec.Rotating, TLS: verify,
+		MaxConnections: maxConnections(p)}
 }
 
 // candidate returns the entry of a proxy in the lease store. Only a Ready proxy is offered.

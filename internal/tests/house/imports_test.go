@@ -23,7 +23,7 @@ var house = rules{
 	rows: []row{
 		{".", leaves + " ./internal/decorator ./reconcile ./internal/text/message ./internal/scheduler" + tracing,
 			"the root joins the leaves; a program that embeds it links only the implementations that it names"},
-		{"./internal/scheduler", "./internal/list/placeholder ./proxy ./provider ./health ./lease ./reconcile ./internal/text/message k8s.io/client-go/util/workqueue" + tracing,
+		{"./internal/scheduler", "./internal/list/listformat ./internal/list/placeholder ./proxy ./provider ./health ./lease ./reconcile ./internal/text/message k8s.io/client-go/util/workqueue" + tracing,
 			"it turns events into passes, probes and candidates for leases"},
 		{"./internal/decorator", "",
 			"every contract with optional interfaces finds them in the same way"},
@@ -228,7 +228,7 @@ var house = rules{
 			"the tiny guest reads cloud-config, and is no part of the product"},
 		{"./service", ". ./internal/decorator ./internal/file/misplaced " + leaves + " ./store/bolt ./lease/boltlog ./metrics ./manifest ./internal/diagnosis ./service/internal/bytelimit ./internal/text/label ./internal/network/dial ./internal/file/follow ./internal/pause ./internal/recent ./internal/startup" + tracing,
 			"it assembles one fleet; providers, other stores and the command line are the program's choice"},
-		{"./proxyclient", "./metrics ./service ./lease/leasehttp ./proxy ./proxylist",
+		{"./proxyclient", "./health ./lease ./metrics ./service ./lease/leasehttp ./proxy ./proxylist",
 			"it only joins a service and a transport"},
 		{"./command", "./internal/text/nearest . ./internal/file/misplaced " + leaves + " ./service ./internal/invalid ./gateway ./internal/network/hostheader ./internal/network/authority ./lease/leasehttp ./internal/request/route ./internal/network/destination ./internal/file/follow ./internal/file/smallfile ./internal/pause ./internal/startup ./internal/text/label ./lease/handover ./manifest ./metrics ./store/bolt ./discovery/client ./command/internal/... github.com/spf13/..." + tracing,
 			"the command line adds flags, listeners and signals to the service; the large parts are its parameters"},
