@@ -10,7 +10,7 @@
 // The client probes the proxies, and takes the healthy ones in turn. It retries a failed request through another proxy, keeps a proxy
 // away from a site that has banned it, and learns the pace that each site allows. No request leaves without a proxy.
 //
-// It keeps nothing on disk. For files, providers, rules or the HTTP API, do what [New] does: start a [service.Service], and give its
+// It keeps nothing on disk. For files, providers or the HTTP API, do what [New] does: start a [service.Service], and give its
 // leases to a [leasehttp.Transport].
 package proxyclient
 
@@ -22,6 +22,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxylist"
@@ -40,7 +42,11 @@ type Config struct {
 	Rotating bool
 	// ProbeURL must answer 200 or 204 through each proxy. Defaults to the URLs of [proxy.HealthCheck].
 	ProbeURL string
-	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Each field has a default.
+	// Rules set the limits and the block-page matchers (Blocked) of single targets. Unlike Transport.Classify, a matcher leaves it
+	// to comparisons whether the proxy or the URL was refused. Defaults to none.
+	Rules []lease.Rule
+	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Probes also trust the roots
+	// of its Base. Each field has a default.
 	Transport leasehttp.Config
 	// Logger gets a line for each event that an operator would act on. Defaults to none.
 	Logger *slog.Logger
@@ -60,7 +66,9 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("proxyclient: %w", err)
 	}
-	s, err := service.Start(ctx, service.Config{Documents: c.documents(), Logger: c.Logger})
+	s, err := service.Start(ctx, service.Config{
+		Documents: c.documents(), Lease: lease.Config{Targets: c.Rules}, Health: health.Config{Prober: c.prober()}, Logger: c.Logger,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("proxyclient: %w", err)
 	}
@@ -80,12 +88,10 @@ func New(ctx context.Context, c Config) (*Client, error) {
 // Service returns the fleet of the client, for its counts, findings and status page. The client closes it.
 func (c *Client) Service() *service.Service { return c.service }
 
-// Close stops the probes and closes idle connections. Requests that wait for a proxy, and later ones, fail at once with
-// [github.com/proxyfleet/fleet/lease.ErrStopped]. A request that is already on its way goes on; its context can end it.
+// Close stops the probes and closes all connections. Requests under way, and later ones, fail immediately with [lease.ErrStopped].
 // Further calls do nothing.
 func (c *Client) Close() error {
-	defer c.transport.CloseIdleConnections()
-	return c.service.Close()
+	return errors.Join(c.transport.Close(), c.service.Close())
 }
 
 func (c Config) documents() service.Documents {
@@ -115,6 +121,9 @@ func (c Config) validate() error {
 	}
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: c.ProbeURL})); ok {
 		problems = append(problems, fmt.Errorf("field ProbeURL: %s", e.Problem))
+	}
+	if err := lease.ValidateRules(c.Rules); err != nil {
+		problems = append(problems, fmt.Errorf("field Rules: %w", err))
 	}
 	return errors.Join(problems...)
 }
