@@ -145,6 +145,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd tools/openapi && go mod tidy -diff
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
+	cd examples/tlsclient && go mod tidy -diff && go vet ./...
 	go build -C tools -ldflags '-s -w' -o ../bin/_lint/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/_lint/golangci-lint run
 	cd tools/api && ../../bin/_lint/golangci-lint run
