@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/internal/request/history"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/service"
 	"github.com/proxyfleet/fleet/traffic"
@@ -18,6 +20,7 @@ type leaderStore interface {
 	lease.Pacer
 	lease.SignStore
 	lease.Idler
+	history.Store
 	DeliverTraffic(context.Context, traffic.Batch) (traffic.Receipt, error)
 }
 
@@ -49,6 +52,13 @@ func (g *gatewayStore) call(do func(leaderStore) error) error {
 		}
 	}
 	return do(g.api)
+}
+
+func (g *gatewayStore) History() *shared.Slot {
+	if local := g.local.Load(); local != nil {
+		return (*local).History()
+	}
+	return g.api.History()
 }
 
 // waitBudget divides a wait among a call and its repetition.

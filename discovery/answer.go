@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,7 +46,12 @@ func NotOffered(message string) error {
 func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if none, ok := errors.AsType[*lease.NoMatch](err); ok {
 		setRetryAfter(w, none.RetryAfter)
-		writeJSON(w, http.StatusConflict, noMatch(none))
+		answer := noMatch(none)
+		if detailed, ok := errors.AsType[*detailedNoMatch](err); ok {
+			answer.Message = cmp.Or(detailed.message, answer.Message)
+			answer.History = detailed.history
+		}
+		writeJSON(w, http.StatusConflict, answer)
 		return
 	}
 	p := a.problem(r, err)

@@ -5,10 +5,13 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/request/history"
+	requests "github.com/proxyfleet/fleet/internal/request/route"
 )
 
 // A request for a lease takes this way through the package:
@@ -27,6 +30,8 @@ type api struct {
 	pages        *page.Renderer
 	admission    *admission
 	lists, plans semaphore
+	history      *history.Server           // nil without Leases
+	delegate     func() *requests.Delegate // likewise
 }
 
 // New returns the handler of the API. Its error lists all problems of the configuration.
@@ -43,6 +48,10 @@ func New(c Config) (http.Handler, error) {
 		lists: make(semaphore, maxLists), plans: make(semaphore, maxPlans),
 	}
 	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
+	if a.Leases != nil {
+		a.history = history.NewServer(a.Leases)
+		a.delegate = sync.OnceValue(func() *requests.Delegate { return requests.NewDelegate(a.countedLeases(), a.Logger) })
+	}
 	for _, rt := range a.routes() {
 		a.byPattern[rt.pattern] = rt
 		a.mux.HandleFunc(rt.pattern, a.handlerFor(rt))

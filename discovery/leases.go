@@ -3,6 +3,7 @@ package discovery
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -35,10 +36,14 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Follows:  body.Follows,
 		Client:   cmp.Or(body.Client, clientOf(r).Name),
 	}
+	if body.Request != nil || body.RetryOf != "" {
+		return a.acquireForRequest(w, r, body, request)
+	}
 	var grant lease.Grant
+	var reply json.RawMessage
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
 		request.Wait = wait
-		grant, err = a.Leases.Acquire(ctx, request)
+		grant, reply, err = a.acquireWithHistory(ctx, clientOf(r), body.History, request)
 		return err
 	})
 	if errors.Is(err, lease.ErrNotSupported) {
@@ -51,6 +56,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	answer.History = reply
 	writeJSON(w, http.StatusCreated, answer)
 	return nil
 }
@@ -268,6 +274,7 @@ func showLease(l lease.Lease) wire.Lease {
 		Pacing: wire.Pacing{
 			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed,
 			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(), IgnoreRetryAfter: l.Pacing.IgnoreRetryAfter,
+			Repeat: string(l.Pacing.Repeat),
 		},
 	}
 }

@@ -55,6 +55,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		"GET /v1/ca":   "gateway lease read",
 
 		"GET /v1/signs":               "lease",
+		"POST /v1/history":            "lease",
+		"POST /v1/leases/{id}/finish": "lease",
 		"POST /v1/idle":               "lease",
 		"POST /v1/traffic":            "lease",
 		"POST /v1/leases":             "lease",

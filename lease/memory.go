@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
@@ -40,6 +41,7 @@ type Memory struct {
 
 	activity activity
 	stale    staleTable
+	history  shared.Slot
 
 	mu        sync.Mutex
 	now       time.Time // of the operation that holds the lock
@@ -122,6 +124,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.rates = rateLimiter{byTarget: map[string]*nextGrant{}, touched: &m.touched}
 	m.waiting = newWaitQueue(m.index, &m.rates)
 	m.stale.attach(m)
+	m.history.Repeat = m.repeatOf
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {

@@ -47,7 +47,7 @@ func (l limits) steady(r *rule) time.Duration {
 
 // pacing describes the limits to the holder of a lease.
 func (l limits) pacing(r *rule) Pacing {
-	p := Pacing{Interval: l.steady(r), Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter}
+	p := Pacing{Interval: l.steady(r), Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter, Repeat: r.Repeat}
 	if r.MaxCooldown != defaultMaxCooldown {
 		p.MaxCooldown = r.MaxCooldown
 	}

@@ -47,6 +47,8 @@ type Rule struct {
 	Pace Pace
 	// Blocked marks the block pages of the target, for the gateway and package leasehttp. Defaults to the built-in signs only.
 	Blocked Signs
+	// Repeat says which requests may be sent more than once. Defaults to [RepeatDefault].
+	Repeat Repeat
 }
 
 // Pace is how a store answers reports of [RateLimited], and other reports with Report.Detected.
@@ -85,6 +87,8 @@ func ValidateRules(rules []Rule) error {
 		check(!seen[r.Name], "name: %.64q has a rule already: merge the two", r.Name)
 		seen[r.Name] = true
 		check(slices.Contains([]Pace{"", PaceAuto, PaceFixed}, r.Pace), "pace: must be auto or fixed, not %.64q", r.Pace)
+		check(slices.Contains([]Repeat{"", RepeatNone, RepeatDefault, RepeatGET, RepeatPOST}, r.Repeat),
+			"repeat: must be none, default, get or post, not %.64q", r.Repeat)
 		check(r.MaxPerProxy >= 0, "maxPerProxy: must not be negative")
 		check(unsetOrWithin(r.Interval, 0, maxRuleTime), "interval: must be between 0 and a year, not %v", r.Interval)
 		check(unsetOrWithin(r.Rate, minRate, maxRate), "rate: must be %v to %v per second, not %v", minRate, maxRate, r.Rate)

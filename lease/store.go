@@ -179,6 +179,8 @@ type Pacing struct {
 	IgnoreRetryAfter bool
 	// MaxCooldown is that of the target's rule, or 0 for the default of [Config].
 	MaxCooldown time.Duration
+	// Repeat is that of the target's rule.
+	Repeat Repeat
 }
 
 // Outcome is how the use of a lease went.

@@ -44,6 +44,9 @@ type Target struct {
 	BlockedRedirect string `json:"blockedRedirect,omitempty"`
 	// BlockedText is a text in the beginning of a block page, as in its HTML source. Defaults to none.
 	BlockedText string `json:"blockedText,omitempty"`
+	// Repeat says which requests may be sent more than once: none, default, get to hedge every slow GET, or post to retry POSTs too.
+	// Defaults to default.
+	Repeat string `json:"repeat,omitempty"`
 }
 
 // Rules returns the targets as rules for a lease store.
@@ -56,6 +59,7 @@ func (c *Configuration) Rules() []lease.Rule {
 			Cooldown: time.Duration(t.Cooldown), CooldownFactor: t.CooldownFactor, MaxCooldown: time.Duration(t.MaxCooldown),
 			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy, CountLeases: t.Count == "leases", Pace: lease.Pace(t.Pace),
 			Blocked: lease.Signs{Status: t.BlockedStatus, Header: t.BlockedHeader, Redirect: t.BlockedRedirect, Text: t.BlockedText},
+			Repeat:  lease.Repeat(t.Repeat),
 		})
 	}
 	return rules

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,8 +36,6 @@ func (n notice) call() call {
 // notify sends a notice, and adds it to the backlog if the server is unavailable.
 func (c *Client) notify(ctx context.Context, n notice) error {
 	err := c.dialect.deliver(n, func(k call) error { return c.do(ctx, k) })
-	// The successes of one lease thus take one place in the backlog. A quota would be out of date when it arrives.
-	n.report.TookMillis, n.report.Quota = 0, wire.Quota{}
 	if unavailable(err) && c.backlog.add(n) {
 		return fmt.Errorf("%w (retrying in the background)", err)
 	}
@@ -51,9 +50,11 @@ func unavailable(err error) bool {
 	return err != nil
 }
 
-// Flush waits until the client retries no release or report in the background, or until ctx ends. A program calls it before
+// Flush waits until the client sends no release or report in the background, or until ctx ends. A program calls it before
 // it exits.
-func (c *Client) Flush(ctx context.Context) error { return c.backlog.wait(ctx) }
+func (c *Client) Flush(ctx context.Context) error {
+	return cmp.Or(c.history.Flush(ctx), c.backlog.wait(ctx))
+}
 
 // backlog retries notices in order, one at a time, so that an unavailable server gets one request per interval.
 type backlog struct {
@@ -80,6 +81,9 @@ func (b *backlog) observe(ttl time.Duration) {
 
 // add queues a notice, and reports whether it will be retried.
 func (b *backlog) add(n notice) bool {
+	// The successes of one lease thus take one place in the backlog. A quota would be out of date when it arrives.
+	n.report.TookMillis = 0
+	n.report.Quota = wire.Quota{}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.queue) >= maxBacklog || !time.Now().Before(b.lastExpiry) {

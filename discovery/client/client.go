@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -95,6 +96,7 @@ type Client struct {
 	cfg     Config
 	backlog *backlog
 	dialect *dialect
+	history *history.Link
 }
 
 var _ lease.Store = (*Client)(nil)
@@ -106,5 +108,6 @@ func New(c Config) (*Client, error) {
 	}
 	client := &Client{cfg: c.withDefaults(), dialect: new(dialect)}
 	client.backlog = &backlog{send: client.once, dialect: client.dialect}
+	client.history = history.NewLink(client.sendHistory, client.redeliver)
 	return client, nil
 }

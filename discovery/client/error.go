@@ -23,7 +23,8 @@ type APIError struct {
 	// RetryAfter is how long to wait before another attempt. It is 0 if unknown.
 	RetryAfter time.Duration
 
-	err error // what the code stands for, or nil
+	err     error  // what the code stands for, or nil
+	history string // the reply to a history.Rider
 }
 
 // Error returns the message with status and code.
@@ -52,6 +53,7 @@ func apiError(resp *http.Response, body []byte) *APIError {
 	}
 	e.Code, e.Message = said.Code, said.Message
 	e.err = e.meaning(said)
+	e.history = string(said.History)
 	return e
 }
 

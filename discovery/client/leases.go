@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -30,7 +31,7 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	r.ID = cmp.Or(r.ID, rand.Text())
 	for end := time.Now().Add(max(r.Wait, 0)); ; {
 		begun := time.Now()
-		grant, err := c.acquireCompatibly(ctx, r)
+		grant, err := c.acquireWithHistory(ctx, r)
 		if err == nil {
 			return grant, nil
 		}
@@ -58,7 +59,7 @@ func (c *Client) Acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
 	for {
 		r = c.dialect.translateRequest(r)
-		switch grant, err := c.acquire(ctx, r); {
+		switch grant, err := c.acquire(ctx, r, nil); {
 		case !refusesField(err):
 			return grant, err
 		case r.Client != "":
@@ -76,7 +77,7 @@ func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.
 }
 
 // acquire asks once, and waits as long as a server allows.
-func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+func (c *Client) acquire(ctx context.Context, r lease.Request, rider *history.Rider) (lease.Grant, error) {
 	wait := min(r.Wait, longestWait)
 	var granted wire.Grant
 	err := c.do(ctx, call{
@@ -96,6 +97,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 			StaySeconds: wire.Seconds(r.Stay),
 			Follows:     r.Follows,
 			Client:      r.Client,
+			History:     rider.Encode(),
 		},
 		into:     &granted,
 		wait:     max(wait, 0),
@@ -104,6 +106,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request) (lease.Grant, err
 	if err != nil {
 		return lease.Grant{}, err
 	}
+	rider.Decode(granted.History)
 	received := granted.Leases
 	if len(received) == 0 {
 		received = []wire.Lease{granted.Lease}
@@ -144,7 +147,7 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	if id == "" {
 		return nil
 	}
-	return c.notify(ctx, notice{leaseID: id, release: true})
+	return c.notifyOrDefer(ctx, history.Notice{Lease: id})
 }
 
 // Report reports the outcome of using a lease. A Quota that is impossible is left out.
@@ -155,6 +158,10 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
+	return c.notifyOrDefer(ctx, history.Notice{Lease: id, Report: &r})
+}
+
+func sentReport(r lease.Report) wire.ReportRequest {
 	report := wire.ReportRequest{
 		Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0)), Detected: r.Detected,
 		Confirmed: r.Confirmed && r.Detected, Quota: sentQuota(r.Quota),
@@ -162,7 +169,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if r.Took > 0 {
 		report.TookMillis = min(max(r.Took.Milliseconds(), 1), wire.MaxTookMillis)
 	}
-	return c.notify(ctx, notice{leaseID: id, report: report})
+	return report
 }
 
 // sentQuota returns none for a quota that the server would refuse, and the rest of the report with it.
@@ -208,6 +215,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Pacing: lease.Pacing{
 			Interval: wire.Fractional(w.Pacing.IntervalSeconds), Scout: w.Pacing.Scout, Fixed: w.Pacing.Fixed,
 			MaxCooldown: wire.Fractional(w.Pacing.MaxCooldownSeconds), IgnoreRetryAfter: w.Pacing.IgnoreRetryAfter,
+			Repeat: lease.Repeat(w.Pacing.Repeat),
 		},
 	}
 	if u.User != nil {

@@ -64,6 +64,45 @@ paths:
               schema: {$ref: "#/components/schemas/LeaseList"}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/leases/{id}/finish:
+    post:
+      operationId: finishLease
+      summary: Finish an attempt
+      x-role: lease
+      description: |
+        Ends a lease that was acquired with `request`. The server compares the result with those of all other clients, updates paces and
+        cooldowns, and says whether to retry. The call is safe to repeat. It can take 8 s if the server sends a canary request.
+
+        The server remembers 16,384 open attempts. For an unknown one, as after a change of leader, it advises a retry only after a 429 or if
+        the request has not left.
+      parameters:
+        - $ref: "#/components/parameters/id"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/FinishRequest"}
+      responses:
+        "200":
+          description: The lease has ended.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Finished"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/history:
+    post:
+      operationId: applyHistory
+      summary: Update the history
+      x-role: lease
+      description: |
+        Internal to the gateway and the Go client; other clients use `finish`. The body has a version. If the server does not know that, it
+        answers 501, and the client compares refusals by itself.
+      responses:
+        "200":
+          description: The events are applied.
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/leases/{id}/admit:
     post:
       operationId: admitRequest

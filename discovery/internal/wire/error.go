@@ -1,5 +1,7 @@
 package wire
 
+import "encoding/json"
+
 // Error is the body of every answer that is an error.
 type Error struct {
 	// Code is a stable word for programs.
@@ -39,6 +41,8 @@ type NoMatch struct {
 	Failure string `json:"failure,omitempty"`
 	// Stalled says why a pool adds no matching proxy.
 	Stalled string `json:"stalled,omitempty"`
+	// History is internal to the gateway and the Go client.
+	History json.RawMessage `json:"history,omitempty"`
 	// QuotaResetSeconds is the time until the first reset, if all usable proxies have spent the quota of the target.
 	QuotaResetSeconds int64 `json:"quotaResetSeconds,omitempty"`
 }

@@ -44,6 +44,8 @@ type Pacing struct {
 	// IgnoreRetryAfter and MaxCooldownSeconds are those of the target's rule.
 	IgnoreRetryAfter   bool    `json:"ignoreRetryAfter,omitempty"`
 	MaxCooldownSeconds float64 `json:"maxCooldownSeconds,omitempty"`
+	// Repeat is that of the target's rule, if it has one: none, default, get or post.
+	Repeat string `json:"repeat,omitempty"`
 }
 
 // Fractional returns seconds that may have a fraction, between 0 and the longest that [Duration] returns.

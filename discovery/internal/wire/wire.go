@@ -121,6 +121,13 @@ type LeaseRequest struct {
 	// Client is the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of
 	// the token. Servers up to 0.5.0 do not know it.
 	Client string `json:"client,omitempty"`
+	// Request describes the request that the lease is for. The server then waits for outages and quotas, and chooses the proxy. The
+	// client ends the lease with `finish`. It excludes Count, Exclude, Spread, StaySeconds and Fallback. Since 0.6.0.
+	Request *Request `json:"request,omitempty"`
+	// RetryOf is the ID of the lease whose `finish` has answered with `retry`. It needs Request.
+	RetryOf string `json:"retryOf,omitempty"`
+	// History is internal to the gateway and the Go client.
+	History json.RawMessage `json:"history,omitempty"`
 }
 
 var errMalformed = errors.New(`selector must be an object whose values are strings, such as {"region": "eu"}`)
@@ -212,6 +219,13 @@ type Grant struct {
 	Moved bool `json:"moved"`
 	// Leases holds all leases, if the request asked for several. The other fields are those of the first.
 	Leases []Lease `json:"leases,omitempty"`
+	// WantedHeaders are the names, in lower case, of the response headers that `finish` needs. They are set if the lease is for a
+	// `request`.
+	WantedHeaders []string `json:"wantedHeaders,omitempty"`
+	// BlockedText is the text by which the rule of the target matches block pages, if any. `finish` says whether the body has it.
+	BlockedText string `json:"blockedText,omitempty"`
+	// History is internal to the gateway and the Go client.
+	History json.RawMessage `json:"history,omitempty"`
 }
 
 // RenewRequest asks for more time.

@@ -47,6 +47,11 @@ func SignOf(status int, h http.Header, rotating bool) Sign {
 	return cmp.Or(BrightDataSign(status, h), vendorSign(status, h, rotating), standardSign(status, h), statusSign(status, rotating))
 }
 
+// SignHeaders returns the names of the headers that [SignOf] reads.
+func SignHeaders() []string {
+	return []string{"Proxy-Status", "X-Brd-Err-Code", "X-Brd-Error", "X-Webshare-Reason", "Zyte-Error-Type", "X-Crawlera-Error", "X-Error-Description"}
+}
+
 // vendorSign reads the headers of the vendors whose statuses have the usual meaning.
 func vendorSign(status int, h http.Header, rotating bool) Sign {
 	switch reason := vendorReason(status, h, rotating); {

@@ -49,6 +49,11 @@ const (
 	Unreachable Evidence = "unreachable"
 )
 
+// IsValid reports whether it is one of the constants.
+func (e Evidence) IsValid() bool {
+	return e.Succeeded() || e.Ambiguous() || slices.Contains([]Evidence{None, Unusable, Banned, Unreachable, Late}, e)
+}
+
 // Succeeded reports whether the site has accepted the request.
 func (e Evidence) Succeeded() bool { return e == Served || e == Redirected }
 
@@ -81,7 +86,7 @@ type Attempt struct {
 	Shed bool
 	// Compared reports whether [Visit.Weigh] decides on it, and not [Judge].
 	Compared bool
-	Past     Past
+	Past     Past `json:",omitzero"`
 }
 
 // Past is what earlier requests have shown about the proxy of an attempt. Its counts exclude the attempt.

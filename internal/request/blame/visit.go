@@ -58,6 +58,8 @@ type caller struct {
 type Caller struct {
 	// Client is the name under which the fleet knows it.
 	Client string
+	// Process names the gateway or transport. Workers and timeouts are not shared between them.
+	Process string
 	// Keys are what it keeps for all its requests, and Details what it may change with each: cookies, User-Agent and session.
 	Keys, Details string
 	// Credentials reports whether the request has a key or a cookie.
@@ -91,8 +93,9 @@ type Visit struct {
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
 func (h *History) Visit(p Place, c Caller) *Visit {
-	v := &Visit{Caller: c, client: h.digest(c.Client)}
-	v.scope = scope{h.digest(p.Target, c.Client, c.Keys, c.Details), h.digest(p.Target, p.Host), h.digest(p.Host, p.Section)}
+	v := &Visit{Caller: c, client: h.digest(c.Client, c.Process)}
+	name := cmp.Or(c.Keys, c.Client) // clients with one key share its limits
+	v.scope = scope{h.digest(p.Target, name, c.Details), h.digest(p.Target, p.Host), h.digest(p.Host, p.Section)}
 	v.Page = Page{h, h.digest(p.Target), h.digest(p.URL) ^ v.caller}
 	now := h.lock()
 	defer h.mu.Unlock()
@@ -128,12 +131,19 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 	return n, v.site.usual.patience(a.usual, rotating)
 }
 
+// Patience returns the time that Begin returns for a proxy whose speed is unknown.
+func (v *Visit) Patience(rotating bool) time.Duration {
+	v.h.lock()
+	defer v.h.mu.Unlock()
+	return v.site.usual.patience(0, rotating)
+}
+
 // Answer is an attempt that has ended.
 type Answer struct {
 	Attempt
-	Number Number
+	Number Number `json:"-"`
 	Lease  string
-	Pacing lease.Pacing
+	Pacing lease.Pacing `json:",omitzero"`
 	// Took is the time from having a connection to the header of the response.
 	Took time.Duration
 	// RetryAfter is the time that the site has asked to wait, or 0. Hard reports whether the status is not 503, whose time is

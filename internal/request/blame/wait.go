@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -90,6 +91,17 @@ func (v *Visit) LastStart() (age, doubt time.Duration) {
 type Bar struct {
 	Proxy string
 	Until time.Time
+}
+
+// Barred returns the proxies of the bars that have not ended, and the time until the first of them ends.
+func Barred(bars []Bar) (proxies []string, first time.Duration) {
+	for _, b := range bars {
+		if left := time.Until(b.Until); left > 0 {
+			proxies = append(proxies, b.Proxy)
+			first = min(cmp.Or(first, left), left)
+		}
+	}
+	return proxies, first
 }
 
 // bar obeys the Retry-After of a rate limit at once for its URL at its address, whatever the cause turns out to be.

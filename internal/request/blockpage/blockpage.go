@@ -19,6 +19,11 @@ func IsChallenge(h http.Header) bool {
 		hasValue(h, "X-Vercel-Mitigated", "challenge", "deny")
 }
 
+// ChallengeHeaders returns the names of the headers that [IsChallenge] reads.
+func ChallengeHeaders() []string {
+	return []string{"Cf-Mitigated", "X-Amzn-Waf-Action", "X-Vercel-Mitigated"}
+}
+
 func hasValue(h http.Header, name string, values ...string) bool {
 	return slices.Contains(values, strings.ToLower(h.Get(name)))
 }

@@ -61,8 +61,8 @@ func (k *Keeper) Keep(ctx context.Context, granted lease.Lease) *Lease {
 }
 
 // Report reports on a lease that another user has had, and may have released.
-func (k *Keeper) Report(on lease.Lease, r lease.Report) {
-	_ = (&Lease{Lease: on, keeper: k, values: context.Background()}).Report(r) // Failed gets an error
+func (k *Keeper) Report(ctx context.Context, on lease.Lease, r lease.Report) {
+	_ = (&Lease{Lease: on, keeper: k, values: context.WithoutCancel(ctx)}).Report(r) // Failed gets an error
 }
 
 func (l *Lease) interval() time.Duration { return max(l.TTL/3, minInterval) }
@@ -86,7 +86,15 @@ func (l *Lease) IsDraining() bool {
 }
 
 // Release removes a user. After the last one it releases the lease, and no renewal is under way.
-func (l *Lease) Release() {
+func (l *Lease) Release() { l.ReleaseAs(unmarked) }
+
+// Mark adds values to the context of a call.
+type Mark func(context.Context) context.Context
+
+func unmarked(ctx context.Context) context.Context { return ctx }
+
+// ReleaseAs is Release with a mark.
+func (l *Lease) ReleaseAs(mark Mark) {
 	l.mu.Lock()
 	l.users--
 	last := l.users == 0
@@ -97,9 +105,12 @@ func (l *Lease) Release() {
 	l.mu.Unlock()
 	if last {
 		l.renewal.Wait()
-		_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(ctx, l.ID) })
+		_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(mark(ctx), l.ID) })
 	}
 }
+
+// HandOver leaves the renewals to a holder in another process. It is called directly after Keep.
+func (l *Lease) HandOver() { l.timer.Stop() }
 
 // SetIdle stops or resumes the renewals, so that a lease that its user forgets holds no proxy for ever.
 func (l *Lease) SetIdle(idle bool) {
@@ -111,12 +122,15 @@ func (l *Lease) SetIdle(idle bool) {
 }
 
 // Report reports an outcome, also after the release.
-func (l *Lease) Report(r lease.Report) error {
+func (l *Lease) Report(r lease.Report) error { return l.ReportAs(unmarked, r) }
+
+// ReportAs is Report with a mark.
+func (l *Lease) ReportAs(mark Mark, r lease.Report) error {
 	if r.Quota.Limit > 0 { // the store counts further requests from now on
 		l.notePacing(r.Target, true)
 	}
 	return l.call("report", func(ctx context.Context) error {
-		err := l.keeper.Store.Report(ctx, l.ID, r)
+		err := l.keeper.Store.Report(mark(ctx), l.ID, r)
 		if r.Outcome == lease.Unreachable && errors.Is(err, lease.ErrInvalidResult) { // a short ban is the nearest that older stores know
 			return l.keeper.Store.Report(ctx, l.ID, lease.Report{Outcome: lease.Banned, Target: r.Target, RetryAfter: 30 * time.Second})
 		}

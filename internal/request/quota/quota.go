@@ -13,6 +13,7 @@ package quota
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -161,4 +162,15 @@ func number(s string) (float64, bool) {
 
 func digits(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < '0' || r > '9' })
+}
+
+// Headers returns the names of the headers that the package reads.
+func Headers() []string {
+	names := []string{
+		"Age", "Date", "Retry-After", "Ratelimit", "Ratelimit-Policy", "X-Ratelimit-Resource", "X-Ratelimit-Bucket", "X-Shopify-Shop-Api-Call-Limit",
+	}
+	for _, f := range families {
+		names = append(names, f.remaining, f.limit, f.used, f.reset)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

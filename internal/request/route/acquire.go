@@ -48,7 +48,7 @@ func (r *Route) nextLease(ctx context.Context) (*keeper.Lease, error) {
 // avoided returns the proxies that the next attempt uses only if no other is free.
 func (r *Route) avoided() []string {
 	switch first, sticky := len(r.attempts) == 0, r.request.Session != ""; {
-	case sticky && len(r.excluded) == 0, first && r.follows != "": // a suspicion moves no session, and no redirect
+	case sticky && len(r.excluded) == 0, r.follows != "": // a suspicion moves no session, and no redirect
 		return nil
 	case first && r.resort.drops.count > 0:
 		return r.resort.drops.proxies
@@ -77,19 +77,29 @@ type search struct {
 	waiter    *room.Waiter // or nil
 }
 
+// leaseRequest returns the request for a lease, without its exclusions and its wait.
+func (r *Route) leaseRequest(target string, stay time.Duration) lease.Request {
+	if r.follows != "" && len(r.attempts) > 0 { // it waits out a backoff like a session
+		stay = r.request.Wait
+	}
+	return lease.Request{
+		ID: r.requestID, Selector: r.request.Selector, Target: target, Session: r.request.Session, Client: r.request.Client,
+		TTL: r.ttl, Transient: r.rt.cfg.Gateway, Count: 1, Spread: true, Stay: stay, Follows: r.follows,
+	}
+}
+
+// callStore asks for a lease, through the history if the route has one.
+func (r *Route) callStore(ctx context.Context, request lease.Request) (lease.Grant, error) {
+	if r.visit == nil {
+		return r.rt.cfg.Store.Acquire(ctx, request)
+	}
+	return r.visit.Acquire(ctx, request, r.session == nil)
+}
+
 // acquire leases a proxy that is not excluded, within the remaining wait. stay is as in [lease.Request].
 func (r *Route) acquire(ctx context.Context, target string, avoid []string, stay time.Duration) (*keeper.Lease, error) {
-	cfg := &r.rt.cfg
-	s := search{
-		route: r, avoid: avoid, end: time.Now().Add(r.request.Wait), probing: cfg.Gateway || len(r.attempts)+len(avoid)+len(r.bars) > 0 || stay > 0,
-		request: lease.Request{
-			Selector: r.request.Selector, Target: target, Session: r.request.Session, Client: r.request.Client,
-			TTL: cmp.Or(cfg.TTL, defaultTTL), Transient: cfg.Gateway, Count: 1, Spread: true, Stay: stay,
-		},
-	}
-	if len(r.attempts) == 0 {
-		s.request.Follows = r.follows
-	}
+	s := search{route: r, request: r.leaseRequest(target, stay), avoid: avoid, end: time.Now().Add(r.request.Wait)}
+	s.probing = r.rt.cfg.Gateway || len(r.attempts)+len(avoid)+len(r.bars) > 0 || stay > 0 || r.visit.IsRemote()
 	s.beginResort()
 	defer func() {
 		r.request.Wait = s.left()
@@ -141,14 +151,13 @@ func (s *search) excluded() []string {
 func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	rt := s.route.rt
 	s.request.Exclude = s.excluded()
-	s.request.Part = s.route.part()
 	if !s.moveAt.IsZero() && !time.Now().Before(s.moveAt) {
 		s.request.Stay = 0
 	}
 	s.request.Wait = s.nextWait()
 	bounded, cancel := keeper.WithDeadline(ctx, s.end.Add(keeper.CallTimeout))
 	defer cancel()
-	grant, err := rt.cfg.Store.Acquire(bounded, s.request)
+	grant, err := s.route.callStore(bounded, s.request)
 	if s.route.session != nil { // its lease outlasts the request, whose context refers to the client's connection and buffers
 		ctx = context.Background() //nolint:contextcheck // see above
 	}
@@ -162,6 +171,7 @@ func (s *search) call(ctx context.Context) (chosen *keeper.Lease, err error) {
 	if chosen == nil {
 		return nil, cmp.Or(err, errOnlyExcluded)
 	}
+	s.route.moved = grant.Moved
 	s.route.detour = s.request.Session != "" && len(s.request.Exclude) > 0 && !grant.Moved
 	return chosen, nil
 }
@@ -182,8 +192,8 @@ func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool)
 		s.request.Count++
 		s.probing = true
 		return 0, s.request.Count <= len(s.route.excluded)+1
-	case errors.Is(err, lease.ErrTTL) && s.request.TTL != s.route.rt.cfg.TTL: // its maximum is below defaultTTL
-		s.request.TTL = s.route.rt.cfg.TTL
+	case errors.Is(err, lease.ErrTTL) && s.request.TTL == defaultTTL && s.route.rt.cfg.TTL == 0: // its maximum is below defaultTTL
+		s.request.TTL = 0
 		return 0, true
 	}
 	_, unreachable := errors.AsType[net.Error](err)

@@ -11,17 +11,29 @@ import (
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/history"
 )
 
-// visitOf returns the history of a request.
-func (r *Route) visitOf(req *http.Request, address string) *blame.Visit {
-	keys, cookies := keysOf(req), strings.Join(req.Header["Cookie"], "; ")
-	return r.rt.history.Visit(
-		blame.Place{Target: r.request.Target, Host: req.URL.Host, Section: sectionOf(req.URL), URL: cmp.Or(req.Method, http.MethodGet) + " " + address},
-		blame.Caller{
-			Client: r.request.Client, Keys: keys, Details: cookies + "\n" + req.Header.Get("User-Agent") + "\n" + r.request.Session,
-			Credentials: keys != "" || cookies != "", Session: r.request.Session != "",
-		})
+// historyKeys returns the keys of a request. content stands for its body.
+func (r *Route) historyKeys(req *http.Request, content string) history.Keys {
+	address, keys, cookies := addressOf(req.URL), keysOf(req), strings.Join(req.Header["Cookie"], "; ")
+	return history.Keys{
+		Place: blame.Place{
+			Target:  r.request.Target,
+			Host:    history.Digest(req.URL.Host),
+			Section: history.Digest(sectionOf(req.URL)),
+			URL:     history.Digest(cmp.Or(req.Method, http.MethodGet) + " " + address + " " + content),
+		},
+		Caller: blame.Caller{
+			Client:      r.request.Client,
+			Keys:        history.Digest(keys),
+			Details:     history.Digest(cookies + "\n" + req.Header.Get("User-Agent") + "\n" + r.request.Session),
+			Credentials: keys != "" || cookies != "",
+			Session:     r.request.Session != "",
+		},
+		Location:   history.Digest(address),
+		Classified: r.rt.cfg.Classify != nil,
+	}
 }
 
 // maxCompared is the longest body by which requests are recognised as equal.

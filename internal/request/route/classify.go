@@ -65,6 +65,13 @@ func (x *exchange) classifyFailure(e *Error) (Verdict, blame.Evidence) {
 
 // classifyResponse returns the verdict and the evidence of a response, and sets the mark of a block page.
 func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, blame.Evidence) {
+	if x.seen != nil && x.seen.Declared != "" {
+		return Verdict{x.seen.Declared, x.seen.Declared == lease.Banned}, x.declaredEvidence()
+	}
+	return x.classifyByRules(resp, head)
+}
+
+func (x *exchange) classifyByRules(resp *http.Response, head []byte) (Verdict, blame.Evidence) {
 	classify, v := x.route.rt.cfg.Classify, VerdictOnResponse(resp)
 	if classify != nil {
 		v = classify(resp, head, nil)
@@ -85,6 +92,9 @@ func (x *exchange) classifyResponse(resp *http.Response, head []byte) (Verdict, 
 }
 
 func (x *exchange) hasSign(resp *http.Response, head []byte) bool {
+	if x.seen != nil && x.seen.Blocked {
+		return true
+	}
 	if x.route.signs.Text != "" {
 		defer x.route.rt.decoding.Take(resp.Header)()
 	}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -30,8 +31,10 @@ type record struct {
 	counted           func() // is called once there is a result, or nil
 }
 
-// Flush delivers the counts so far, if the store is a [traffic.Sink].
-func (rt *Router) Flush(ctx context.Context) error { return rt.meter.Flush(ctx) }
+// Flush delivers the reports, releases and counts that wait in the background.
+func (rt *Router) Flush(ctx context.Context) error {
+	return cmp.Or(rt.history.Flush(ctx), rt.meter.Flush(ctx))
+}
 
 // OnResult has done called once the request has its result: at a failure, or at the end of the body. That may be before
 // [Route.RoundTrip] returns.

@@ -40,6 +40,9 @@ type exchange struct {
 	body   *requestBody // or nil
 	finish sync.Once
 
+	permits   permits
+	permitted atomic.Bool // it holds one
+
 	began     time.Time
 	connected atomic.Int64  // the time from began to the last connection
 	arrived   chan struct{} // closed when arrival is set
@@ -49,6 +52,7 @@ type exchange struct {
 	head    []byte
 	sample  *blockpage.Sample // or nil
 	failure *Error            // instead of resp
+	seen    *Seen             // set if the client of a Delegate has got the response
 	verdict Verdict
 	mark    string // of a block page
 	last    bool   // of its route
@@ -104,6 +108,10 @@ func newExchange(ctx context.Context, r *Route, a *attempt, req *http.Request) *
 func (x *exchange) beginSending() {
 	x.connected.Store(int64(time.Since(x.began)))
 	if !x.sent.Load() {
+		if !x.takePermit() {
+			x.link.interrupt(x) // or net/http would write the request all the same
+			return
+		}
 		x.awaitInterval()
 	}
 	x.stage.Store(waiting)
@@ -148,6 +156,9 @@ func (x *exchange) send(req *http.Request) {
 		resp, err = x.roundTrip(again) //nolint:bodyclose // likewise
 	}
 	x.clock.Stop()
+	if err != nil {
+		x.returnPermit()
+	}
 	x.arrival = arrival{resp, err, x.waited()}
 }
 
@@ -166,12 +177,9 @@ func (x *exchange) noteRetryAfter() {
 func (x *exchange) classify() {
 	a := x.attempt
 	a.pending = false
-	if x.failure = x.receive(); x.failure != nil {
-		x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
-		x.route.weighSign(a, x.failure)
-		x.verdict, a.Evidence = x.classifyFailure(x.failure)
-		a.unclear = x.sent.Load() && x.failure.Status/100 != 4 && a.sign == ""
-		a.Shed = x.route.rt.cfg.Classify == nil && x.failure.shed
+	x.failure = x.receive()
+	if x.failure != nil {
+		x.fail(x.failure)
 		return
 	}
 	x.verdict, a.Evidence = x.classifyResponse(x.resp, x.head)
@@ -186,19 +194,22 @@ func (x *exchange) classify() {
 	a.resource = quota.Resource(x.resp.Header)
 	x.noteRetryAfter()
 	if a.Evidence.Succeeded() {
-		x.noteQuota()
+		a.quota = quota.Parse(x.resp.Header, time.Now())
 	}
 	if x.mayQuote() {
 		x.censor()
 	}
 }
 
-// noteQuota reads the quota that a page states.
-func (x *exchange) noteQuota() {
-	r, a := x.route, x.attempt
-	if a.quota = quota.Parse(x.resp.Header, time.Now()); a.quota.Limit > 0 && r.compares() && !a.Rotating {
-		a.quota = r.visit.Quota(r.answer(a), a.quota)
-	}
+// fail classifies an attempt without a response.
+func (x *exchange) fail(e *Error) {
+	a := x.attempt
+	x.failure = e
+	x.route.rt.cfg.Logger.Debug("an attempt failed", "proxy", a.Proxy, "target", x.failure.Target, "err", x.failure)
+	x.route.weighSign(a, x.failure)
+	x.verdict, a.Evidence = x.classifyFailure(x.failure)
+	a.unclear = x.sent.Load() && x.failure.Status/100 != 4 && a.sign == ""
+	a.Shed = x.route.rt.cfg.Classify == nil && x.failure.shed
 }
 
 // receive takes the response, and reads the first bytes of its body.
@@ -253,7 +264,7 @@ func isEndless(resp *http.Response) bool {
 
 func (x *exchange) readAhead() *Error {
 	resp, size := x.resp, x.headSize()
-	if isEndless(resp) {
+	if isEndless(resp) || x.seen != nil {
 		return nil
 	}
 	if size == 0 && x.route.signs.Text != "" && resp.Body != http.NoBody && blockpage.MayHaveText(resp.Header) {
@@ -324,11 +335,22 @@ func (x *exchange) end(how ending) {
 		}
 		x.returnLink(how)
 		x.cancel(net.ErrClosed)
-		if how != broken && x.route.provesPace(a) {
-			x.route.report(a, lease.OK)
-		}
-		a.release()
+		x.endLease(how)
 	})
+}
+
+func (x *exchange) endLease(how ending) {
+	r, a := x.route, x.attempt
+	if how != broken && r.provesPace(a) {
+		r.report(a, lease.OK)
+	}
+	a.release()
+	if x.last {
+		r.visit.Close()
+	}
+	if a.Evidence == blame.Redirected { // the next request needs room on the same proxy
+		r.visit.Settle()
+	}
 }
 
 // failed describes an error of net/http.

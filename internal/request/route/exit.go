@@ -123,12 +123,12 @@ func (r *Route) retriesLeft(fresh *attempt) int {
 	halves := 2 * len(r.attempts)
 	if time.Since(slices.MinFunc(r.attempts, func(a, b *attempt) int { return a.began.Compare(b.began) }).began) < lastCall {
 		for _, a := range r.attempts {
-			if a.excused && r.rt.cfg.Retries > 0 && len(r.attempts) < maxExcluded {
+			if a.excused && r.retries > 0 && len(r.attempts) < maxExcluded {
 				halves -= 2
 			} else if a.exitSuspect || a == fresh {
 				halves--
 			}
 		}
 	}
-	return r.rt.cfg.Retries + 1 - (halves+1)/2
+	return r.retries + 1 - (halves+1)/2
 }

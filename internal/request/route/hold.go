@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 )
 
@@ -36,6 +38,9 @@ func (r *Route) awaitLease(ctx context.Context) (*keeper.Lease, error) {
 	if err := r.sleep(ctx, delay); err != nil {
 		return nil, err
 	}
+	if r.visit != nil {
+		r.openVisit(ctx)
+	}
 	if !r.compares() {
 		return r.nextLease(ctx)
 	}
@@ -57,16 +62,50 @@ func (r *Route) awaitLease(ctx context.Context) (*keeper.Lease, error) {
 	}
 }
 
+// openVisit fetches what the history knows before the first attempt. A server answers the first call for a lease with it.
+func (r *Route) openVisit(ctx context.Context) {
+	if r.request.Wait <= 0 || (len(r.attempts) > 0 && !r.compares()) { // the call must not overtake a release or a report
+		r.visit.Settle()
+	}
+	if len(r.attempts) > 0 {
+		return
+	}
+	if r.visit.IsRemote() && r.session == nil && r.resort.drops.count == 0 {
+		end := time.Now().Add(r.request.Wait)
+		bounded, cancel := context.WithDeadline(ctx, end.Add(keeper.CallTimeout))
+		defer cancel()
+		first := r.leaseRequest(r.request.Target, r.stay)
+		first.Exclude = r.excluded
+		r.visit.OpenWith(bounded, first)
+		r.request.Wait = max(time.Until(end), 0)
+	} else {
+		r.visit.Open(ctx)
+	}
+	r.advice = r.visit.Advice
+	r.follows = cmp.Or(r.follows, r.visit.Follows)
+}
+
+// askTurn returns how long the request must wait before it asks again. The time of the call counts as waiting.
+func (r *Route) askTurn(ctx context.Context) blame.Wait {
+	began := time.Now()
+	r.turn = r.visit.Hold(ctx)
+	r.request.Wait = max(r.request.Wait-time.Since(began), 0)
+	if len(r.attempts) == 0 {
+		r.bars = r.turn.Bars
+	}
+	return r.turn.Wait
+}
+
 // holdBack waits for the request's turn during a series of refusals, or within the quota of its caller. When little of the wait is
 // left, a request that has no answer yet is sent all the same, unless the site has named a time.
 func (r *Route) holdBack(ctx context.Context) error {
 	for spare := r.request.Wait / 8; ; {
-		wait := r.visit.Hold()
+		wait := r.askTurn(ctx)
 		switch {
 		case wait.For == 0:
 			return nil
 		case wait.Asked > r.request.Wait, wait.Crowding:
-			return &HeldError{wait.For, r.visit.QuotaReset()}
+			return &HeldError{wait.For, r.visit.Prospect(ctx, blame.Limited).QuotaReset}
 		case wait.Asked > 0, r.request.Wait > spare:
 		case len(r.attempts) > 0:
 			return &HeldError{RetryAfter: wait.For}
@@ -83,7 +122,7 @@ func (r *Route) holdBack(ctx context.Context) error {
 
 // forgetRefusals lets a request that has waited use the proxies again that have refused it.
 func (r *Route) forgetRefusals() {
-	r.held, r.bars = true, r.visit.Bars()
+	r.held, r.bars = true, r.turn.Bars
 	for _, a := range r.attempts {
 		if a.Compared && !a.pending {
 			r.excluded = slices.DeleteFunc(r.excluded, func(name string) bool { return name == a.Proxy })
@@ -93,7 +132,7 @@ func (r *Route) forgetRefusals() {
 
 // leaseInTime is nextLease, but leaves its place to others while the client is about to give up. A page would come too late for it.
 func (r *Route) leaseInTime(ctx context.Context) (*keeper.Lease, error) {
-	age, doubt := r.visit.LastStart()
+	age, doubt := r.turn.LastStart, r.turn.Doubt
 	if age == 0 || time.Since(r.began) >= age {
 		return r.nextLease(ctx)
 	}

@@ -120,6 +120,9 @@ func (r *Route) await(x *exchange, patience time.Duration) *exchange {
 
 // overtaken reports whether another attempt begins beside an exchange that is late. That is no refusal yet.
 func (r *Route) overtaken(x *exchange) bool {
+	if x.permits.areTaken() {
+		return false
+	}
 	a := x.attempt
 	a.Evidence, a.late, a.pending, a.Shed, a.unclear = blame.Unanswered, true, true, x.stage.Load() >= asking, true
 	a.exitSuspect = a.Rotating
@@ -127,7 +130,7 @@ func (r *Route) overtaken(x *exchange) bool {
 	if a.Rotating {
 		staying = r.tiedTo(a)
 	}
-	if staying || !r.plan(a) {
+	if staying || !r.plan(x.request.Context(), a) {
 		return false
 	}
 	r.late.add(x)
@@ -162,7 +165,7 @@ func (r *Route) excuseStragglers() {
 
 // leaveBehind ends the stragglers of a session that goes on at another address, because the answer must come from there.
 func (r *Route) leaveBehind(next *attempt) {
-	if r.request.Session == "" || len(r.late.all) == 0 {
+	if r.request.Session == "" || len(r.late.all) == 0 || r.late.all[0].permits.areTaken() {
 		return
 	}
 	if first := r.late.all[0].attempt; next.Proxy != first.Proxy || first.Rotating && first.fault != "" {

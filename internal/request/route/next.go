@@ -11,12 +11,16 @@ import (
 // pause before each further retry, because all addresses of an even rotation reach a limit at the same moment.
 const limitPause = 2 * time.Second
 
+// maxInPlace is the longest Retry-After that the URL of a redirect waits out at its address. Most such URLs are bound to none.
+const maxInPlace = 10 * time.Second
+
 // facts are all that decides what a request does after a failed attempt.
 type facts struct {
 	// The attempt.
 	evidence   blame.Evidence
 	fault      lease.Outcome // that was reported, if any
 	retryAfter time.Duration
+	responded  bool // it has a status
 	busy       bool // it has status 503
 	late       bool // it goes on, and its answer is overdue
 	unclear    bool // its request has left, and neither site nor proxy has turned it down
@@ -32,6 +36,7 @@ type facts struct {
 	attempts, left       int // attempts so far, and how many may follow
 	wait                 time.Duration
 	session, credentials bool
+	follows              bool // a redirect may have bound its URL to the address
 	classified           bool // the caller has its own classifier
 	mayResort            bool // the ordinary proxies have failed all attempts, and not because of a pace
 
@@ -115,6 +120,8 @@ func (f facts) retry() step {
 		return step{}
 	case f.vendorRefuses:
 		return step{again: true, exclude: excludeProxy}
+	case f.keepsAddress():
+		return f.retryInPlace()
 	case f.rotating:
 		return f.retryAtVendor()
 	case f.held && !f.late, f.fault != "" && f.fault != lease.Failed:
@@ -123,6 +130,23 @@ func (f facts) retry() step {
 		return f.retryInSession()
 	}
 	return f.retryElsewhere()
+}
+
+// keepsAddress reports whether the URL of a redirect is tried again from the same address, to which the site may have bound it. Only
+// another address can show whether a block or a dead connection is the fault of this one.
+func (f facts) keepsAddress() bool {
+	passing := f.evidence == blame.SiteError || f.evidence == blame.Limited || (f.evidence == blame.Unanswered && f.responded)
+	atFault := f.exitSuspect || (f.fault != "" && (f.fault != lease.RateLimited || f.rotating))
+	return f.follows && passing && !atFault && f.retryAfter <= min(f.wait, maxInPlace)
+}
+
+// retryInPlace gives the address more time with each attempt, while that helps at the site.
+func (f facts) retryInPlace() step {
+	s := step{again: true, pause: f.retryAfter}
+	if f.evidence == blame.Limited || (f.busy && f.budget == blame.Ample) {
+		s.pause = max(s.pause, min(time.Duration(f.attempts)*limitPause/2, f.wait))
+	}
+	return s
 }
 
 // retryAtVendor takes a session to another exit. Without a session each lease has another.

@@ -32,7 +32,7 @@ func (s *Session) admittedLease(ctx context.Context, r *Route) (*keeper.Lease, e
 		if err = r.admit(ctx, l); err == nil {
 			return l, nil
 		}
-		if l.Release(); !keeper.NeedsAnother(err) || moves == r.rt.cfg.Retries {
+		if l.Release(); !keeper.NeedsAnother(err) || moves == r.retries {
 			return nil, err
 		}
 		s.leaveUnadmitted(l, target, err)

@@ -56,7 +56,7 @@ func (r *Route) mayResort() bool {
 			tried++
 		}
 	}
-	return tried < len(r.attempts) && tried < r.rt.cfg.Retries
+	return tried < len(r.attempts) && tried < r.retries
 }
 
 func (r *Route) rulesOutResort(a *attempt) bool {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/history"
 )
 
 // exchangeKey is the key under which the context of a response's Request carries the exchange.
@@ -41,18 +42,19 @@ func (r *Route) blameRedirect(page *exchange) {
 	if x == nil || x.mark != "" {
 		return
 	}
-	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease, number: x.attempt.number}
+	a := &attempt{Attempt: x.attempt.Attempt, lease: x.attempt.lease, repeat: x.attempt.repeat}
 	switch a.retryAfter = page.attempt.retryAfter; {
 	case page.mark != "":
 		a.Evidence = blame.Challenged
-	case r.rt.cfg.Classify != nil:
+	case r.rt.cfg.Classify != nil, page.isDeclaredBan():
 		a.Evidence = blame.Banned
 	default:
 		a.Evidence = blame.Forbidden
 	}
-	refused := Route{rt: x.route.rt, request: x.route.request, page: x.route.page, visit: x.route.visit, attempts: []*attempt{a}}
+	refused := Route{rt: x.route.rt, request: x.route.request, asked: x.route.asked, visit: x.route.visit, retries: r.retries, attempts: []*attempt{a}}
 	refused.judge(page.request.Context())
-	refused.conclude()
+	refused.visit.End(history.End{Attempts: refused.evidence()})
+	refused.visit.Close()
 }
 
 // redirector returns the exchange that redirected the client to a request for target, or nil. In a chain of redirects it is the

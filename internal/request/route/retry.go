@@ -9,21 +9,29 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // plan decides what follows a failed attempt that has been judged, and prepares it. It reports whether there is another attempt.
-func (r *Route) plan(a *attempt) bool {
-	f := r.facts(a)
+func (r *Route) plan(ctx context.Context, a *attempt) bool {
+	var prospect history.Prospect
+	if r.compares() {
+		prospect = r.visit.Prospect(ctx, a.kind())
+	}
+	f := r.facts(a, prospect)
 	s := next(f)
+	if !f.keepsAddress() {
+		r.follows = ""
+	}
 	a.exitSuspect = a.exitSuspect && (!s.again || !f.keepsExit)
 	r.pause, r.resort.ask = s.pause, s.fallback
 	if s.brief {
 		r.request.Wait = min(r.request.Wait, limitPause)
 	}
-	if a.retryAfter > 0 && r.compares() { // a report may have left it out, because it may be only that of the URL
-		r.bars = slices.Concat(r.bars, r.visit.Bars())
+	if a.retryAfter > 0 { // a report may have left it out, because it may be only that of the URL
+		r.bars = slices.Concat(r.bars, prospect.Bars)
 	}
 	switch s.exclude {
 	case excludeExit:
@@ -37,18 +45,16 @@ func (r *Route) plan(a *attempt) bool {
 	return s.again
 }
 
-func (r *Route) facts(a *attempt) facts {
-	f := facts{
+func (r *Route) facts(a *attempt, p history.Prospect) facts {
+	return facts{
 		evidence: a.Evidence, fault: a.fault, retryAfter: a.retryAfter, busy: a.busy, late: a.pending, unclear: a.unclear, held: a.held,
 		rotating: a.Rotating, fallback: a.lease.Fallback, vendorRefuses: a.refusedByVendor(), exitSuspect: a.exitSuspect, keepsExit: r.keepsExit(a),
 		attempts: len(r.attempts), left: r.retriesLeft(nil), wait: r.request.Wait,
 		session: r.request.Session != "", classified: r.rt.cfg.Classify != nil, mayResort: r.mayResort(),
 		broken: r.advice.Once, doubted: r.doubts(a), resorting: r.rt.resorting.Get(r.request.Target),
+		credentials: r.compares() && r.visit.Credentials, served: p.HasServed, budget: p.Budget,
+		follows: r.follows != "", responded: a.status != 0,
 	}
-	if r.compares() {
-		f.credentials, f.served, f.budget = r.visit.Credentials, r.visit.HasServed(), r.visit.Budget(a.kind())
-	}
-	return f
 }
 
 // kind returns the kind of failure whose budget pays for a retry.
@@ -59,13 +65,15 @@ func (a *attempt) kind() blame.Evidence {
 	return a.Evidence
 }
 
-// noteRetries tells the budget whether the retries of a request have got its page.
-func (r *Route) noteRetries() {
+// retried returns what the retries of a request have achieved, if they count against the budget.
+func (r *Route) retried() history.Retries {
 	first, last := slices.MinFunc(r.attempts, func(a, b *attempt) int { return a.began.Compare(b.began) }), r.last()
 	explained := slices.ContainsFunc(r.attempts, func(a *attempt) bool { return a.held || a.fault != "" || a.Rotating })
-	if len(r.attempts) > 1 && r.compares() && !explained && (first.late || last.Evidence != blame.None) {
-		r.visit.Retried(first.kind(), len(r.attempts)-1, r.paused, last != first && !last.late && last.Evidence.Succeeded())
+	if len(r.attempts) == 1 || !r.compares() || explained || (!first.late && last.Evidence == blame.None) {
+		return history.Retries{}
 	}
+	cured := last != first && !last.late && last.Evidence.Succeeded()
+	return history.Retries{Kind: first.kind(), Count: len(r.attempts) - 1, Waited: r.paused, Cured: cured}
 }
 
 // barred returns the proxies that a search excludes because they have rate-limited the URL, and the time until the first of them may
@@ -74,12 +82,7 @@ func (r *Route) barred() (proxies []string, first time.Duration) {
 	if r.request.Session != "" {
 		return nil, 0
 	}
-	for _, b := range r.bars {
-		if left := time.Until(b.Until); left > 0 {
-			proxies, first = append(proxies, b.Proxy), min(cmp.Or(first, left), left)
-		}
-	}
-	return proxies, first
+	return blame.Barred(r.bars)
 }
 
 // barWait returns for how long a bar keeps the request from the result of a search, or 0. A session is granted its proxy in spite
@@ -100,8 +103,9 @@ func (r *Route) barWait(l *keeper.Lease, err error) time.Duration {
 
 // awaitBar waits for a bar to end, if that is likely to help.
 func (r *Route) awaitBar(ctx context.Context, wait time.Duration) error {
-	if wait > r.request.Wait || r.visit.Budget(blame.Limited) != blame.Ample && !r.held {
-		return &HeldError{wait, r.visit.QuotaReset()}
+	p := r.visit.Prospect(ctx, blame.Limited)
+	if wait > r.request.Wait || (p.Budget != blame.Ample && !r.held) {
+		return &HeldError{wait, p.QuotaReset}
 	}
 	return r.sleep(ctx, wait)
 }

@@ -8,37 +8,45 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // RoundTrip sends a request with an absolute http or https URL, and returns the last result. The lease ends with the body.
 func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
-	ctx, address := req.Context(), addressOf(req.URL)
-	req, content := withContent(req)
-	r.asked = req
-	r.body = hasBody(req)
-	r.visit = r.visitOf(req, address+" "+content)
-	r.page, r.advice, r.final = r.visit.Page, r.visit.Advise(), r.rt.cfg.Retries == 0 || !idempotent(req)
-	if r.compares() {
-		r.bars = r.visit.Bars()
-	}
-	if r.request.Session == "" {
-		r.follows = r.visit.Follows(address)
-	}
-	r.excludeDoubted(req.URL.Host)
-	r.recallDrops(req.URL.Host)
-	x, err := r.exchanges(ctx, req)
-	if ended(ctx) {
-		r.visit.GaveUp(time.Since(r.began))
-	}
+	ctx := req.Context()
+	r.beginHTTP(withContent(req))
+	x, err := r.exchanges(ctx, r.asked)
 	if x == nil {
+		r.visit.End(history.End{GaveUp: r.gaveUp(ctx)})
+		r.visit.Close()
 		return nil, r.rt.cfg.Export(r.unleased(ctx, err))
 	}
 	r.concludeHTTP(x)
 	if err != nil && ctx.Err() != nil && x.failure == nil {
 		x.failure = r.unleased(ctx, ctx.Err())
 	}
+	if x.attempt.Evidence != blame.Served && !ended(ctx) { // the client's next request may reach the server through another gateway
+		defer r.visit.Settle()
+	}
 	return x.result()
+}
+
+// beginHTTP prepares the first attempt at a request. content stands for its body.
+func (r *Route) beginHTTP(req *http.Request, content string) {
+	r.asked = req
+	r.body = hasBody(req)
+	r.visit = r.rt.history.Visit(r.historyKeys(req, content))
+	r.excludeDoubted(req.URL.Host)
+	r.recallDrops(req.URL.Host)
+}
+
+// gaveUp returns the time after which the client has left, or 0.
+func (r *Route) gaveUp(ctx context.Context) time.Duration {
+	if ended(ctx) {
+		return time.Since(r.began)
+	}
+	return 0
 }
 
 // exchanges makes the attempts at a request, and returns the one for the caller, if any. The error is that of [Route.run].
@@ -50,14 +58,15 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 		}
 		r.signs = r.rt.signs.Of(ctx, r.request.Target)
 		x = r.exchange(newExchange(ctx, r, a, req), unsent)
-		if unsent = nil; x.attempt.pending || x.verdict.Retry && (!x.sent.Load() || idempotent(req)) {
+		unsent = nil
+		if x.attempt.pending || x.mayRetry() {
 			unsent, retry = bodyAgain(req)
 		}
 		return retry
 	}
 	err = r.run(ctx, try)
 	for first := r.awaitStragglers(ctx, x); first != nil; first = r.awaitStragglers(ctx, x) {
-		if x = first; x.verdict.Retry && r.goesOn(ctx, x.attempt) {
+		if x = first; x.mayRetry() && r.goesOn(ctx, x.attempt) {
 			err = r.run(ctx, try)
 		}
 	}
@@ -67,12 +76,17 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 	return x, err
 }
 
+// mayRetry reports whether another attempt may do better, and is safe.
+func (x *exchange) mayRetry() bool {
+	return x.verdict.Retry && (!x.sent.Load() || x.attempt.mayResend(x.request))
+}
+
 // exchange sends a request. It returns x with its result, x as a straggler, or an earlier straggler with its result.
 func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
-	var usual time.Duration
-	x.attempt.number, usual = r.visit.Begin(x.attempt.Proxy, x.attempt.Rotating)
+	usual := r.visit.Begin(x.attempt.lease.Lease)
 	patience := r.patienceWith(x, usual)
 	r.leaveBehind(x.attempt)
+	x.permits = r.permitsFor(x.attempt)
 	x.start(body, patience > 0 || len(r.late.all) > 0)
 	first := r.await(x, patience)
 	if first == nil {
@@ -85,21 +99,39 @@ func (r *Route) exchange(x *exchange, body io.ReadCloser) *exchange {
 		r.prefer(first, x)
 	}
 	first.classify()
+	if first.verdict.Retry {
+		first.returnPermit()
+	}
 	r.noteSilence(first, usual)
 	return first
 }
 
 func (r *Route) concludeHTTP(x *exchange) {
-	r.end, x.last = x.abort, true
-	r.conclude()
-	r.noteRetries()
-	if to, err := x.location(); err == nil && r.request.Session == "" {
-		r.visit.Redirected(addressOf(to), x.attempt.lease.ID)
+	r.end = x.abort
+	x.last = true
+	end := history.End{Attempts: r.evidence(), Retries: r.retried(), GaveUp: r.gaveUp(x.request.Context())}
+	end.Location = r.boundLocation(x)
+	if end.Location != "" {
+		end.Lease = x.attempt.lease.ID
 	}
+	r.visit.End(end)
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x)
 	}
 	r.settleRequest(x.request.URL.Host, x.failure == nil)
+}
+
+// boundLocation returns the digest of a URL that the client should next ask for from the same address, or "": that of a redirect, or
+// of a redirect's request that it may retry.
+func (r *Route) boundLocation(x *exchange) string {
+	switch to, err := x.location(); {
+	case r.request.Session != "":
+	case err == nil:
+		return history.Digest(addressOf(to))
+	case r.follows != "" && r.facts(x.attempt, history.Prospect{}).keepsAddress():
+		return r.visit.Location
+	}
+	return ""
 }
 
 // location returns where a redirect leads that the site has not marked as a refusal.
@@ -108,26 +140,6 @@ func (x *exchange) location() (*url.URL, error) {
 		return nil, http.ErrNoLocation
 	}
 	return x.resp.Location()
-}
-
-// mayOverlap reports whether a site may work on a request twice at the same time, and is expected to answer it at once.
-func mayOverlap(r *http.Request) bool {
-	safe := r.Method == "" || r.Method == http.MethodGet || r.Method == http.MethodHead
-	return safe && !hasBody(r) && r.Header.Get("Upgrade") == "" && r.Header.Get("Accept") != "text/event-stream"
-}
-
-// idempotent reports whether a site may see a request twice.
-func idempotent(r *http.Request) bool {
-	return replayable(r) || r.Method == http.MethodPut || r.Method == http.MethodDelete
-}
-
-// replayable reports whether net/http repeats a request by itself when a reused connection turns out to be closed.
-func replayable(r *http.Request) bool {
-	switch r.Method {
-	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
-		return true
-	}
-	return r.Header.Get("Idempotency-Key") != "" || r.Header.Get("X-Idempotency-Key") != ""
 }
 
 func hasBody(r *http.Request) bool { return r.Body != nil && r.Body != http.NoBody }

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/lease"
@@ -35,36 +37,41 @@ type Request struct {
 // Route is the way of one request. One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.
 type Route struct {
 	record
-	rt       *Router
-	request  Request  // with the remaining Wait
-	session  *Session // or nil
-	page     blame.Page
-	visit    *blame.Visit // of which page is a part; nil for a tunnel
-	signs    lease.Signs
-	late     stragglers
-	resort   resort
-	advice   blame.Advice
-	attempts []*attempt
-	excluded []string      // proxies that further attempts do not use, and leases whose exits they do not
-	bars     []blame.Bar   // proxies that they do not use for a while
-	pause    time.Duration // before the next attempt
-	paused   time.Duration // for all retries so far
-	held     bool          // it has waited for its turn in a series of refusals
-	follows  string        // the lease that has redirected the client here, if any
-	asked    *http.Request // or nil for a tunnel
-	canary   bool          // no client has made the request
-	body     bool          // the request has one
-	final    bool          // the request cannot be repeated
-	stay     time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
-	detour   bool          // the store has not moved the session to the proxy of the last grant
-	end      func()        // ends the last attempt, or nil
+	rt        *Router
+	request   Request        // with the remaining Wait
+	session   *Session       // or nil
+	page      blame.Page     // of a tunnel
+	visit     *history.Visit // of an HTTP request, or nil
+	turn      history.Turn   // the latest
+	retries   int            // as in Config
+	ttl       time.Duration  // of its leases
+	requestID string         // of its next lease, or ""
+	signs     lease.Signs
+	late      stragglers
+	resort    resort
+	advice    blame.Advice
+	attempts  []*attempt
+	excluded  []string      // proxies that further attempts do not use, and leases whose exits they do not
+	bars      []blame.Bar   // proxies that they do not use for a while
+	pause     time.Duration // before the next attempt
+	paused    time.Duration // for all retries so far
+	held      bool          // it has waited for its turn in a series of refusals
+	follows   string        // the lease whose proxy it keeps because of a redirect, if any
+	asked     *http.Request // or nil for a tunnel
+	canary    bool          // no client has made the request
+	body      bool          // the request has one
+	stay      time.Duration // the longest rate limit that its session waits out: the whole wait, so that retries move no session
+	moved     bool          // as in the last grant
+	detour    bool          // the store has not moved the session to the proxy of the last grant
+	end       func()        // ends the last attempt, or nil
 }
 
 // attempt is one try through one proxy.
 type attempt struct {
 	blame.Attempt
 	lease      *keeper.Lease
-	number     blame.Number
+	visit      *history.Visit // that of its route
+	repeat     lease.Repeat
 	took       time.Duration // from having a connection to the header of the response
 	retryAfter time.Duration
 	quota      lease.Quota
@@ -100,13 +107,13 @@ func (r *Route) provesPace(a *attempt) bool {
 
 func (a *attempt) release() {
 	if !a.released.Swap(true) {
-		a.lease.Release()
+		a.lease.ReleaseAs(a.visit.Background)
 	}
 }
 
 // Begin returns the route for a request. With Config.Gateway it may fail, and the caller must close the route.
 func (rt *Router) Begin(request Request) (_ *Route, err error) {
-	r := &Route{rt: rt, request: request, record: record{began: time.Now()}}
+	r := &Route{rt: rt, request: request, retries: rt.cfg.Retries, ttl: cmp.Or(rt.cfg.TTL, defaultTTL), record: record{began: time.Now()}}
 	if request.Session != "" {
 		r.stay = max(request.Wait, 0)
 	}
@@ -152,7 +159,7 @@ func (r *Route) run(ctx context.Context, try func(context.Context, *attempt) (re
 
 // goesOn reports whether another attempt follows a failed one, and prepares it.
 func (r *Route) goesOn(ctx context.Context, a *attempt) bool {
-	if ctx.Err() != nil || !r.plan(a) {
+	if ctx.Err() != nil || !r.plan(ctx, a) {
 		return false
 	}
 	if !a.pending {
@@ -182,6 +189,8 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 		r.rt.meter.Count(r.key(), traffic.Counts{Retries: 1})
 	}
 	a := &attempt{Attempt: blame.Attempt{Proxy: l.Proxy.FullName(), Rotating: l.Proxy.Rotating}, lease: l, began: time.Now()}
+	a.visit = r.visit
+	a.repeat = r.repeatOn(l)
 	r.attempts = append(r.attempts, a)
 	a.flow.Key, a.patience = r.key(), r.exitPatience(a)
 	a.flow.Key.Country = r.countryOn(l.Lease)

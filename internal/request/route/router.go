@@ -13,8 +13,8 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/recent"
-	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/internal/request/room"
@@ -65,7 +65,7 @@ type Config struct {
 type Router struct {
 	cfg      Config
 	keeper   keeper.Keeper
-	history  *blame.History
+	history  *history.Client
 	pool     *pool
 	sessions sessionTable
 	room     *room.Room
@@ -106,7 +106,7 @@ func New(c Config) *Router {
 	if c.Export == nil {
 		c.Export = func(e *Error) error { return e }
 	}
-	rt := &Router{cfg: c, history: blame.NewHistory(), room: room.New(), decoding: blockpage.NewTurns()}
+	rt := &Router{cfg: c, room: room.New(), decoding: blockpage.NewTurns()}
 	store := abilitiesOf(c.Store)
 	store.warnIfMissing(c.Store, c.Logger)
 	rt.signs.Logger = c.Logger
@@ -118,6 +118,7 @@ func New(c Config) *Router {
 	rt.meter = meter.New(metering)
 	rt.limits = store.limits
 	rt.keeper = keeper.Keeper{Store: c.Store, Failed: rt.callFailed}
+	rt.history = history.NewClient(c.Store, rt.keeper.Report)
 	var idler lease.Idler
 	if c.Gateway {
 		idler = store.idler
@@ -177,9 +178,8 @@ func (rt *Router) callFailed(l lease.Lease, call string, err error) {
 	}
 }
 
-// report sends an outcome to the store, and applies a fault to the pool and to the session, if any. The keeper logs an error.
-func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
-	err := l.Report(r)
+// applyReport applies a fault that was reported to the pool and to the session, if any.
+func (rt *Router) applyReport(l *keeper.Lease, s *Session, r lease.Report) {
 	r.Outcome = faultOf(r)
 	if r.Outcome != lease.OK && r.Outcome != lease.RateLimited { // new connections would only make the next requests irregular
 		rt.pool.dropLogin(l.Proxy)
@@ -187,5 +187,4 @@ func (rt *Router) report(l *keeper.Lease, s *Session, r lease.Report) error {
 	if r.Outcome != lease.OK && s != nil {
 		s.leaveAfter(l, r)
 	}
-	return err
 }

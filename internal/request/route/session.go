@@ -79,7 +79,9 @@ func (s *Session) Report(client string, r lease.Report) error {
 		s.rt.reporters.Set(clientTarget{client, r.Target}, true, settleMemory, always)
 	}
 	s.rt.countRefusal(traffic.Key{Proxy: l.Proxy.FullName(), Client: client, Target: r.Target}, r.Outcome)
-	return s.rt.report(l, s, r)
+	err := l.Report(r)
+	s.rt.applyReport(l, s, r)
+	return err
 }
 
 // NoteFailure records why the route has failed: a word for its summary, and a text for its session, if any.

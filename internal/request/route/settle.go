@@ -104,6 +104,7 @@ func (r *Route) follow(host string) {
 	}
 	if detour {
 		r.report(a, lease.OK)
+		r.visit.Settle()
 	}
 }
 

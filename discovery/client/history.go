@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/proxyfleet/fleet/internal/request/history"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// History lets gateways and transports compare their refusals with those of the server's other clients. They call it themselves; its
+// result is of no use to other callers.
+func (c *Client) History() *shared.Slot { return c.history.Slot() }
+
+// acquireWithHistory asks with the event that a gateway or transport has put into ctx, if any.
+func (c *Client) acquireWithHistory(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	rider := c.history.Rider(ctx)
+	if rider == nil {
+		return c.acquireCompatibly(ctx, r)
+	}
+	grant, err := c.acquire(ctx, r, rider)
+	if answered, ok := errors.AsType[*APIError](err); ok {
+		rider.Decode([]byte(answered.history))
+	}
+	if !refusesField(err) && !errors.Is(err, lease.ErrNotSupported) {
+		return grant, err
+	}
+	c.history.Unsupported()
+	if rider.Opens() {
+		return lease.Grant{}, lease.ErrNotSupported
+	}
+	return c.acquireCompatibly(ctx, r)
+}
+
+// sendHistory sends a batch of events once, because a repetition would count them twice.
+func (c *Client) sendHistory(ctx context.Context, batch json.RawMessage) (json.RawMessage, error) {
+	replies, err := c.once(ctx, call{method: http.MethodPost, path: "/v1/history", body: batch})
+	if answered, ok := errors.AsType[*APIError](err); ok && answered.Status == http.StatusNotFound {
+		return nil, lease.ErrNotSupported
+	}
+	return replies, err
+}
+
+// notifyOrDefer sends a notice, in the background if it is that of a gateway or transport.
+func (c *Client) notifyOrDefer(ctx context.Context, n history.Notice) error {
+	queued := c.history.Defer(ctx, n)
+	if queued {
+		return nil
+	}
+	return c.notify(ctx, noticeOf(n))
+}
+
+func (c *Client) redeliver(n history.Notice) { c.backlog.add(noticeOf(n)) }
+
+func noticeOf(n history.Notice) notice {
+	if n.Report == nil {
+		return notice{leaseID: n.Lease, release: true}
+	}
+	return notice{leaseID: n.Lease, report: sentReport(*n.Report)}
+}

@@ -1,0 +1,187 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/request/history"
+	requests "github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// The limits of a described request and of its result.
+const (
+	maxURL, maxUserAgent, maxSeenHeaders = 2048, 512, 8 << 10 // bytes
+	defaultRetries, maxRetries           = 3, 100
+)
+
+// countedStore is a lease store that takes the counts of the request path.
+type countedStore struct {
+	lease.Store
+	traffic.Sink
+}
+
+func (s countedStore) Unwrap() lease.Store { return s.Store }
+
+func (a *api) countedLeases() lease.Store {
+	if a.Traffic == nil {
+		return a.Leases
+	}
+	return countedStore{a.Leases, a.Traffic}
+}
+
+// acquireForRequest grants the lease for a request that the client describes.
+func (a *api) acquireForRequest(w http.ResponseWriter, r *http.Request, body wire.LeaseRequest, asked lease.Request) error {
+	described, err := describedIn(body)
+	if err != nil {
+		return err
+	}
+	asked.Target = cmp.Or(asked.Target, leasehttp.Domain(described.Request))
+	var assigned requests.Assignment
+	err = a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
+		asked.Wait = wait
+		assigned, err = a.delegate().Acquire(ctx, asked, described)
+		return err
+	})
+	if held, ok := errors.AsType[*requests.HeldError](err); ok {
+		return &detailedNoMatch{error: &lease.NoMatch{RetryAfter: held.RetryAfter}, message: held.Error()}
+	}
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusCreated, wire.Grant{
+		Lease: showLease(assigned.Lease), Moved: assigned.Moved,
+		WantedHeaders: requests.WantedHeaders(assigned.Signs), BlockedText: assigned.Signs.Text,
+	})
+	return nil
+}
+
+func describedIn(body wire.LeaseRequest) (requests.Described, error) {
+	r := body.Request
+	switch {
+	case r == nil:
+		return requests.Described{}, invalid("retryOf needs request: send the same one again")
+	case body.Count > 1, len(body.Exclude) > 0, body.Spread, body.StaySeconds > 0, body.Fallback, body.History != nil:
+		return requests.Described{}, invalid("request excludes count, exclude, spread, staySeconds, fallback and history: the server chooses the proxy")
+	}
+	to, err := parseRequestURL(r.URL)
+	err = cmp.Or(err, checkRequest(r), checkText("retryOf", body.RetryOf))
+	if err != nil {
+		return requests.Described{}, err
+	}
+	return requests.Described{Request: standIn(r, to), Key: r.Key, Retries: *cmp.Or(r.Retries, new(defaultRetries)), RetryOf: body.RetryOf}, nil
+}
+
+// parseRequestURL quotes no URL in its errors, because one that is refused may hold a secret.
+func parseRequestURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	switch {
+	case len(text) > maxURL:
+		return nil, invalid("request.url must be at most %d bytes long: cut its path", maxURL)
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Host) > maxText:
+		return nil, invalid("request.url must be an http or https URL, such as https://example.com/search?")
+	case u.RawQuery != "", u.User != nil:
+		return nil, invalid(`request.url must have no query and no login: cut it after the "?", and put a digest of all of it into request.key`)
+	}
+	return u, nil
+}
+
+func checkRequest(r *wire.Request) error {
+	switch {
+	case r.Key == "":
+		return invalid("request.key is required: send a digest of the URL and the body")
+	case strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "":
+		return invalid("request.method must be an HTTP method in capitals, such as GET")
+	case len(r.UserAgent) > maxUserAgent, strings.ContainsFunc(r.UserAgent, unicode.IsControl):
+		return invalid("request.userAgent must be one line of at most %d bytes", maxUserAgent)
+	case r.Retries != nil && (*r.Retries < 0 || *r.Retries > maxRetries):
+		return invalid("request.retries must be 0 to %d, not %d", maxRetries, *r.Retries)
+	}
+	return cmp.Or(checkText("request.key", r.Key), checkText("request.method", r.Method),
+		checkText("request.cookies", r.Cookies), checkText("request.credentials", r.Credentials))
+}
+
+// standIn returns a request that the request path treats like the one that is described.
+func standIn(r *wire.Request, to *url.URL) *http.Request {
+	if to.ForceQuery {
+		to.RawQuery = "q=" + history.Digest(r.Key)
+	}
+	header := http.Header{}
+	if r.Cookies != "" {
+		header.Set("Cookie", "all="+history.Digest(r.Cookies))
+	}
+	if r.Credentials != "" {
+		header.Set("Authorization", r.Credentials)
+	}
+	if r.UserAgent != "" {
+		header.Set("User-Agent", r.UserAgent)
+	}
+	return &http.Request{Method: cmp.Or(r.Method, http.MethodGet), URL: to, Header: header}
+}
+
+// finish judges an attempt, and releases its lease.
+func (a *api) finish(w http.ResponseWriter, r *http.Request) error {
+	var body wire.FinishRequest
+	if err := readBody(r, &body); err != nil {
+		return err
+	}
+	header, err := seenHeader(body)
+	err = cmp.Or(err, checkFinish(body))
+	if err != nil {
+		return err
+	}
+	verdict, err := a.delegate().Finish(r.Context(), r.PathValue("id"), requests.Seen{
+		Status: body.Status, Header: header, Failure: requests.Failure(body.Error), Took: time.Duration(body.TookMillis) * time.Millisecond,
+		Blocked: body.Blocked, Declared: lease.Outcome(body.Result),
+	})
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, wire.Finished{Retry: verdict.Retry, Result: string(verdict.Outcome)})
+	return nil
+}
+
+func checkFinish(r wire.FinishRequest) error {
+	failures := []requests.Failure{"", requests.NoConnection, requests.NoTunnel, requests.NoResponse, requests.BrokenBody, requests.Canceled}
+	switch {
+	case !slices.Contains(failures, requests.Failure(r.Error)):
+		return invalid("error must be connect, tunnel, response, body or canceled")
+	case r.Status == 0 && r.Error == "":
+		return invalid("status or error is required")
+	case r.Status != 0 && (r.Status < 100 || r.Status > 999):
+		return invalid("status must be 100 to 999, not %d", r.Status)
+	case r.TookMillis < 0, r.TookMillis > wire.MaxTookMillis:
+		return invalid("tookMillis must be 0 to %d, not %d", wire.MaxTookMillis, r.TookMillis)
+	case !slices.Contains([]lease.Outcome{"", lease.OK, lease.Banned}, lease.Outcome(r.Result)):
+		return invalid("result must be ok or banned, or left out")
+	}
+	return nil
+}
+
+func seenHeader(r wire.FinishRequest) (http.Header, error) {
+	header, size := http.Header{}, 0
+	for name, value := range r.Headers {
+		header.Add(name, value)
+		size += len(name) + len(value)
+	}
+	_, query, _ := strings.Cut(r.Location, "?")
+	switch {
+	case size > maxSeenHeaders, len(header) > maxSelector, header["Set-Cookie"] != nil:
+		return nil, invalid("headers must have only the wantedHeaders of the grant, with at most %d bytes in all", maxSeenHeaders)
+	case query != "", len(r.Location) > maxURL:
+		return nil, invalid("location must have no query, and at most %d bytes: cut it", maxURL)
+	case r.Location != "":
+		header.Set("Location", r.Location)
+	}
+	return header, nil
+}

@@ -1,0 +1,48 @@
+package wire
+
+// Request describes an HTTP request without its query, body, cookies and keys. A digest is any text of up to 256 bytes that is equal
+// for equal input, such as a SHA-256 in hex.
+type Request struct {
+	// URL is an http or https URL of up to 2,048 bytes, cut after the "?" of its query. Its registrable domain is the default of
+	// `target`. Required.
+	URL string `json:"url"`
+	// Key is a digest of the whole URL and the body. Required.
+	Key string `json:"key"`
+	// Method decides whether the request is retried after the site may have received it. Defaults to GET.
+	Method string `json:"method,omitempty"`
+	// Cookies and Credentials are digests of its cookies, and of its Authorization or API key. They let the server tell the limit of
+	// a login from that of an address.
+	Cookies     string `json:"cookies,omitempty"`
+	Credentials string `json:"credentials,omitempty"`
+	// UserAgent is its User-Agent, of up to 512 bytes. A canary request of the server has the same.
+	UserAgent string `json:"userAgent,omitempty"`
+	// Retries is how many attempts may follow the first, at most 100. Defaults to 3.
+	Retries *int `json:"retries,omitempty"`
+}
+
+// FinishRequest says what an attempt has got. It has Status or Error.
+type FinishRequest struct {
+	// Status is that of the response. With the error tunnel, it may be that of the proxy.
+	Status int `json:"status,omitempty"`
+	// Headers are those of the response that the grant has named in `wantedHeaders`, with up to 8 KiB in all.
+	Headers map[string]string `json:"headers,omitempty"`
+	// Location is that header of a redirect, without its query.
+	Location string `json:"location,omitempty"`
+	// Error is the step that has failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client
+	// has given up. If in doubt, send response: connect and tunnel state that the request has not left.
+	Error string `json:"error,omitempty"`
+	// TookMillis is the time to the header of the response. Defaults to the time since the grant.
+	TookMillis int64 `json:"tookMillis,omitempty"`
+	// Blocked marks a block page, such as one with the `blockedText` of the grant. The server compares it with other refusals.
+	Blocked bool `json:"blocked,omitempty"`
+	// Result is ok or banned, and replaces the judgement of the server as a report does. Defaults to none.
+	Result string `json:"result,omitempty"`
+}
+
+// Finished is the judgement of an attempt.
+type Finished struct {
+	// Retry reports whether to ask for another lease now, with `retryOf`. That call waits for any backoff.
+	Retry bool `json:"retry"`
+	// Result is what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site.
+	Result string `json:"result"`
+}
