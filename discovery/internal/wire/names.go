@@ -1,6 +1,10 @@
 package wire
 
-import "encoding/json"
+import (
+	"bytes"
+	"encoding/json"
+	"unicode/utf8"
+)
 
 // Names returns the member names of a well-formed JSON object, in order and with duplicates.
 func Names(object []byte) []string {
@@ -17,14 +21,23 @@ func Names(object []byte) []string {
 		case '"':
 			end := stringEnd(object, i)
 			if depth == 1 && !named {
-				var name string
-				_ = json.Unmarshal(object[i:end], &name) // it is well formed
-				names, named = append(names, name), true
+				names = append(names, unquote(object[i:end]))
+				named = true
 			}
 			i = end - 1
 		}
 	}
 	return names
+}
+
+// unquote returns the value of a well-formed JSON string. Few have escapes, and the decoder is slow.
+func unquote(quoted []byte) string {
+	if !bytes.ContainsRune(quoted, '\\') && utf8.Valid(quoted) {
+		return string(bytes.Trim(quoted, `"`))
+	}
+	var value string
+	_ = json.Unmarshal(quoted, &value)
+	return value
 }
 
 // stringEnd returns the offset after the string that starts at the given offset.
