@@ -22,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/file/boltfile"
 	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/groupcommit"
 )
 
 // Config configures a [Log].
@@ -51,6 +52,7 @@ type Log struct {
 	file *file
 	wake chan struct{} // signals records to commit, or Close
 
+	group   groupcommit.Group
 	durable atomic.Uint64 // number of the last durable record
 
 	mu       sync.Mutex
@@ -135,6 +137,8 @@ func (l *Log) Sync(ctx context.Context, n uint64) error {
 	if b == nil {
 		return nil
 	}
+	l.group.Join()
+	defer l.group.Leave()
 	select {
 	case <-b.done:
 		return b.err
@@ -181,6 +185,10 @@ func (l *Log) write() {
 // take returns the queued records, or nil. It first yields until the queue stops growing: callers that were just answered
 // usually append again at once, and would otherwise miss this commit.
 func (l *Log) take() *batch {
+	if l.queued() == 0 {
+		return nil
+	}
+	l.group.Gather()
 	for n := -1; n != l.queued(); {
 		n = l.queued()
 		runtime.Gosched()

@@ -24,6 +24,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/internal/groupcommit"
 )
 
 // ErrFenced means that another process has taken the log over, because this one had not written for a term.
@@ -47,6 +48,7 @@ type Log struct {
 	failed   chan struct{} // closed when the log is fenced
 	ended    chan struct{} // closed when closeErr is set
 	closeErr error
+	group    groupcommit.Group
 
 	mu        sync.Mutex
 	queue     [][]lease.Record // batches
@@ -118,7 +120,7 @@ func (l *Log) Append(records ...lease.Record) uint64 {
 // Sync waits for the commit of record n. In an outage it returns an error that wraps [lease.ErrNotReady]. It confirms nothing
 // after the term, because a successor may have changed the state since.
 func (l *Log) Sync(ctx context.Context, n uint64) error {
-	for {
+	for joined := false; ; joined = true {
 		l.mu.Lock()
 		done, err, changed := n <= l.durable && time.Now().Before(l.heldUntil), cmp.Or(l.over, l.outage), l.changed
 		l.mu.Unlock()
@@ -127,6 +129,10 @@ func (l *Log) Sync(ctx context.Context, n uint64) error {
 		}
 		if err != nil {
 			return err
+		}
+		if !joined {
+			l.group.Join()
+			defer l.group.Leave() //nolint:gocritic // only once
 		}
 		select {
 		case <-changed:
@@ -205,6 +211,7 @@ func (l *Log) commitAll(ctx context.Context) error {
 	for closing := false; !closing; {
 		select {
 		case <-l.wake:
+			l.group.Gather()
 		case <-renewal.C:
 			l.makeRoom()
 		case <-ctx.Done():
