@@ -17,12 +17,12 @@ const maxOptions = 32
 // ordered by Rank, except that those with [Results.Failing] come last; Rank.A must be below 1<<63 for that. The store ranks the
 // options anew after each choice, so a policy that embeds [Random] gets a uniform sample each time. Proxies that are suspected to be
 // down are offered only when no other is free.
-//
-// Choose returns the index of an option. There is at least one, and an index out of range means the first. Choose is not called
-// for a sticky session or a redirect that keeps its proxy, and a call does not always lead to a lease. It is called with the store
-// locked: it must return immediately, must not call the store, and must not keep or reorder the slice.
 type Chooser interface {
 	Policy
+
+	// Choose returns the index of an option. There is at least one, and an index out of range means the first. Choose is not called
+	// for a sticky session or a redirect that keeps its proxy, and a call does not always lead to a lease. It is called with the store
+	// locked: it must return immediately, must not call the store, and must not keep or reorder the slice.
 	Choose(target string, options []Option) int
 }
 
