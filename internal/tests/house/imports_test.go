@@ -226,6 +226,8 @@ var house = rules{
 			"its sites and proxies judge the program from outside, so they share none of its protocols"},
 		{"./hack/reference", "./metrics ./health ./lease ./listsource ./pool ./provider/monitor ./proxy ./traffic github.com/prometheus/... go.yaml.in/yaml/v3",
 			"it writes the references of the manual, and takes the series from real metrics"},
+		{"./hack/testreport", "",
+			"make test builds it first, so it must compile quickly"},
 		{"./hack/testenv/k8s/cluster", "./internal/testbed/cluster",
 			"it runs the cluster of the tests for experiments"},
 		{"./internal/tests/house ./internal/tests/guides ./internal/tests/released ./internal/tests/scale ./internal/tests/traffic ./internal/tests/walk ./internal/tests/yield ./deploy", "",
