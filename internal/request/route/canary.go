@@ -43,6 +43,8 @@ func (r *Route) sendCanary(ctx context.Context, refused *attempt, kind blame.Can
 	check.request.Unfit = nil
 	check.canary = true
 
+	ctx, cancel := context.WithTimeout(ctx, canaryTimeout)
+	defer cancel()
 	x := newExchange(ctx, check, a, canaryRequest(r.asked, kind))
 	x.start(nil, false)
 	x.classify()

@@ -28,6 +28,12 @@ import (
 type rig struct {
 	*testing.T
 	*route.Router
+	*surroundings
+	config route.Config
+}
+
+// surroundings are what the processes of a test share.
+type surroundings struct {
 	store   *store
 	network *mocknet.Network
 	seen    events // the proxy of each request that has reached a site
@@ -107,7 +113,7 @@ func run(t *testing.T, gateway bool, test func(*rig), options ...func(*route.Con
 	synctest.Test(t, func(t *testing.T) {
 		m, err := lease.NewMemory(lease.Config{})
 		testenv.Check(t, err)
-		f := &rig{T: t, store: &store{Memory: m}, network: mocknet.InMemory(t)}
+		f := &rig{T: t, surroundings: &surroundings{store: &store{Memory: m}, network: mocknet.InMemory(t)}}
 		c := route.Config{
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
 			Base: &http.Transport{DialContext: f.network.DialOwn}, Logger: slog.New(slog.DiscardHandler),
@@ -115,18 +121,26 @@ func run(t *testing.T, gateway bool, test func(*rig), options ...func(*route.Con
 		for _, option := range options {
 			option(&c)
 		}
-		f.Router = route.New(c)
-		ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-		var running sync.WaitGroup
-		running.Go(func() { f.Router.Run(ctx) })
-		t.Cleanup(func() {
-			synctest.Wait() // the end of the test's context closes the tunnels
-			stop()
-			running.Wait()
-			f.equal("leases at the end", f.openLeases(), 0)
-		})
-		test(f)
+		f.config = c
+		t.Cleanup(func() { f.equal("leases at the end", f.openLeases(), 0) })
+		test(f.with(c.Store))
 	})
+}
+
+// with returns the rig of another process, which has its own router over a store.
+func (f *rig) with(store lease.Store) *rig {
+	other := *f
+	other.config.Store = store
+	other.Router = route.New(other.config)
+	ctx, stop := context.WithCancel(context.WithoutCancel(f.Context()))
+	var running sync.WaitGroup
+	running.Go(func() { other.Router.Run(ctx) })
+	f.Cleanup(func() {
+		synctest.Wait() // the end of the test's context closes the tunnels
+		stop()
+		running.Wait()
+	})
+	return &other
 }
 
 func (f *rig) equal(what string, got, want any) {
