@@ -25,6 +25,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxylist"
 	"github.com/proxyfleet/fleet/service"
@@ -48,6 +49,9 @@ type Config struct {
 	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Probes also trust the roots
 	// of its Base. Each field has a default.
 	Transport leasehttp.Config
+	// Metrics receives the series of the fleet and its requests; see [metrics.Config.Registerer]. Defaults to a private registry, which
+	// [service.Service.MetricsHandler] serves.
+	Metrics *metrics.Process
 	// Logger gets a line for each event that an operator would act on. Defaults to none.
 	Logger *slog.Logger
 }
@@ -67,7 +71,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 		return nil, fmt.Errorf("proxyclient: %w", err)
 	}
 	s, err := service.Start(ctx, service.Config{
-		Documents: c.documents(), Lease: lease.Config{Targets: c.Rules}, Health: health.Config{Prober: c.prober()}, Logger: c.Logger,
+		Documents: c.documents(), Metrics: c.Metrics, Lease: lease.Config{Targets: c.Rules}, Health: health.Config{Prober: c.prober()}, Logger: c.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("proxyclient: %w", err)
