@@ -125,6 +125,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.waiting = newWaitQueue(m.index, &m.rates)
 	m.stale.attach(m)
 	m.history.Repeat = m.repeatOf
+	m.history.Sync = func(ctx context.Context) error { return m.sync(ctx, 0) }
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {
@@ -278,8 +279,13 @@ func (m *Memory) awaitLog(ctx context.Context) error {
 
 // commit waits until an operation on a lease is durable. For a transient lease it only asks whether the log still confirms.
 func (m *Memory) commit(ctx context.Context, transient bool) error {
-	if transient && m.config.Log != nil {
+	switch {
+	case m.config.Log == nil:
+		return nil
+	case transient:
 		return m.stopIfFinal(ctx, m.config.Log.Sync(ctx, 0))
+	case m.history.IsBatched(ctx):
+		return nil
 	}
 	return m.sync(ctx, 0)
 }

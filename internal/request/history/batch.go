@@ -78,7 +78,8 @@ func (ev *event) invalidField() string {
 	}{
 		{"Visit", fits(ev.Visit)},
 		{"Keys", ev.Keys == nil || ev.Keys.isValid()},
-		{"Begin", ev.Begin == nil || fits(ev.Begin.Lease, ev.Begin.Proxy)},
+		{"Begin", ev.Begin.isValid()},
+		{"Admit", ev.Admit.isValid()},
 		{"Answer", ev.Answer == nil || ev.Answer.isValid()},
 		{"End", ev.End == nil || ev.End.isValid()},
 		{"Look", ev.Look == nil || fits(ev.Look.Proxy)},
@@ -90,6 +91,8 @@ func (ev *event) invalidField() string {
 	}
 	return ""
 }
+
+func (b *begin) isValid() bool { return b == nil || fits(b.Lease, b.Proxy) }
 
 func (k *Keys) isValid() bool {
 	return fits(k.Target, k.Host, k.Section, k.URL, k.Location, k.Client, k.Process, k.Keys, k.Details)

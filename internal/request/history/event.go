@@ -45,13 +45,14 @@ type event struct {
 	Retrying blame.Evidence `json:",omitzero"`
 	End      *End           `json:",omitzero"`
 	Look     *look          `json:",omitzero"`
+	Admit    *begin         `json:",omitzero"` // like Begin, but only if the store admits the request now
 	Notice   *Notice        `json:",omitzero"`
 	Close    bool           `json:",omitzero"`
 }
 
 type begin struct {
-	Lease, Proxy string
-	Rotating     bool `json:",omitzero"`
+	Lease, Proxy string `json:",omitzero"`
+	Rotating     bool   `json:",omitzero"`
 }
 
 func beginOn(l lease.Lease) *begin { return &begin{l.ID, l.Proxy.FullName(), l.Proxy.Rotating} }
@@ -100,6 +101,7 @@ type reply struct {
 	Opening  Opening       `json:",omitzero"`
 	Turn     Turn          `json:",omitzero"`
 	Patience time.Duration `json:",omitzero"`
+	Admitted bool          `json:",omitzero"`
 	Verdict  Verdict       `json:",omitzero"`
 	Prospect Prospect      `json:",omitzero"`
 }

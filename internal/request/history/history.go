@@ -8,8 +8,10 @@
 //	a server                  Visit → Link → HTTP → Server → entry
 //	any other store           Visit → entry, in a history of the client's own
 //
-// With a server, a page waits for one call: its first events travel with the request for a lease (rider.go), and the others follow in
-// the background (link.go). A client whose server is too old, or does not answer, uses its own history.
+// With a server, a page waits for one call: its first events travel with the request for a lease (rider.go), and the others follow
+// with the next such request (cargo.go) or in the background (link.go).
+//
+// A client whose server is too old, or does not answer, uses its own history.
 package history
 
 import (

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// linger is how long events wait for others, unless a request waits for them.
-	linger = 5 * time.Millisecond
+	// linger is how long events wait for others or for a rider, unless a request waits for them.
+	linger = 10 * time.Millisecond
 	// maxBatch is the size of a batch in bytes. A server accepts 64 KiB.
 	maxBatch = 60 << 10
 	// maxQueued bounds the events that wait. Beyond it, events are dropped and notices are sent by their callers.
@@ -25,8 +25,8 @@ const (
 	recheck = time.Minute
 )
 
-// Link sends events to the history of a server, in their order and one batch at a time. It has a goroutine only while events wait.
-// It is safe for concurrent use.
+// Link sends events to the history of a server, in their order and one batch at a time. Those of closed visits may leave
+// earlier with a rider: see cargo.go. It has a goroutine only while events wait. It is safe for concurrent use.
 type Link struct {
 	send      func(context.Context, json.RawMessage) (json.RawMessage, error)
 	redeliver func(Notice)
@@ -34,20 +34,29 @@ type Link struct {
 
 	mu          sync.Mutex
 	queue       []queued
-	hurry       chan struct{} // ends the linger; nil unless the goroutine runs
-	unsupported time.Time     // until when
+	sending     []queued            // the batch under way
+	carried     map[*cargo]struct{} // under way with riders
+	hurry       chan struct{}       // ends the linger; nil unless the goroutine runs
+	unsupported time.Time           // until when
 }
 
 type queued struct {
 	event event
+	text  []byte // the event as JSON
+	since time.Time
 	// reply gets the reply, if there is one, and is then closed. It may be nil.
 	reply chan reply
+}
+
+func newQueued(ev event, replied chan reply) queued {
+	text, _ := json.Marshal(&ev) // it has only plain data
+	return queued{event: ev, text: text, since: time.Now(), reply: replied}
 }
 
 // NewLink returns a link. send calls [Server.Apply] once, and returns [lease.ErrNotSupported] if the server has no such history.
 // After any error, redeliver gets the notices of the batch; its other events would be out of date.
 func NewLink(send func(context.Context, json.RawMessage) (json.RawMessage, error), redeliver func(Notice)) *Link {
-	l := &Link{send: send, redeliver: redeliver}
+	l := &Link{send: send, redeliver: redeliver, carried: map[*cargo]struct{}{}}
 	l.slot.Content(func() any { return l })
 	return l
 }
@@ -78,20 +87,29 @@ func (l *Link) Defer(ctx context.Context, n Notice) bool {
 
 // Flush waits until the events so far have been sent, or until ctx ends.
 func (l *Link) Flush(ctx context.Context) error {
-	sent := make(chan reply, 1)
+	for _, sent := range l.pending() {
+		select {
+		case <-sent:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// pending ends the linger, and returns channels that are all closed once the events so far have been sent.
+func (l *Link) pending() (all []chan reply) {
 	l.mu.Lock()
-	if l.hurry == nil {
-		l.mu.Unlock()
-		return nil
+	defer l.mu.Unlock()
+	for c := range l.carried {
+		all = append(all, c.sent)
 	}
-	l.push(queued{reply: sent})
-	l.mu.Unlock()
-	select {
-	case <-sent:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	if l.hurry != nil {
+		mark := queued{reply: make(chan reply, 1)}
+		l.push(mark)
+		all = append(all, mark.reply)
 	}
+	return all
 }
 
 // ask queues an event, and reports whether its reply has come before the end of ctx.
@@ -109,12 +127,13 @@ func (l *Link) ask(ctx context.Context, ev event) (r reply, ok bool) {
 
 // add queues an event, and reports whether it did. It leaves out one for which the server would refuse the whole batch.
 func (l *Link) add(ev event, replied chan reply) bool {
+	q := newQueued(ev, replied)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.queue) >= maxQueued || time.Now().Before(l.unsupported) || ev.invalidField() != "" {
 		return false
 	}
-	l.push(queued{ev, replied})
+	l.push(q)
 	return true
 }
 
@@ -137,24 +156,38 @@ func (l *Link) run(hurry <-chan struct{}) {
 	for more := true; more; more = l.goesOn() {
 		select {
 		case <-hurry:
-		case <-time.After(linger):
+		case <-time.After(max(l.lingerLeft(), 1)):
+			if l.lingerLeft() > 0 { // a rider has taken the events that were due
+				continue
+			}
 		}
 		l.deliver(l.take())
 	}
 }
 
+// lingerLeft returns the time until the oldest event is due.
+func (l *Link) lingerLeft() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.queue) == 0 {
+		return linger
+	}
+	return linger - time.Since(l.queue[0].since)
+}
+
 func (l *Link) take() []queued {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := l.queue
+	l.sending = l.queue
 	l.queue = nil
-	return all
+	return l.sending
 }
 
 // goesOn reports whether events wait. Otherwise the goroutine must end.
 func (l *Link) goesOn() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.sending = nil
 	if len(l.queue) == 0 {
 		l.hurry = nil
 	}
@@ -217,7 +250,7 @@ func encodeBatch(all []queued) (text []byte, n int) {
 		if all[n].event.Visit == "" {
 			continue
 		}
-		next, _ := json.Marshal(&all[n].event) // it has only plain data
+		next := all[n].text
 		if events != nil && len(events)+len(next) > maxBatch {
 			break
 		}

@@ -3,12 +3,14 @@ package history
 import (
 	"context"
 	"encoding/json"
+	"slices"
 )
 
 // Rider is an event that travels with a request for a lease. It passes in the context, so that the decorators of a store still see
 // the call. A nil Rider carries nothing.
 type Rider struct {
 	event   event
+	cargo   *cargo // or nil
 	reply   reply
 	replied bool
 }
@@ -35,7 +37,11 @@ func (r *Rider) Encode() json.RawMessage {
 	if r == nil {
 		return nil
 	}
-	text, _ := json.Marshal(batch{version, []event{r.event}}) // it has only plain data
+	var all []queued
+	if r.cargo != nil {
+		all = slices.Clip(r.cargo.events)
+	}
+	text, _ := encodeBatch(append(all, newQueued(r.event, nil)))
 	return text
 }
 

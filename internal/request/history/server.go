@@ -69,7 +69,14 @@ func (s *Server) Apply(ctx context.Context, owner string, text []byte) (json.Raw
 	if err != nil {
 		return nil, err
 	}
-	var all []reply
+	all, err := s.applyAll(ctx, owner, events)
+	return encodeReplies(all), cmp.Or(err, s.sync(ctx, events))
+}
+
+// applyAll applies events, and returns the replies. Their notices are durable only after sync, so that they share one write.
+func (s *Server) applyAll(ctx context.Context, owner string, events []event) (all []reply, err error) {
+	_, slot := s.client.local()
+	batched := slot.Batched(ctx)
 	for i := range events {
 		ev := &events[i]
 		e := s.find(owner, ev)
@@ -77,14 +84,39 @@ func (s *Server) Apply(ctx context.Context, owner string, text []byte) (json.Raw
 		if e != nil {
 			r = e.apply(ctx, ev)
 		}
+		if e != nil && ev.Admit != nil {
+			s.admit(ctx, e, ev.Admit, &r)
+		}
 		if ev.Keys != nil {
 			all = append(all, r)
 		}
 		if ev.Notice != nil {
-			err = cmp.Or(err, s.notify(ctx, e, *ev.Notice))
+			err = cmp.Or(err, s.notify(batched, e, *ev.Notice))
 		}
 	}
-	return encodeReplies(all), err
+	return all, err
+}
+
+// sync waits until the notices among some events are durable.
+func (s *Server) sync(ctx context.Context, events []event) error {
+	_, slot := s.client.local()
+	if slot.Sync == nil || !slices.ContainsFunc(events, func(ev event) bool { return ev.Notice != nil }) {
+		return nil
+	}
+	return slot.Sync(ctx)
+}
+
+// admit begins an attempt within a lease if nothing holds it back. Otherwise the client asks the store itself, and learns why.
+func (s *Server) admit(ctx context.Context, e *entry, on *begin, r *reply) {
+	pacer, ok := lease.As[lease.Pacer](s.client.store)
+	if !ok || r.Turn.Wait.For > 0 || len(r.Turn.Bars) > 0 {
+		return
+	}
+	_, err := pacer.Admit(ctx, on.Lease, e.keys.Target, 0)
+	if err == nil {
+		r.Admitted = true
+		r.Patience = e.apply(ctx, &event{Begin: on}).Patience
+	}
 }
 
 // notify passes a notice to the store, and returns an error if it should come again. e may be nil.
@@ -112,14 +144,26 @@ func (s *Server) Acquire(ctx context.Context, owner string, rider []byte, r leas
 	if err != nil {
 		return lease.Grant{}, nil, err
 	}
-	if len(events) != 1 || events[0].Keys == nil || events[0].Close {
-		return lease.Grant{}, nil, fmt.Errorf("%w: Events must be one event with Keys", ErrInvalid)
+	last := len(events) - 1
+	if last < 0 || events[last].Keys == nil || events[last].Close {
+		return lease.Grant{}, nil, fmt.Errorf("%w: Events must end with an event with Keys", ErrInvalid)
 	}
-	ev := &events[0]
+	carried := events[:last]
+	if _, err := s.applyAll(ctx, owner, carried); err != nil {
+		return lease.Grant{}, nil, err
+	}
+	grant, said, err := s.acquire(ctx, owner, &events[last], r)
+	if err != nil { // a grant has waited for all earlier records
+		err = cmp.Or(s.sync(ctx, carried), err)
+	}
+	return grant, encodeReplies([]reply{said}), err
+}
+
+func (s *Server) acquire(ctx context.Context, owner string, ev *event, r lease.Request) (lease.Grant, reply, error) {
 	e := s.find(owner, ev)
 	said := e.apply(ctx, &event{Open: ev.Open, Hold: ev.Hold})
 	if wait := said.Turn.Wait.For; wait > 0 {
-		return lease.Grant{}, encodeReplies([]reply{said}), &lease.NoMatch{RetryAfter: wait}
+		return lease.Grant{}, said, &lease.NoMatch{RetryAfter: wait}
 	}
 	if ev.Open && !e.keys.Session {
 		barred, _ := blame.Barred(said.Turn.Bars)
@@ -131,5 +175,5 @@ func (s *Server) Acquire(ctx context.Context, owner string, rider []byte, r leas
 	if ev.Begin != nil && len(grant.Leases) > 0 {
 		said.Patience = e.apply(ctx, &event{Begin: beginOn(grant.Leases[0])}).Patience
 	}
-	return grant, encodeReplies([]reply{said}), err
+	return grant, said, err
 }

@@ -109,6 +109,32 @@ func (v *Visit) OpenWith(ctx context.Context, r lease.Request) {
 	}
 }
 
+// OpenOn is Open for a remote visit that will probably use an open lease. The server admits it there in the same call, if nothing
+// holds it back: see IsAdmitted.
+func (v *Visit) OpenOn(ctx context.Context, l lease.Lease) {
+	rider := v.rider(event{Open: true, Hold: true, Admit: beginOn(l)})
+	rider.cargo = v.link.load()
+	defer v.link.unload(rider)
+	bounded, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	text, err := v.link.send(bounded, rider.Encode())
+	if errors.Is(err, lease.ErrNotSupported) {
+		v.link.Unsupported()
+	}
+	rider.Decode(text)
+	if !rider.replied {
+		rider.reply = v.entry().apply(ctx, &rider.event)
+	}
+	v.opened(rider.reply)
+	if rider.reply.Admitted {
+		v.begun = l.ID
+		v.patience = rider.reply.Patience
+	}
+}
+
+// IsAdmitted reports whether the store has already allowed the next attempt within a lease. It accepts the nil Visit.
+func (v *Visit) IsAdmitted(l lease.Lease) bool { return v != nil && v.begun == l.ID }
+
 // Hold is [blame.Visit.Hold].
 func (v *Visit) Hold(ctx context.Context) Turn {
 	if t := v.turn; t != nil {
@@ -136,6 +162,10 @@ func (v *Visit) Acquire(ctx context.Context, r lease.Request, begins bool) (leas
 }
 
 func (v *Visit) ride(ctx context.Context, r lease.Request, rider *Rider) (lease.Grant, error) {
+	if r.Wait <= 0 { // Flush waits for the cargo
+		rider.cargo = v.link.load()
+		defer v.link.unload(rider)
+	}
 	grant, err := v.client.store.Acquire(context.WithValue(ctx, riderKey{v.link}, rider), r)
 	if rider.replied && rider.event.Begin != nil && len(grant.Leases) > 0 {
 		v.begun = grant.Leases[0].ID

@@ -70,7 +70,10 @@ func (r *Route) openVisit(ctx context.Context) {
 	if len(r.attempts) > 0 {
 		return
 	}
-	if r.visit.IsRemote() && r.session == nil && r.resort.drops.count == 0 {
+	switch {
+	case r.visit.IsRemote() && r.session != nil:
+		r.session.openVisit(ctx, r.visit)
+	case r.visit.IsRemote() && r.resort.drops.count == 0:
 		end := time.Now().Add(r.request.Wait)
 		bounded, cancel := context.WithDeadline(ctx, end.Add(keeper.CallTimeout))
 		defer cancel()
@@ -78,7 +81,7 @@ func (r *Route) openVisit(ctx context.Context) {
 		first.Exclude = r.excluded
 		r.visit.OpenWith(bounded, first)
 		r.request.Wait = max(time.Until(end), 0)
-	} else {
+	default:
 		r.visit.Open(ctx)
 	}
 	r.advice = r.visit.Advice

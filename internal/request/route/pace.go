@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/forward"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -57,8 +58,20 @@ func (s *Session) leaveUnadmitted(l *keeper.Lease, target string, err error) {
 	})
 }
 
+// openVisit opens a remote visit, and saves it the call of Admit if the session has a lease.
+func (s *Session) openVisit(ctx context.Context, v *history.Visit) {
+	if l, _ := s.State(); l.ID != "" {
+		v.OpenOn(ctx, l)
+	} else {
+		v.Open(ctx)
+	}
+}
+
 // admit spends a part of the wait on the turn of a further request within a lease.
 func (r *Route) admit(ctx context.Context, l *keeper.Lease) error {
+	if r.visit.IsAdmitted(l.Lease) {
+		return nil
+	}
 	end := time.Now().Add(r.request.Wait)
 	err := l.AdmitChecked(ctx, r.request.Target, r.request.Wait)
 	r.request.Wait = max(0, time.Until(end))

@@ -1,12 +1,17 @@
 // Package shared lets a lease store hold the history of its requests. Package lease cannot import package history, which builds on it.
 package shared
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Slot holds what the gateways and transports of one store share. It is safe for concurrent use.
 type Slot struct {
 	// Repeat returns the lease.Repeat of a target. It is nil if the rules are in another process.
 	Repeat func(target string) string
+	// Sync waits until all changes of the store so far are durable. It is nil unless the store heeds [Slot.Batched].
+	Sync func(context.Context) error
 
 	once    sync.Once
 	content any
@@ -17,3 +22,13 @@ func (s *Slot) Content(create func() any) any {
 	s.once.Do(func() { s.content = create() })
 	return s.content
 }
+
+type batchKey struct{ slot *Slot }
+
+// Batched returns a context with which reports and releases do not wait for the log of the store. The caller calls Sync after the last.
+func (s *Slot) Batched(ctx context.Context) context.Context {
+	return context.WithValue(ctx, batchKey{s}, true)
+}
+
+// IsBatched reports whether ctx comes from Batched.
+func (s *Slot) IsBatched(ctx context.Context) bool { return ctx.Value(batchKey{s}) != nil }
