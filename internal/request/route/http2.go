@@ -32,7 +32,7 @@ func (x *exchange) roundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	x.route.rt.http1Only.Set(strings.Clone(req.URL.Host), true, http1Time, func(known bool) bool { return !known })
-	if !demanded && !idempotent(req) {
+	if !demanded && !x.attempt.mayResend(req) {
 		return nil, err
 	}
 	again := x.withBodyAgain(req)

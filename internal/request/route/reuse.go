@@ -64,6 +64,9 @@ func (x *exchange) takeLink() {
 	rt, granted, asked := x.route.rt, &x.attempt.lease.Lease, &x.route.request
 	key := linkKey{proxy: x.attempt.Proxy}
 	reusable := rt.cfg.Reuse.allows(granted.Proxy, x.request, asked.Session != "")
+	if replayable(x.request) && !x.attempt.mayResend(x.request) { // net/http would resend it if the connection is stale
+		reusable = false
+	}
 	if reusable {
 		key = linkKey{
 			x.attempt.Proxy, granted.Incarnation, granted.Proxy.RevealURL().String(), granted.Proxy.TLS,

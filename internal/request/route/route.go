@@ -175,7 +175,7 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	leasing, end := r.rt.span(ctx, "lease", "")
 	leasing, stop := r.late.until(leasing)
 	defer stop()
-	l, err := r.awaitLease(leasing)
+	l, err := r.awaitLeaseUntilClose(leasing)
 	end(err != nil)
 	r.resort.ask = notAsking
 	r.waited += time.Since(began)
@@ -195,6 +195,21 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 	a.flow.Key, a.patience = r.key(), r.exitPatience(a)
 	a.flow.Key.Country = r.countryOn(l.Lease)
 	return a, nil
+}
+
+// awaitLeaseUntilClose is awaitLease, which [Router.Close] ends.
+func (r *Route) awaitLeaseUntilClose(ctx context.Context) (*keeper.Lease, error) {
+	if r.rt.cfg.Gateway {
+		return r.awaitLease(ctx)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer r.rt.onClose(cancel)()
+	l, err := r.awaitLease(ctx)
+	if err != nil && r.rt.isClosed() {
+		return nil, lease.ErrStopped
+	}
+	return l, err
 }
 
 func (r *Route) excludes(l lease.Lease) bool {

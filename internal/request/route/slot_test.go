@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
@@ -69,6 +70,7 @@ func TestConnectionsStayWithinTheLimit(t *testing.T) {
 					clients.Go(func() { fetch(f, i) })
 				}
 				clients.Wait()
+				synctest.Wait()
 				f.equal("connections beyond the limit", n.beyondThree.Load(), 0)
 			}, n.attach)
 		})

@@ -14,7 +14,8 @@ func (x *exchange) resend(req *http.Request, err error) *http.Request {
 		return nil
 	}
 	unsent := !x.sent.Load() || mentions(err, "server closed idle connection") // which net/http has seen before it wrote
-	if !unsent && (!wasClosed(err) || !survivesStale(x.request) || needsOwnConnection(x.request)) {
+	harmless := x.link.reusable && survivesStale(x.request) && wasClosed(err)
+	if !unsent && !harmless {
 		return nil
 	}
 	return x.withBodyAgain(req)
