@@ -1,17 +1,20 @@
 package crawltest
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/discovery/client"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/proxy"
 )
 
 // entry is a lease that the fleet has granted.
@@ -21,8 +24,17 @@ type entry struct {
 	reports        []string
 }
 
-// ledger relays a crawler's calls to the API, and records the time of each lease.
+// store is the part of a fleet's client that a ledger passes on.
+type store interface {
+	lease.Store
+	lease.Pacer
+	lease.SignStore
+}
+
+// ledger is a lease store in front of a fleet's, with an API of its own. So it sees every grant, report and release, whichever call
+// of the crawler has caused it.
 type ledger struct {
+	store
 	server *httptest.Server
 
 	mu      sync.Mutex
@@ -34,66 +46,51 @@ func newLedger(fleet string) (*ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &ledger{entries: map[string]*entry{}}
-	through := &httputil.ReverseProxy{
-		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(to) },
-		ModifyResponse: l.answered,
-		ErrorLog:       log.New(io.Discard, "", 0),
+	remote, err := client.New(client.Config{BaseURL: fleet})
+	if err != nil {
+		return nil, err
 	}
-	l.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		l.asked(r)
-		through.ServeHTTP(w, r)
-	}))
+	l := &ledger{store: remote, entries: map[string]*entry{}}
+	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: l})
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/v1/leases", api)
+	mux.Handle("/v1/leases/", api)
+	mux.Handle("/v1/history", api)
+	mux.Handle("/", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }, ErrorLog: log.New(io.Discard, "", 0)})
+	l.server = httptest.NewServer(mux)
 	return l, nil
 }
 
-// asked records a release when the request arrives. The crawler must not use the lease afterwards.
-func (l *ledger) asked(r *http.Request) {
-	id, report := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/v1/leases/"), "/report")
+// Acquire records a grant before the crawler receives it.
+func (l *ledger) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	grant, err := l.store.Acquire(ctx, r)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := l.entries[id]
-	switch {
-	case e == nil:
-	case r.Method == http.MethodDelete && e.ended.IsZero():
-		e.ended = time.Now()
-	case report:
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		var said struct{ Result string }
-		_ = json.Unmarshal(body, &said)
-		e.reports = append(e.reports, said.Result)
+	for _, g := range grant.Leases {
+		l.entries[g.ID] = &entry{host: g.Proxy.Host, name: g.Proxy.FullName(), granted: time.Now()}
 	}
+	return grant, err
 }
 
-// answered records a grant before the crawler receives it.
-func (l *ledger) answered(resp *http.Response) error {
-	if resp.Request.URL.Path != "/v1/leases" || resp.StatusCode != http.StatusCreated {
-		return nil
-	}
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	resp.Body = io.NopCloser(bytes.NewReader(body))
-	type lease struct {
-		LeaseID string
-		Proxy   struct{ Host, Namespace, Name string }
-	}
-	var granted struct {
-		lease
-		Leases []lease
-	}
-	if err := json.Unmarshal(body, &granted); err != nil {
-		return err
-	}
-	if len(granted.Leases) == 0 {
-		granted.Leases = []lease{granted.lease}
-	}
+// Report records an outcome.
+func (l *ledger) Report(ctx context.Context, id string, r lease.Report) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, g := range granted.Leases {
-		l.entries[g.LeaseID] = &entry{host: g.Proxy.Host, name: g.Proxy.Namespace + "/" + g.Proxy.Name, granted: time.Now()}
+	if e := l.entries[id]; e != nil {
+		e.reports = append(e.reports, string(r.Outcome))
 	}
-	return nil
+	l.mu.Unlock()
+	return l.store.Report(ctx, id, r)
+}
+
+// Release records the time after which the crawler must not use the lease.
+func (l *ledger) Release(ctx context.Context, id string) error {
+	l.mu.Lock()
+	if e := l.entries[id]; e != nil && e.ended.IsZero() {
+		e.ended = time.Now()
+	}
+	l.mu.Unlock()
+	return l.store.Release(ctx, id)
 }
