@@ -32,6 +32,9 @@ func (q *Quota) Note(limit, remaining int, reset time.Duration, underWay int, no
 		q.left--
 	case q.ordered, remaining < q.left:
 		q.left = remaining
+		if q.endsLater(reset, now) { // as for a bucket, which is full the later the less it holds
+			q.Reset = now.Add(reset)
+		}
 	}
 	q.ordered = underWay == 0
 	q.Window = max(q.Window, reset)
@@ -40,7 +43,12 @@ func (q *Quota) Note(limit, remaining int, reset time.Duration, underWay int, no
 // mayBeRenewed reports whether a much higher count may be that of a new window, and not of an answer that was overtaken. Resets are
 // too coarse to tell short windows apart.
 func (q *Quota) mayBeRenewed(reset time.Duration, now time.Time) bool {
-	return q.ordered || q.Window <= MaxSpread || now.Add(reset).Sub(q.Reset) > MaxSpread/2
+	return q.ordered || q.Window <= MaxSpread || q.endsLater(reset, now)
+}
+
+// endsLater reports whether a reset is later than the known one by more than rounding and delays explain.
+func (q *Quota) endsLater(reset time.Duration, now time.Time) bool {
+	return now.Add(reset).Sub(q.Reset) > MaxSpread/2
 }
 
 // Count adds an answer that states nothing. If it begins a window, that ends after reset.

@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -20,6 +21,7 @@ const (
 type reach struct {
 	host, path digest // path is 0 for the whole host
 	proven     bool   // the rest was served meanwhile; otherwise it only has not been refused yet
+	since      int    // the attempts of the site when it was confined
 }
 
 func (r reach) has(x scope) bool {
@@ -85,7 +87,7 @@ func (v *Visit) locate(now time.Time) {
 	v.who.name = v.caller
 }
 
-// divide adjusts the reach of a limit after an answer. It returns the confirmed refusals, with any that a new reach confirms.
+// divide adjusts the reach of a limit after an answer. It returns the confirmed refusals, each with its part.
 func (v *Visit) divide(a Answer, confirmed []Refusal, now time.Time) []Refusal {
 	name, stated := v.quotaPart(now)
 	s := v.h.sites.get(v.keyOf(name), now)
@@ -95,16 +97,18 @@ func (v *Visit) divide(a Answer, confirmed []Refusal, now time.Time) []Refusal {
 	case stated, s == nil:
 	case !s.reach.has(v.scope):
 		v.testReach(s, a, confirmed)
-	case s != v.site, s.reach.proven, len(s.refusals) == 0:
-	default:
-		confirmed = append(confirmed, s.narrow(v.scope, limited)...)
+	case limited && s == v.site && !s.reach.proven && len(s.refusals) > 0:
+		s.narrow(v.scope)
 	}
 	return confirmed
 }
 
 // testReach widens the reach of a site if an answer outside it shows the same limit. The confirmed refusals are then the site's.
 func (v *Visit) testReach(s *site, a Answer, confirmed []Refusal) {
-	refused := s.refusesWith(a.Evidence)
+	if v.site != s && s.widened == 0 && v.site.served > maxPages+s.attempts-s.reach.since { // the rest has outrun the limit
+		s.reach.proven = true
+	}
+	refused := !a.Evidence.Succeeded() && s.refusesWith(a.Evidence)
 	if s.reach.proven {
 		refused = v.site != s && slices.ContainsFunc(confirmed, func(r Refusal) bool { return s.refusesWith(r.Evidence) })
 	}
@@ -123,35 +127,17 @@ func (s *site) refusesWith(e Evidence) bool {
 	return 3*sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.Evidence == e }).Refusals >= len(s.refusals)
 }
 
-// narrow confines the limit of a site to the section or the host of a scope, if the refusals allow that. limited reports whether they
-// have just been taken for a limit.
-func (s *site) narrow(x scope, limited bool) []Refusal {
+// narrow confines the limit of a site to the section or the host of a scope, if the refusals allow that.
+func (s *site) narrow(x scope) {
 	for _, r := range []reach{{host: x.host, path: x.path}, {host: x.host}} {
-		r.proven = limited && s.proves(r)
-		if !r.proven && !(limited && s.suggests(r)) {
-			continue
+		r.proven = s.proves(r)
+		if r.proven || s.suggests(r) {
+			r.since = cmp.Or(s.reach.since, s.attempts)
+			s.reach = r
+			s.pages = slices.DeleteFunc(s.pages, func(p page) bool { return !r.has(p.scope) })
+			return
 		}
-		s.reach = r
-		s.pages = slices.DeleteFunc(s.pages, func(p page) bool { return !r.has(p.scope) })
-		if !r.proven {
-			return nil
-		}
-		return s.confirmReach()
 	}
-	return nil
-}
-
-// confirmReach confirms the refusals within a proven reach. The pages outside it have shown that they are not chance.
-func (s *site) confirmReach() []Refusal {
-	own := slices.DeleteFunc(slices.Clone(s.refusals), func(r *refusal) bool { return !s.reach.has(r.scope) })
-	confirmed := s.confirmAll(own)
-	for _, r := range own {
-		r.claimed = false
-	}
-	s.claimFrom = 0
-	s.helped = true
-	s.badURLs = false // those pages have made any URL look bad that was refused twice
-	return confirmed
 }
 
 // proves reports whether pages within a reach are refused far more often than others, and not because of their URLs.

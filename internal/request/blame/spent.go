@@ -58,6 +58,9 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 		return Verdict{}, false
 	}
 	refusal := Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: Limited, RetryAfter: a.RetryAfter, Limit: a.Spent, Reset: a.Reset, Part: r.part}
+	if a.RetryAfter == a.Reset { // which may be rounded down
+		refusal.RetryAfter += time.Second
+	}
 	if k := v.spent(now); v.Credentials && (k == nil || !k.ofAddress) {
 		v.noteSpentKey(refusal, now)
 		refusal.Shared = true
@@ -70,9 +73,11 @@ func (v *Visit) noteSpentKey(r Refusal, now time.Time) {
 	k := fetch(&v.h.spent, v.spentKey(now), now)
 	k.refusals = slices.DeleteFunc(k.refusals, func(old spentRefusal) bool { return old.Proxy == r.Proxy })
 	k.refusals = withLast(k.refusals, spentRefusal{r, now}, keySpentAfter)
-	if v.who.quota.isShared() || len(k.refusals) == keySpentAfter {
+	c := &v.who.quota
+	foretold := c.number > 0 && c.remaining == 0 && len(k.refusals) > 1 && r.Reset < longReset // a mistake would cost little
+	if c.isShared() || foretold || len(k.refusals) == keySpentAfter {
 		k.until = now.Add(r.RetryAfter)
-		v.who.quota.tested = now.Add(max(quotaTrust, r.Reset))
+		c.tested = now.Add(max(quotaTrust, r.Reset))
 	}
 }
 
@@ -97,7 +102,7 @@ func (v *Visit) spentAddresses(now time.Time) (confirmed []Refusal) {
 	}
 	for _, r := range k.refusals {
 		r.RetryAfter -= now.Sub(r.at)
-		r.Reset -= now.Sub(r.at)
+		r.Reset = max(r.Reset-now.Sub(r.at), time.Second)
 		confirmed = append(confirmed, r.Refusal)
 	}
 	*k = spentKey{ofAddress: true}
@@ -119,7 +124,7 @@ func (v *Visit) QuotaReset() time.Duration {
 	now := v.h.lock()
 	defer v.h.mu.Unlock()
 	if k := v.spent(now); k != nil && len(k.refusals) > 0 {
-		return k.refusals[0].Reset - now.Sub(k.refusals[0].at)
+		return max(k.refusals[0].Reset-now.Sub(k.refusals[0].at), time.Second)
 	}
 	if c := &v.who.quota.count; c.IsSpent(now) {
 		return c.Reset.Sub(now)

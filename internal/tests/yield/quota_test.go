@@ -220,6 +220,7 @@ func TestLearnedLimitHoldsOnlyWhereItWasSeen(t *testing.T) {
 	}{
 		"another section": {perSecond(0.3).with(onSearch).behaviour(), "", shop, false},
 		"another host":    {perSecond(0.3).with(onSearch).behaviour(), "", api, false},
+		"with noise":      {firstOf(when(func(r *request) bool { return r.n > 200 && r.n%40 == 0 && r.nth == 0 }, refuse(429)), perSecond(0.3).with(onSearch).behaviour()), "", shop, false},
 		"concurrently":    {perSecond(0.3).with(onSearch).behaviour(), "", shop, true},
 		"with 403":        {perSecond(0.3).with(onSearch).with(func(l *limit) { l.refusal = refuse(403) }).behaviour(), "", shop, true},
 		"of a key":        {perWindow(30, 3600).with(onSearch).with(ofKey).with(func(l *limit) { l.retryAfter = true }).behaviour(), "k", shop, false},
@@ -233,7 +234,7 @@ func TestLearnedLimitHoldsOnlyWhereItWasSeen(t *testing.T) {
 			c.try(150, shop, "/search/")
 			others.Wait()
 			c.gets(200, test.host, "/page/")
-			if refusals, _ := c.takeCounts(); refusals > 75 && !test.beside {
+			if refusals, _ := c.takeCounts(); refusals > 75 && !test.beside { // beside many other pages, a section is only retried
 				c.t.Errorf("%d refusals for 150 searches", refusals)
 			}
 		})

@@ -41,15 +41,14 @@ func (t *Table) Spent(v Visit, q Stated) (believed bool) {
 	defer t.recount(s, len(s.addresses))
 	t.markLimiting(s)
 	s.stated, s.statedAt = q, v.Now
-	if q.Shared {
-		return true
-	}
 	if v.Now.Before(s.quotasFrom) && q.Reset < banMemory { // a longer wait would teach a pace that stalls the next window
 		return false
 	}
 	a := s.address(v)
-	a.quota.Spend(q.Limit, q.Reset, v.Now)
-	a.derived = false
+	if !q.Shared {
+		a.quota.Spend(q.Limit, q.Reset, v.Now)
+		a.derived = false
+	}
 	s.quotasTested = v.Now.Add(max(TTL, q.Reset))
 	if a == s.scout.address {
 		s.scout.refused = true
