@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -55,10 +56,11 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 	if err != nil {
 		return nil, err
 	}
-	if h.superseded(m.members, cmp.Or(target, h.target), now) {
+	target = cmp.Or(m.keyOf(limit.Split(target)), h.target)
+	if h.superseded(m.members, target, now) {
 		return nil, errSessionMoved
 	}
-	if target = cmp.Or(target, h.target); !m.isPaced(h.proxy, target) {
+	if !m.isPaced(h.proxy, target) {
 		return nil, nil
 	}
 	w := &waiter{

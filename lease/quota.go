@@ -50,7 +50,11 @@ func (m *Memory) hurryQuota(w *waiter, now time.Time) {
 		return
 	}
 	rule := m.rules.of(r.Target)
-	for _, key := range m.paces.Hurry(r.Target, now) {
+	hurried := m.paces.Hurry(r.Target, now)
+	if len(hurried) > 0 {
+		m.rates.shorten(r.Target, rule.Rate, now)
+	}
+	for _, key := range hurried {
 		if p := m.members[key]; p != nil && p.usage[r.Target] != nil {
 			m.usage.adjust(p.usage[r.Target], rule, m.limitsFor(p, r.Target, rule, now).interval, now)
 		}

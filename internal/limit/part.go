@@ -13,8 +13,14 @@ func Part(target, name string) string {
 	return target + partMark + name
 }
 
+// Split is the inverse of [Part].
+func Split(key string) (target, name string) {
+	target, name, _ = strings.Cut(key, partMark)
+	return target, name
+}
+
 // Whole returns the target of a key that [Part] has made.
 func Whole(key string) string {
-	target, _, _ := strings.Cut(key, partMark)
+	target, _ := Split(key)
 	return target
 }

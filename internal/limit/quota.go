@@ -6,7 +6,7 @@ const (
 	// spread is the part of the time until the reset over which the second half of a quota is spread. The rest absorbs delays.
 	spread = 0.9
 	// MaxSpread is about the longest that a request waits for a quota that is not spent.
-	MaxSpread = 10 * time.Second
+	MaxSpread = 12 * time.Second
 )
 
 // Quota counts the requests within a quota. The zero value is no quota.
@@ -16,6 +16,9 @@ type Quota struct {
 	Window time.Duration
 	// Reset is when the present window ends.
 	Reset time.Time
+	// Rotated reports whether requests take turns among several quotas, so that each waits for only a part of an interval. A new
+	// window clears it.
+	Rotated bool
 
 	left    int
 	ordered bool // no request was under way at the last answer, so the next answer is newer
@@ -100,7 +103,7 @@ func (q *Quota) Interval(underWay int, now time.Time) time.Duration {
 		return min(until, MaxSpread)
 	}
 	interval := time.Duration(spread * float64(until) / float64(left+1))
-	if q.hurried || interval > MaxSpread {
+	if q.hurried || interval > 2*MaxSpread || (interval > MaxSpread && !q.Rotated) {
 		return 0
 	}
 	return interval

@@ -20,7 +20,7 @@ func TestQuota(t *testing.T) {
 		"the second half":      {[]int{6, 5}, 50 * second, 1, 5, 9 * second},
 		"a distant reset":      {[]int{6, 5}, 0, 1, 5, 0},
 		"requests under way":   {[]int{9}, 70 * second, 7, 9, 9 * second},
-		"the last request":     {[]int{1}, 40 * second, 1, 1, 10 * second},
+		"the last request":     {[]int{1}, 40 * second, 1, 1, 12 * second},
 		"all is spent":         {[]int{1, 0}, 40 * second, 0, 0, 60 * second},
 		"answers out of order": {[]int{3, 5, 4}, 70 * second, 1, 3, 9 * second},
 		"a refund":             {[]int{3, 4}, 0, 0, 4, 0},
@@ -29,7 +29,7 @@ func TestQuota(t *testing.T) {
 		"an early renewal":     {[]int{1, 9}, 0, 0, 9, 0},
 		"an overtaken answer":  {[]int{2, 9}, 0, 1, 2, 0},
 		"after the reset":      {[]int{0}, 100 * second, 1, 10, 0},
-		"a burst after it":     {[]int{0}, 100 * second, 10, 10, 10 * second},
+		"a burst after it":     {[]int{0}, 100 * second, 10, 10, 12 * second},
 	} {
 		var q Quota
 		now := time.Unix(1e9, 0)

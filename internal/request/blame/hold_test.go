@@ -78,7 +78,7 @@ func TestHolds(t *testing.T) {
 		"a host that the crawl has left keeps no other from a hold": warm + `3x *503 = ...
 			+1m 300x host=img *200
 			host=img a503
-			host=img b503 = b:site_error held`,
+			host=img b503 = held`,
 	})
 }
 

@@ -32,9 +32,12 @@ func (v *Visit) spentKey(now time.Time) digest {
 	return v.keyOf(v.part(now)) ^ v.h.digest(v.Keys)
 }
 
+// mayHaveQuota reports whether a quota may follow the caller from address to address.
+func (v *Visit) mayHaveQuota() bool { return v.Credentials || v.who.quota.isShared() }
+
 // spent returns the spent quota of the visit's caller, or nil.
 func (v *Visit) spent(now time.Time) *spentKey {
-	if !v.Credentials {
+	if !v.mayHaveQuota() {
 		return nil
 	}
 	k := v.h.spent.get(v.spentKey(now), now)
@@ -61,7 +64,7 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 	if a.RetryAfter == a.Reset { // which may be rounded down
 		refusal.RetryAfter += time.Second
 	}
-	if k := v.spent(now); v.Credentials && (k == nil || !k.ofAddress) {
+	if k := v.spent(now); v.mayHaveQuota() && (k == nil || !k.ofAddress) {
 		v.noteSpentKey(refusal, now)
 		refusal.Shared = true
 		refusal.RetryAfter = 0 // a store that does not know Shared would take the proxy from other callers

@@ -32,6 +32,20 @@ func (s *site) noteQuota(a *address, v Visit, q Stated) {
 	case !v.Now.Before(a.quota.Reset.Add(a.quota.Window)): // the site has stopped stating it
 		a.quota = limit.Quota{}
 	}
+	a.quota.Rotated = !v.Session && len(s.addresses) >= minRotation
+}
+
+// minRotation is how many addresses must take turns so that the interval of a quota may exceed the wait of a request.
+const minRotation = 4
+
+// quotaSpacing staggers addresses whose quotas are spread thinly. They would otherwise come free together, and requests would wait for
+// a whole interval.
+func (s *site) quotaSpacing(a *address, v Visit) time.Duration {
+	interval := a.quota.Interval(v.UnderWay, v.Now)
+	if !a.quota.Rotated || a.quota.Left(v.Now) <= v.UnderWay || interval < limit.MaxSpread/2 {
+		return 0
+	}
+	return scale(interval, 1/(meanJitter*float64(max(v.Proxies, minRotation))))
 }
 
 // Spent records a refusal that states a spent quota. It reports whether the quotas of the target are believed. If not, the caller

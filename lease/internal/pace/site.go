@@ -143,6 +143,7 @@ func (s *site) limitsOf(v Visit) Limits {
 		}
 		if l.Counted {
 			l.Steady = s.short.within(a.quota, v.Now)
+			l.Spacing = max(l.Spacing, s.quotaSpacing(a, v))
 			l.SpentUntil = a.spentUntil(l.Interval, v.Now)
 			return l
 		}
