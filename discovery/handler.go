@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ type api struct {
 	pages        *page.Renderer
 	admission    *admission
 	lists, plans semaphore
+	leaseFields  []string                  // of wire.LeaseRequest, which each page sends
 	history      *history.Server           // nil without Leases
 	delegate     func() *requests.Delegate // likewise
 }
@@ -47,6 +49,7 @@ func New(c Config) (http.Handler, error) {
 		Config: c.withDefaults(), mux: http.NewServeMux(), byPattern: map[string]route{}, pages: page.New(c.Name),
 		lists: make(semaphore, maxLists), plans: make(semaphore, maxPlans),
 	}
+	a.leaseFields = fieldNames(reflect.TypeFor[wire.LeaseRequest]())
 	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
 	if a.Leases != nil {
 		a.history = history.NewServer(a.Leases)

@@ -21,6 +21,11 @@ import (
 
 // readBody decodes a body of exactly one JSON object, and refuses unknown and repeated fields.
 func readBody(r *http.Request, into any) error {
+	return readFields(r, into, fieldNames(reflect.TypeOf(into).Elem()))
+}
+
+// readFields is readBody for a caller that keeps the result of fieldNames.
+func readFields(r *http.Request, into any, fields []string) error {
 	body, err := bodyOf(r)
 	if err != nil {
 		return err
@@ -37,10 +42,10 @@ func readBody(r *http.Request, into any) error {
 	if err := dec.Decode(into); err != nil {
 		return unreadable(err)
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+	if dec.InputOffset() < int64(len(body)) {
 		return invalid("the body must be one JSON object, with nothing after it")
 	}
-	return checkNames(body, reflect.TypeOf(into).Elem())
+	return checkNames(body, fields)
 }
 
 // hasLoneSurrogate reports whether a JSON text has an escape for only one half of a UTF-16 surrogate pair.
@@ -73,7 +78,8 @@ func escapedRune(text []byte) rune {
 
 // bodyOf reads the whole body of a request.
 func bodyOf(r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(r.Body)
+	body := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, maxBody)+bytes.MinRead))
+	_, err := body.ReadFrom(r.Body)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, &problem{http.StatusRequestEntityTooLarge, wire.BodyTooLarge,
 			fmt.Sprintf("the body must not be longer than %d bytes", tooLarge.Limit)}
@@ -81,25 +87,28 @@ func bodyOf(r *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, invalid("the body could not be read to its end")
 	}
-	return body, nil
+	return body.Bytes(), nil
+}
+
+// fieldNames returns the JSON names of the fields of a struct.
+func fieldNames(t reflect.Type) (names []string) {
+	for field := range t.Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		names = append(names, name)
+	}
+	return names
 }
 
 // checkNames refuses what encoding/json tolerates: field names in another case, and repeated fields.
-func checkNames(object []byte, t reflect.Type) error {
-	seen := map[string]bool{}
-	for field := range t.Fields() {
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		seen[name] = false
-	}
-	for _, name := range wire.Names(object) {
-		again, known := seen[name]
-		if !known {
+func checkNames(object []byte, known []string) error {
+	names := wire.Names(object)
+	for i, name := range names {
+		if !slices.Contains(known, name) {
 			return invalid("unknown field %q", name)
 		}
-		if again {
+		if slices.Contains(names[:i], name) {
 			return invalid("%s must be given once", name)
 		}
-		seen[name] = true
 	}
 	return nil
 }

@@ -99,15 +99,19 @@ func parse(k, v []byte) (lease.Record, error) {
 	return r, err
 }
 
+// usualValue is about the size of a stored lease, in bytes.
+const usualValue = 192
+
 // commit makes records durable in one transaction.
 func (f *file) commit(records []lease.Record) error {
 	held := f.held
 	err := boltfile.Guard(func() error {
 		return f.update(func(tx *bbolt.Tx) error {
 			held = f.held
-			var values []byte // of all of them; a value must stay as it is until the commit
+			bucket := tx.Bucket([]byte(bucketRecords))
+			values := make([]byte, 0, usualValue*len(records)) // of all of them; a value must stay as it is until the commit
 			for _, r := range records {
-				change, err := put(tx.Bucket([]byte(bucketRecords)), r, &values)
+				change, err := put(bucket, r, &values)
 				if err != nil {
 					return err
 				}

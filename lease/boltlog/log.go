@@ -53,7 +53,8 @@ type Log struct {
 	wake chan struct{} // signals records to commit, or Close
 
 	group   groupcommit.Group
-	durable atomic.Uint64 // number of the last durable record
+	spare   []lease.Record // for the next batch; only the writer uses it
+	durable atomic.Uint64  // number of the last durable record
 
 	mu       sync.Mutex
 	appended uint64
@@ -172,7 +173,7 @@ func (l *Log) write() {
 				l.fail(err)
 				return
 			}
-			b.records = nil
+			l.recycle(b)
 			l.durable.Store(b.last)
 			b.end(nil)
 		}
@@ -199,7 +200,21 @@ func (l *Log) take() *batch {
 		return nil
 	}
 	l.current, l.next = l.next, newBatch()
+	l.next.records = l.spare
+	l.spare = nil
 	return l.current
+}
+
+// maxSpare bounds the memory that a peak leaves behind, in records.
+const maxSpare = 1024
+
+// recycle keeps the storage of a committed batch.
+func (l *Log) recycle(b *batch) {
+	if cap(b.records) <= maxSpare {
+		clear(b.records)
+		l.spare = b.records[:0]
+	}
+	b.records = nil
 }
 
 // queued returns the number of queued records.

@@ -79,13 +79,13 @@ const (
 
 // Attempt is one try of a request through one proxy.
 type Attempt struct {
-	Proxy    string
-	Rotating bool
-	Evidence Evidence
+	Proxy    string   `json:",omitzero"`
+	Rotating bool     `json:",omitzero"`
+	Evidence Evidence `json:",omitzero"`
 	// Shed reports whether it has failed in a way by which sites shed load: with status 503, a reset or silence.
-	Shed bool
+	Shed bool `json:",omitzero"`
 	// Compared reports whether [Visit.Weigh] decides on it, and not [Judge].
-	Compared bool
+	Compared bool `json:",omitzero"`
 	Past     Past `json:",omitzero"`
 }
 

@@ -57,24 +57,24 @@ type caller struct {
 // Caller is what a site can tell clients apart by. Its texts are kept only as digests.
 type Caller struct {
 	// Client is the name under which the fleet knows it.
-	Client string
+	Client string `json:",omitzero"`
 	// Process names the gateway or transport. Workers and timeouts are not shared between them.
-	Process string
+	Process string `json:",omitzero"`
 	// Keys are what it keeps for all its requests, and Details what it may change with each: cookies, User-Agent and session.
-	Keys, Details string
+	Keys, Details string `json:",omitzero"`
 	// Credentials reports whether the request has a key or a cookie.
-	Credentials bool
+	Credentials bool `json:",omitzero"`
 	// Session reports whether the request stays with its proxy.
-	Session bool
+	Session bool `json:",omitzero"`
 }
 
 // Place is what a request asks for.
 type Place struct {
-	Target, Host string
+	Target, Host string `json:",omitzero"`
 	// Section is the start of its path, such as "search" or "api/v1/search".
-	Section string
+	Section string `json:",omitzero"`
 	// URL includes the method and the body.
-	URL string
+	URL string `json:",omitzero"`
 }
 
 // Visit is the part of a history that concerns one HTTP request. Unlike a tunnel, it has a caller, and shows how the site answers.
@@ -141,28 +141,28 @@ func (v *Visit) Patience(rotating bool) time.Duration {
 // Answer is an attempt that has ended.
 type Answer struct {
 	Attempt
-	Number Number `json:"-"`
-	Lease  string
+	Number Number       `json:"-"`
+	Lease  string       `json:",omitzero"`
 	Pacing lease.Pacing `json:",omitzero"`
 	// Took is the time from having a connection to the header of the response.
-	Took time.Duration
+	Took time.Duration `json:",omitzero"`
 	// RetryAfter is the time that the site has asked to wait, or 0. Hard reports whether the status is not 503, whose time is
 	// only a guess.
-	RetryAfter time.Duration
-	Hard       bool
+	RetryAfter time.Duration `json:",omitzero"`
+	Hard       bool          `json:",omitzero"`
 	// Spent is the limit of a quota that a refusal states to be spent, or 0.
-	Spent int
+	Spent int `json:",omitzero"`
 	// Reset is the time until that is renewed, or 0. Resource is the name of the quota of any answer, if it has one.
-	Reset    time.Duration
-	Resource string
+	Reset    time.Duration `json:",omitzero"`
+	Resource string        `json:",omitzero"`
 	// Body reports whether the request has a body, so that Took is no measure for other requests.
-	Body bool
+	Body bool `json:",omitzero"`
 	// Final reports whether the request cannot be repeated, so that no retry can clear its URL.
-	Final bool
+	Final bool `json:",omitzero"`
 	// NoCanary reports whether the rule of the target forbids canary requests.
-	NoCanary bool
+	NoCanary bool `json:",omitzero"`
 	// Fallback and HasFallback are as in [lease.Lease].
-	Fallback, HasFallback bool
+	Fallback, HasFallback bool `json:",omitzero"`
 }
 
 // defaultMaxWait is the default of MaxCooldown in [lease.Config].

@@ -23,6 +23,24 @@ type batch struct {
 	Events  []event
 }
 
+// MarshalJSON leaves out the zero fields of the report, because decoding is a large part of what a page costs the server.
+func (n Notice) MarshalJSON() ([]byte, error) {
+	type report struct {
+		Outcome    lease.Outcome
+		Target     string        `json:",omitzero"`
+		RetryAfter time.Duration `json:",omitzero"`
+		Detected   bool          `json:",omitzero"`
+		Took       time.Duration `json:",omitzero"`
+		Confirmed  bool          `json:",omitzero"`
+		Quota      lease.Quota   `json:",omitzero"`
+		Part       string        `json:",omitzero"`
+	}
+	return json.Marshal(struct {
+		Lease  string
+		Report *report `json:",omitzero"`
+	}{n.Lease, (*report)(n.Report)})
+}
+
 // replies is what a server answers, for each event with keys.
 type replies struct {
 	Now     time.Time

@@ -10,7 +10,7 @@ import (
 const (
 	// interval is the time from the start of one commit after which the next one waits for nobody. Rare callers and slow disks
 	// thus see no delay.
-	interval = 4 * time.Millisecond
+	interval = 10 * time.Millisecond
 	// peakMemory is how long the greatest number of concurrent callers counts.
 	peakMemory = time.Second
 )
