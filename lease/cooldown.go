@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/lease/internal/pace"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -43,6 +44,7 @@ type cooldown struct {
 	retryAfter time.Duration // length of the window, if the report has set it
 	rest       bool          // the learned pace has set the length
 	silent     bool          // the rate limit was reported as Unreachable, without a response; not logged
+	unserved   bool          // the ban is in place of a rest, because the target had not served the address; not logged
 
 	change time.Time // when the window ends or, after that, when the cooldown is deleted
 	timeline.Position
@@ -75,6 +77,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 		return c.startUnreachable(w.by.id+unreachableMark, w.rule, now)
 	}
 	banned := now.Before(c.until) && c.outcome != Unreachable
+	c.unserved = c.unserved && w.Detected // an explicit ban holds whatever arrives later
 	if c.covers(w, banned, now) {
 		return false
 	}
@@ -89,6 +92,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
 	c.rest, c.silent = w.rest, w.silent
+	c.unserved = w.unserved
 	return true
 }
 
@@ -129,6 +133,7 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 	c.change = c.until
 	c.setTrial(nil)
 	c.opened, c.rest = false, false
+	c.unserved = false
 	if !slices.Contains(c.bans, by) {
 		c.bans = append(c.bans, by)
 	}
@@ -136,12 +141,13 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 
 // cool starts a cooldown for the report of a lease. On a rotating proxy it concerns the vendor session instead. p is nil if the proxy
 // is gone.
-func (m *Memory) cool(p *member, by *slot, report Report, silent bool, now time.Time) {
+func (m *Memory) cool(p *member, by *slot, report Report, answer pace.Answer, now time.Time) {
 	r, last := m.rules.of(report.Target), m.cooldowns.latest(p, by, report.Target)
-	w := window{Report: report, by: by, rule: r, silent: silent, rest: m.learnsFrom(p, by, report, last)}
+	w := window{Report: report, by: by, rule: r, silent: answer == pace.Silent, rest: m.learnsFrom(p, by, report, last)}
 	if !w.rest {
 		w.RetryAfter = r.retryAfter(report.RetryAfter)
-	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, last, now); w.RetryAfter == 0 {
+		w.unserved = last == nil && w.RetryAfter == 0 && r.mayRestBan(report)
+	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, answer, last, now); w.RetryAfter == 0 {
 		return
 	}
 	if isShared(w.rest, w.Outcome, w.RetryAfter) && !by.granted.Endpoint.Rotating {
@@ -162,8 +168,9 @@ func (m *Memory) cool(p *member, by *slot, report Report, silent bool, now time.
 // window is a report that asks for a window. Its RetryAfter is the length, or 0 for that of the rule.
 type window struct {
 	Report
-	by     *slot
-	rule   *rule
-	rest   bool // the learned pace has set the length
-	silent bool // as in cooldown
+	by       *slot
+	rule     *rule
+	rest     bool // the learned pace has set the length
+	silent   bool // as in cooldown
+	unserved bool // as in cooldown
 }

@@ -97,8 +97,8 @@ func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 }
 
 // succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
-// from the trial, on an open pair or after waiting out a rate limit, because any other may be older than the ban. p is nil if the
-// proxy is gone.
+// from the trial, on an open pair or after waiting out a rate limit, because any other may be older than the ban. Any success
+// refutes that the address was never served, because refusals can overtake its first pages. p is nil if the proxy is gone.
 func (t *cooldownTable) succeed(p *member, by *slot, target string) {
 	exits := []*exit{t.named[by.exitName(p)], nil}
 	if p != nil {
@@ -111,7 +111,7 @@ func (t *cooldownTable) succeed(p *member, by *slot, target string) {
 	}
 	for _, e := range exits {
 		for _, c := range e.cooldownsFor(target) {
-			if c != nil && (c.opened || c.triedBy(by) || c.waitedOutBy(by.open)) {
+			if c != nil && (c.opened || c.unserved || c.triedBy(by) || c.waitedOutBy(by.open)) {
 				t.drop(c)
 			}
 		}

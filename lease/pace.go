@@ -165,7 +165,7 @@ func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool 
 		return r.Detected || rule.Pace == PaceAuto
 	case r.Outcome != Banned:
 		return r.Detected
-	case !r.Detected, rule.ownCooldown:
+	case !rule.mayRestBan(r):
 		return false
 	case last != nil && last.outcome == Banned && !last.opened:
 		return last.rest
@@ -173,13 +173,33 @@ func (m *Memory) learnsFrom(p *member, by *slot, r Report, last *cooldown) bool 
 	return m.paces.HasServed(by.at(p, r.Target)) || m.paces.HasServed(by.at(p, limit.Whole(r.Target)))
 }
 
+// mayRestBan reports whether a report is a ban that costs only a rest at an address which the target has served.
+func (r *rule) mayRestBan(report Report) bool {
+	return report.Outcome == Banned && report.Detected && report.Target != "" && r.Pace != PaceFixed && !r.ownCooldown
+}
+
+// answerOf returns the way in which a target has refused.
+func answerOf(r Report) pace.Answer {
+	switch {
+	case r.Outcome == Unreachable && r.Took <= 0:
+		return pace.Silent
+	case r.Outcome == Unreachable:
+		return pace.Unavailable
+	case r.Outcome == Banned:
+		return pace.Denied
+	default:
+		return pace.TooMany
+	}
+}
+
 // learnFromRefusal passes a refusal to the pace of its target. It returns the rest, or 0 if the last cooldown covers the request.
-func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, last *cooldown, now time.Time) time.Duration {
+func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, answer pace.Answer, last *cooldown, now time.Time) time.Duration {
 	rule, v := m.rules.of(r.Target), m.visit(p, by, r, now)
 	if explained := m.learnSpent(p, v, r); explained {
 		return rule.retryAfter(cmp.Or(r.RetryAfter, r.Quota.Reset))
 	}
 	refusal := pace.Refusal{RetryAfter: rule.retryAfter(r.RetryAfter), MaxRest: rule.MaxCooldown, Confirmed: r.Confirmed, Limit: r.Quota.Limit}
+	refusal.Answer = answer
 	switch {
 	case last == nil:
 	case v.Sent.Before(last.until):

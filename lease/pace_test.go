@@ -127,14 +127,16 @@ func TestPaceIsLearned(t *testing.T) {
 		s.interval, s.proxies, s.period = cmp.Or(s.interval, slow), cmp.Or(s.proxies, 4), cmp.Or(s.period, time.Hour)
 		t.Run(name, func(t *testing.T) {
 			reached, refused := s.typical(t)
-			if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
-				reached[1] = reached[2]
-			}
 			least := 0.8
 			if s.period == time.Minute { // for ten minutes, an address that one more refusal might ban stays away from the limit
 				least = 0.7
 			}
-			if slices.Min(reached[1:]) < least || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
+			atFirst := least
+			if s.later > 0 && s.later < s.interval { // a higher limit shows only at the next approach
+				atFirst = 0.7
+			}
+			t.Logf("reached %.2f, refused %.3f", reached, refused)
+			if reached[1] < atFirst || reached[2] < least || slices.Max(refused[1:]) > cmp.Or(s.refused, 0.01) {
 				t.Errorf("reached %.2f, refused %.3f; want %.1f and few refusals after the first period", reached, refused, least)
 			}
 		})

@@ -69,9 +69,9 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
 		m.failures.worked(p)
 	}
-	silent := false
+	answer := answerOf(r)
 	if r.Outcome == Unreachable && m.learnsFrom(p, t, r, nil) {
-		r.Outcome, silent = RateLimited, r.Took <= 0
+		r.Outcome = RateLimited
 	}
 	if p != nil {
 		m.config.Observer.Reported(p.candidate, r, m.sent(t, r, now))
@@ -97,5 +97,5 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		m.learnSpent(p, m.visit(p, t, r, now), r)
 		return
 	}
-	m.cool(p, t, r, silent, now)
+	m.cool(p, t, r, answer, now)
 }

@@ -55,6 +55,28 @@ func TestWhichRefusalsRest(t *testing.T) {
 	}
 }
 
+func TestOvertakenPageEndsTheBanOfAnUnservedAddress(t *testing.T) {
+	for _, test := range []struct {
+		rule      lease.Rule
+		detected  bool
+		cooldowns int
+	}{
+		{lease.Rule{}, true, 0},
+		{lease.Rule{}, false, 1},
+		{lease.Rule{Pace: lease.PaceFixed}, true, 1},
+		{lease.Rule{Cooldown: time.Hour, Pace: lease.PaceAuto}, true, 1},
+	} {
+		withRule(t, fmt.Sprintf("%+v", test), test.rule, func(p pacer) {
+			slow := p.next()
+			p.tells(p.next(), lease.Report{Outcome: lease.Banned, Detected: test.detected})
+			p.tells(slow, lease.Report{Outcome: lease.OK})
+			if all := p.m.ListCooldowns(lease.CooldownFilter{}); len(all) != test.cooldowns {
+				p.Errorf("cooldowns %+v", all)
+			}
+		})
+	}
+}
+
 func TestRests(t *testing.T) {
 	withRule(t, "they count as bans from the length of a cooldown on", lease.Rule{}, func(p pacer) {
 		p.getsPage()

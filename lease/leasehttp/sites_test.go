@@ -140,7 +140,8 @@ func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64
 	return reached, refused
 }
 
-// TestSimulatedSites checks that a rule gets what a site allows. With -v it prints the table of docs/design/measurements.md.
+// TestSimulatedSites checks that a rule gets what a site allows, and the learned pace nearly as much. With -v it prints the table of
+// docs/design/measurements.md.
 func TestSimulatedSites(t *testing.T) {
 	testenv.Simulation(t)
 	twoPerSecond := lease.Rule{Interval: time.Second / 2}
@@ -160,12 +161,13 @@ func TestSimulatedSites(t *testing.T) {
 			if t.Logf("with the rule: %.0f%%, %.1f%% refused", reached, refused); reached < 90 || refused >= 1 {
 				t.Error("want at least 90%, with less than 1% refused")
 			}
-			if !testing.Verbose() {
-				return // the comparisons take most of the time
+			if site.offences > 0 {
+				return // the opening burst alone earns that ban, so only a rule avoids it
 			}
 			reached, refused = simulate(t, site.limits, lease.Rule{})
-			if t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused); site.header && site.offences == 0 && reached < 25 {
-				t.Error("Retry-After does not keep the crawl going")
+			t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused)
+			if reached < 85 || refused >= 5 {
+				t.Error("want at least 85%, with less than 5% refused")
 			}
 		})
 	}

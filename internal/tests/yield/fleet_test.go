@@ -31,7 +31,7 @@ type sessionKey struct{}
 
 // newFleet returns a fleet whose proxies work until ctx ends. The log may be nil.
 func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet {
-	config := lease.Config{Log: log}
+	config := lease.Config{Log: log, RandomStart: true}
 	if s.signs != (lease.Signs{}) {
 		config.Targets = []lease.Rule{{Name: "shop.test", Blocked: s.signs}}
 	}

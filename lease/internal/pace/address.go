@@ -41,6 +41,7 @@ type address struct {
 	gap     time.Duration // the interval that its recent requests have had, without jitter
 	lastGap time.Duration // that of the latest one, or 0
 	proof   proof
+	answer  Answer // that has begun its last block
 	cycle   cycle
 	mean    mean
 	burst   int    // the pages of its first cycle, or 0

@@ -22,6 +22,8 @@ type block struct {
 	confirmed   bool          // the client has shown that its first refusal is not chance
 	explained   bool          // it says nothing about the pace
 	excused     bool          // it has begun at a proven pace, and teaches only if it lasts or brings the address near a ban
+	stray       bool          // it has another answer than the limits, and is no part of an outage
+	wave        *wave         // nil once the block is judged
 	next        learner       // if the block ends now
 }
 
@@ -30,6 +32,7 @@ type outage struct {
 	began, last time.Time
 	sent        time.Time // of the latest refused request
 	refusals    int
+	strays      int  // of those, with another answer than the limits
 	held        bool // the clients hold back their requests themselves
 }
 
@@ -46,6 +49,20 @@ func (o outage) isOpening(open time.Duration, slowed bool) bool {
 		longest = banMemory / 2
 	}
 	return open < minBlock || open < shortWindow && o.length() < longest
+}
+
+// isStray reports whether an outage has another answer than the limits, and is too short a part of the time since the last one to be
+// a second limit.
+func (o outage) isStray(last time.Time) bool {
+	return 2*o.strays > o.refusals && o.began.Sub(last) >= pauseFactor*o.length()
+}
+
+// backdate includes the pause after which a client reports the refusals that have followed the last page.
+func (o *outage) backdate(v Visit, served time.Time) {
+	if v.Now.Sub(v.Sent) >= shortWindow && served.Sub(v.Sent) < firstRest {
+		o.began = minTime(o.began, v.Sent)
+		o.refusals = max(o.refusals, outageAfter)
+	}
 }
 
 // spacing returns the time between two requests of all addresses together.
@@ -121,6 +138,7 @@ func (s *site) reopen(v Visit) (lasted bool) {
 		s.atOnce = atOnce{}
 	}
 	next, teaches := s.lessonOf(o, v.Sent)
+	teaches = teaches && !o.isStray(s.period.began)
 	s.period, s.periodPages = cycle{began: v.Sent}, s.period.pages
 	if l := &s.lesson; teaches {
 		l.learner, l.number, l.final, l.void, l.forAll = next.outlasting(l.burst), l.number+1, false, false, true
@@ -167,6 +185,7 @@ func (s *site) release(a *address, o outage, end time.Time, taught bool) {
 	if b := a.block; b == nil {
 		a.cycle, a.mean = cycle{}, mean{}
 	} else if !b.last.Before(o.began) && !b.asked {
+		b.stray = false
 		if b.next, b.explained, a.rested = a.learner, true, minTime(a.rested, end); taught {
 			b.next = s.lesson.learner
 		}

@@ -14,6 +14,8 @@ const (
 	minHorizon, maxHorizon = 4 * time.Second, time.Hour
 	// patience is how many times longer than the last approach the next one takes, if start and edge are close.
 	patience = 3
+	// quickPages is the length of an approach at a target that does not ban.
+	quickPages = 20
 	// alike is the ratio within which two intervals, or two numbers of pages, count as the same.
 	alike = 1.3
 	// easing is the power by which an approach slows down towards the edge, at a target with blocks. Those make the start too cautious.
@@ -75,6 +77,14 @@ func (l learner) slowed(start, edge, cost time.Duration) learner {
 func (l learner) outlasting(burst int) learner {
 	l.horizon = max(l.horizon, min(2*time.Duration(burst)*l.start, time.Minute))
 	return l
+}
+
+// haste returns the factor by which the approach is quicker at a target that does not ban. It then lasts for quickPages, two bursts,
+// nine blocks or a minute, whichever is longest.
+func (l learner) haste(burst int, block time.Duration) float64 {
+	pages := min(max(quickPages, 2*burst), patience*quickPages)
+	longest := max(time.Duration(pages)*l.edge, patience*patience*block, time.Minute)
+	return max(1, ratio(l.horizon, longest))
 }
 
 // isNarrow reports whether the limit is known well.

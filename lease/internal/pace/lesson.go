@@ -95,3 +95,23 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 		s.count(a)
 	}
 }
+
+// unlearn undoes all slowdowns.
+func (s *site) unlearn(now time.Time) {
+	s.fresh = learner{}
+	s.lesson = lesson{number: s.lesson.number, final: true, void: true}
+	s.scout = scout{}
+	s.atOnce = atOnce{}
+	s.slowdowns = 0
+	s.usualBlock = 0
+	for _, a := range s.addresses {
+		a.learner = learner{}
+		a.credit = lessonsPerRefusal
+		if a.block != nil {
+			a.block.next = learner{}
+			a.block.explained = true
+		}
+		s.count(a)
+	}
+	s.saveFresh(now)
+}

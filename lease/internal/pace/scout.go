@@ -2,8 +2,8 @@ package pace
 
 import "time"
 
-// minScoutPause is the least time between two scouts.
-const minScoutPause = 15 * time.Second
+// The least time between two scouts, and the longest where a refusal is cheap.
+const minScoutPause, cheapScoutPause = 15 * time.Second, 30 * time.Second
 
 // scout is the one address that runs ahead of its pace or its quota. A limit that has gone, or never was, thus costs seconds, and one
 // that holds costs a single refusal.
@@ -11,6 +11,7 @@ type scout struct {
 	address *address // or nil
 	since   time.Time
 	pages   int
+	cheap   bool // the target does not ban, and its clients tell its limit from chance
 	refused bool // one has met the limit
 
 	first, due time.Time // when the target first held a request back, and when the next address may run ahead
@@ -25,7 +26,11 @@ func (c *scout) postpone(now time.Time) {
 }
 
 func (c *scout) pause(now time.Time) time.Duration {
-	return max(now.Sub(c.first)/outageShare, minScoutPause)
+	pause := max(now.Sub(c.first)/outageShare, minScoutPause)
+	if c.cheap {
+		return min(pause, cheapScoutPause)
+	}
+	return pause
 }
 
 // charge postpones the next run for a further request that was under way when a paced address met the limit. Where refusals
@@ -81,6 +86,8 @@ func (s *site) lift(now time.Time) {
 	for _, a := range s.addresses {
 		s.follow(a)
 		a.learner = a.learner.hurried()
+		a.mean = mean{} // the old limit says nothing about the next
+		a.cycle = cycle{}
 	}
 	s.scout.postpone(now)
 }

@@ -21,9 +21,10 @@ type site struct {
 	paced     int     // addresses with an interval
 	rate      float64 // their requests per second
 
-	sent  time.Time     // of the latest request
-	gap   time.Duration // between recent requests
-	pages int
+	sent   time.Time     // of the latest request
+	gap    time.Duration // between recent requests
+	pages  int
+	served time.Time // when the latest page was reported
 
 	fresh     learner // for new addresses: that of the fastest ones
 	lesson    lesson
@@ -33,6 +34,9 @@ type site struct {
 	refusedAt time.Duration // the interval of the latest one
 	slowed    time.Time     // its time
 	noise     noise
+	answers   answers
+	bans      bans
+	relapses  relapses
 	scout     scout
 	atOnce    atOnce
 
@@ -114,7 +118,7 @@ func (s *site) count(a *address) {
 	if a.block != nil && a.block.step > firstRest {
 		interval = max(interval, a.block.step)
 	}
-	if interval > 0 {
+	if banned := a.block != nil && s.bans.kind == singleBans; interval > 0 && !banned {
 		a.rate = 1 / interval.Seconds()
 		s.paced, s.rate = s.paced+1, s.rate+a.rate
 	}
@@ -210,6 +214,7 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 	if gap := s.note(v.Sent); !a.served { // in a large fleet, addresses may never get a second page
 		s.fresh = s.fresh.served(gap, v.Configured)
 	}
+	s.served = v.Now
 	s.noise.pages++
 	if s.pages, s.period.pages = s.pages+1, s.period.pages+1; s.pages == 1 {
 		s.period.began = v.Sent
@@ -223,7 +228,9 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 		s.recover(a, v)
 	}
 	a.cycle.busy, a.cycle.last = a.cycle.busy+v.Now.Sub(v.Sent), v.Now.Sub(a.cycle.began)
+	s.bans.most = max(s.bans.most, a.cycle.pages)
 	if a.served = true; s.limits {
+		s.undoIfFutile(v.Now)
 		s.noteLongCycle(a)
 		s.noteQuota(a, v, q)
 		s.explore(a, v)
@@ -235,10 +242,8 @@ func (s *site) serve(a *address, v Visit, q Stated) (reopened bool) {
 
 // speedUp shortens the interval of an address after a page, unless a quota has held it back instead.
 func (s *site) speedUp(a *address, v Visit) {
-	progress := a.note(v.Sent, s.rotation(v))
-	if a.learner.isNarrow() { // a wide range would cost too many pages
-		progress = scale(progress, s.zeal(a, v.Now))
-	}
+	elapsed := a.note(v.Sent, s.rotation(v))
+	progress := scale(elapsed, s.tempo(a, v.Now))
 	if a.addPage(v.Sent); a.learner.start == 0 || a.derived || a.quota.Interval(0, v.Now) > a.learner.interval() {
 		return
 	}
@@ -248,6 +253,19 @@ func (s *site) speedUp(a *address, v Visit) {
 	if a.learner = a.learner.served(progress, v.Configured); a.learner.interval() < s.fresh.interval() {
 		s.fresh = a.learner
 	}
+}
+
+// tempo returns the factor by which the time of an address counts as progress.
+func (s *site) tempo(a *address, now time.Time) float64 {
+	switch {
+	case s.bans.kind == harshLimit:
+		return 1.0 / harshDelay
+	case s.scout.cheap:
+		return a.learner.haste(a.burst, s.usualBlock)
+	case a.learner.isNarrow(): // caution in a wide range would cost too many pages
+		return s.zeal(a, now)
+	}
+	return 1
 }
 
 // recover ends the block of an address. Only now is its length known, and thereby the mean interval that the target accepts.
@@ -271,7 +289,10 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
+	s.bans.endBlock(b)
+	s.answers.endBlock(a, length, v.Now)
 	s.tolerant = s.tolerant || s.hasTolerated(a, length)
+	s.scout.cheap = s.tolerant && b.confirmed && !a.derived
 	a.restart(v.Sent, length)
 	s.save(a, v.Now)
 }
@@ -295,6 +316,7 @@ func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
 
 // refuse records a refusal, and returns the rest.
 func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
+	s.relapses.refuse(a, r)
 	if v.Sent.Before(a.rested) || v.Sent.Before(a.freed) { // it was under way, or is reported late
 		s.table.Extend(v, r.RetryAfter)
 		return r.RetryAfter
@@ -302,13 +324,22 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 	if s.noteShort(r, v.Now); !r.Confirmed {
 		s.noise.count(v.Sent)
 	}
-	if a.strike(v.Now); a.block == nil {
+	if s.answers.isStray(r.Answer, v.Now) {
+		s.outage.strays++
+	} else {
+		a.strike(v.Now)
+	}
+	if a.block == nil {
 		s.slowDown(a, v, r)
 	}
 	if s.outage.refusals == 0 || v.Sent.After(s.outage.sent) {
 		s.outage.sent = v.Sent
 	}
+	s.judgeBan(a, v.Now)
 	rest := s.rest(a, r, v.Now)
+	if r.Confirmed {
+		s.outage.backdate(v, s.served)
+	}
 	a.block.due = v.Sent.Add(rest)
 	s.count(a)
 	return rest
@@ -318,14 +349,21 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	s.noteRefused(a, v, r)
 	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
-	a.block.explained = s.explains(a, v)
+	s.answers.beginBlock(a, r.Answer, v.Now)
+	s.joinWave(a)
+	a.block.explained = a.block.stray || s.explains(a, v)
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return
 	}
-	if r.Confirmed && a.proof.excuses(a.learner.interval()) && s.affordsRefusal(a, v.Now) {
+	if s.bans.kind == singleBans || (r.Confirmed && a.proof.excuses(a.learner.interval()) && s.affordsRefusal(a, v.Now)) {
 		a.block.excused, a.block.next = true, s.estimate(a, v, r)
 		return
 	}
+	s.learnFromRefusal(a, v, r)
+}
+
+// learnFromRefusal sets the pace that follows a block, and offers it to the other addresses.
+func (s *site) learnFromRefusal(a *address, v Visit, r Refusal) {
 	s.atOnce.refuse(a, v, r, s.slowdowns == 0)
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstRest))) { // it has followed too late
 		return

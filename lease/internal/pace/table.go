@@ -8,6 +8,8 @@
 //   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
 //     behind, whether the target counts by address, by network or over all (lesson.go).
 //   - A single refusal at a pace that the target has long accepted does not slow the address (proof.go).
+//   - Another answer than that of the limit (answer.go), the ban of a single address (ban.go) and errors that go on at any pace
+//     (relapse.go) leave no slowdown behind.
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
 //   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
@@ -150,6 +152,7 @@ func (t *Table) Served(v Visit, took time.Duration, q Stated) Page {
 
 // Refusal is what the store knows about a refusal.
 type Refusal struct {
+	Answer Answer
 	// RetryAfter is the rest that the target has asked for, or 0.
 	RetryAfter time.Duration
 	// LastRest is the length of the rest after which no request has succeeded, or 0.

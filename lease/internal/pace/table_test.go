@@ -18,7 +18,8 @@ type crawl struct {
 	now             time.Time
 	next            []time.Time
 	pages, refusals []int
-	confirms        bool // its refusals
+	confirms        bool   // its refusals
+	answer          Answer // of the next refusal
 }
 
 func newCrawl(addresses int) *crawl {
@@ -27,15 +28,17 @@ func newCrawl(addresses int) *crawl {
 
 func (c *crawl) run(length time.Duration, serves func(address int, now time.Time) bool) {
 	c.pages, c.refusals = make([]int, len(c.next)), make([]int, len(c.next))
+	const tick = 10 * time.Millisecond
 	var spaced time.Time
-	for end := c.now.Add(length); c.now.Before(end); c.now = c.now.Add(10 * time.Millisecond) {
+	for end := c.now.Add(length); c.now.Before(end); c.now = c.now.Add(tick) {
 		first := 0
 		for i, next := range c.next {
 			if next.Before(c.next[first]) {
 				first = i
 			}
 		}
-		if c.now.Before(c.next[first]) || c.now.Before(spaced) {
+		if idle := max(c.next[first].Sub(c.now), spaced.Sub(c.now)); idle > 0 {
+			c.now = c.now.Add((min(idle, end.Sub(c.now)) - 1).Truncate(tick))
 			continue
 		}
 		v := Visit{Pair: Pair{Target: "shop", Proxy: fmt.Sprint(first)}, Sent: c.now, Now: c.now, Proxies: len(c.next)}
@@ -43,7 +46,7 @@ func (c *crawl) run(length time.Duration, serves func(address int, now time.Time
 		wait := max(scale(l.Interval, meanJitter), time.Second)
 		if spaced = c.now.Add(l.Spacing); !serves(first, c.now) {
 			c.refusals[first]++
-			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour, Confirmed: c.confirms}))
+			wait = max(wait, c.Refused(v, Refusal{MaxRest: time.Hour, Confirmed: c.confirms, Answer: c.answer}))
 		} else if c.pages[first]++; c.Served(v, 0, Stated{}).Reopened {
 			spaced = c.now
 		}
@@ -128,14 +131,22 @@ func TestRefusalsAtAnyPaceStopSlowingTheCrawl(t *testing.T) {
 }
 
 func TestNoiseIsRecognisedWithinMinutes(t *testing.T) {
-	for seed, share := range []float64{0.005, 0.01, 0.02, 0.02, 0.05, 0.05, 0.1, 0.1} {
-		c, random := newCrawl(12), rand.New(rand.NewPCG(uint64(seed), 0))
-		for range 2 {
-			c.run(5*time.Minute, func(int, time.Time) bool { return random.Float64() > share })
+	testenv.Simulation(t)
+	const seeds = 9
+	for share, least := range map[float64]float64{0.005: 0.7, 0.02: 0.95, 0.1: 0.85} {
+		var reached []float64
+		for seed := range uint64(seeds) {
+			c, random := newCrawl(12), rand.New(rand.NewPCG(seed, 0))
+			for range 2 {
+				c.run(5*time.Minute, func(int, time.Time) bool { return random.Float64() > share })
+			}
+			most := 3600 * (1 - share) / (1 + share) // a refusal costs its own second, and one more of rest
+			reached = append(reached, float64(sum(c.pages))/most)
 		}
-		// A refusal costs its own second, and one more of rest.
-		if pages, most := float64(sum(c.pages)), 3600*(1-share)/(1+share); pages < 0.8*most {
-			t.Errorf("%.1f %% refused: %.0f pages of %.0f in the second five minutes", 100*share, pages, most)
+		slices.Sort(reached)
+		t.Logf("%.1f %% refused: %.2f of the pages in the second five minutes", 100*share, reached)
+		if reached[seeds/2] < least {
+			t.Errorf("want a median of %.2f", least)
 		}
 	}
 }

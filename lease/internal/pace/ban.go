@@ -1,0 +1,82 @@
+package pace
+
+import "time"
+
+const (
+	// banAfter is the time after which a block that no backoff has cured is taken for a ban.
+	banAfter = 12 * time.Second
+	// harshDelay is how many times longer an approach takes at a limit that bans.
+	harshDelay = 9
+)
+
+// blocking is what the blocks of a target have turned out to be.
+type blocking int
+
+const (
+	unknownBlocks blocking = iota
+	// curedBlocks end after a backoff, as those of most limits do.
+	curedBlocks
+	// singleBans hit one address after another, at any pace. They slow no other address.
+	singleBans
+	// harshLimit bans at the first excess. It hits many addresses at about the same count, and the others must stay slow.
+	harshLimit
+)
+
+// bans tells the bans of single addresses from those of a limit.
+type bans struct {
+	kind blocking
+	most int   // the pages of the longest cycle of any address
+	wave *wave // the latest, or nil
+}
+
+// wave is a series of blocks that have begun with at most one round of pages between one and the next.
+type wave struct {
+	size    int
+	pages   int  // of the site, at its latest block
+	busiest bool // it has hit the address with the most pages
+}
+
+// The least sizes of a wave that may be a limit, that ends singleBans, and that shows a harshLimit.
+func (s *site) smallWave() int  { return max(2, len(s.addresses)/20) }
+func (s *site) mediumWave() int { return max(3, len(s.addresses)/10) }
+func (s *site) largeWave() int  { return max(4, len(s.addresses)/5) }
+
+// joinWave takes the first refusal of a block.
+func (s *site) joinWave(a *address) {
+	b := &s.bans
+	if b.wave == nil || s.pages-b.wave.pages > len(s.addresses) {
+		b.wave = &wave{}
+	}
+	b.wave.size++
+	b.wave.pages = s.pages
+	b.wave.busiest = b.wave.busiest || a.cycle.pages >= b.most
+	a.block.wave = b.wave
+	if b.kind == singleBans && b.wave.size >= s.mediumWave() {
+		b.kind = unknownBlocks
+	}
+}
+
+// judgeBan takes a further refusal of a block. It judges the block once, when that has lasted while other addresses were served.
+func (s *site) judgeBan(a *address, now time.Time) {
+	b := &s.bans
+	w := a.block.wave
+	if w == nil || now.Sub(a.block.began) < banAfter || s.outage.lasts() {
+		return
+	}
+	a.block.wave = nil
+	switch {
+	case b.kind != unknownBlocks:
+	case w.size >= s.largeWave() && a.served:
+		b.kind = harshLimit
+	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest:
+		b.kind = singleBans
+		s.unlearn(now)
+	}
+}
+
+// endBlock takes a block that a page has ended. One that says nothing about the pace counts only if it was taken for a ban.
+func (b *bans) endBlock(ended *block) {
+	if !ended.explained || ended.wave == nil {
+		b.kind = curedBlocks
+	}
+}

@@ -1,0 +1,41 @@
+package pace
+
+import "time"
+
+const (
+	// manyRelapses show that a slowdown has not helped.
+	manyRelapses = 8
+	// calmPages in a row end a series of relapses. The number doubles with each slowdown that is undone.
+	calmPages = 12
+)
+
+// relapses recognises a backend that fails a share of its requests for a while. Its 503s go on after each slowdown, so the
+// slowdowns are undone when the errors stop.
+type relapses struct {
+	count  int
+	calm   int // pages since the last refusal
+	undone int
+}
+
+// refuse takes a refusal. The first ones of a crawl come before any slowdown, and so are no relapses.
+func (n *relapses) refuse(a *address, r Refusal) {
+	n.calm = 0
+	slowed := (a.interval() > 0 && a.blocks > 0) || n.undone > 0
+	if r.Answer == Unavailable && slowed {
+		n.count++
+	}
+}
+
+// undoIfFutile takes a page, and undoes the slowdowns if it ends a series of relapses at a target that does not ban.
+func (s *site) undoIfFutile(now time.Time) {
+	n := &s.relapses
+	n.calm++
+	if n.calm != calmPages<<n.undone {
+		return
+	}
+	if n.count >= manyRelapses && s.tolerant {
+		n.undone++
+		s.unlearn(now)
+	}
+	n.count /= 2
+}
