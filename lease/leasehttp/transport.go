@@ -28,16 +28,17 @@ import (
 // A rotating proxy may be tried again, and so may one whose cooldown ends within [Config.Wait]. A session waits out a rate limit on
 // its proxy. A request of it that has reached the site is not sent through another proxy merely to compare.
 //
-// A GET or HEAD whose answer takes many times longer than usual is retried while it goes on, and the first page counts. A late
-// page is no refusal.
+// A GET or HEAD whose answer takes many times longer than usual is hedged once, unless it has a query or credentials, and the
+// first page counts. A late page is no refusal. [lease.Repeat] changes what may be sent twice.
 //
 // A proxy that cannot be reached is always reported. A refusal of the site is a 429, 403, 451 or 503, a challenge, a page with a sign of
 // the target's [lease.Rule], a reset or silence. It is reported only with others that come too close together for chance, and that
 // neither URL, path nor client explains. After a series of refusals, requests wait while one at a time looks for the end. To tell
-// an outage from bad URLs, the transport may then repeat a small GET without a query that has just been served: at most every 10
+// an outage from bad URLs, the transport may then send a canary request for "/" or a top directory: at most every 10
 // seconds, and without cookies or keys. Requests stay within a quota that the site states. docs/design/blame-and-pace.md has the rules.
 //
-// Each transport gathers its own evidence, so share one. [lease.PaceFixed] and [Config.Classify] take refusals at their word.
+// All transports and gateways of one [lease.Memory] or one server compare their refusals together. With any other store, or a server
+// up to 0.5.0, each has only its own, so share one. [lease.PaceFixed] and [Config.Classify] take refusals at their word.
 //
 // The errors are of type [*Error] and say who failed.
 type Transport struct {
@@ -81,6 +82,6 @@ func (t *Transport) Close() error {
 	return nil
 }
 
-// Flush delivers the latest counts of requests and bytes, if the store is a [github.com/proxyfleet/fleet/traffic.Sink]. The transport
-// does that each second by itself, so a program calls Flush only before it exits.
+// Flush delivers the reports, releases and counts that the transport sends in the background. A program calls it before it exits;
+// otherwise its last leases on a server stay open until they expire.
 func (t *Transport) Flush(ctx context.Context) error { return t.router.Flush(ctx) }

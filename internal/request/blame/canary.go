@@ -49,7 +49,7 @@ func (c *canary) notePage(cleared []*refusal, now time.Time) {
 		if r.despiteCanary {
 			c.misleading = now.Add(seriesMemory)
 		}
-		if r.despiteCanary || (c.refused && !r.at.Before(c.lastPage)) {
+		if r.despiteCanary || (c.refused && c.sent.After(c.lastPage)) {
 			c.reliable = r.host
 		}
 	}

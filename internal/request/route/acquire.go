@@ -22,6 +22,8 @@ const (
 	maxCallWait = 30 * time.Second
 	// maxCrowdedStay is how long a session waits for room on its proxy. It exceeds minIdle, and is less than most clients wait.
 	maxCrowdedStay = 15 * time.Second
+	// maxHoldOut is how long a retry waits for a proxy that it does not avoid.
+	maxHoldOut = 15 * time.Second
 	// startWait is how long a patient request waits for a pool that starts. Machines take a minute or two.
 	startWait = 5 * time.Minute
 	// storePause is the time between two calls when the store names none.
@@ -132,6 +134,8 @@ func (s *search) nextWait() time.Duration {
 	switch {
 	case s.probing:
 		return 0
+	case len(s.avoid) > 0:
+		return min(wait/2, maxHoldOut)
 	case s.request.Stay > 0 && !s.moveAt.IsZero():
 		return min(wait, time.Until(s.moveAt))
 	case !s.route.rt.cfg.Gateway:
@@ -201,7 +205,12 @@ func (s *search) adapt(err error, waited bool) (delay time.Duration, again bool)
 }
 
 func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Duration, again bool) {
+	if s.holdsOut(none) {
+		s.probing = false
+		return 0, true
+	}
 	if len(s.avoid) > 0 {
+		s.probing = true
 		s.avoid = nil
 		return 0, true
 	}
@@ -221,6 +230,16 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		return 0, true
 	}
 	return cmp.Or(none.RetryAfter, storePause), true
+}
+
+// holdsOut reports whether a retry waits for a paced proxy before it takes one that it avoids. Banned addresses have no pace to wait
+// for, so they would get all attempts of the request.
+func (s *search) holdsOut(none *lease.NoMatch) bool {
+	r := s.route
+	if !s.probing || len(s.avoid) == 0 || len(r.attempts) < 2 || r.last().fault != lease.Banned {
+		return false
+	}
+	return none.Paced > 0 || (none.OverRate && none.Eligible > 0)
 }
 
 // outlastStart extends the wait of a patient request once, for it and the other connections of its session.

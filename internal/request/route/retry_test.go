@@ -208,3 +208,28 @@ func TestSessionWaitsForRoomOnItsProxy(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryWaitsForPacedProxyRatherThanBannedOnes(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		var banned atomic.Bool
+		testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Interval: 2 * time.Second}}))
+		f.working("a", "b")
+		for i := range 8 {
+			f.site(fmt.Sprint("x", i), func(w http.ResponseWriter, _ *http.Request) {
+				if banned.Load() {
+					w.WriteHeader(http.StatusForbidden)
+				}
+			})
+		}
+		f.crawl(10 * time.Second)
+		banned.Store(true)
+		f.crawl(10 * time.Second)
+		lost := 0
+		for i := range 100 {
+			if f.page(shop(""), "/", i)[:3] != "200" {
+				lost++
+			}
+		}
+		f.equal("lost pages", lost, 0)
+	})
+}
