@@ -201,3 +201,20 @@ func TestPostsAtNginx(t *testing.T) {
 		return ""
 	})
 }
+
+func TestGetIsNotResentUnderRepeatNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var executed atomic.Int32
+		store := single(t)
+		testenv.Check(t, store.SetTargets([]lease.Rule{{Name: "*", Repeat: lease.RepeatNone}}))
+		rt := newTransport(t, leasehttp.Config{Store: store, Base: newPipes(t, func(http.ResponseWriter, *http.Request) {
+			if executed.Add(1) == 2 {
+				panic(http.ErrAbortHandler)
+			}
+		})})
+		get(t, rt, page)
+		if _, _, err := get(t, rt, page); err == nil || executed.Load() != 2 {
+			t.Errorf("got %v after %d requests, want an error after 2", err, executed.Load())
+		}
+	})
+}

@@ -15,6 +15,9 @@
 //	next      next.go, a pure function of the facts that retry.go gathers
 //	count     count.go and observe.go, into package meter
 //
+// reuse.go decides which requests share a link, keepalive.go whether one is safe for a POST, and stale.go what is resent. slot.go keeps
+// a proxy's limit of connections. custom.go sends by a transport of the caller, and review.go takes its reports of block pages.
+//
 // idle.go tells package room which sessions and tunnels carry no request. closure.go ends the use of proxies at a byte limit.
 //
 // resort.go asks for a fallback proxy when the ordinary ones have refused a request, and drops.go when a host has not answered them.
@@ -60,7 +63,7 @@
 //
 //	Session.turn → Session.mu → the lock of the room.Room, the room.Watch or a keeper.Lease
 //	sessionTable.mu → the lock of the room.Watch
-//	streamedBody.mu → pool.mu → link.mu
+//	streamedBody.mu → pool.mu → the lock of keepAlives → link.mu
 //	streamedBody.mu → the lock of the meter → link.mu, or the lock of a store in this process
 //
 // The end of a body reports its attempt, so streamedBody.mu also precedes Session.mu. All other locks are leaves, also that of the

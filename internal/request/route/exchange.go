@@ -56,6 +56,8 @@ type exchange struct {
 	verdict Verdict
 	mark    string // of a block page
 	last    bool   // of its route
+
+	review review
 }
 
 // arrival is what net/http has returned.
@@ -199,6 +201,7 @@ func (x *exchange) classify() {
 	if x.mayQuote() {
 		x.censor()
 	}
+	x.beginReview()
 }
 
 // fail classifies an attempt without a response.
@@ -341,6 +344,12 @@ func (x *exchange) end(how ending) {
 
 func (x *exchange) endLease(how ending) {
 	r, a := x.route, x.attempt
+	x.review.ended = time.Now()
+	if x.review.grace > 0 {
+		a.release()
+		time.AfterFunc(x.review.grace, func() { x.endReview(how) })
+		return
+	}
 	if how != broken && r.provesPace(a) {
 		r.report(a, lease.OK)
 	}

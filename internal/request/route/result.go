@@ -1,6 +1,7 @@
 package route
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/proxyfleet/fleet/internal/request/blame"
@@ -51,8 +52,13 @@ func (r *Route) blameRedirect(page *exchange) {
 	default:
 		a.Evidence = blame.Forbidden
 	}
-	refused := Route{rt: x.route.rt, request: x.route.request, asked: x.route.asked, visit: x.route.visit, retries: r.retries, attempts: []*attempt{a}}
-	refused.judge(page.request.Context())
+	x.revise(page.request.Context(), a)
+}
+
+// revise judges an exchange again that has ended, as the attempt that it has turned out to be.
+func (x *exchange) revise(ctx context.Context, a *attempt) {
+	refused := Route{rt: x.route.rt, request: x.route.request, asked: x.route.asked, visit: x.route.visit, retries: x.route.retries, attempts: []*attempt{a}}
+	refused.judge(ctx)
 	refused.visit.End(history.End{Attempts: refused.evidence()})
 	refused.visit.Close()
 }

@@ -114,7 +114,11 @@ func (r *Route) concludeHTTP(x *exchange) {
 	if end.Location != "" {
 		end.Lease = x.attempt.lease.ID
 	}
-	r.visit.End(end)
+	if x.review.grace > 0 {
+		x.review.end = end
+	} else {
+		r.visit.End(end)
+	}
 	if x.verdict.Outcome == lease.Banned {
 		r.blameRedirect(x)
 	}

@@ -95,6 +95,9 @@ type Router struct {
 	sent      recent.Map[proxyTarget, sending]
 	http1Only recent.Map[string, bool] // by the host of a URL
 
+	graces recent.Map[string, time.Duration] // by target; see review.go
+	missed recent.Map[string, bool]          // likewise
+
 	keepAlives keepAlives
 	bypassed   atomic.Bool     // see errBypassed
 	life       context.Context // ends at Close
