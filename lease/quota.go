@@ -37,7 +37,7 @@ func (m *Memory) learnSpent(p *member, v pace.Visit, r Report) bool {
 		return false
 	}
 	believed := m.paces.Spent(v, pace.Stated(r.Quota))
-	if believed && p != nil && !r.Quota.Shared {
+	if believed && p != nil {
 		m.keepQuota(p, r, v.Sent, v.Now)
 	}
 	return believed

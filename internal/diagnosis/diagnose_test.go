@@ -34,6 +34,8 @@ func stating(q lease.Quota) func(*Facts) {
 	return func(f *Facts) { f.Learned.Quota = q }
 }
 
+func unserved(f *Facts) { f.Minute.Unserved = 20 }
+
 func ruled(f *Facts) { f.Rule = lease.Rule{Name: "*", Rate: 1} }
 
 func waiting(why lease.NoMatch) func(*Facts) {
@@ -72,6 +74,8 @@ func TestDiagnose(t *testing.T) {
 		want   string // the state, and the kinds
 		says   string
 	}{
+		"spent addresses":                {both(paced, unserved, func(f *Facts) { f.QuotaReset = noon.Add(40 * time.Minute) }), "failing quota_spent", "12:40 UTC"},
+		"a spent key":                    {both(unserved, stating(lease.Quota{Limit: 60, Reset: time.Hour, Shared: true})), "failing quota_spent", "13:00 UTC"},
 		"pages":                          {func(*Facts) {}, "working", "300 pages."},
 		"many 404":                       {func(f *Facts) { f.Minute.Pageless = 200 }, "working", "100 pages and 200 redirects or client errors"},
 		"no request":                     {func(f *Facts) { f.Minute = Tally{} }, "idle", "no request"},

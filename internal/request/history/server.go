@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/lease"
@@ -112,7 +113,7 @@ func (s *Server) admit(ctx context.Context, e *entry, on *begin, r *reply) {
 	if !ok || r.Turn.Wait.For > 0 || len(r.Turn.Bars) > 0 {
 		return
 	}
-	_, err := pacer.Admit(ctx, on.Lease, e.keys.Target, 0)
+	_, err := pacer.Admit(ctx, on.Lease, limit.Part(e.keys.Target, r.Turn.Part), 0)
 	if err == nil {
 		r.Admitted = true
 		r.Patience = e.apply(ctx, &event{Begin: on}).Patience

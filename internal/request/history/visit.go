@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -134,6 +135,18 @@ func (v *Visit) OpenOn(ctx context.Context, l lease.Lease) {
 
 // IsAdmitted reports whether the store has already allowed the next attempt within a lease. It accepts the nil Visit.
 func (v *Visit) IsAdmitted(l lease.Lease) bool { return v != nil && v.begun == l.ID }
+
+// PaceKey returns the target for [lease.Pacer.Admit] after a turn. Only a store that has the history knows the keys of parts; another
+// would find no rule for them. It accepts the nil Visit.
+func (v *Visit) PaceKey(target string, t Turn) string {
+	if v == nil || t.Part == "" {
+		return target
+	}
+	if _, slot := v.client.local(); v.link == nil && slot == &v.client.own {
+		return target
+	}
+	return limit.Part(target, t.Part)
+}
 
 // Hold is [blame.Visit.Hold].
 func (v *Visit) Hold(ctx context.Context) Turn {

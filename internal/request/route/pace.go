@@ -73,7 +73,7 @@ func (r *Route) admit(ctx context.Context, l *keeper.Lease) error {
 		return nil
 	}
 	end := time.Now().Add(r.request.Wait)
-	err := l.AdmitChecked(ctx, r.request.Target, r.request.Wait)
+	err := l.AdmitChecked(ctx, r.visit.PaceKey(r.request.Target, r.turn), r.request.Wait)
 	r.request.Wait = max(0, time.Until(end))
 	return err
 }

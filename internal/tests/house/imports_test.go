@@ -110,7 +110,7 @@ var house = rules{
 			"the gateway works over any lease store, and knows nothing else of the fleet"},
 		{"./internal/request/route", "./internal/request/history ./internal/workers ./internal/recent ./traffic ./lease ./internal/request/blame ./internal/request/blockpage ./internal/network/dial ./internal/network/forward ./internal/request/keeper ./internal/request/meter ./internal/request/room ./internal/request/quota ./internal/pause",
 			"the request path knows a lease store, and neither of its fronts"},
-		{"./internal/request/history", "./lease ./internal/recent ./internal/request/blame ./internal/request/history/shared",
+		{"./internal/request/history", "./lease ./internal/limit ./internal/recent ./internal/request/blame ./internal/request/history/shared",
 			"clients and the server share it, so it knows a lease store and no protocol"},
 		{"./internal/request/history/shared", "",
 			"the lease store links it"},

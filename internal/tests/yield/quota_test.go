@@ -40,6 +40,9 @@ func withScript(t *testing.T, name string, of crawl, test func(*script)) {
 
 func (c *script) get(worker int, host, section string) (reply, error) {
 	header := http.Header{}
+	if c.header != nil {
+		c.header(header, worker, 0)
+	}
 	if c.key != "" {
 		header.Set("X-Api-Key", c.key)
 	}
@@ -253,4 +256,14 @@ func TestLimitSpreadsToWhatIsRefusedToo(t *testing.T) {
 			c.t.Errorf("%d pages of 320, with %d refusals", pages, refusals)
 		}
 	})
+}
+
+func TestQuotasOfAddressesAreSpentWithACookie(t *testing.T) {
+	for name, sessions := range map[string]bool{"rotating": false, "in a session": true} {
+		of := crawl{answers: longQuota(60, 10, time.Hour).behaviour(), proxies: 4, workers: 1, header: oneCookie, sessions: sessions}
+		withScript(t, name, of, func(c *script) {
+			c.gets(40, api, "/items/")
+			c.findsSpent(api, "/items/", time.Hour/2)
+		})
+	}
 }

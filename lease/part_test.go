@@ -1,0 +1,75 @@
+package lease_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func forPart(name string) lease.Request { return lease.Request{Target: "shop", Part: name} }
+
+func spentFor(reset time.Duration) lease.Report {
+	return lease.Report{Outcome: lease.RateLimited, Detected: true, Quota: lease.Quota{Limit: 60, Reset: reset}}
+}
+
+func TestParts(t *testing.T) {
+	for part, other := range map[string]string{"": "api", "api": "", "search": "api"} {
+		withRule(t, "a quota holds one", lease.Rule{}, func(p pacer) {
+			p.uses(forPart(part), "a", spentFor(time.Hour))
+			p.isRefused(forPart(part))
+			l := p.gets(forPart(other), "a")
+			if paces := p.hasPaces(1); l.Target != "shop" || paces[0].Target != "shop" {
+				p.Errorf("callers see the targets %q and %q", l.Target, paces[0].Target)
+			}
+			if _, err := p.m.Admit(p.Context(), l.ID, limit.Part("shop", part), 0); err == nil {
+				p.Error("a lease of another part admits a request beyond the quota")
+			}
+			p.m.ClearCooldowns(p.Context(), lease.CooldownFilter{Target: "shop"})
+			p.gets(forPart(part), "a")
+		})
+		withRule(t, "a ban holds all", lease.Rule{}, func(p pacer) {
+			p.uses(forPart(part), "a", lease.Report{Outcome: lease.Banned})
+			p.isRefused(forPart(other))
+		})
+		withRule(t, "a rule counts all", lease.Rule{Interval: time.Second}, func(p pacer) {
+			l := p.gets(forPart(part), "a")
+			p.isRefused(forPart(other))
+			if _, err := p.m.Admit(p.Context(), l.ID, limit.Part("shop", other), 0); err == nil {
+				p.Error("a request within the lease escapes the interval")
+			}
+		})
+	}
+}
+
+func TestSpentQuota(t *testing.T) {
+	withRule(t, "of a day", lease.Rule{}, func(p pacer) {
+		p.uses(forShop, "a", spentFor(20*time.Hour))
+		time.Sleep(2 * time.Hour)
+		_, err := p.m.Acquire(p.Context(), lease.Request{Target: "shop", Wait: time.Minute})
+		if none, _ := errors.AsType[*lease.NoMatch](err); none == nil || none.QuotaReset != 18*time.Hour {
+			p.Errorf("got %v, want an immediate refusal with a reset in 18h", err)
+		}
+	})
+	withRule(t, "of a key", lease.Rule{}, func(p pacer) {
+		report := spentFor(time.Hour)
+		report.Quota.Shared = true
+		p.uses(forShop, "a", report)
+		p.gets(forShop, "a")
+	})
+}
+
+func TestSpreadingFailsNoShortWait(t *testing.T) {
+	withRule(t, "a second", lease.Rule{}, func(p pacer) {
+		p.m.Set(proxy("b", 100))
+		for _, name := range []string{"a", "b"} { // a becomes the scout, which does not spread
+			l := p.gets(lease.Request{Target: "shop", Spread: true}, name)
+			p.tells(l, lease.Report{Outcome: lease.OK, Quota: lease.Quota{Limit: 1000, Remaining: 400, Reset: time.Hour}})
+		}
+		p.m.Remove(proxy("a", 0).Key)
+		p.isRefused(forShop)
+		p.gets(lease.Request{Target: "shop", Wait: time.Second}, "b")
+	})
+}
