@@ -43,18 +43,32 @@ type canary struct {
 	lastPage, pauseEnd time.Time
 }
 
-// notePage takes a page, and the earlier refusals of its URL.
-func (c *canary) notePage(cleared []*refusal, now time.Time) {
-	for _, r := range cleared {
-		if r.despiteCanary {
-			c.misleading = now.Add(seriesMemory)
-		}
-		if r.despiteCanary || (c.refused && c.sent.After(c.lastPage)) {
-			c.reliable = r.host
-		}
+// reviewCanary takes a page, and the earlier refusals of its URL.
+func (v *Visit) reviewCanary(cleared []*refusal, now time.Time) {
+	c := &v.site.canary
+	misled := slices.ContainsFunc(cleared, func(r *refusal) bool { return r.despiteCanary })
+	checked := c.sent.After(c.lastPage)
+	if misled {
+		c.misleading = now.Add(seriesMemory)
+	}
+	if misled || v.home || (checked && c.refused && len(cleared) > 0) {
+		c.reliable = v.host
+	}
+	if h, _ := v.holding(); h == nil && checked && now.Sub(c.lastPage) > minPause {
+		v.site.dismissSeries(len(cleared) > 0)
 	}
 	c.lastPage = now
 	c.served = time.Time{}
+}
+
+// dismissSeries keeps a long series that was blamed on its URLs from teaching a pace. If they were not the cause, it was an outage, and
+// does not count as chance either.
+func (s *site) dismissSeries(outage bool) {
+	s.settled = s.attempts
+	for _, r := range s.series(ofSite) {
+		r.reported = r.reported || outage
+		r.address.settled = r.address.attempts
+	}
 }
 
 // contradicts reports whether the site has served a canary request, and no page for a while since.

@@ -75,6 +75,8 @@ type Place struct {
 	Section string `json:",omitzero"`
 	// URL includes the method and the body.
 	URL string `json:",omitzero"`
+	// Home reports whether it is "/" without credentials, like a canary request.
+	Home bool `json:",omitzero"`
 }
 
 // Visit is the part of a history that concerns one HTTP request. Unlike a tunnel, it has a caller, and shows how the site answers.
@@ -84,6 +86,7 @@ type Visit struct {
 	Caller
 	scope
 	client digest
+	home   bool
 	site   *site
 	who    *caller
 	begun  bool      // it has had an attempt
@@ -93,7 +96,7 @@ type Visit struct {
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
 func (h *History) Visit(p Place, c Caller) *Visit {
-	v := &Visit{Caller: c, client: h.digest(c.Client, c.Process)}
+	v := &Visit{Caller: c, home: p.Home, client: h.digest(c.Client, c.Process)}
 	name := cmp.Or(c.Keys, c.Client) // clients with one key share its limits
 	v.scope = scope{h.digest(p.Target, name, c.Details), h.digest(p.Target, p.Host), h.digest(p.Host, p.Section)}
 	v.Page = Page{h, h.digest(p.Target), h.digest(p.URL) ^ v.caller}
@@ -233,11 +236,11 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
 			v.reopen(h, l)
 		}
-		s.canary.notePage(nil, now)
+		v.reviewCanary(nil, now)
 		return nil
 	}
 	cleared := s.clear(v.url)
-	s.canary.notePage(cleared, now)
+	v.reviewCanary(cleared, now)
 	confirmed := v.amend(cleared, now)
 	confirmed = append(confirmed, v.release(a, len(cleared) > 0)...)
 	v.countPage(at, a.Number)

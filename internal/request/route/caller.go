@@ -23,6 +23,7 @@ func (r *Route) historyKeys(req *http.Request, content string) history.Keys {
 			Host:    history.Digest(req.URL.Host),
 			Section: history.Digest(sectionOf(req.URL)),
 			URL:     history.Digest(cmp.Or(req.Method, http.MethodGet) + " " + address + " " + content),
+			Home:    req.URL.RequestURI() == "/" && keys == "" && cookies == "",
 		},
 		Caller: blame.Caller{
 			Client:      r.request.Client,

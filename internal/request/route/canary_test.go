@@ -180,3 +180,20 @@ func TestPaceIsLearnedFromPOSTsToOneURL(t *testing.T) {
 		f.equal(fmt.Sprint(refused, " refusals are few"), refused < 40, true)
 	})
 }
+
+func TestLongBlock(t *testing.T) {
+	for _, home := range []bool{false, true} {
+		asGateway(t, func(f *rig) {
+			site := &failing{status: http.StatusForbidden}
+			f.fleet(site.serve)
+			if home {
+				f.get(shop(""))
+			}
+			f.crawl(15 * time.Second)
+			site.downFor(45 * time.Second)
+			f.crawl(60 * time.Second)
+			f.equal("time for 16 pages afterwards", took(func() { f.accustom(shop("")) }), "2s")
+			f.equal(fmt.Sprint(site.refusals, " refusals show that it was waited out"), site.refusals < 30, home)
+		})
+	}
+}
