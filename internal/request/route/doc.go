@@ -11,12 +11,14 @@
 //	attempt   tunnel.go, or roundtrip.go and exchange.go over a link.go of pool.go; late.go lets a slow exchange go on beside
 //	          the next one
 //	evidence  classify.go names it, and suspect.go looks for block pages without a sign
-//	report    judge.go has package blame compare it, for the caller of caller.go; canary.go sends a request to compare with
+//	report    judge.go has package history compare it, for the caller of caller.go; canary.go sends a request to compare with
 //	next      next.go, a pure function of the facts that retry.go gathers
 //	count     count.go and observe.go, into package meter
 //
 // reuse.go decides which requests share a link, keepalive.go whether one is safe for a POST, and stale.go what is resent. slot.go keeps
 // a proxy's limit of connections. custom.go sends by a transport of the caller, and review.go takes its reports of block pages.
+//
+// repeat.go decides what may be sent twice. delegate.go runs the same steps for a client of the API that sends its requests itself.
 //
 // idle.go tells package room which sessions and tunnels carry no request. closure.go ends the use of proxies at a byte limit.
 //
