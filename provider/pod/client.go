@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/trace"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +20,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proxyfleet/fleet/provider/internal/backend"
 )
 
 const (
@@ -43,6 +46,7 @@ var (
 // outside the cluster and a kubeconfig may appear later.
 type client struct {
 	settings settings
+	tracers  trace.TracerProvider // or nil
 
 	mu     sync.Mutex
 	opened rest.Interface
@@ -58,7 +62,7 @@ func (c *client) open() (rest.Interface, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errConfig, err)
 	}
-	opened, err := newREST(config)
+	opened, err := newREST(config, c.tracers)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errConfig, err)
 	}
@@ -81,7 +85,7 @@ func (s settings) restConfig() (*rest.Config, error) {
 }
 
 // newREST makes a client for the core API and nothing else.
-func newREST(config *rest.Config) (rest.Interface, error) {
+func newREST(config *rest.Config, tracers trace.TracerProvider) (rest.Interface, error) {
 	scheme := runtime.NewScheme()
 	if err := corev1.AddToScheme(scheme); err != nil {
 		return nil, err
@@ -92,7 +96,7 @@ func newREST(config *rest.Config) (rest.Interface, error) {
 	own.UserAgent = "proxyfleet"
 	own.QPS, own.Burst = perSecond, burst
 	own.WarningHandler = rest.NoWarnings{} // the other one writes to standard error
-	own.Wrap(func(next http.RoundTripper) http.RoundTripper { return bounded{next} })
+	own.Wrap(func(next http.RoundTripper) http.RoundTripper { return backend.Transport(next, maxAnswer, tracers) })
 	return rest.RESTClientFor(own)
 }
 
@@ -247,16 +251,4 @@ func (c *client) doOrCreate(ctx context.Context, request, create func(rest.Inter
 		return err
 	}
 	return c.do(ctx, request, into)
-}
-
-// bounded limits the size of responses.
-type bounded struct{ next http.RoundTripper }
-
-func (t bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := t.next.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswer)
-	return answer, nil
 }

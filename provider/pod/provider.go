@@ -54,7 +54,8 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &pods{fleet: env.Fleet, settings: s, client: &client{settings: s}, log: log, inventory: newInventory()}, nil
+	api := &client{settings: s, tracers: env.TracerProvider}
+	return &pods{fleet: env.Fleet, settings: s, client: api, log: log, inventory: newInventory()}, nil
 }
 
 // Delays are short, because the API server's reads do not lag.

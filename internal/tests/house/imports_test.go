@@ -163,7 +163,7 @@ var house = rules{
 			"the provider local and the gateway relay and refuse by the same rules"},
 		{"./provider/local", "./secret ./provider ./internal/network/forward ./internal/network/destination",
 			"a provider knows its contract and its backend"},
-		{"./provider/pod", "./secret ./internal/pause ./provider ./nocloud k8s.io/...",
+		{"./provider/pod", "./secret ./internal/pause ./provider ./provider/internal/backend ./nocloud k8s.io/..." + tracing,
 			"a provider knows its contract and its backend; the Squid in a pod is configured as that on a machine"},
 		{"./provider/gcp", "./secret ./internal/file/smallfile ./internal/pause ./provider ./nocloud cloud.google.com/... google.golang.org/... github.com/googleapis/... ./provider/internal/backend" + tracing,
 			"a provider knows its contract and its backend"},
@@ -173,7 +173,7 @@ var house = rules{
 			"a provider knows its contract and its backend"},
 		{"./provider/internal/backend", "./provider ./nocloud " +
 			"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp go.opentelemetry.io/otel/metric/noop go.opentelemetry.io/otel/propagation" + tracing,
-			"three providers share it, so it knows no SDK; what otelhttp would take from global state it is given"},
+			"several providers share it, so it knows no SDK; what otelhttp would take from global state it is given"},
 		{"./provider/internal/backend/backendtest", "./secret ./provider ./provider/providertest ./provider/internal/backend ./internal/testbed/poll sigs.k8s.io/yaml",
 			"it drives any provider by its contract"},
 		{"./provider/internal/upgradetest", "./secret ./proxy ./provider ./reconcile ./internal/testbed/poll",
@@ -307,7 +307,7 @@ var house = rules{
 			why: "the SDK takes minutes to compile, so only a program that names the provider links it"},
 		{who: "./secret ./proxy ./lease", never: "go.opentelemetry.io/...",
 			why: "they make no spans"},
-		{who: "./...", except: "./provider/gcp ./provider/proxmox ./provider/ec2 ./provider/internal/backend/... ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
+		{who: "./...", except: "./provider/pod ./provider/gcp ./provider/proxmox ./provider/ec2 ./provider/internal/backend/... ./command/kubernetes ./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel go.opentelemetry.io/contrib/...",
 			why: "the global package is state that a library must not touch, and it brings net/http and the propagators along; " +
 				"these providers wrap their HTTP transports"},
 		{who: "./...", except: "./command/tracing ./cmd/...", never: "go.opentelemetry.io/otel/sdk/... go.opentelemetry.io/otel/exporters/...",
