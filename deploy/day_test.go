@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -36,11 +37,14 @@ func TestOperatorsDay(t *testing.T) {
 	c := testenv.Cluster(t, cluster.Config{Controllers: true})
 	testenv.Check(t, c.Node(t.Context(), images...))
 
+	dir := t.TempDir()
+	plain := startSite(t, c.Gateway(), nil)
+	secure := startSite(t, c.Gateway(), siteTLS(t, c.Gateway(), dir))
 	path := []string{filepath.Dir(c.KubectlPath()), filepath.Dir(testenv.Program(t, "helm")), os.Getenv("PATH")}
 	day := exec.CommandContext(t.Context(), filepath.Join(current, "hack/testenv/k8s/day.sh"))
 	day.Env = append(os.Environ(), "PATH="+strings.Join(path, ":"), "KUBECACHEDIR="+t.TempDir(), "DAY_KUBECONFIG="+c.Kubeconfig(),
-		"RELEASED="+released, "CURRENT="+current, "SQUID="+squid, "SITE="+startSite(t, c.Gateway()))
-	day.Dir, day.Stdout, day.Stderr, day.WaitDelay = t.TempDir(), t.Output(), t.Output(), 30*time.Second
+		"RELEASED="+released, "CURRENT="+current, "SQUID="+squid, "SITE="+plain, "TLS_SITE="+secure)
+	day.Dir, day.Stdout, day.Stderr, day.WaitDelay = dir, t.Output(), t.Output(), 30*time.Second
 	if err := day.Run(); err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +66,25 @@ func programImage(t *testing.T, sources, tag string) string {
 	return archive
 }
 
-// startSite serves a page on a host, and returns its address.
-func startSite(t *testing.T, host string) string {
+// siteTLS returns a configuration with a certificate for an IP address, which it writes to site.crt in dir.
+func siteTLS(t *testing.T, ip, dir string) *tls.Config {
+	t.Helper()
+	base := filepath.Join(dir, "site")
+	output(t, exec.CommandContext(t.Context(), "openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=site",
+		"-addext", "subjectAltName=IP:"+ip, "-keyout", base+".key", "-out", base+".crt"))
+	pair, err := tls.LoadX509KeyPair(base+".crt", base+".key")
+	testenv.Check(t, err)
+	return &tls.Config{Certificates: []tls.Certificate{pair}}
+}
+
+// startSite serves a page on a host, with TLS unless config is nil, and returns its address.
+func startSite(t *testing.T, host string, config *tls.Config) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	testenv.Check(t, err)
+	if config != nil {
+		listener = tls.NewListener(listener, config)
+	}
 	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") })
 	site := &httptest.Server{Listener: listener, Config: &http.Server{Handler: page, ReadHeaderTimeout: time.Minute}}
 	site.Start()

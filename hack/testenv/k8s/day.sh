@@ -1,10 +1,11 @@
 #!/bin/bash
 # The day of an operator, with the commands of docs/operating/kubernetes.md. It drains a node and deletes all proxies, so it is only for the
-# cluster that TestOperatorsDay in deploy/ starts. It runs in an empty folder, with kubectl and helm on PATH.
+# cluster that TestOperatorsDay in deploy/ starts. It runs in a temporary folder, with kubectl and helm on PATH.
 set -euo pipefail
 export KUBECONFIG=${DAY_KUBECONFIG:?the cluster of the test; its node has the images localhost/proxyfleet:released and :current}
 : "${RELEASED:?the folder with the sources of the release}" "${CURRENT:?the folder with the current sources}"
 : "${SQUID:?the image of proxies}" "${SITE:?HOST:PORT of a web server that pods reach}"
+: "${TLS_SITE:?HOST:PORT of the same with HTTPS; its certificate is in site.crt}"
 proxies=proxies.crawl.example.com
 token=$(openssl rand -hex 32)
 
@@ -12,7 +13,7 @@ step() { echo "== ${SECONDS}s: $*"; }
 fleet() { kubectl --namespace=proxyfleet "$@"; }
 report() {
 	kubectl get "pods,poddisruptionbudgets,$proxies" --all-namespaces --output=wide || true
-	fleet logs --selector=app.kubernetes.io/name=proxyfleet --prefix --tail=15
+	fleet logs --selector=app.kubernetes.io/name --prefix --tail=15
 }
 trap '(($? == 0)) || report' EXIT
 
@@ -31,7 +32,11 @@ prints() {
 	got=$("${@:2}") && [[ $got == "$1" ]] || { echo "${*:2}: got '$got', want '$1'" && return 1; }
 }
 
-replicas() { fleet get pods --output=json | jq -r ".items[] | select(.metadata.deletionTimestamp | not) | $1" | sort | xargs; }
+pods() {
+	fleet get pods --selector="app.kubernetes.io/name=$1" --output=json |
+		jq -r ".items[] | select(.metadata.deletionTimestamp | not) | $2" | sort | xargs
+}
+replicas() { pods proxyfleet "$1"; }
 versions() { replicas 'select(.status.containerStatuses[0].ready) | .spec.containers[0].image | split(":")[1]'; }
 instances() { kubectl get pods --namespace=proxies --output=jsonpath='{.items[*].metadata.uid}'; }
 all_ready() { eventually prints 'Ready Ready Ready' kubectl get $proxies --output=jsonpath='{.items[*].status.phase}'; }
@@ -62,7 +67,7 @@ put_secret() {
 put_tokens() { put_secret generic proxyfleet-token --from-literal=token="$(printf '%s\n' "$@")"; }
 new_certificate() {
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=proxyfleet \
-		-addext subjectAltName=DNS:proxyfleet -keyout tls.key -out tls.crt 2>/dev/null
+		-addext subjectAltName=DNS:proxyfleet,DNS:day.proxyfleet.svc -keyout tls.key -out tls.crt 2>/dev/null
 	put_secret tls proxyfleet-tls --cert=tls.crt --key=tls.key
 }
 
@@ -188,6 +193,53 @@ new_certificate
 helm install day "$CURRENT/deploy/helm/proxyfleet" --namespace=proxyfleet --wait --values=values.yaml \
 	--set='image.repository=localhost/proxyfleet,image.tag=current,tls.secretName=proxyfleet-tls,pods.namespaces={proxies}'
 declare_proxies
+
+step add separate gateways, with TLS inspection and a token that can only lease
+crawler=$(openssl rand -hex 32) gateways=$(openssl rand -hex 32)
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj '/CN=crawl CA' \
+	-addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.pem 2>/dev/null
+fleet create secret tls proxyfleet-ca --cert=ca.pem --key=ca.key
+fleet create secret generic gateway-token --from-literal=token="$gateways"
+fleet create configmap site --from-file=site.crt
+put_secret generic day-clients --from-literal=clients="$(printf '%s\n' "crawler gateway $crawler" "gateways lease $gateways")"
+cat >gateways.yaml <<YAML
+inspect: {hosts: ["*"]}
+gateway:
+  enabled: true
+  autoscaling: {enabled: true}
+  token: {secretName: gateway-token}
+  resources: {requests: {cpu: 10m}}
+  extraArgs: [--allow-destination=${SITE%:*}, --site-ca-file=/site/site.crt]
+  volumes: [{name: site, configMap: {name: site}}]
+  volumeMounts: [{name: site, mountPath: /site}]
+YAML
+helm upgrade day "$CURRENT/deploy/helm/proxyfleet" --namespace=proxyfleet --reset-then-reuse-values --values=gateways.yaml
+fleet rollout status deployment/day --timeout=5m
+
+# route_gateways points the Service's name at the replicas, because this cluster has neither DNS nor kube-proxy.
+route_gateways() {
+	fleet patch deployment day-gateway --patch="$(replicas .status.podIP |
+		jq -R '{spec: {template: {spec: {hostAliases: split(" ") | map({ip: ., hostnames: ["day.proxyfleet.svc"]})}}}}')"
+	fleet rollout status deployment/day-gateway --timeout=5m
+}
+ready_gateways() { pods proxyfleet-gateway 'select(.status.containerStatuses[0].ready) | .status.podIP'; }
+
+# crawl_gateways fetches 30 inspected pages through each of two gateways. Each must use all three proxies.
+crawl_gateways() {
+	local ip
+	prints 2 wc -w <<<"$(ready_gateways)" || return
+	for ip in $(ready_gateways); do
+		curl --silent --show-error --fail-early --max-time 20 --noproxy '' --cacert ca.pem --write-out ' %header{proxy-status}\n' \
+			--proxy "https://crawler:$crawler@proxyfleet:8888" --proxy-cacert tls.crt --resolve "proxyfleet:8888:$ip" \
+			"https://$TLS_SITE/[1-30]" >pages.log &&
+			prints 30 grep -c '^page ' pages.log &&
+			prints 3 wc -l < <(sort -u pages.log) || return
+	done
+}
+route_gateways
+eventually crawl_gateways
+crawl_gateways
+prints 'false false' pods proxyfleet-gateway '[.spec.volumes[] | has("projected")] | any'
 
 step uninstall with Helm
 delete_proxies
