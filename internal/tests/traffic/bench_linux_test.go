@@ -87,7 +87,7 @@ func benchmarkPosts(b *testing.B, program world.Program) {
 		own := make(chan float64)
 		go func() { own <- seconds(subjects[0]) }()
 		rotated := seconds(subjects[2])
-		ratios = append(ratios, rotated / <-own)
+		ratios = append(ratios, rotated/<-own)
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(median(ratios), "time/own-proxy")

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -39,7 +38,12 @@ func BenchmarkYield(b *testing.B) {
 	if *yieldRuns < 1 || *yieldLength <= 0 {
 		b.Fatal("-runs and -duration must be positive")
 	}
-	rows := measureYield(b, yieldCrawler{Length: *yieldLength, Vary: vary}, *yieldRuns, os.Stdout)
+	fmt.Println("Preparing the program, the sites and the proxies.")
+	rows, all := startYield(b, yieldCrawler{Length: *yieldLength, Vary: vary}, *yieldRuns)
+	lag := showProgress(b.Context(), all, *yieldLength)
+	for _, c := range all {
+		c.wait(b)
+	}
 	fmt.Println("\nPages, refusals and lost pages of each crawl:")
 	for _, row := range rows {
 		fmt.Printf("  %s: round-robin %v, proxyfleet %v\n", row.name, row.roundRobin, row.fleet)
@@ -52,17 +56,26 @@ func BenchmarkYield(b *testing.B) {
 	}
 	fmt.Println()
 	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(1e3*lag.Seconds(), "lag-ms")
+	if lag > 10*time.Millisecond {
+		b.Errorf("the machine was too busy for valid figures, with timers %v late on average: stop other work, or lower RUNS", lag)
+	}
 }
 
 // TestYieldBenchmark checks that each crawl gets pages, and that its count agrees with the log of its site.
 func TestYieldBenchmark(t *testing.T) {
 	t.Parallel()
-	for _, row := range measureYield(t, yieldCrawler{Length: 15 * time.Second}, 1, t.Output()) {
-		for _, c := range slices.Concat(row.roundRobin, row.fleet) {
-			if served, _ := c.site.logged(); c.pages == 0 || c.pages > served {
-				t.Errorf("%s: the crawler has counted %d pages, and the site %d\n%s", row.name, c.pages, served, &c.stderr)
-			}
+	const pages = 12
+	_, all := startYield(t, yieldCrawler{Length: poll.Patience, Pages: pages}, 1)
+	for _, c := range all {
+		c.wait(t)
+		if c.pages == 0 || c.pages+c.lost != pages {
+			t.Fatalf("%s: of %d pages, %d have arrived and %d are lost\n%s", c.process, pages, c.pages, c.lost, &c.stderr)
 		}
+		poll.Until(t, "the site has logged the pages", func() bool {
+			served, _ := c.site.logged()
+			return served >= c.pages
+		})
 	}
 }
 
@@ -71,11 +84,9 @@ type yieldRow struct {
 	roundRobin, fleet []*yieldCrawl
 }
 
-func measureYield(t testing.TB, crawler yieldCrawler, runs int, progress io.Writer) (rows []yieldRow) {
+func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, all []*yieldCrawl) {
 	servers := limiters(t)
-	fmt.Fprintln(progress, "Preparing the program, the sites and the proxies.")
 	program := world.Build(t)
-	var all []*yieldCrawl
 	for _, l := range servers {
 		crawler.Workers = l.workers
 		rotating := crawler
@@ -91,24 +102,27 @@ func measureYield(t testing.TB, crawler yieldCrawler, runs int, progress io.Writ
 	for _, c := range all {
 		c.start(t, program)
 	}
-	showProgress(t.Context(), progress, all, crawler.Length)
-	for _, c := range all {
-		c.wait(t)
-	}
-	return rows
+	return rows, all
 }
 
-func showProgress(ctx context.Context, w io.Writer, all []*yieldCrawl, length time.Duration) {
-	const step = 15 * time.Second
-	for left := length; left > 0; left -= step {
-		total := 0
-		for _, c := range all {
-			pages, _ := c.site.logged()
-			total += pages
+// showProgress lasts as long as the crawls, and returns how late its timers were on average.
+func showProgress(ctx context.Context, all []*yieldCrawl, length time.Duration) (lag time.Duration) {
+	const tick, ticksPerLine = 100 * time.Millisecond, 150
+	ticks := 0
+	for end := time.Now().Add(length); time.Now().Before(end); ticks++ {
+		if ticks%ticksPerLine == 0 {
+			total := 0
+			for _, c := range all {
+				pages, _ := c.site.logged()
+				total += pages
+			}
+			fmt.Printf("%6v left: %s pages in %d crawls\n", time.Until(end).Round(time.Second), withCommas(total), len(all))
 		}
-		fmt.Fprintf(w, "%6v left: %s pages in %d crawls\n", left, withCommas(total), len(all))
-		pause.For(ctx, min(left, step))
+		due := time.Now().Add(tick)
+		pause.For(ctx, tick)
+		lag += time.Since(due)
 	}
+	return lag / time.Duration(max(ticks, 1))
 }
 
 // yieldCrawl is one run of the crawler.

@@ -21,6 +21,8 @@ import (
 type yieldCrawler struct {
 	Workers int
 	Length  time.Duration
+	// Pages ends the crawl early. Defaults to no limit.
+	Pages int64
 	// RoundRobin makes it rotate over proxies.txt. Otherwise it uses the proxy of its environment.
 	RoundRobin bool
 	// Vary has the words of the flag -vary.
@@ -44,7 +46,11 @@ func runYieldCrawler(description string) error {
 	for worker := range c.Workers {
 		workers.Go(func() {
 			for ctx.Err() == nil {
-				request := c.request(ctx, worker, next.Add(1))
+				page := next.Add(1)
+				if c.Pages > 0 && page > c.Pages {
+					return
+				}
+				request := c.request(ctx, worker, page)
 				arrived := fetchWithRetries(client, request)
 				if arrived {
 					good.Add(1)
