@@ -3,6 +3,8 @@ package discovery
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net/http"
 	"net/url"
@@ -19,10 +21,11 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// The limits of a described request and of its result.
 const (
-	maxURL, maxUserAgent, maxSeenHeaders = 2048, 512, 8 << 10 // bytes
-	defaultRetries, maxRetries           = 3, 100
+	defaultRetries, maxRetries = 3, 100
+	maxUserAgent               = 512 // bytes
+	// maxKept is how many bytes of a path or a header the server keeps. Sites choose these, so a longer one is no error of the client.
+	maxKept = 1024
 )
 
 // countedStore is a lease store that takes the counts of the request path.
@@ -56,12 +59,15 @@ func (a *api) acquireForRequest(w http.ResponseWriter, r *http.Request, body wir
 	if held, ok := errors.AsType[*requests.HeldError](err); ok {
 		return &detailedNoMatch{error: &lease.NoMatch{RetryAfter: held.RetryAfter}, message: held.Error()}
 	}
+	if errors.Is(err, requests.ErrNoRetry) {
+		return &detailedNoMatch{error: &lease.NoMatch{}, message: err.Error()}
+	}
 	if err != nil {
 		return err
 	}
 	writeJSON(w, http.StatusCreated, wire.Grant{
 		Lease: showLease(assigned.Lease), Moved: assigned.Moved,
-		WantedHeaders: requests.WantedHeaders(assigned.Signs), BlockedText: assigned.Signs.Text,
+		WantedHeaders: requests.WantedHeaders(assigned.Signs), BlockHeaders: requests.BlockHeaders(assigned.Signs), BlockedText: assigned.Signs.Text,
 	})
 	return nil
 }
@@ -71,35 +77,50 @@ func describedIn(body wire.LeaseRequest) (requests.Described, error) {
 	switch {
 	case r == nil:
 		return requests.Described{}, invalid("retryOf needs request: send the same one again")
-	case body.Count > 1, len(body.Exclude) > 0, body.Spread, body.StaySeconds > 0, body.Fallback, body.History != nil:
-		return requests.Described{}, invalid("request excludes count, exclude, spread, staySeconds, fallback and history: the server chooses the proxy")
+	case body.Count > 1, len(body.Exclude) > 0, body.Fallback, body.History != nil:
+		return requests.Described{}, invalid("request excludes count, exclude, fallback and history: the server chooses the proxy")
 	}
 	to, err := parseRequestURL(r.URL)
 	err = cmp.Or(err, checkRequest(r), checkText("retryOf", body.RetryOf))
 	if err != nil {
 		return requests.Described{}, err
 	}
-	return requests.Described{Request: standIn(r, to), Key: r.Key, Retries: *cmp.Or(r.Retries, new(defaultRetries)), RetryOf: body.RetryOf}, nil
+	return requests.Described{Request: standIn(r, to), Body: r.Body, Retries: *cmp.Or(r.Retries, new(defaultRetries)), RetryOf: body.RetryOf}, nil
 }
 
-// parseRequestURL quotes no URL in its errors, because one that is refused may hold a secret.
 func parseRequestURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
+	u, err := parseMasked("request.url", text)
 	switch {
-	case len(text) > maxURL:
-		return nil, invalid("request.url must be at most %d bytes long: cut its path", maxURL)
-	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Host) > maxText:
-		return nil, invalid("request.url must be an http or https URL, such as https://example.com/search?")
-	case u.RawQuery != "", u.User != nil:
-		return nil, invalid(`request.url must have no query and no login: cut it after the "?", and put a digest of all of it into request.key`)
+	case err != nil:
+		return nil, err
+	case u == nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Host) > maxText:
+		return nil, invalid("request.url must be an http or https URL, such as https://example.com/")
+	case u.User != nil:
+		return nil, invalid("request.url must have no login: send its digest as request.credentials")
 	}
+	return u, nil
+}
+
+// parseMasked parses a URL that has a digest in place of its query. It returns nil for a malformed one. The error does not quote the
+// URL, which may hold a secret.
+func parseMasked(field, text string) (*url.URL, error) {
+	text, _, _ = strings.Cut(text, "#")
+	text, query, _ := strings.Cut(text, "?")
+	if digest, err := hex.DecodeString(query); query != "" && (err != nil || len(digest) != sha256.Size) {
+		return nil, invalid("%s must not have the query: replace that with its SHA-256 in hex", field)
+	}
+	if len(text) > maxKept {
+		text = text[:maxKept] + history.Digest(text)
+	}
+	if _, err := url.PathUnescape(text); err != nil { // most clients send a stray percent sign as it is
+		text = strings.ReplaceAll(text, "%", "%25")
+	}
+	u, _ := url.Parse(strings.TrimSuffix(text+"?"+query, "?"))
 	return u, nil
 }
 
 func checkRequest(r *wire.Request) error {
 	switch {
-	case r.Key == "":
-		return invalid("request.key is required: send a digest of the URL and the body")
 	case strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "":
 		return invalid("request.method must be an HTTP method in capitals, such as GET")
 	case len(r.UserAgent) > maxUserAgent, strings.ContainsFunc(r.UserAgent, unicode.IsControl):
@@ -107,15 +128,12 @@ func checkRequest(r *wire.Request) error {
 	case r.Retries != nil && (*r.Retries < 0 || *r.Retries > maxRetries):
 		return invalid("request.retries must be 0 to %d, not %d", maxRetries, *r.Retries)
 	}
-	return cmp.Or(checkText("request.key", r.Key), checkText("request.method", r.Method),
+	return cmp.Or(checkText("request.body", r.Body), checkText("request.method", r.Method),
 		checkText("request.cookies", r.Cookies), checkText("request.credentials", r.Credentials))
 }
 
 // standIn returns a request that the request path treats like the one that is described.
 func standIn(r *wire.Request, to *url.URL) *http.Request {
-	if to.ForceQuery {
-		to.RawQuery = "q=" + history.Digest(r.Key)
-	}
 	header := http.Header{}
 	if r.Cookies != "" {
 		header.Set("Cookie", "all="+history.Digest(r.Cookies))
@@ -169,19 +187,16 @@ func checkFinish(r wire.FinishRequest) error {
 }
 
 func seenHeader(r wire.FinishRequest) (http.Header, error) {
-	header, size := http.Header{}, 0
+	header := http.Header{}
 	for name, value := range r.Headers {
-		header.Add(name, value)
-		size += len(name) + len(value)
+		if requests.IsPrivateHeader(name) {
+			return nil, invalid("headers must not have %s: send only the wantedHeaders of the grant", name)
+		}
+		header.Add(name, strings.Clone(value[:min(len(value), maxKept)]))
 	}
-	_, query, _ := strings.Cut(r.Location, "?")
-	switch {
-	case size > maxSeenHeaders, len(header) > maxSelector, header["Set-Cookie"] != nil:
-		return nil, invalid("headers must have only the wantedHeaders of the grant, with at most %d bytes in all", maxSeenHeaders)
-	case query != "", len(r.Location) > maxURL:
-		return nil, invalid("location must have no query, and at most %d bytes: cut it", maxURL)
-	case r.Location != "":
-		header.Set("Location", r.Location)
+	to, err := parseMasked("location", r.Location)
+	if to != nil && r.Location != "" {
+		header.Set("Location", to.String())
 	}
-	return header, nil
+	return header, err
 }

@@ -15,7 +15,7 @@ outside=(./internal/tests/guides ./deploy)
 
 backends=(
 	# These start the program hundreds of times, other crawlers, or large fleets. The crawl of examples/crawler stays in "make test".
-	./cmd/proxyfleet ./internal/tests/{traffic,released,scale} ./examples/{scrapy,curl}
+	./cmd/proxyfleet ./internal/tests/{traffic,released,scale} ./examples/{scrapy,curl,python}
 	# These need a cluster, a hypervisor or an imitated cloud.
 	./controller ./provider/{pod,kvm,kvm2,internal/libvirt,gcp,ec2,proxmox}/... ./nocloud ./api/...
 	./examples/provider/... ./lease/share ./internal/testbed/{cluster,kubeclient} ./hack/...

@@ -37,7 +37,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Grant"}
         "409":
-          description: No proxy is free.
+          description: No proxy is free, or the `request` cannot be sent within the wait.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/NoMatch"}
@@ -73,8 +73,8 @@ paths:
         Ends a lease that was acquired with `request`. The server compares the result with those of all other clients, updates paces and
         cooldowns, and says whether to retry. The call is safe to repeat. It can take 8 s if the server sends a canary request.
 
-        The server remembers 16,384 open attempts. For an unknown one, as after a change of leader, it advises a retry only after a 429 or if
-        the request has not left.
+        The server remembers an open attempt for an hour, and a pending retry for 10 minutes. It judges a forgotten attempt without a
+        comparison, as after a failover. The call with `retryOf` then answers 409 unless the request is safe to send twice.
       parameters:
         - $ref: "#/components/parameters/id"
       requestBody:
@@ -953,9 +953,15 @@ components:
           type: object
           additionalProperties:
             type: string
+        constantExit:
+          description: whether all connections are known to have the same exit, so that reusing one hides no rotation.
+          type: boolean
         host:
           description: has no brackets around an IPv6 address.
           type: string
+        maxConnections:
+          description: how many connections a client may keep open to the proxy, idle ones included, if that is limited.
+          type: integer
         name:
           type: string
         namespace:
@@ -1127,11 +1133,58 @@ components:
         remedy:
           description: '`cause` is a headline. `evidence` and `remedy` are sentences.'
           type: string
+    FinishRequest:
+      description: what an attempt has got. It has `status` or `error`.
+      type: object
+      properties:
+        blocked:
+          description: marks a block page, such as one with the `blockedText` of the grant. The server compares it with other refusals.
+          type: boolean
+        error:
+          description: 'the step that has failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client has given up. If in doubt, send response: connect and tunnel state that the request has not left.'
+          type: string
+        headers:
+          description: those of the response that the grant has named in `wantedHeaders`.
+          type: object
+          additionalProperties:
+            type: string
+        location:
+          description: that header of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the same proxy.
+          type: string
+        result:
+          description: ok or banned, and replaces the judgement of the server as a report does. Defaults to none.
+          type: string
+        status:
+          description: that of the response. With the error tunnel, it may be that of the proxy.
+          type: integer
+        tookMillis:
+          description: the time to the header of the response. Defaults to the time since the grant.
+          type: integer
+          format: int64
+    Finished:
+      description: the judgement of an attempt.
+      type: object
+      required: [retry, result]
+      properties:
+        result:
+          description: 'what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site, and for a canceled attempt.'
+          type: string
+        retry:
+          description: whether to ask for another lease now, with `retryOf`. That call waits for any backoff. If it answers 409, this attempt was the last.
+          type: boolean
     Grant:
       description: the first of the leases that a request got, and all of them where it asked for several.
       type: object
       required: [leaseID, proxy, expiresAt, ttlSeconds, moved]
       properties:
+        blockHeaders:
+          description: those of them that can mark a block page. A response with status 200, none of these and no `blockedText` is never retried, so the client need not wait for `finish`.
+          type: array
+          items:
+            type: string
+        blockedText:
+          description: the text by which the rule of the target matches block pages, if any. `finish` says whether the body has it.
+          type: string
         draining:
           description: asks the holder to take another lease for new requests.
           type: boolean
@@ -1148,6 +1201,9 @@ components:
         hasFallback:
           description: '`fallback` reports whether the proxy is a fallback proxy, and `hasFallback` whether the fleet has any.'
           type: boolean
+        history:
+          description: internal to the gateway and the Go client.
+          type: object
         incarnation:
           description: changes when the proxy is replaced. Do not reuse connections across such a change.
           type: string
@@ -1177,6 +1233,11 @@ components:
           description: its length from the grant or the last renewal. After a repeated request, less is left.
           type: integer
           format: int64
+        wantedHeaders:
+          description: the names, in lower case, of the response headers that `finish` needs. They are set if the lease is for a `request`.
+          type: array
+          items:
+            type: string
     IdleRequest:
       description: which leases carry no request, so that pools do not count them.
       type: object
@@ -1299,6 +1360,9 @@ components:
       description: asks for a lease.
       type: object
       properties:
+        client:
+          description: the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of the token. Servers up to 0.5.0 do not know it.
+          type: string
         count:
           description: 'how many leases to grant, each of another proxy: all or none. Defaults to 1.'
           type: integer
@@ -1313,8 +1377,18 @@ components:
         follows:
           description: the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a proxy, or with an ID that the server has forgotten. Servers up to 0.4.0 do not know it.
           type: string
+        history:
+          description: internal to the gateway and the Go client.
+          type: object
+        request:
+          allOf:
+            - $ref: '#/components/schemas/Request'
+          description: describes the request that the lease is for. The server then waits for outages and quotas, and chooses the proxy. The client ends the lease with `finish`. It excludes `count`, `exclude` and `fallback`, and implies `spread`. Since 0.6.0.
         requestID:
           description: a unique string, such as a UUID. While the lease is open, a repeated request returns it again, even if `exclude`, `spread`, `staySeconds` or `follows` differ.
+          type: string
+        retryOf:
+          description: the ID of the lease whose `finish` has answered with `retry`. It needs `request`.
           type: string
         selector:
           description: 'the attributes that the proxy must have: at most 64, with keys of 63 characters and values of 256.'
@@ -1394,6 +1468,9 @@ components:
         failure:
           description: the most common failure of the unhealthy proxies. The message has it too.
           type: string
+        history:
+          description: internal to the gateway and the Go client.
+          type: object
         inCooldown:
           description: counts those in cooldown for the target, or whose trial is another lease.
           type: integer
@@ -1406,6 +1483,10 @@ components:
         paced:
           description: the part of `atCapacity` that only the rule of the target holds back.
           type: integer
+        quotaResetSeconds:
+          description: the time until the first reset, if all usable proxies have spent the quota of the target.
+          type: integer
+          format: int64
         retryAfterSeconds:
           description: an estimate of when the next lease or cooldown ends, as in the header Retry-After.
           type: integer
@@ -1435,7 +1516,7 @@ components:
           description: whether the site has seen the TLS handshake of a gateway in place of the client's.
           type: boolean
         moved:
-          description: whether the site has last seen a cookie or the Authorization of the request at another address.
+          description: whether the site has last seen a cookie or the Authorization of the request at another address. If the site then redirects to a login, the result is "forbidden".
           type: boolean
         proxy:
           type: string
@@ -1525,6 +1606,9 @@ components:
           description: '`ignoreRetryAfter` and `maxCooldownSeconds` are those of the target''s rule.'
           type: number
           format: double
+        repeat:
+          description: 'that of the target''s rule, if it has one: none, default, get or post.'
+          type: string
         scout:
           description: whether the proxy runs ahead of the learned pace. Its refusals should be reported at once.
           type: boolean
@@ -1945,6 +2029,32 @@ components:
           description: the time to the header of the response, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it says that the site has answered, as with 503, so that no fallback proxy takes over. Since 0.4.0.
           type: integer
           format: int64
+    Request:
+      description: describes an HTTP request without its query, body, cookies and keys. A digest is any text of up to 256 bytes that is equal for equal input, such as a SHA-256 in hex.
+      type: object
+      required: [url]
+      properties:
+        body:
+          description: a digest of its body, if it has one.
+          type: string
+        cookies:
+          description: '`cookies` and `credentials` are digests of its cookies, and of its Authorization or API key. They let the server tell the limit of a login from that of an address.'
+          type: string
+        credentials:
+          description: '`cookies` and `credentials` are digests of its cookies, and of its Authorization or API key. They let the server tell the limit of a login from that of an address.'
+          type: string
+        method:
+          description: decides whether the request is retried after the site may have received it. Defaults to GET.
+          type: string
+        retries:
+          description: how many attempts may follow the first, at most 100. Defaults to 3.
+          type: integer
+        url:
+          description: its http or https `url`, without a login, and with the SHA-256 of the query in hex in place of the query. Its registrable domain is the default of `target`. Required.
+          type: string
+        userAgent:
+          description: its User-Agent, of up to 512 bytes. A canary request of the server has the same.
+          type: string
     SignList:
       description: the answer to a request for signs.
       type: object

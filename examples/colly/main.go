@@ -14,6 +14,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -82,11 +83,14 @@ func run(fleet string, workers int, args []string, out io.Writer) error {
 		return err
 	}
 	c.Wait()
-	return nil
+
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	return transport.Flush(ctx) // the last releases are still in the background
 }
 
 // newTransport returns a transport that leases from a fleet. Colly needs nothing else.
-func newTransport(fleet string) (http.RoundTripper, error) {
+func newTransport(fleet string) (*leasehttp.Transport, error) {
 	leases, err := client.New(client.Config{BaseURL: fleet, Token: secret.New(os.Getenv("PROXYFLEET_TOKEN"))})
 	if err != nil {
 		return nil, err

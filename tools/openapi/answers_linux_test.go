@@ -130,6 +130,14 @@ func TestAnswersFitTheDescription(t *testing.T) {
 	v.expect("GET /v1/signs", "", 200, "Go away")
 	v.expect("GET /v1/warnings", "", 200)
 
+	const described = `"request": {"url": "https://news.test/", "method": "PUT", "body": "b", "cookies": "c", "retries": 1}, "waitSeconds": 60`
+	attempt := v.acquire(`{`+described+`}`, `"wantedHeaders"`, `"blockHeaders"`)
+	v.expect("POST "+attempt+"/finish", `{}`, 400)
+	v.expect("POST "+attempt+"/finish", `{"error": "body"}`, 200, `"retry":true`)
+	attempt = v.acquire(`{` + described + `, "retryOf": "` + strings.TrimPrefix(attempt, "/v1/leases/") + `"}`)
+	v.expect("POST "+attempt+"/finish", `{"status": 302, "location": "/a", "headers": {"age": "1"}, "tookMillis": 5}`, 200, `"result":"ok"`)
+	v.expect("POST /v1/history", `{"Version": 1}`, 200)
+
 	v.acquire(`{"count": 2, "spread": true, "waitSeconds": 60}`, `"leases"`)
 	paced := v.acquire(`{"target": "paced.test", "selector": {"region": "eu"}, "session": "s", "staySeconds": 1, "waitSeconds": 60}`, `"pacing"`)
 	v.expect("POST "+paced+"/admit", `{}`, 409)

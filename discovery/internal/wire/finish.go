@@ -3,11 +3,11 @@ package wire
 // Request describes an HTTP request without its query, body, cookies and keys. A digest is any text of up to 256 bytes that is equal
 // for equal input, such as a SHA-256 in hex.
 type Request struct {
-	// URL is an http or https URL of up to 2,048 bytes, cut after the "?" of its query. Its registrable domain is the default of
-	// `target`. Required.
+	// URL is its http or https URL, without a login, and with the SHA-256 of the query in hex in place of the query. Its registrable
+	// domain is the default of `target`. Required.
 	URL string `json:"url"`
-	// Key is a digest of the whole URL and the body. Required.
-	Key string `json:"key"`
+	// Body is a digest of its body, if it has one.
+	Body string `json:"body,omitempty"`
 	// Method decides whether the request is retried after the site may have received it. Defaults to GET.
 	Method string `json:"method,omitempty"`
 	// Cookies and Credentials are digests of its cookies, and of its Authorization or API key. They let the server tell the limit of
@@ -24,9 +24,10 @@ type Request struct {
 type FinishRequest struct {
 	// Status is that of the response. With the error tunnel, it may be that of the proxy.
 	Status int `json:"status,omitempty"`
-	// Headers are those of the response that the grant has named in `wantedHeaders`, with up to 8 KiB in all.
+	// Headers are those of the response that the grant has named in `wantedHeaders`.
 	Headers map[string]string `json:"headers,omitempty"`
-	// Location is that header of a redirect, without its query.
+	// Location is that header of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the
+	// same proxy.
 	Location string `json:"location,omitempty"`
 	// Error is the step that has failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client
 	// has given up. If in doubt, send response: connect and tunnel state that the request has not left.
@@ -41,8 +42,10 @@ type FinishRequest struct {
 
 // Finished is the judgement of an attempt.
 type Finished struct {
-	// Retry reports whether to ask for another lease now, with `retryOf`. That call waits for any backoff.
+	// Retry reports whether to ask for another lease now, with `retryOf`. That call waits for any backoff. If it answers
+	// 409, this attempt was the last.
 	Retry bool `json:"retry"`
-	// Result is what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site.
+	// Result is what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site, and for
+	// a canceled attempt.
 	Result string `json:"result"`
 }

@@ -122,7 +122,7 @@ type LeaseRequest struct {
 	// the token. Servers up to 0.5.0 do not know it.
 	Client string `json:"client,omitempty"`
 	// Request describes the request that the lease is for. The server then waits for outages and quotas, and chooses the proxy. The
-	// client ends the lease with `finish`. It excludes Count, Exclude, Spread, StaySeconds and Fallback. Since 0.6.0.
+	// client ends the lease with `finish`. It excludes Count, Exclude and Fallback, and implies Spread. Since 0.6.0.
 	Request *Request `json:"request,omitempty"`
 	// RetryOf is the ID of the lease whose `finish` has answered with `retry`. It needs Request.
 	RetryOf string `json:"retryOf,omitempty"`
@@ -222,6 +222,9 @@ type Grant struct {
 	// WantedHeaders are the names, in lower case, of the response headers that `finish` needs. They are set if the lease is for a
 	// `request`.
 	WantedHeaders []string `json:"wantedHeaders,omitempty"`
+	// BlockHeaders are those of them that can mark a block page. A response with status 200, none of these and no BlockedText is never
+	// retried, so the client need not wait for `finish`.
+	BlockHeaders []string `json:"blockHeaders,omitempty"`
 	// BlockedText is the text by which the rule of the target matches block pages, if any. `finish` says whether the body has it.
 	BlockedText string `json:"blockedText,omitempty"`
 	// History is internal to the gateway and the Go client.

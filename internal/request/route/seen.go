@@ -42,16 +42,31 @@ type Seen struct {
 
 var errOfClient = errors.New("reported by the client")
 
-// WantedHeaders returns the names, in lower case, of the headers that the verdict on a response depends on.
-func WantedHeaders(signs lease.Signs) []string {
-	names := slices.Concat(quota.Headers(), blockpage.ChallengeHeaders(), dial.SignHeaders(), []string{"Server", "X-Squid-Error"})
-	if name, _, _ := strings.Cut(signs.Header, ":"); name != "" && !strings.EqualFold(name, "Set-Cookie") {
+// BlockHeaders returns the names, in lower case, of the headers that can turn a response with status 200 into a block page.
+func BlockHeaders(signs lease.Signs) []string {
+	names := blockpage.ChallengeHeaders()
+	if name, _, _ := strings.Cut(signs.Header, ":"); name != "" && !IsPrivateHeader(name) {
 		names = append(names, name)
 	}
+	return lowered(names)
+}
+
+// WantedHeaders returns the names, in lower case, of the headers that the verdict on a response depends on.
+func WantedHeaders(signs lease.Signs) []string {
+	return lowered(slices.Concat(quota.Headers(), BlockHeaders(signs), dial.SignHeaders(), []string{"Server", "X-Squid-Error"}))
+}
+
+// IsPrivateHeader reports whether a header of a response may hold a cookie or a query, which clients keep to themselves.
+func IsPrivateHeader(name string) bool {
+	return strings.EqualFold(name, "Set-Cookie") || strings.EqualFold(name, "Location")
+}
+
+func lowered(names []string) []string {
 	for i, name := range names {
 		names[i] = strings.ToLower(name)
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (s Seen) response() *http.Response {
@@ -60,11 +75,14 @@ func (s Seen) response() *http.Response {
 
 func (s Seen) wasSent() bool { return s.Failure != NoConnection && s.Failure != NoTunnel }
 
-func (s Seen) failure() Error {
+func (s Seen) failure(rotating bool) Error {
 	switch s.Failure {
 	case NoConnection:
 		return Error{By: Proxy, Doing: "opening a connection", evidence: blame.Unusable}
 	case NoTunnel:
+		if sign := dial.SignOf(s.Status, s.Header, rotating); sign != "" {
+			return vendorFailure(&dial.Error{Status: s.Status, Sign: sign})
+		}
 		return refusalFailure(s.Status)
 	case NoResponse:
 		return Error{By: Target, Doing: "waiting for the response", evidence: blame.Unanswered, shed: true}
@@ -75,15 +93,20 @@ func (s Seen) failure() Error {
 	}
 }
 
-// verdictAlone is the verdict on an attempt whose request is unknown. It retries only what the site cannot have executed.
-func (s Seen) verdictAlone() Verdict {
+// verdictAlone is the verdict on an attempt whose request is unknown. [Delegate.Acquire] decides whether a retry is safe.
+func (s Seen) verdictAlone(signs lease.Signs) Verdict {
+	resp := s.response() //nolint:bodyclose // it has none
 	switch {
 	case s.Failure != "":
-		return Verdict{VerdictOnFailure(s.failure().By).Outcome, !s.wasSent()}
-	case s.Declared != "", s.Blocked:
-		return Verdict{Outcome: cmp.Or(s.Declared, lease.Banned)}
+		return VerdictOnFailure(s.failure(false).By)
+	case s.Declared == lease.OK:
+		return Verdict{Outcome: lease.OK}
+	case s.Declared == lease.Banned, s.Blocked, blockpage.HasSign(signs, resp, nil):
+		return Verdict{lease.Banned, true}
+	case s.Status == http.StatusProxyAuthRequired:
+		return VerdictOnFailure(Proxy)
 	}
-	return Verdict{VerdictOnResponse(s.response()).Outcome, s.Status == http.StatusTooManyRequests} //nolint:bodyclose // it has none
+	return VerdictOnResponse(resp)
 }
 
 // see classifies what a client has seen.
@@ -92,12 +115,13 @@ func (x *exchange) see(s Seen) {
 	x.sent.Store(s.wasSent())
 	x.stage.Store(waiting)
 	if s.Failure != "" {
-		x.fail(x.route.failed(s.failure(), errOfClient))
+		x.fail(x.route.failed(s.failure(x.attempt.Rotating), errOfClient))
 		return
 	}
 	x.seen = &s
 	x.arrival = arrival{resp: s.response(), took: cmp.Or(s.Took, time.Since(x.began))} //nolint:bodyclose // it has none
 	x.classify()
+	x.sample = nil // without their bodies, all pages would look alike
 }
 
 // declaredEvidence returns the evidence of Seen.Declared. After a redirect, a ban may be that of another site.

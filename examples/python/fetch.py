@@ -1,0 +1,73 @@
+"""Fetches pages through leased proxies with requests. The server decides about retries, backoff and bans.
+
+    python3 fetch.py URL...
+
+It prints the status and the URL of each page. FLEET is the URL of the fleet's API, and PROXYFLEET_TOKEN its token, if it has one.
+"""
+
+import os
+import sys
+from hashlib import sha256
+from typing import Any
+
+import requests  # type: ignore[import-untyped, unused-ignore]
+
+FLEET = os.environ.get("FLEET", "http://127.0.0.1:8090")
+TOKEN = {"Authorization": "Bearer " + os.environ.get("PROXYFLEET_TOKEN", "")}
+
+
+class NoPage(Exception):
+    """There is no proxy for a request, or its last attempt has failed."""
+
+
+def fetch(http: requests.Session, url: str) -> requests.Response:
+    """Returns the site's answer to a GET. To follow a redirect through the same proxy, fetch its location."""
+    ask = {"request": {"url": mask(url), "userAgent": http.headers["User-Agent"]}, "waitSeconds": 30}
+    while True:
+        lease = call(http, "/v1/leases", ask)
+        try:
+            page = http.get(url, proxies={"all": lease["proxy"]["url"]}, allow_redirects=False, timeout=60)
+            seen = {
+                "status": page.status_code,
+                "headers": {name: page.headers[name] for name in lease["wantedHeaders"] if name in page.headers},
+                "location": mask(page.headers.get("location", "")),
+                "blocked": "blockedText" in lease and lease["blockedText"].encode() in page.content,
+            }
+        except requests.RequestException as e:
+            seen = {"error": "connect" if "NewConnectionError" in str(e) else "response"}
+        verdict = call(http, f"/v1/leases/{lease['leaseID']}/finish", seen)
+        if verdict["result"] == "ok":
+            return page
+        if not verdict["retry"]:
+            raise NoPage(f"{verdict['result'] or 'error'} ({seen.get('status') or seen['error']})")
+        ask["retryOf"] = lease["leaseID"]
+
+
+def mask(url: str) -> str:
+    """Replaces the query of a URL with its digest."""
+    address, mark, query = url.partition("#")[0].partition("?")
+    return address + mark + sha256(query.encode()).hexdigest() if query else address
+
+
+def call(http: requests.Session, path: str, body: dict[str, Any]) -> Any:
+    answer = http.post(FLEET + path, json=body, headers=TOKEN, timeout=45)
+    if not answer.ok:
+        raise NoPage(answer.text.strip())
+    return answer.json()
+
+
+def main() -> int:
+    http = requests.Session()
+    http.trust_env = False  # proxy variables would take precedence over the lease
+    status = 0
+    for url in sys.argv[1:]:
+        try:
+            print(fetch(http, url).status_code, url)
+        except NoPage as e:
+            print(f"{url}: {e}", file=sys.stderr)
+            status = 1
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
