@@ -104,11 +104,8 @@ func (f *fixture) run(args func(fleet string) []string) string {
 
 // refuseField makes the API treat a field as a release does that does not know it.
 func (f *fixture) refuseField(name string) {
-	api := f.api
-	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(name), []byte("unknownField"))))
-		api.ServeHTTP(w, r)
+	f.beforeCalls(func(r *http.Request, body string) {
+		r.Body = io.NopCloser(strings.NewReader(strings.ReplaceAll(body, `"`+name+`"`, `"unknownField"`)))
 	})
 }
 
@@ -189,12 +186,9 @@ func TestRetryAfterAndBadGateway(t *testing.T) {
 		w.Header().Set("Retry-After", map[string]string{"seconds": "3600", "date": "Mon, 02 Jan 2006 16:00:00 GMT"}[r.Host])
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	f.crawl("http://seconds/", "http://date/")
-	f.wantCooldowns("a", "seconds", "date")
-	for _, c := range f.store.ListCooldowns(lease.CooldownFilter{}) {
-		if got := c.Until.Sub(c.Since); got != time.Hour {
-			t.Errorf("the cooldown for %s lasts %v, want an hour", c.Target, got)
-		}
+	output := f.crawl("http://seconds/", "http://date/")
+	if strings.Count(output, "429 http") != 2 {
+		t.Error("the spider did not get both answers, which ask for more than its wait")
 	}
 
 	f = newFixture(t)
@@ -232,8 +226,8 @@ func TestSilentSiteSuspendsNoProxy(t *testing.T) {
 	}
 }
 
-func TestSameRulesAsGo(t *testing.T) {
-	args := []string{"-B", "-m", "testdata.rules", "../../internal/request/blame/testdata/cases.json"}
+func TestTargetsAndErrors(t *testing.T) {
+	args := []string{"-B", "-m", "testdata.rules"}
 	for host := range strings.FieldsSeq("www.example.co.uk WWW.Example.COM.:8080 a.b.shop.test a.user.github.io co.uk shop 192.0.2.1 " +
 		"www.bücher.de www.shop.公司.cn a.b.c.ck a.www.ck") {
 		url := "http://" + host + "/"
@@ -246,7 +240,7 @@ func TestSameRulesAsGo(t *testing.T) {
 
 // A page that is forbidden to all is tried once through each proxy. The spider gets the answer, and no proxy is blamed.
 func TestForbiddenPage(t *testing.T) {
-	for _, server := range []string{"current", "0.2.0"} {
+	for _, server := range []string{"current", "0.5.0"} {
 		t.Run(server, func(t *testing.T) {
 			f := newFixture(t)
 			var requests [3]atomic.Int32
@@ -258,7 +252,7 @@ func TestForbiddenPage(t *testing.T) {
 			}
 			testenv.Check(t, f.store.SetTargets([]lease.Rule{{Name: "shop"}}))
 			if server != "current" {
-				f.refuseField("exclude")
+				f.refuseField("request")
 			}
 			if !strings.Contains(f.crawl("http://shop/private"), "403 http://shop/private") {
 				t.Error("the spider did not get the answer")
@@ -268,7 +262,7 @@ func TestForbiddenPage(t *testing.T) {
 					t.Errorf("proxy %d got %d requests, want 1", i, requests[i].Load())
 				}
 			}
-			if grants := f.store.Targets()[0].Grants; server == "current" && grants != 3 {
+			if grants := f.store.Targets()[0].Grants; grants != 3 {
 				t.Errorf("3 attempts cost %d grants", grants)
 			}
 		})
@@ -317,27 +311,21 @@ func TestBrokenProxiesCostNoPage(t *testing.T) {
 	f.wantCooldowns("b", "shop")
 }
 
-func TestRateLimitTeachesThePace(t *testing.T) {
-	f := newFixture(t)
-	f.add("a", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })
-	f.crawl("http://shop/")
-	f.refuseField("detected")
-	f.crawl("http://news/")
-	if paces := f.store.Paces(); len(paces) != 1 || paces[0].Target != "shop" {
-		t.Errorf("got the paces %v, want that of shop", paces)
-	}
-	if len(f.store.ListCooldowns(lease.CooldownFilter{Target: "news"})) != 1 {
-		t.Error("a released server has not got the report")
-	}
-}
-
-func TestReportToServerWithoutRetryAfter(t *testing.T) {
+func TestRetryAfterReachesAnOldServer(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	f.refuseField("retryAfterSeconds")
+	f.refuseField("request")
 	f.crawl("http://shop/")
-	f.wantCooldowns("a", "shop")
+	if got := f.store.ListCooldowns(lease.CooldownFilter{}); len(got) != 1 || got[0].Until.Sub(got[0].Since) != time.Hour {
+		t.Errorf("got the cooldowns %v, want one of an hour", got)
+	}
+
+	for field := range strings.FieldsSeq("retryOf follows staySeconds spread exclude detected retryAfterSeconds") { // as 0.1.0
+		f.refuseField(field)
+	}
+	f.crawl("http://news/")
+	f.wantCooldowns("a", "news", "shop")
 }

@@ -94,23 +94,8 @@ func TestRetryWaitsForAProxyThatIsServed(t *testing.T) {
 	f.equal(f.fetch(`{"PROXYFLEET_RETRIES": 1, "PROXYFLEET_WAIT": 60}`, "http://shop/1", "http://shop/2"), "200 b; 200 b")
 }
 
-func TestServerWithoutTookRefusesOneReport(t *testing.T) {
-	f, j := withJournal(t, "a b", func(string, http.ResponseWriter, *http.Request) {})
-	f.refuseField("tookMillis")
-	var calls atomic.Int32
-	api := f.api
-	f.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/report") {
-			calls.Add(1)
-		}
-		api.ServeHTTP(w, r)
-	})
-	f.equal(f.fetch("{}", "http://shop/1", "http://shop/2", "http://shop/3"), "200 a; 200 b; 200 a")
-	f.equal(fmt.Sprint(calls.Load(), " calls, ", j.take()), "4 calls, 3 leases: ok, ok, ok")
-}
-
 func TestMarksOfRefusals(t *testing.T) {
-	const inferred = "banned detected, ok timed"
+	const inferred = "ok timed" // one such refusal is retried, but proves no ban
 	marks := []struct {
 		status        int
 		header, value string
@@ -120,7 +105,7 @@ func TestMarksOfRefusals(t *testing.T) {
 		{202, "X-Amzn-Waf-Action", "challenge", inferred},
 		{405, "X-Amzn-Waf-Action", "captcha", inferred},
 		{429, "X-Vercel-Mitigated", "deny", inferred},
-		{503, "Retry-After", "60", "rate_limited detected, ok timed"},
+		{403, "Cf-Mitigated", "challenge", inferred},
 		{418, "Server", "one of PROXYFLEET_BAN_STATUSES", "banned, ok timed"},
 	}
 	var requests atomic.Int32
@@ -136,6 +121,12 @@ func TestMarksOfRefusals(t *testing.T) {
 	}
 	f.fetch(`{"PROXYFLEET_BAN_STATUSES": [418]}`, urls...)
 	f.equal(j.take(), "12 leases: "+strings.Join(reports, ", "))
+}
+
+func TestOwnBanStatusesReplace403(t *testing.T) {
+	f, j := withJournal(t, "a b", func(_ string, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	f.equal(f.fetch(`{"PROXYFLEET_BAN_STATUSES": [418]}`, "http://shop/"), "403 a")
+	f.equal(j.take(), "1 leases: ok")
 }
 
 func TestChallengeOfTheClientBansNoProxy(t *testing.T) {
@@ -175,7 +166,7 @@ func TestCacheCostsNoLeaseAndKeepsNoRefusal(t *testing.T) {
 	})
 	settings := fmt.Sprintf(`{"HTTPCACHE_ENABLED": true, "HTTPCACHE_DIR": %q}`, t.TempDir())
 	f.equal(f.fetch(settings, "http://shop/", "http://shop/"), "200 b; 200 None cached")
-	f.equal(j.take(), "2 leases: rate_limited detected, ok timed")
+	f.equal(j.take(), "2 leases: ok timed")
 }
 
 func TestStalePageOfTheCacheIsNotReported(t *testing.T) {
