@@ -186,9 +186,13 @@ func TestRetryAfterAndBadGateway(t *testing.T) {
 		w.Header().Set("Retry-After", map[string]string{"seconds": "3600", "date": "Mon, 02 Jan 2006 16:00:00 GMT"}[r.Host])
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	output := f.crawl("http://seconds/", "http://date/")
-	if strings.Count(output, "429 http") != 2 {
-		t.Error("the spider did not get both answers, which ask for more than its wait")
+	f.crawl("http://seconds/", "http://date/")
+	for _, url := range []string{"http://seconds/", "http://date/"} {
+		w := httptest.NewRecorder()
+		f.api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/v1/leases", strings.NewReader(`{"request": {"url": "`+url+`"}}`)))
+		if wait, _ := time.ParseDuration(w.Header().Get("Retry-After") + "s"); wait.Round(10*time.Minute) != time.Hour {
+			t.Errorf("the next request for %s gets %s, want to wait for an hour", url, w.Body)
+		}
 	}
 
 	f = newFixture(t)

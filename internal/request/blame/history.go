@@ -70,6 +70,7 @@ type targetState struct {
 	served   uint64   // the last request that succeeded
 	failing  bool     // a request has failed since
 	suspects []string // proxies whose last attempt failed without proof of their fault
+	limited  []string // proxies whose last answer was a rate limit that needed no proof, as under a fixed pace
 }
 
 type pairState struct {
@@ -124,7 +125,7 @@ func (p Page) Advise() Advice {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t := h.targets.get(p.target, now)
-	a := Advice{Once: h.urls.get(p.url, now).broken, AvoidLater: t.suspects}
+	a := Advice{Once: h.urls.get(p.url, now).broken, AvoidLater: slices.Concat(t.suspects, t.limited)}
 	if t.failing || a.Once {
 		a.AvoidFirst = t.suspects
 	}
@@ -202,6 +203,7 @@ func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 	p.h.fetched.put(through{proxy, p.url}, true, now)
 	p.h.unreached.delete(proxy)
 	t.suspects = without(t.suspects, proxy)
+	t.limited = without(t.limited, proxy)
 }
 
 func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *targetState, now time.Time) {
@@ -217,6 +219,10 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 	switch fault {
 	case "":
 		t.suspects = withLast(t.suspects, a.Proxy, maxSuspects)
+	case lease.RateLimited:
+		if !a.Rotating {
+			t.limited = withLast(t.limited, a.Proxy, maxSuspects)
+		}
 	case lease.Unreachable, lease.Failed:
 		h.unreached.put(a.Proxy, withLast(h.unreached.get(a.Proxy, now), p.target, a.failedAfter()), now)
 	}

@@ -236,10 +236,13 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 // for, so they would get all attempts of the request.
 func (s *search) holdsOut(none *lease.NoMatch) bool {
 	r := s.route
-	if !s.probing || len(s.avoid) == 0 || len(r.attempts) < 2 || r.last().fault != lease.Banned {
+	if !s.probing || len(s.avoid) == 0 || len(r.attempts) == 0 {
 		return false
 	}
-	return none.Paced > 0 || (none.OverRate && none.Eligible > 0)
+	banned := len(r.attempts) > 1 && r.last().fault == lease.Banned
+	lastChance := r.last().Evidence.Refuses() && r.retriesLeft(nil) == 1
+	paced := none.Paced > 0 || (none.OverRate && none.Eligible > 0)
+	return paced && (banned || lastChance)
 }
 
 // outlastStart extends the wait of a patient request once, for it and the other connections of its session.
