@@ -186,7 +186,7 @@ func TestRetryAfterAndBadGateway(t *testing.T) {
 		w.Header().Set("Retry-After", map[string]string{"seconds": "3600", "date": "Mon, 02 Jan 2006 16:00:00 GMT"}[r.Host])
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	f.crawl("http://seconds/", "http://date/")
+	f.fetch(`{"USER_AGENT": ""}`, "http://seconds/", "http://date/")
 	for _, url := range []string{"http://seconds/", "http://date/"} {
 		w := httptest.NewRecorder()
 		f.api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/v1/leases", strings.NewReader(`{"request": {"url": "`+url+`"}}`)))

@@ -287,8 +287,13 @@ class LeaseMiddleware:
     def _retry(self, request, lease, reason, answer=None):
         logger.debug("%s is sent again: %s through %s", request, reason, request.meta["proxyfleet_proxy"])
         again = request.replace(dont_filter=True, priority=request.priority + 1)  # before pages that were not begun
-        last = {"lease": lease["leaseID"], "retries": lease["retries"], "suspects": lease["suspects"], "reason": str(reason), "answer": answer}
-        again.meta["proxyfleet_last"] = last
+        again.meta["proxyfleet_last"] = {
+            "lease": lease["leaseID"] if is_judged(lease) else None,
+            "retries": lease["retries"],
+            "suspects": lease["suspects"],  # see fallback_calls
+            "reason": str(reason),
+            "answer": answer,
+        }
         return again
 
     def _target(self, request):

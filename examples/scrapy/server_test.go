@@ -55,7 +55,7 @@ func TestRedirectKeepsItsProxyAndItsSecrets(t *testing.T) {
 			t.Errorf("the server got %s", body)
 		}
 	})
-	f.equal(f.fetch(`{"DEFAULT_REQUEST_HEADERS": {"X-Api-Key": "planted"}}`, "http://me:planted@shop/?key=planted"), "200 a")
+	f.equal(f.fetch(`{"DEFAULT_REQUEST_HEADERS": {"X-Api-Key": "planted"}}`, "http://shop/?key=planted"), "200 a")
 }
 
 func TestMatchersOfTheRuleApplyBeforeTheCache(t *testing.T) {

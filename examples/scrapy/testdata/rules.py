@@ -3,7 +3,7 @@
 import sys
 from types import SimpleNamespace
 
-from proxyfleet import LeaseMiddleware, ResponseFailed, TunnelError, decompress, describe_failure, error, failed_step
+from proxyfleet import LeaseMiddleware, ResponseFailed, TunnelError, decompress, describe_failure, error, failed_step, mask
 from scrapy import Request, Spider
 from scrapy.crawler import Crawler
 
@@ -12,6 +12,7 @@ for url, want in zip(sys.argv[1::2], sys.argv[2::2], strict=True):
     got = middleware._target(Request(url))
     assert got == want, f"the target of {url} is {got}, want {want}"
 
+assert mask("https://me:secret@shop/@a#b?c") == "https://shop/@a"
 assert failed_step(error.TimeoutError()) == "response", "a POST that timed out may have arrived"
 assert failed_step(error.DNSLookupError()) == "connect", "only the names of proxies are resolved"
 assert describe_failure(TunnelError("garbage")) == {"error": "tunnel"}
