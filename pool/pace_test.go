@@ -22,7 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-var sites = flag.Uint64("sites", 1, "number of random sites of each kind")
+var sites = flag.Uint64("sites", 3, "number of random sites of each kind")
 
 // shop is a site with a token bucket for each address, and one for all. A rate of 0 is no limit.
 type shop struct {
@@ -202,7 +202,7 @@ func TestPoolGivesBackMembersThatBringNoPages(t *testing.T) {
 		s.run(t, growsOnPace(int32(s.places)), gateway, 5, func(w *world, _ func()) {
 			members, rate := w.means(s.shop)
 			w.atMost("mean members", members, 3)
-			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.15)
 		})
 	})
 }
@@ -225,8 +225,8 @@ func TestPoolStopsAtTheCommonLimit(t *testing.T) {
 		t.Log(enough, "addresses reach the common limit")
 		s.run(t, growsOnPace(60), gateway, 8, func(w *world, _ func()) {
 			members, rate := w.means(s.shop)
-			w.atMost("mean members", members, 2*float64(enough))
-			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.3)
+			w.atMost("mean members", members, 1.5*float64(enough)+1)
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.15)
 		})
 	})
 }
