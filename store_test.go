@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -72,6 +73,7 @@ func atPort(port int) proxy.Spec {
 }
 
 func TestSlowReadsOverlap(t *testing.T) {
+	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
 		s, db := onDatabase(t)
 		db.fault.Store(delayRead(5 * time.Millisecond))
