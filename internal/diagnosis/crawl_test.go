@@ -471,7 +471,7 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 			found[kind]++
 		}
 		t.Log(found)
-		if found[want] < 3 || found[want]+found["limit"] < 5 {
+		if found[want] < 3 || found["limit_per_address"]+found["limit_per_network"]+found["limit_in_total"] > found[want] {
 			t.Errorf("want %s, got %v", want, found)
 		}
 		s.Proxies *= 2
