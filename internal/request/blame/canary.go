@@ -108,6 +108,10 @@ func (v *Visit) canaryFor(a Answer) Canary {
 func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict {
 	switch c := &v.site.canary; {
 	case now.Before(h.hold.undecided):
+	case h.hold.cause == causeUnknown && v.site.areMostlyCleared(h.suspected()): // a bucket may have a token for the canary request
+		series := h.suspected()
+		h.hold = nil
+		return Verdict{Confirmed: v.site.confirmAll(series)}
 	case !v.mayCheck(a):
 		return v.settle(h, l, a, None, now)
 	case now.Before(c.misleading):
@@ -121,6 +125,12 @@ func (v *Visit) notePassed(h *holder, l level, a Answer, now time.Time) Verdict 
 		return v.settle(h, l, a, a.Evidence, now)
 	}
 	return Verdict{Held: true}
+}
+
+// areMostlyCleared reports whether pages have shown for half of some refusals that neither URL nor caller is the cause.
+func (s *site) areMostlyCleared(refusals []*refusal) bool {
+	cleared := sampleOf(refusals, ofSite, func(r *refusal) bool { return r.cleared && r.number[ofSite] < s.served }).Refusals
+	return cleared > 1 && 2*cleared >= len(refusals) && !s.isOfPart(refusals)
 }
 
 // Checked takes the answer to Verdict.Check, which is None if the request could not be sent. Its verdict replaces that of

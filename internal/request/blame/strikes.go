@@ -8,14 +8,16 @@ const banStrikes, banMemory = 5, 10 * time.Minute
 // nearsBan reports whether a refusal at a learned pace brings its address close to a ban. The site counts it even if it is chance, so
 // the pace must count it too.
 func (s *site) nearsBan(r *refusal) bool {
-	if s.confirmed == 0 || s.interval == 0 || s.badURLs || r.repeated || r.Stranger {
+	if s.confirmed == 0 || s.interval == 0 || r.Stranger {
 		return false
 	}
 	strikes := 0
+	ofURL := s.badURLs || r.repeated
 	for _, earlier := range r.address.refusals {
 		if earlier.Evidence == r.Evidence && r.at.Sub(earlier.at) < banMemory {
 			strikes++
+			ofURL = ofURL && !earlier.cleared
 		}
 	}
-	return strikes > 1 && strikes < banStrikes
+	return !ofURL && strikes > 1 && strikes < banStrikes
 }

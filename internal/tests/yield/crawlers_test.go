@@ -26,3 +26,10 @@ func TestBlockWithEachKindOfCrawler(t *testing.T) {
 		{"evasive-processes", enough, site.with(func(c *crawl) { c.processes = 16 })},
 	})
 }
+
+// TestCrowdAtSiteThatBans has more workers than addresses, so the first seconds decide.
+func TestCrowdAtSiteThatBans(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	runNamed(t, []named{{"fail2ban-crowd", goal{ratio: floor, noBan: true}, crawl{answers: fail2ban(), workers: 16, processes: 4, length: 40}}})
+}
