@@ -126,7 +126,7 @@ func TestFinishJudgesAnAttempt(t *testing.T) {
 		{`"status": 302, "location": "http://[malformed"`, "ok", false, false},
 		{`"status": 200, "blocked": true`, "banned", true, false},
 		{`"status": 200, "result": "banned"`, "banned", true, false},
-		{`"status": 407`, "failed", true, true},
+		{`"status": 407`, "failed", true, false}, // a site can send it too
 		{`"error": "connect"`, "failed", true, true},
 		{`"error": "tunnel", "status": 407`, "failed", true, true},
 		{`"error": "tunnel", "status": 502`, "", true, true},
@@ -363,4 +363,21 @@ func TestFinishSendsACanaryWithoutSecrets(t *testing.T) {
 	if canaries.Load() == 0 {
 		t.Error("a series of refusals has caused no canary request")
 	}
+}
+
+// Only for an attempt that it remembers does the server know that a POST must not be retried.
+func TestFinishRemembersABoundedNumberOfAttempts(t *testing.T) {
+	testenv.LongSimulation(t)
+	const bound = 16384
+	withFinisher(t, func(f *finisher) {
+		grants := make([]wire.Grant, bound+100)
+		for i := range grants {
+			grants[i].LeaseID = f.acquire(postPage).LeaseID
+			testenv.Check(f, f.store.Release(f.Context(), grants[i].LeaseID))
+		}
+		remembered := slices.DeleteFunc(grants, func(g wire.Grant) bool { return f.finish(g, `"error": "body"`).Retry })
+		if len(remembered) != bound {
+			f.Errorf("%d attempts are remembered, want %d", len(remembered), bound)
+		}
+	})
 }

@@ -226,6 +226,11 @@ func (d *Delegate) verdictOn(ctx context.Context, id string, seen Seen) (Verdict
 	if known := d.verdicts.Get(id); known != nil {
 		return *known, nil
 	}
+	return d.verdictOnUnknown(ctx, id, seen)
+}
+
+// verdictOnUnknown judges an attempt that has begun under another leader, or was forgotten.
+func (d *Delegate) verdictOnUnknown(ctx context.Context, id string, seen Seen) (Verdict, error) {
 	if seen.Declared == lease.Banned { // it needs no comparison
 		err := d.rt.cfg.Store.Report(ctx, id, lease.Report{Outcome: lease.Banned})
 		if err != nil && !keeper.Lost(err) {
@@ -233,7 +238,11 @@ func (d *Delegate) verdictOn(ctx context.Context, id string, seen Seen) (Verdict
 		}
 	}
 	l, _ := d.rt.cfg.Store.Renew(ctx, id, 0) // for its target; without one, only the matchers for all targets apply
-	return seen.verdictAlone(d.rt.signs.Of(ctx, l.Target)), nil
+	verdict := seen.verdictAlone(d.rt.signs.Of(ctx, l.Target))
+	if l.ID != "" { // a repeated call would not find the lease
+		d.verdicts.Set(l.ID, &verdict, endedLife, always)
+	}
+	return verdict, nil
 }
 
 // end judges an attempt, and keeps what the client's next call may need.
