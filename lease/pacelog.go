@@ -17,6 +17,7 @@ func (b *logBuffer) pace(s pace.Saved) {
 	r := Record{Key: pacePrefix + s.Proxy, Target: s.Target, Gone: s.Gone}
 	if !s.Gone {
 		r.Incarnation, r.Opened, r.Since, r.Until, r.Change = s.Exit, true, s.Slowed, s.At, s.At.Add(pace.TTL)
+		r.Place = s.Strikes
 		r.Window, r.RetryAfter, r.TTL, r.Steps = s.Interval, s.Edge, s.Horizon, int(s.Block.Milliseconds())
 	}
 	b.add(r)
@@ -29,7 +30,7 @@ func restorePaces(t *pace.Table, records []Record, now time.Time) {
 		t.Restore(pace.Saved{
 			Pair:     pace.Pair{Target: r.Target, Proxy: strings.TrimPrefix(r.Key, pacePrefix), Exit: r.Incarnation},
 			Interval: r.Window, Edge: r.RetryAfter, Horizon: r.TTL, Block: time.Duration(r.Steps) * time.Millisecond,
-			Slowed: r.Since, At: onThisClock(r.Until, now, 0),
+			Strikes: r.Place, Slowed: r.Since, At: onThisClock(r.Until, now, 0),
 		})
 	}
 }

@@ -170,8 +170,8 @@ type Pacing struct {
 	// Interval is the least time between two requests through the proxy, or 0. The store keeps it between grants. A holder that
 	// must connect first keeps it between the moments at which it sends.
 	Interval time.Duration
-	// Scout reports whether the proxy runs ahead of the learned pace, to find out whether the limit has gone. The holder reports
-	// a refusal without comparing it.
+	// Scout reports whether the proxy runs ahead of the learned pace, to find out whether the limit has gone, or tries
+	// the pace of an earlier process. The holder reports a refusal without comparing it.
 	Scout bool
 	// Fixed reports whether the target has [PaceFixed].
 	Fixed bool

@@ -43,7 +43,7 @@ func (s *site) settle(now time.Time) {
 	s.refusedAt, s.slowed = l.at, l.time
 	s.slowdowns++
 	s.scout.postpone(now)
-	s.saveFresh(now)
+	s.saveBlocked(now)
 }
 
 // follow gives an address the learner of a final lesson, if that concerns it.
@@ -56,6 +56,9 @@ func (s *site) follow(a *address) {
 		a.adopt(l.learner)
 		a.credit, a.burst = max(a.credit-1, 0), cmp.Or(a.burst, l.burst)
 		s.count(a)
+		if !a.saved.IsZero() { // or a restart would bring its quicker pace back
+			s.save(a, s.reported)
+		}
 	}
 }
 

@@ -19,6 +19,8 @@ type Saved struct {
 	Interval, Edge, Horizon time.Duration
 	// Block is how long the blocks of the target last, or 0.
 	Block time.Duration
+	// Strikes is the number of recent refusals of the address that the target may count towards a ban.
+	Strikes int
 	// Slowed is the time of the latest slowdown, and At that of the save.
 	Slowed, At time.Time
 }
@@ -41,8 +43,26 @@ func (t *Table) Restore(saved Saved) {
 	}
 	a := s.address(Visit{Pair: saved.Pair, Now: saved.At})
 	a.learner, a.served, a.blocks, a.sent, a.saved = l, true, 1, saved.At, saved.At
+	if saved.Strikes > 0 && l.start > 0 {
+		s.restoreStrikes(a, saved)
+	}
 	s.count(a)
 }
+
+// restoreStrikes keeps an address away from a ban, because the target has not forgotten its refusals. Its bucket may have filled
+// since, which hides a pace that is too quick for one burst.
+func (s *site) restoreStrikes(a *address, saved Saved) {
+	a.strikes = min(saved.Strikes, banStrikes)
+	a.rested = saved.At
+	a.credit = lessonsPerRefusal
+	a.learner = a.learner.outlasting(firstPages)
+	s.bans.kind = curedBlocks // or one ban would undo the pace of all others
+	s.wary = saved.At.Add(banMemory)
+}
+
+// isWary reports whether refusals need no comparison. A new process knows the pace, but would spend the addresses' last strikes on
+// confirming the limit again.
+func (s *site) isWary(now time.Time) bool { return now.Before(s.wary) && s.slowdowns == 0 }
 
 func (s *site) saveIfDue(a *address, now time.Time) {
 	if !a.saved.IsZero() && now.Sub(a.saved) >= saveInterval {
@@ -58,19 +78,37 @@ func (s *site) save(a *address, now time.Time) {
 		return
 	}
 	a.saved = now
-	s.write(Pair{s.target, a.proxy, a.exit}, a.learner, now)
+	l := a.learner
+	if a.block != nil && s.lesson.final && !s.lesson.void { // a page has shown that there is no outage
+		l = a.block.next
+	}
+	strikes := 0
+	if s.zeal(a, now) < 1 {
+		strikes = a.strikes
+	}
+	s.write(Pair{s.target, a.proxy, a.exit}, l, strikes, now)
+}
+
+// saveBlocked saves the site, and the paces with which its blocked addresses will return.
+func (s *site) saveBlocked(now time.Time) {
+	s.saveFresh(now)
+	for _, a := range s.addresses {
+		if a.block != nil && a.served {
+			s.save(a, now)
+		}
+	}
 }
 
 func (s *site) saveFresh(now time.Time) {
 	s.saved = now
-	s.write(Pair{Target: s.target}, s.fresh, now)
+	s.write(Pair{Target: s.target}, s.fresh, 0, now)
 }
 
-func (s *site) write(p Pair, l learner, now time.Time) {
+func (s *site) write(p Pair, l learner, strikes int, now time.Time) {
 	if s.table.Save == nil {
 		return
 	}
-	saved := Saved{Pair: p, Interval: l.interval(), Block: s.usualBlock, Slowed: s.slowed, At: now}
+	saved := Saved{Pair: p, Interval: l.interval(), Block: s.usualBlock, Strikes: strikes, Slowed: s.slowed, At: now}
 	if saved.Interval > 0 {
 		saved.Edge, saved.Horizon = min(l.edge, scale(saved.Interval, 1/minSlowdown)), max(l.horizon-l.progress, l.horizon/2)
 	}

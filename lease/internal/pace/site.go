@@ -15,6 +15,7 @@ type site struct {
 	limits   bool      // it has refused a request or stated a quota, and is in Table.limiting
 	hasPages bool      // that are not presumed
 	saved    time.Time // when fresh was last saved
+	wary     time.Time // see isWary
 
 	addresses map[string]*address // by proxy
 	swept     time.Time
@@ -145,6 +146,7 @@ func (s *site) limitsOf(v Visit) Limits {
 		if l.Scout {
 			l.AtOnce = s.atOnce.next()
 		}
+		l.Scout = l.Scout || s.isWary(v.Now)
 		if l.Counted {
 			l.Steady = s.short.within(a.quota, v.Now)
 			l.Spacing = max(l.Spacing, s.quotaSpacing(a, v))
@@ -342,6 +344,9 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 	}
 	a.block.due = v.Sent.Add(rest)
 	s.count(a)
+	if a.served {
+		s.save(a, v.Now)
+	}
 	return rest
 }
 
