@@ -12,7 +12,7 @@ if (($# < 2)); then
 	sed -n '2,8s/^# \?//p' hack/compare-yield.sh >&2
 	exit 2
 fi
-flags=(-test.v -test.skip '^Test(Sample|SeedRepeats)$' -test.run "${3-}" "${@:4}")
+flags=(-test.v -test.skip '^Test(Sample|SeedRepeats|ThroughGateway)$' -test.run "${3-}" "${@:4}")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p bin/yield

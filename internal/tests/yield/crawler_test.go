@@ -35,6 +35,7 @@ type crawl struct {
 
 	workers   int                                  // defaults to 8
 	processes int                                  // share the workers and one lease store; defaults to 1
+	gateway   bool                                 // in place of leasehttp; such a run does not repeat exactly
 	queries   bool                                 // each URL has a query
 	posts     bool                                 // each page is a POST to one URL
 	timeout   int                                  // of a request in seconds; defaults to 30

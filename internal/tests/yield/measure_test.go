@@ -78,6 +78,9 @@ func withRoundRobin(t *testing.T, s *site) result {
 }
 
 func withFleet(t *testing.T, s *site) result {
+	if s.gateway {
+		return withGateway(t, s)
+	}
 	defer time.Sleep(never) // for the goroutines of abandoned requests
 	stored := &memoryLog{}
 	return s.runs(func(number, length int) result {

@@ -5,6 +5,8 @@ import "time"
 const (
 	// banAfter is the time after which a block that no backoff has cured is taken for a ban.
 	banAfter = 12 * time.Second
+	// curesOfALimit is how many short blocks without a single ban between them show a limit.
+	curesOfALimit = 3
 	// harshDelay is how many times longer an approach takes at a limit that bans.
 	harshDelay = 9
 )
@@ -24,9 +26,10 @@ const (
 
 // bans tells the bans of single addresses from those of a limit.
 type bans struct {
-	kind blocking
-	most int   // the pages of the longest cycle of any address
-	wave *wave // the latest, or nil
+	kind  blocking
+	cured int   // the short blocks since the last single ban
+	most  int   // the pages of the longest cycle of any address
+	wave  *wave // the latest, or nil
 }
 
 // wave is a series of blocks that have begun with at most one round of pages between one and the next.
@@ -45,7 +48,7 @@ func (s *site) largeWave() int  { return max(4, len(s.addresses)/5) }
 func (s *site) joinWave(a *address) {
 	b := &s.bans
 	if b.wave == nil || s.pages-b.wave.pages > len(s.addresses) {
-		b.wave = &wave{}
+		s.beginWave()
 	}
 	b.wave.size++
 	b.wave.pages = s.pages
@@ -54,6 +57,14 @@ func (s *site) joinWave(a *address) {
 	if b.kind == singleBans && b.wave.size >= s.mediumWave() {
 		b.kind = unknownBlocks
 	}
+}
+
+// beginWave also forgets a limit whose pace has fallen away.
+func (s *site) beginWave() {
+	if s.bans.kind == curedBlocks && s.fresh.interval() == 0 && s.atOnce.most == 0 {
+		s.bans = bans{most: s.bans.most}
+	}
+	s.bans.wave = &wave{}
 }
 
 // judgeBan takes a further refusal of a block. It judges the block once, when that has lasted while other addresses were served.
@@ -65,18 +76,31 @@ func (s *site) judgeBan(a *address, now time.Time) {
 	}
 	a.block.wave = nil
 	switch {
+	case b.kind == singleBans:
+		b.cured = 0
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
 		b.kind = harshLimit
 	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest:
 		b.kind = singleBans
+		b.cured = 0
 		s.unlearn(now)
 	}
 }
 
-// endBlock takes a block that a page has ended. One that says nothing about the pace counts only if it was taken for a ban.
+// endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit.
 func (b *bans) endBlock(ended *block) {
-	if !ended.explained || ended.wave == nil {
+	if ended.wave == nil { // it was taken for a ban
 		b.kind = curedBlocks
+		return
+	}
+	if ended.explained {
+		return
+	}
+	b.cured++
+	if b.cured >= curesOfALimit {
+		b.kind = curedBlocks
+	} else {
+		ended.wave.size--
 	}
 }

@@ -1,0 +1,52 @@
+package yield
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// TestThroughGateway holds the gateway to the goals of leasehttp, at a limit and at blocked addresses. The two share the request path,
+// so the other crawls take the cheaper one. Package traffic tests TLS inspection and rotating proxies with the real program.
+func TestThroughGateway(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	for _, name := range []string{"limit", "geo403"} {
+		n := crawlNamed(t, name)
+		n.name += "-gateway"
+		n.crawl.gateway = true
+		t.Run(n.name, n.run)
+	}
+}
+
+func withGateway(t *testing.T, s *site) result {
+	defer time.Sleep(never) // for the goroutines of abandoned requests
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	network := mocknet.InMemory(t)
+	listener := network.Listen(mocknet.AnyPort)
+	g, err := gateway.New(gateway.Config{Store: newFleet(ctx, t, s, nil).store, Ports: []gateway.Port{{Listener: listener}}, DialContext: s.dialer(ctx)})
+	testenv.Check(t, err)
+	go g.Run(ctx)
+	synctest.Wait()
+	proxy := &url.URL{Scheme: "http", Host: listener.Addr().String()}
+	client := &http.Transport{Proxy: http.ProxyURL(proxy), DialContext: network.Dial, MaxIdleConnsPerHost: s.workers}
+	defer client.CloseIdleConnections()
+	get := func(ctx context.Context, host, path string, _ http.Header) (reply, error) {
+		resp, err := client.RoundTrip(s.requestFor(ctx, host, path))
+		if err != nil {
+			return reply{}, err
+		}
+		defer resp.Body.Close()
+		title, err := readTitle(resp.Body)
+		return reply{status: resp.StatusCode, text: title}, err
+	}
+	return runCrawler(ctx, s, func(int) getter { return get }, 0, s.length, nil)
+}
