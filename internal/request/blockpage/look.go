@@ -66,7 +66,7 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	l.suspect.Text, l.byTitle = p.titleSign(decoded), true
 	words := p.title + " " + p.text
 	l.repute = p.repute()
-	l.scripted = p.script && !p.mount && !p.password && !p.data && find(words, innocentPhrases()) == ""
+	l.scripted = p.isScripted()
 	if phrase := find(words, alarmingPhrases()); phrase != "" && l.repute == alarming {
 		words = p.title + phrase
 		if bytes.Contains(decoded, []byte(phrase)) && (l.suspect.Text == "" || !isAlarmingTitle(p.title)) {
@@ -75,6 +75,10 @@ func LookAtPage(resp *http.Response, body []byte) Look {
 	}
 	l.fingerprint = digest(strings.Join(withoutIDs(words), " "))
 	return l
+}
+
+func (p *page) isScripted() bool {
+	return p.script && !p.mount && !p.password && !p.data && find(p.title+" "+p.text, innocentPhrases()) == ""
 }
 
 func (p *page) repute() repute {
