@@ -492,7 +492,7 @@ func TestScopeOfLimits(t *testing.T) {
 		results[s.Counts+": "+kind]++
 	}
 	t.Log(results)
-	right := results["address: limit_per_address"] + results["all: limit_in_total"]
+	right := results["address: limit_per_address"] + results["network: limit_per_network"] + results["all: limit_in_total"]
 	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["all: limit_per_address"]
 	if right < sites/4 || 8*wrong > right {
 		t.Errorf("of %d sites, %d are right and %d wrong", sites, right, wrong)
