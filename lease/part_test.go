@@ -3,6 +3,7 @@ package lease_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -48,6 +49,7 @@ func TestSpentQuota(t *testing.T) {
 	withRule(t, "of a day", lease.Rule{}, func(p pacer) {
 		p.uses(forShop, "a", spentFor(20*time.Hour))
 		time.Sleep(2 * time.Hour)
+		synctest.Wait()
 		_, err := p.m.Acquire(p.Context(), lease.Request{Target: "shop", Wait: time.Minute})
 		if none, _ := errors.AsType[*lease.NoMatch](err); none == nil || none.QuotaReset != 18*time.Hour {
 			p.Errorf("got %v, want an immediate refusal with a reset in 18h", err)
@@ -66,7 +68,7 @@ func TestSpreadingFailsNoShortWait(t *testing.T) {
 		p.m.Set(proxy("b", 100))
 		for _, name := range []string{"a", "b"} { // a becomes the scout, which does not spread
 			l := p.gets(lease.Request{Target: "shop", Spread: true}, name)
-			p.tells(l, lease.Report{Outcome: lease.OK, Quota: lease.Quota{Limit: 1000, Remaining: 400, Reset: time.Hour}})
+			p.tells(l, lease.Report{Outcome: lease.OK, Quota: lease.Quota{Limit: 1000, Remaining: 100, Reset: 10 * time.Minute}})
 		}
 		p.m.Remove(proxy("a", 0).Key)
 		p.isRefused(forShop)

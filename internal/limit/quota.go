@@ -7,6 +7,8 @@ const (
 	spread = 0.9
 	// MaxSpread is about the longest that a request waits for a quota that is not spent.
 	MaxSpread = 12 * time.Second
+	// Beyond longWindow, a job that finds a quota partly spent gets half of the rest without spreading.
+	longWindow = 15 * time.Minute
 )
 
 // Quota counts the requests within a quota. The zero value is no quota.
@@ -21,6 +23,7 @@ type Quota struct {
 	Rotated bool
 
 	left    int
+	before  int  // of a long window: the requests that were spent before its first answer
 	ordered bool // no request was under way at the last answer, so the next answer is newer
 	hurried bool // the rest of this window is not spread
 }
@@ -31,6 +34,9 @@ func (q *Quota) Note(limit, remaining int, reset time.Duration, underWay int, no
 	switch {
 	case !now.Before(q.Reset), limit != q.Limit, remaining > q.left+max(underWay, limit/2) && q.mayBeRenewed(reset, now):
 		*q = Quota{Limit: limit, Window: q.Window, Reset: now.Add(reset), left: remaining}
+		if reset > longWindow {
+			q.before = limit - 1 - remaining
+		}
 	case remaining == 0 && q.left <= 0:
 		q.left--
 	case q.ordered, remaining < q.left:
@@ -95,7 +101,7 @@ func (q *Quota) Interval(underWay int, now time.Time) time.Duration {
 		until = q.Window
 	}
 	switch {
-	case q.Limit == 0, left > q.Limit/2:
+	case q.Limit == 0, left > (q.Limit-q.before)/2:
 		return 0
 	case left <= 0 && q.IsSpent(now):
 		return until

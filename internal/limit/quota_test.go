@@ -89,3 +89,14 @@ func TestQuotaIsKeptAndUsed(t *testing.T) {
 		}
 	}
 }
+
+func TestAJobGetsHalfOfWhatItFinds(t *testing.T) {
+	var q Quota
+	now := time.Unix(1e9, 0)
+	for remaining := 2000; remaining > 900; remaining -= 100 {
+		q.Note(5000, remaining, time.Hour, 0, now)
+		if interval := q.Interval(0, now); (interval == 0) != (remaining > 1000) {
+			t.Errorf("the interval is %v with %d left", interval, remaining)
+		}
+	}
+}

@@ -50,7 +50,8 @@ func (v *Visit) spent(now time.Time) *spentKey {
 // weighSpent applies a refusal that states the quota of its section to be spent, and reports whether it is one. A quota that the pages
 // do not state may be that of one URL, and needs the comparisons.
 func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
-	if a.Reset == 0 || a.RetryAfter <= 2*firstHold || a.Pacing.Fixed {
+	brief := a.RetryAfter <= 2*firstHold // an address learns a pace from that
+	if a.Reset == 0 || a.Pacing.Fixed || (brief && !v.who.quota.isShared()) {
 		return Verdict{}, false
 	}
 	r := v.resource(now)
@@ -61,7 +62,7 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 		return Verdict{}, false
 	}
 	refusal := Refusal{Proxy: a.Proxy, Lease: a.Lease, Evidence: Limited, RetryAfter: a.RetryAfter, Limit: a.Spent, Reset: a.Reset, Part: r.part}
-	if a.RetryAfter == a.Reset { // which may be rounded down
+	if a.RetryAfter == a.Reset && !brief { // which may be rounded down
 		refusal.RetryAfter += time.Second
 	}
 	if k := v.spent(now); v.mayHaveQuota() && (k == nil || !k.ofAddress) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 const api = "api.shop.test"
@@ -48,6 +50,7 @@ func (c *script) get(worker int, host, section string) (reply, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
 	defer cancel()
+	ctx = pause.WithSkew(ctx, time.Duration(worker)*time.Microsecond)
 	return c.way(worker)(ctx, host, fmt.Sprint(section, c.urls.Add(1)), header)
 }
 
@@ -115,7 +118,7 @@ func TestLongQuotaIsUsedUp(t *testing.T) {
 		"a day":                  {longQuota(1000, 25, day), 100, "", crawl{proxies: 4, workers: 1}},
 		"a crowd":                {longQuota(1000, 200, hour), 400, "", crawl{proxies: 2, workers: 20}},
 		"a session":              {longQuota(60, 25, hour), 100, "", crawl{proxies: 4, workers: 1, sessions: true}},
-		"spent before":           {longQuota(60, 0, hour), 0, "", crawl{}},
+		"spent before":           {longQuota(60, 0, hour), 0, "", crawl{workers: 1}},
 		"of addresses, with key": {longQuota(60, 25, hour), 100, "k", crawl{proxies: 4}},
 		"of a key":               {longQuota(5000, 100, day).with(ofKey), 100, "k", crawl{workers: 2}},
 		"of a key, a crowd":      {longQuota(5000, 400, hour).with(ofKey), 400, "k", crawl{workers: 20}},

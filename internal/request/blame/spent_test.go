@@ -1,0 +1,26 @@
+package blame
+
+import (
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func TestTheEndOfAKeysWindowBlamesNoAddress(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		for i := range 20 {
+			v := c.visit("")
+			a := c.begin(v, "*200")
+			v.Quota(a, lease.Quota{Limit: 100, Remaining: 99 - i, Reset: time.Second})
+			v.Weigh(a)
+		}
+		v := c.visit("")
+		a := c.begin(v, "*429/1s")
+		a.Spent = 100
+		a.Reset = time.Second
+		if got := v.Weigh(a).Confirmed; len(got) != 1 || !got[0].Shared || v.Hold().Asked != time.Second {
+			t.Errorf("got %+v and %+v, want only the caller to wait for a second", got, v.Hold())
+		}
+	})
+}
