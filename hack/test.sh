@@ -133,7 +133,8 @@ if [[ $half == test ]]; then
 else
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
-	cd ../tlsclient # likewise
+	cd ../..
+	cd examples/tlsclient # a module of its own
 	plain "no race detector" ./...
 	wait $beside || status=1
 fi
