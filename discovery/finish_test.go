@@ -40,7 +40,7 @@ func newFinisher(t *testing.T, port int, rules ...lease.Rule) *finisher {
 	store, err := lease.NewMemory(lease.Config{})
 	testenv.Check(t, err)
 	testenv.Check(t, store.SetTargets(rules))
-	for _, name := range strings.Fields("a b c d e f") {
+	for name := range strings.FieldsSeq("a b c d e f") {
 		store.Set(lease.Candidate{Key: name, Healthy: true, MaxLeases: 100, Endpoint: lease.Endpoint{
 			Name: name, Scheme: "http", Host: "127.0.0.1", Port: port, User: secret.New("crawler"), Password: secret.New(password),
 		}})
