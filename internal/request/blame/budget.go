@@ -42,7 +42,7 @@ func (v *Visit) Budget(kind Evidence) Budget {
 	v.h.lock()
 	defer v.h.mu.Unlock()
 	switch debt := v.site.debt(kind); {
-	case debt >= maxDebt:
+	case debt >= maxDebt, kind == Forbidden && debt >= maxDebt/2 && v.site.interval > 0: // at a pace, each retry costs a page
 		return Spent
 	case debt >= 1:
 		return Short

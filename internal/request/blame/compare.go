@@ -207,7 +207,10 @@ func (s *split) add(own, recent bool) {
 
 // confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it.
 func (s *site) confirmAll(cluster []*refusal) []Refusal {
-	cluster = slices.DeleteFunc(slices.Clone(cluster), (*refusal).isForeign)
+	limited := slices.ContainsFunc(cluster, func(r *refusal) bool { return r.cleared && r.Evidence == Limited })
+	cluster = slices.DeleteFunc(slices.Clone(cluster), func(r *refusal) bool {
+		return r.isForeign() || (limited && r.Evidence == Forbidden && !r.cleared) // a private URL amid the 429s of a limit
+	})
 	// A site with a limit gets the benefit of the doubt for all but one, unless that would leave no record of its chance.
 	trusted := s.helped && len(cluster) < maxRefusals
 	for i, r := range cluster {
