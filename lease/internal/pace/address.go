@@ -40,8 +40,7 @@ type address struct {
 	freed   time.Time     // of the request that has ended its last block
 	gap     time.Duration // the interval that its recent requests have had, without jitter
 	lastGap time.Duration // that of the latest one, or 0
-	proof   proof
-	answer  Answer // that has begun its last block
+	answer  Answer        // that has begun its last block
 	cycle   cycle
 	mean    mean
 	burst   int    // the pages of its first cycle, or 0
@@ -122,16 +121,6 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	a.mean.length, a.lastGap = a.mean.length+interval, interval
 	a.addGap(interval)
 	return gap
-}
-
-// next returns the time of the request that has followed the latest known one: an overtaken one, or else the refused one.
-func (a *address) next(overtaken []time.Time, refused time.Time) time.Time {
-	for _, sent := range overtaken {
-		if !a.sent.IsZero() && sent.After(a.sent) {
-			refused = minTime(refused, sent)
-		}
-	}
-	return refused
 }
 
 func (a *address) addGap(interval time.Duration) {

@@ -21,7 +21,7 @@ type block struct {
 	due         time.Time     // when that ends for the target, which has counted from the request and not from the report
 	confirmed   bool          // the client has shown that its first refusal is not chance
 	explained   bool          // it says nothing about the pace
-	excused     bool          // it has begun at a proven pace, and teaches only if it lasts or brings the address near a ban
+	excused     bool          // it is taken for a single ban, and teaches only if it ends late or brings the address near a ban
 	stray       bool          // it has another answer than the limits, and is no part of an outage
 	wave        *wave         // nil once the block is judged
 	next        learner       // if the block ends now
@@ -42,13 +42,8 @@ func (o outage) length() time.Duration { return o.last.Sub(o.began) }
 func (o outage) lasts() bool { return o.refusals >= outageAfter && o.length() >= firstRest/2 }
 
 // isOpening reports whether a first outage, after a time of pages, is more likely a limit that the start of the crawl has met.
-// slowed reports whether the target has refused an address before, while it served others.
-func (o outage) isOpening(open time.Duration, slowed bool) bool {
-	longest := shortWindow
-	if slowed {
-		longest = banMemory / 2
-	}
-	return open < minBlock || open < shortWindow && o.length() < longest
+func (o outage) isOpening(open time.Duration) bool {
+	return open < minBlock || max(open, o.length()) < shortWindow
 }
 
 // isStray reports whether an outage has another answer than the limits, and is too short a part of the time since the last one to be
@@ -171,7 +166,7 @@ func (s *site) lessonOf(o outage, end time.Time) (next learner, teaches bool) {
 		return s.fresh.slowed(max(l.learner.start, scale(l.learner.edge, alike)), l.learner.edge, o.length()), true
 	case l.final:
 		return learner{}, false
-	case before == 0 && pages > 0 && o.isOpening(open, s.slowdowns > 0):
+	case before == 0 && pages > 0 && o.isOpening(open):
 		return s.fresh.slowed(whole, l.at, o.length()), true
 	}
 	return s.fresh.slowed(l.learner.start, l.learner.edge, o.length()), s.usualBlock > 0 && s.fresh.start > 0

@@ -87,15 +87,3 @@ func TestAnOutageIsNotWaitedOutLikeALongBlock(t *testing.T) {
 		t.Errorf("the pages in the 20 seconds after the outage are %v", c.pages)
 	}
 }
-
-// The opening burst may get one address blocked, and the others only some seconds later. That is no outage of the site.
-func TestBlocksThatFollowAnOpeningSlowdownTeachAPace(t *testing.T) {
-	c := newCrawl(3)
-	c.confirms = true
-	c.run(3*time.Second, func(int, time.Time) bool { return true })
-	c.run(6*time.Second, func(address int, _ time.Time) bool { return address > 0 })
-	c.run(time.Minute, func(int, time.Time) bool { return false })
-	if c.run(20*time.Second, func(int, time.Time) bool { return true }); sum(c.pages) > 15 {
-		t.Errorf("%d pages in the 20 seconds after the blocks", sum(c.pages))
-	}
-}

@@ -114,9 +114,6 @@ func (s *site) noteLongCycle(a *address) {
 	if c, burst := a.cycle, cmp.Or(a.burst, s.lesson.burst); c.pages > pauseFactor*max(burst, 2) {
 		length := a.sent.Sub(c.began)
 		s.longCycle = longCycle{length / time.Duration(c.pages), a.sent}
-		if burst > 0 && a.block == nil { // or else the cycle may be a burst, or is over
-			a.proof.note(length, c.pages, burst)
-		}
 	}
 }
 

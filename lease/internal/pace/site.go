@@ -308,7 +308,8 @@ func (s *site) hasTolerated(a *address, length time.Duration) bool {
 // learnFromBlock applies a long block, and corrects the lesson that its first refusal has taught.
 func (s *site) learnFromBlock(a *address, length time.Duration, v Visit) {
 	next, doubted := s.estimateAfter(a, length)
-	a.learner, a.derived, a.proof = next, false, proof{}
+	a.learner = next
+	a.derived = false
 	s.usualBlock = scale(length, 1/minSlowdown) // a little short, so that it shrinks until a request finds the block again
 	if s.lesson.proxy == a.proxy && !doubted {
 		s.teach(a, next, v)
@@ -360,7 +361,7 @@ func (s *site) slowDown(a *address, v Visit, r Refusal) {
 	if a.blocks++; a.block.explained || !r.Confirmed && s.excuses(a, v) {
 		return
 	}
-	if s.bans.kind == singleBans || (r.Confirmed && a.proof.excuses(a.learner.interval()) && s.affordsRefusal(a, v.Now)) {
+	if s.bans.kind == singleBans {
 		a.block.excused, a.block.next = true, s.estimate(a, v, r)
 		return
 	}
@@ -385,7 +386,7 @@ func (s *site) noteRefused(a *address, v Visit, r Refusal) {
 	before := a.gap
 	s.note(v.Sent)
 	if !s.outage.lasts() { // or else the address has only waited for its turn
-		a.note(a.next(r.Overtaken, v.Sent), s.rotation(v))
+		a.note(v.Sent, s.rotation(v))
 	}
 	if r.Confirmed && before > 0 { // the client may have held the request back during its comparisons
 		a.gap = min(a.gap, before)

@@ -7,7 +7,6 @@
 //     interval again, more slowly each time that the target refuses at the same one (learner.go).
 //   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
 //     behind, whether the target counts by address, by network or over all (lesson.go).
-//   - A single refusal at a pace that the target has long accepted does not slow the address (proof.go).
 //   - Another answer than that of the limit (answer.go), the ban of a single address (ban.go) and errors that go on at any pace
 //     (relapse.go) leave no slowdown behind.
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
@@ -161,8 +160,6 @@ type Refusal struct {
 	MaxRest time.Duration
 	// Confirmed reports whether the client has shown that it is not chance.
 	Confirmed bool
-	// Overtaken has the times of the earlier requests through the proxy that have no answer yet. Refusals often come sooner than pages.
-	Overtaken []time.Time
 	// Limit is that of the quota which the refusal has stated, or 0.
 	Limit int
 }

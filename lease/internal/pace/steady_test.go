@@ -28,14 +28,6 @@ func TestSingleErrorsDoNotSlowAProvenPace(t *testing.T) {
 	}
 }
 
-func TestALowerLimitEndsAProof(t *testing.T) {
-	c, lower := proven(buckets(2*time.Second)), buckets(6*time.Second)
-	c.run(10*time.Minute, lower)
-	if c.run(10*time.Minute, lower); c.refusals[0] > 8 || c.pages[0] < 75 {
-		t.Errorf("%d pages of 100, and %d refusals", c.pages[0], c.refusals[0])
-	}
-}
-
 func TestABlockAtAProvenPaceSlowsTheAddress(t *testing.T) {
 	limit := buckets(2 * time.Second)
 	c := proven(limit)
