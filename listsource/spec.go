@@ -39,7 +39,7 @@ import (
 type Spec struct {
 	// File is the path of the list.
 	File string `json:"file,omitempty"`
-	// URL is that of the list, with http or https.
+	// URL is the list's http or https address.
 	URL string `json:"url,omitempty"`
 	// URLFrom names a Secret with the URL.
 	URLFrom *proxy.SecretKeyRef `json:"urlFrom,omitempty"`
@@ -47,9 +47,9 @@ type Spec struct {
 	SecretRef *proxy.SecretKeyRef `json:"secretRef,omitempty"`
 	// Header is sent with each request. Defaults to none.
 	Header *Header `json:"header,omitempty"`
-	// Refresh is the time between two reads, at least 1s. Defaults to 10s for a file, and else 10m.
+	// Refresh is the time between two reads, at least 1s. Defaults to 10s for a file, otherwise 10m.
 	Refresh proxy.Duration `json:"refresh,omitempty"`
-	// Scheme is that of entries without one. Defaults to http.
+	// Scheme applies to entries without a scheme. Defaults to http.
 	Scheme proxy.Scheme `json:"scheme,omitempty"`
 	// Template applies to each entry.
 	Template Template `json:"template,omitzero"`
@@ -63,6 +63,7 @@ type Spec struct {
 
 // Header is a header of a request, such as Authorization.
 type Header struct {
+	// Name is the header's name.
 	Name string `json:"name"`
 	// SecretRef holds the whole value.
 	SecretRef proxy.SecretKeyRef `json:"secretRef"`

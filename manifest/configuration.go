@@ -15,13 +15,13 @@ type Configuration struct {
 	FleetID string `json:"fleetID,omitempty"`
 	// HealthCheck holds the defaults of the proxies' health checks. Its own fields default to the built-in ones.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
-	// ExitURL answers with the client's IP address, and so shows the exit of each proxy. Defaults to none.
+	// ExitURL returns the client's IP address, which reveals each proxy's exit. Defaults to none.
 	ExitURL string `json:"exitURL,omitempty"`
 	// Providers are the providers that Managed proxies may use.
 	Providers []Provider `json:"providers,omitempty"`
-	// Targets are the rules for single targets. Unlike the fields above they may change while the fleet runs.
+	// Targets are the per-target rules. Unlike the fields above they may change while the fleet runs.
 	Targets []Target `json:"targets,omitempty"`
-	// ByteLimits limit the bytes of proxies per day or month. They may change while the fleet runs, too.
+	// ByteLimits are daily or monthly bandwidth limits. They may change while the fleet runs, too.
 	ByteLimits []ByteLimit `json:"byteLimits,omitempty"`
 }
 
@@ -31,7 +31,7 @@ type Provider struct {
 	Name string `json:"name"`
 	// Type selects the implementation, such as local. Required.
 	Type string `json:"type"`
-	// MaxInstances is how many instances it may have at once. Defaults to 0, which is no limit.
+	// MaxInstances is the maximum number of instances. Defaults to 0, which is no limit.
 	MaxInstances int `json:"maxInstances,omitempty"`
 	// Config has the settings of that type. An unknown field is an error. Defaults to none.
 	Config json.RawMessage `json:"config,omitempty"`

@@ -13,7 +13,7 @@ import (
 type Target struct {
 	// Name is a target, a suffix such as "*.example.com", which also matches example.com, or "*". Required.
 	Name string `json:"name"`
-	// MaxPerProxy is how many leases for the target one proxy may have at once. Defaults to no limit.
+	// MaxPerProxy is the limit on one proxy's concurrent leases for the target. Defaults to no limit.
 	MaxPerProxy int `json:"maxPerProxy,omitempty"`
 	// Interval is the minimum time between two requests of one proxy, plus up to 10% at random. Defaults to none.
 	Interval proxy.Duration `json:"interval,omitempty"`
@@ -35,14 +35,14 @@ type Target struct {
 	// Pace is auto if a refusal slows the proxy down, or fixed if it starts the cooldown of a ban. Defaults to auto for detected
 	// refusals, unless Cooldown or --cooldown-window is set.
 	Pace string `json:"pace,omitempty"`
-	// BlockedStatus is a status from 201 to 999 that marks a block page. One sign that matches is enough. Defaults to none.
+	// BlockedStatus is a status from 201 to 999 that marks a block page. One block-page matcher is enough. Defaults to none.
 	BlockedStatus int `json:"blockedStatus,omitempty"`
-	// BlockedHeader is the name of a header that marks one, or "Name: text" if its value must contain a text. Case is ignored.
+	// BlockedHeader is the name of a header that marks a block page, or "Name: text" if its value must contain a text. Case is ignored.
 	// Defaults to none.
 	BlockedHeader string `json:"blockedHeader,omitempty"`
 	// BlockedRedirect is a prefix of the path that a block page redirects to, such as /captcha. Defaults to none.
 	BlockedRedirect string `json:"blockedRedirect,omitempty"`
-	// BlockedText is a text in the beginning of a block page, as in its HTML source. Defaults to none.
+	// BlockedText is text near the start of a block page's HTML source. Defaults to none.
 	BlockedText string `json:"blockedText,omitempty"`
 	// Repeat says which requests may be sent more than once: none, default, get to hedge every slow GET, or post to retry POSTs too.
 	// Defaults to default.

@@ -23,13 +23,13 @@ func newCalls(known providers) *calls {
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "provider_requests_total",
-			Help: "Calls of a provider that ended, by op (create, get, delete or list) and result: ok, not_found, transient, quota_exceeded or permanent. " +
-				"Canceled calls and checks do not count.",
+			Help: "Completed provider calls, by op (create, get, delete or list) and result: ok, not_found, transient, " +
+				"quota_exceeded or permanent. Canceled calls and checks do not count.",
 		}, []string{"provider", "op", "result"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace,
 			Name:      "provider_request_duration_seconds",
-			Help:      "Time that the calls of a provider took, by method.",
+			Help:      "Duration of provider calls, by method.",
 			Buckets:   []float64{.01, .05, .25, 1, 2.5, 5, 10, 30, 60, 120},
 		}, []string{"provider", "op"}),
 	}

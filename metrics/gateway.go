@@ -27,22 +27,23 @@ func (p *Process) newGateway() (*Gateway, error) {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Subsystem: "gateway", Name: name, Help: help,
 			Buckets: []float64{.005, .025, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}})
 	}
-	results := prometheus.NewCounterVec(opts("requests_total", "Tunnels and requests that have ended, by result."), []string{"result"})
-	refusals := prometheus.NewCounterVec(opts("refusals_total", "Answers of the gateway in place of a site, by reason. Browsers cause the reason login regularly."), []string{"reason"})
+	results := prometheus.NewCounterVec(opts("requests_total", "Completed tunnels and requests, by result."), []string{"result"})
+	refusals := prometheus.NewCounterVec(opts("refusals_total", "Errors returned by the gateway itself, by reason. "+
+		"Browsers cause the reason login regularly."), []string{"reason"})
 	bytes := prometheus.NewCounterVec(opts("bytes_total", "Bytes on the connections to proxies, open ones included, by direction: sent or received."), []string{"direction"})
 	g := &Gateway{
-		connections: prometheus.NewGauge(prometheus.GaugeOpts(opts("connections", "Open connections of clients."))),
-		sessions:    prometheus.NewGauge(prometheus.GaugeOpts(opts("sessions", "Sessions that were in use within the last minute."))),
+		connections: prometheus.NewGauge(prometheus.GaugeOpts(opts("connections", "Open client connections."))),
+		sessions:    prometheus.NewGauge(prometheus.GaugeOpts(opts("sessions", "Sticky sessions used within the last minute."))),
 		results: byValue(results, traffic.OK, traffic.Forbidden, traffic.RateLimited, traffic.SiteError, traffic.Failed, traffic.Broken,
 			traffic.NoProxy, traffic.Canceled, traffic.Unused, traffic.Rejected),
 		refusals: byValue(refusals, "login", "forbidden", "bad_request", "no_match", "unhealthy", "in_cooldown", "at_capacity", "paced",
 			"byte_limit", "session_limit", "unavailable", "abandoned", "proxy_failed", "timeout"),
-		attempts:  prometheus.NewCounter(opts("attempts_total", "Proxies that the ended tunnels and requests have tried.")),
+		attempts:  prometheus.NewCounter(opts("attempts_total", "Attempts made by completed tunnels and requests.")),
 		sent:      bytes.WithLabelValues("sent"),
 		received:  bytes.WithLabelValues("received"),
-		dropped:   prometheus.NewCounter(opts("access_log_dropped_total", "Lines that the access log has lost.")),
-		waited:    histogram("wait_seconds", "Time that a tunnel or request has spent on getting leases."),
-		firstByte: histogram("first_byte_seconds", "Time until the answer of the site began, with waits and retries."),
+		dropped:   prometheus.NewCounter(opts("access_log_dropped_total", "Dropped access log lines.")),
+		waited:    histogram("wait_seconds", "Time spent acquiring leases per tunnel or request."),
+		firstByte: histogram("first_byte_seconds", "Time to first byte, including waits and retries."),
 	}
 	return g, p.register(g.connections, g.sessions, results, refusals, bytes, g.attempts, g.dropped, g.waited, g.firstByte)
 }

@@ -18,18 +18,18 @@ func newLeases() *leases {
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "lease_requests_total",
-			Help: "Leases that were asked for, by outcome: granted, or what kept most of the proxies that match: " +
-				"unhealthy, at_capacity, in_cooldown; no_proxy if none matches, or if those that are free are too few.",
+			Help: "Lease requests, by outcome: granted, or why most matching proxies were unavailable: " +
+				"unhealthy, at_capacity, in_cooldown; no_proxy if none matches, or too few are free.",
 		}, []string{"outcome"}),
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "leases_ended_total",
-			Help:      "Leases that ended, by how: released by the crawler, or expired because it did not come back.",
+			Help:      "Leases that ended, by how: released or expired.",
 		}, []string{"how"}),
 		waits: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace,
 			Name:      "lease_wait_seconds",
-			Help:      "How long requests waited that found no free proxy and were ready to wait, whether they got one in the end or not.",
+			Help:      "Time that lease requests spent queued, whether or not they succeeded.",
 			Buckets:   []float64{0.01, 0.1, 0.5, 1, 5, 10, 30, 60},
 		}),
 	}

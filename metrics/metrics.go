@@ -176,7 +176,7 @@ func buildInfo(version string) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace:   namespace,
 		Name:        "build_info",
-		Help:        "Which release of proxyfleet runs, and which version of Go it was built with. Always 1.",
+		Help:        "The proxyfleet and Go versions. Always 1.",
 		ConstLabels: prometheus.Labels{"version": cmp.Or(version, "unknown"), "goversion": runtime.Version()},
 	}, func() float64 { return 1 })
 }

@@ -22,19 +22,19 @@ func newPasses(known providers) *passes {
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "reconciles_total",
-			Help: "Passes of the reconciler, by provider and outcome: ok; conflict (the record changed meanwhile, the next pass " +
-				"follows at once); error (tried again with backoff); canceled (the process ends).",
+			Help: "Passes of the reconciler, by provider and outcome: ok; conflict (the record changed; retried immediately); " +
+				"error (retried with backoff); canceled (shutdown).",
 		}, []string{"provider", "outcome"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace,
 			Name:      "reconcile_duration_seconds",
-			Help:      "Time that a pass of the reconciler took, with its calls of the provider and of the store.",
+			Help:      "Duration of reconcile passes, including provider and store calls.",
 			Buckets:   []float64{.001, .005, .025, .1, .5, 1, 5, 10, 30, 60, 120, 300},
 		}, []string{"provider"}),
 		transitions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace,
 			Name:      "phase_transitions_total",
-			Help:      "Proxies that went from one phase to another, by provider.",
+			Help:      "Phase transitions, by provider.",
 		}, []string{"provider", "from", "to"}),
 		ready: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace,

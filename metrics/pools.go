@@ -12,10 +12,10 @@ import (
 
 // newPools collects the series of the pools. The label is namespace/name.
 func newPools(list func(context.Context) ([]*pool.Pool, error)) prometheus.Collector {
-	desired := desc("pool_desired_members", "Members that a pool aims at.", "pool")
+	desired := desc("pool_desired_members", "Desired size of a pool.", "pool")
 	members := desc("pool_members", "Members of a pool, by state: ready, unready or leaving.", "pool", "state")
 	limited := desc("pool_limited", "Whether a limit or a failure keeps a pool from a change that is due (1) or not (0).", "pool")
-	seconds := desc("pool_instance_seconds_total", "Time for which the instances of a pool have existed.", "pool")
+	seconds := desc("pool_instance_seconds_total", "Total lifetime of a pool's instances.", "pool")
 	return readings{[]*prometheus.Desc{desired, members, limited, seconds}, func(ch chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()

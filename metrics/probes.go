@@ -44,10 +44,10 @@ const bytesName = namespace + "_healthcheck_bytes_total"
 // The series of each proxy.
 const (
 	durationName = namespace + "_healthcheck_duration_seconds"
-	durationHelp = "Time that the probes of a proxy took, successful or not: until the last header of the answer, or until the failure."
+	durationHelp = "Probe duration, until the response headers or the failure."
 	failuresName = namespace + "_healthcheck_failures_total"
-	failuresHelp = "Probes of a proxy that failed, by the party at fault: config, dial, proxy_tls, proxy_auth, proxy_traffic, proxy_refusal, proxy_protocol, " +
-		"tls, target, status or timeout."
+	failuresHelp = "Failed probes, by the party at fault: config, dial, proxy_tls, proxy_auth, proxy_traffic, " +
+		"proxy_refusal, proxy_protocol, tls, target, status or timeout."
 )
 
 func newProbes() *probes {
@@ -68,7 +68,7 @@ func newProbes() *probes {
 // totals returns the series of all probes together.
 func (p *probes) totals() prometheus.Collector {
 	return prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: bytesName, Help: "Bytes that all probes have sent to and read from their proxies.",
+		Name: bytesName, Help: "Bytes sent and received by probes.",
 	}, func() float64 { return float64(p.bytes.Load()) })
 }
 

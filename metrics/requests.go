@@ -18,11 +18,11 @@ func newRequests() *requests {
 	r := &requests{
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Subsystem: "api", Name: "requests_total",
-			Help: "Requests that the HTTP API has answered, by route and status code. Unknown routes count as unmatched.",
+			Help: "HTTP API requests, by route and status code. Unknown routes count as unmatched.",
 		}, []string{"route", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace, Subsystem: "api", Name: "request_duration_seconds",
-			Help:    "Time that the HTTP API took to answer, by route.",
+			Help:    "HTTP API latency, by route.",
 			Buckets: []float64{.001, .005, .025, .1, .25, 1, 2.5, 10, 30, 60},
 		}, []string{"route"}),
 	}

@@ -66,7 +66,7 @@ func (m *Metrics) Read(s Sources) error {
 	if s.Cooldowns != nil {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: namespace, Name: "cooldowns_active",
-			Help: "Pairs of proxy and target that are kept apart after a ban, or tried again after one.",
+			Help: "Proxy and target pairs in cooldown, or on trial after one.",
 		}, func() float64 { return float64(s.Cooldowns()) }))
 	}
 	if s.Unapplied != nil {
@@ -131,7 +131,7 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 // newRecords collects the series that come from the records.
 func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Collector {
 	proxies := desc("proxies", "Proxies that are declared, by phase. Only Ready ones are leased.", "phase")
-	capacity := desc("lease_capacity", "Leases that all Ready proxies together allow at once.")
+	capacity := desc("lease_capacity", "Maximum concurrent leases across Ready proxies.")
 	suspect := desc("healthcheck_url_suspect_proxies",
 		"Healthy proxies whose probe URL is suspect: it refuses at least half of its proxies with one status.")
 	return readings{[]*prometheus.Desc{proxies, capacity, suspect}, func(ch chan<- prometheus.Metric) {
@@ -182,7 +182,7 @@ func takeCensus(all proxy.Listing) census {
 
 // newQueued shows the queue of each provider.
 func newQueued(queued func() map[string]int, known providers) prometheus.Collector {
-	depth := desc("reconcile_queue_depth", "Proxies that wait for a pass of the reconciler, by provider.", "provider")
+	depth := desc("reconcile_queue_depth", "Proxies waiting to be reconciled, by provider.", "provider")
 	return readings{[]*prometheus.Desc{depth}, func(ch chan<- prometheus.Metric) {
 		depths := map[string]int{}
 		for name, n := range queued() {
@@ -198,7 +198,7 @@ func newQueued(queued func() map[string]int, known providers) prometheus.Collect
 func newChecks(results func() []monitor.Result) prometheus.Collector {
 	labels := []string{"provider", "target"}
 	up := desc("provider_target_up", "Whether a part of a provider's backend can be used (1) or not (0), by its last check.", labels...)
-	took := desc("provider_check_duration_seconds", "Time that the last check of a part of a provider's backend took.", labels...)
+	took := desc("provider_check_duration_seconds", "Duration of the last backend check.", labels...)
 	at := desc("provider_check_timestamp_seconds", "When a part of a provider's backend was last checked, in seconds since 1970.", labels...)
 	return readings{[]*prometheus.Desc{up, took, at}, func(ch chan<- prometheus.Metric) {
 		for _, r := range results() {

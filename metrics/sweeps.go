@@ -20,17 +20,17 @@ func newSweeps(known providers) *sweeps {
 		known: known,
 		count: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Subsystem: "gc", Name: "sweeps_total",
-			Help: "Sweeps of a provider, by result: ok; braked (too much would have been deleted, and nothing was); unreadable " +
+			Help: "Garbage collection runs, by result: ok; braked (stopped by the deletion limit); unreadable " +
 				"(the provider's list failed); records_unreadable (the fleet's own records could not be read).",
 		}, []string{"provider", "result"}),
 		collected: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Subsystem: "gc", Name: "collected_total",
-			Help: "Instances whose deletion a sweep has asked for, by kind and result (ok, error): an orphan belongs to no proxy, " +
+			Help: "Deletions requested by garbage collection, by kind and result (ok, error): an orphan belongs to no proxy, " +
 				"a stray to a proxy that has another instance.",
 		}, []string{"provider", "kind", "result"}),
 		duration: prometheus.NewSummaryVec(prometheus.SummaryOpts{
 			Namespace: namespace, Subsystem: "gc", Name: "sweep_duration_seconds",
-			Help: "Time that the sweeps of a provider took.",
+			Help: "Duration of garbage collection runs.",
 		}, []string{"provider"}),
 		held: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: namespace, Subsystem: "gc", Name: "held_instances",

@@ -22,7 +22,7 @@ import (
 type Spec struct {
 	// Template is the spec of each member, without mode and endpoint. Required.
 	Template proxy.Spec `json:"template"`
-	// Replicas is the number of members, or their minimum with Demand. Defaults to the pool's present value, and at first to 1.
+	// Replicas is the number of members, or their minimum with Demand. Defaults to the current value, initially 1.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000
@@ -38,7 +38,7 @@ type Spec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	CreatesPerHour int32 `json:"createsPerHour,omitempty"`
-	// Zones are those over which the members are spread. A new member goes to the emptiest. Defaults to the zone of the template.
+	// Zones are the zones to spread members across. A new member goes to the emptiest. Defaults to the zone of the template.
 	//
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
@@ -53,7 +53,7 @@ type Spec struct {
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 55m"
 	MinAge proxy.Duration `json:"minAge,omitempty"`
-	// Demand makes the number of members follow the leases. An empty object turns it on. Defaults to off.
+	// Demand autoscales the pool with its leases. An empty object turns it on. Defaults to off.
 	Demand *Demand `json:"demand,omitempty"`
 	// ReplaceOnBan replaces members that a target keeps banning. Defaults to off.
 	ReplaceOnBan *ReplaceOnBan `json:"replaceOnBan,omitempty"`
@@ -72,11 +72,11 @@ type Demand struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=90
 	Free *int32 `json:"free,omitempty"`
-	// Settle is how long the pool keeps the members for its highest need. Defaults to 10m.
+	// Settle is the delay before scaling down. Defaults to 10m.
 	//
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('0s')",message="must be a positive duration, such as 10m"
 	Settle proxy.Duration `json:"settle,omitempty"`
-	// GrowOnPace adds members while clients wait for what a site allows each address, and keeps those that bring more pages.
+	// GrowOnPace adds members while clients wait for a site's per-address rate limit, and keeps those that bring more pages.
 	// Defaults to false: the pool then only reports that it is limited.
 	GrowOnPace bool `json:"growOnPace,omitempty"`
 }

@@ -35,7 +35,7 @@ const (
 
 // Spec is what a proxy is declared to be. A field that is left out has the default that its comment gives.
 type Spec struct {
-	// Mode is Managed if the fleet makes the proxy, or External if it exists already. It cannot be changed. Defaults to Managed.
+	// Mode is Managed if the fleet creates the proxy, or External if it already exists. It cannot be changed. Defaults to Managed.
 	//
 	// +kubebuilder:default=Managed
 	// +kubebuilder:validation:XValidation:rule="(self == 'External') == (oldSelf == 'External')",message="cannot change; delete the proxy and declare it anew"
@@ -48,7 +48,7 @@ type Spec struct {
 	Placement Placement `json:"placement,omitzero"`
 	// CloudInit is the user data of the instance, given in one of two ways. Managed only.
 	CloudInit *CloudInit `json:"cloudInit,omitempty"`
-	// Credentials name the user and password that the proxy asks for. Defaults to none.
+	// Credentials are the proxy's user name and password. Defaults to none.
 	Credentials *Credentials `json:"credentials,omitempty"`
 	// Port is where the proxy of an instance listens. Managed only. Defaults to 3128.
 	//
@@ -57,8 +57,8 @@ type Spec struct {
 	Port int32 `json:"port,omitempty"`
 	// Endpoint is where an External proxy listens; required there and forbidden elsewhere.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
-	// Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
-	// as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
+	// Rotating marks a vendor's endpoint that uses a different address for each request. Bans start no cooldown for it, and placeholders
+	// such as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
 	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
 	// cannot follow demand. Defaults to false.
@@ -69,7 +69,7 @@ type Spec struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(k, k != '' && size(k) <= 63)",message="must have keys of 1 to 63 characters"
 	// +kubebuilder:validation:XValidation:rule="self.all(k, size(self[k]) <= 256)",message="must have values of at most 256 characters"
 	Attributes map[string]string `json:"attributes,omitempty"`
-	// MaxLeases is how many leases may be open at once. Defaults to 10.
+	// MaxLeases is the maximum number of concurrent leases. Defaults to 10.
 	//
 	// +kubebuilder:default=10
 	// +kubebuilder:validation:Minimum=0
@@ -105,12 +105,12 @@ type CloudInit struct {
 
 // SecretKeyRef names one value of a Secret.
 type SecretKeyRef struct {
-	// Name is that of the Secret.
+	// Name is the Secret's name.
 	//
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
 	Name string `json:"name"`
-	// Key is that of the value.
+	// Key is the key within the Secret.
 	//
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)$`
@@ -125,7 +125,7 @@ type Credentials struct {
 
 // CredentialsRef names the two values of a Secret that are a user and a password.
 type CredentialsRef struct {
-	// Name is that of the Secret.
+	// Name is the Secret's name.
 	//
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
@@ -172,6 +172,7 @@ type Endpoint struct {
 	//
 	// +kubebuilder:validation:MaxLength=253
 	Host string `json:"host"`
+	// Port is the TCP port.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port"`
@@ -187,7 +188,7 @@ type TLS struct {
 	//
 	// +kubebuilder:validation:Pattern=`^$|-----BEGIN CERTIFICATE-----`
 	CA string `json:"ca,omitempty"`
-	// ServerName is the name that the certificate must bear. Defaults to the host that is dialled.
+	// ServerName is the name that the certificate must match. Defaults to the host that is dialled.
 	ServerName string `json:"serverName,omitempty"`
 	// InsecureSkipVerify accepts every certificate.
 	InsecureSkipVerify bool `json:"insecureSkipVerify,omitempty"`
@@ -244,8 +245,8 @@ type HealthCheck struct {
 	// +kubebuilder:validation:items:Minimum=200
 	// +kubebuilder:validation:items:Maximum=599
 	ExpectedStatus []int32 `json:"expectedStatus,omitempty"`
-	// TLS is how the target's certificate is verified, inside the tunnel. An empty one stands for the system's roots
-	// whatever the fleet has. Defaults to the system's roots.
+	// TLS is how the target's certificate is verified, inside the tunnel. An empty object overrides the fleet's setting. Defaults to the
+	// system's roots.
 	TLS *TLS `json:"tls,omitempty"`
 }
 

@@ -7,6 +7,7 @@ import (
 
 // ByteLimit is the state of a limit on the bytes that some proxies carry in a day or a month.
 type ByteLimit struct {
+	// Name identifies the limit.
 	Name string `json:"name"`
 	// Per is "day" or "month".
 	Per string `json:"per"`

@@ -18,9 +18,9 @@ type Counts struct {
 	Successes int64 `json:"successes"`
 	// Tunneled are the successes in tunnels, where the answer may have been a ban.
 	Tunneled int64 `json:"tunneled"`
-	// Unserved are the requests that have got no proxy.
+	// Unserved are the requests that got no proxy.
 	Unserved int64 `json:"unserved"`
-	// Retries are the attempts that another one has followed, and the pages that were fetched again to tell an outage from bad URLs.
+	// Retries are the attempts that were retried, and canary requests.
 	Retries int64 `json:"retries"`
 	// Bans and RateLimits are the refused attempts, whatever their cause, and the reports that clients have sent to a gateway.
 	// Status 403, 451 and block pages are bans; 429 and 503 are rate limits.

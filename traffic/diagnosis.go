@@ -2,6 +2,7 @@ package traffic
 
 // Diagnosis says how the crawl of one target has gone in the last minute, and what to do about it.
 type Diagnosis struct {
+	// Target is the diagnosed site.
 	Target string `json:"target"`
 	// State is "failing", "slowed", "unknown", "working" or "idle".
 	State State `json:"state"`

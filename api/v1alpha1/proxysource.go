@@ -35,7 +35,7 @@ type ProxySource struct {
 type ProxySourceSpec struct {
 	// SecretRef holds a list of at most 2,000 entries. The Secret is labelled crawl.example.com/credentials: "true".
 	SecretRef proxy.SecretKeyRef `json:"secretRef"`
-	// Scheme is that of entries without one. Defaults to http.
+	// Scheme applies to entries without a scheme. Defaults to http.
 	Scheme proxy.Scheme `json:"scheme,omitempty"`
 	// Template applies to each entry.
 	//

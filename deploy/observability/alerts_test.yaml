@@ -47,7 +47,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, cause: gathering, severity: warning}
             exp_annotations:
               summary: 'Some series of the fleet a are missing'
-              description: 'A scrape could not read all that it shows. The log says what; most often it is the store.'
+              description: 'A metrics source failed, usually the store. Check the log.'
   - name: 'ScrapeIncomplete: one scrape failed'
     interval: 1m
     input_series:
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: '30% of the proxies of a are Unhealthy'
-              description: 'That is more than a fifth. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault.'
+              description: 'The threshold is 20%. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault.'
   - name: 'ManyUnhealthy: two of ten'
     interval: 1m
     input_series:
@@ -130,7 +130,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, phase: Failed, severity: warning}
             exp_annotations:
               summary: '2 proxies of a cannot be made'
-              description: 'The way they are declared, no instance can be made of them. proxyfleet explain NAME says why.'
+              description: 'Provisioning failed with a permanent error. proxyfleet explain NAME says why.'
   - name: 'ProxiesFailed: none'
     interval: 1m
     input_series:
@@ -152,7 +152,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: '25% of the requests for a lease find no proxy in a'
-              description: 'That is more than a tenth. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count.'
+              description: 'The threshold is 10%. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count.'
   - name: 'LeasesRefused: one of twenty'
     interval: 1m
     input_series:
@@ -179,8 +179,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
-              summary: '95% of what the Ready proxies of a can bear is leased'
-              description: 'That is more than nine tenths. Declare more proxies, raise maxLeases, or release leases earlier.'
+              summary: '95% of the lease capacity of a is in use'
+              description: 'The threshold is 90%. Declare more proxies, raise maxLeases, or release leases earlier.'
   - name: 'LeasesNearCapacity: 90 of 100'
     interval: 1m
     input_series:
@@ -208,7 +208,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, target: north, severity: warning}
             exp_annotations:
               summary: 'north of provider cloud cannot be used'
-              description: 'Its check fails. What runs there goes on; nothing can be made, repaired or deleted. proxyfleet get providers says why.'
+              description: 'Its check fails. Instances keep running, but none can be created, repaired or deleted. proxyfleet get providers says why.'
   - name: 'ProviderChecksStale: its last check was long ago'
     interval: 1m
     input_series:
@@ -222,7 +222,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, target: north, severity: warning}
             exp_annotations:
               summary: 'north of provider cloud has not been checked for 20m 0s'
-              description: 'proxyfleet_provider_target_up says nothing any more. With a --provider-check-interval above 10m, raise the limit.'
+              description: 'proxyfleet_provider_target_up is stale. With a --provider-check-interval above 10m, raise the limit.'
   - name: 'ProviderFailing: three of four calls'
     interval: 1m
     input_series:
@@ -237,7 +237,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
               summary: '75% of the calls of provider cloud fail'
-              description: 'That is more than half. What runs goes on; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission.'
+              description: 'The threshold is 50%. Instances keep running; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission.'
   - name: 'ProviderFailing: what it answers is not there, or waits for quota'
     interval: 1m
     input_series:
@@ -259,7 +259,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
               summary: '66.67% of the passes for provider cloud fail'
-              description: 'That is more than half. The log has a line for each, with the proxy and the error.'
+              description: 'The threshold is 50%. The log has a line for each, with the proxy and the error.'
   - name: 'ReconcileErrors: conflicts are none'
     interval: 1m
     input_series:
@@ -280,7 +280,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
               summary: 'Proxies of provider cloud have been waiting for a pass for 15 minutes'
-              description: 'The provider is slow, or hangs. Its other figures say which; other providers are not affected.'
+              description: 'The provider is slow, or hangs. Its request metrics show which; other providers are not affected.'
   - name: 'ReconcileBacklog: it empties now and then'
     interval: 1m
     input_series:
@@ -298,8 +298,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: critical}
             exp_annotations:
-              summary: 'The sweeper would delete 7 instances of provider cloud, and waits for a person'
-              description: 'That many orphans at once are most often records that were lost or restored, and seldom orphans. proxyfleet gc --dry-run names them; proxyfleet gc --allow cloud --max 7 deletes them.'
+              summary: 'Garbage collection would delete 7 instances of provider cloud, and needs approval'
+              description: 'This usually means that records were lost or restored. proxyfleet gc --dry-run names them; proxyfleet gc --allow cloud --max 7 deletes them.'
       - {eval_time: 20m, alertname: BrakeEngaged, exp_alerts: []}
   - name: 'SweepFailing: no list can be read'
     interval: 1m
@@ -314,14 +314,14 @@ tests:
         exp_alerts:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
-              summary: 'Nothing of provider cloud has been swept for an hour'
+              summary: 'Garbage collection of provider cloud has not succeeded for an hour'
               description: 'Its list or the fleet''s records cannot be read. Orphans stay, and may cost money. The log says what fails.'
       - eval_time: 100m
         alertname: SweepFailing
         exp_alerts:
           - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
             exp_annotations:
-              summary: 'Nothing of provider cloud has been swept for an hour'
+              summary: 'Garbage collection of provider cloud has not succeeded for an hour'
               description: 'Its list or the fleet''s records cannot be read. Orphans stay, and may cost money. The log says what fails.'
   - name: 'SweepFailing: none was due'
     interval: 1m

@@ -112,7 +112,7 @@ paths:
         Waits until the [interval and rate](documents.md#rules) of the target allow one more request. If a lease has `paced`, call this before
         each request on it but the first.
 
-        After a 409, call again within 2 s to keep your place in the queue. The 409 comes at once if a cooldown outlasts the wait.
+        After a 409, call again within 2 s to keep your place in the queue. The 409 comes immediately if a cooldown outlasts the wait.
       parameters:
         - $ref: "#/components/parameters/id"
       requestBody:
@@ -122,13 +122,13 @@ paths:
             schema: {$ref: "#/components/schemas/AdmitRequest"}
       responses:
         "200":
-          description: The request may go.
+          description: The request may be sent.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Admitted"}
         "404": {$ref: "#/components/responses/Problem"}
         "409":
-          description: Its turn has not come in time.
+          description: The wait timed out.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/NoMatch"}
@@ -163,14 +163,14 @@ paths:
       summary: Report a result
       x-role: lease
       description: |
-        Tells the fleet how the site has treated the proxy. A lease takes reports until one cooldown window after its end. Repeated reports do
+        Tells the fleet how the site treated the proxy. A lease takes reports until one cooldown window after its end. Repeated reports do
         not extend a cooldown. A report on a deleted proxy affects only its exit.
 
         | `result` | meaning | effect |
         |---|---|---|
         | `ok` | the target answered normally | a proxy on trial after a cooldown is offered for the target again |
         | `rate_limited`, `banned` | the target throttled or refused the proxy | a cooldown for this target, 10 minutes unless configured |
-        | `failed` | the proxy did not work | it is probed at once and offered last; three in a row suspend it. On a rotating proxy the report means one exit, unless `detected` is true |
+        | `failed` | the proxy did not work | it is probed immediately and offered last; three in a row suspend it. On a rotating proxy the report means one exit, unless `detected` is true |
         | `unreachable` | the proxy does not get through to the target, although another does | a short cooldown. Without a target it counts as `failed` |
       parameters:
         - $ref: "#/components/parameters/id"
@@ -181,7 +181,7 @@ paths:
             schema: {$ref: "#/components/schemas/ReportRequest"}
       responses:
         "204":
-          description: The report was taken.
+          description: The report was accepted.
         "404": {$ref: "#/components/responses/Problem"}
         default: {$ref: "#/components/responses/Problem"}
 
@@ -217,14 +217,14 @@ paths:
   /v1/signs:
     get:
       operationId: listSigns
-      summary: Signs
+      summary: Block-page matchers
       x-role: lease
       description: |
-        Returns the marks of block pages in each [rule](documents.md#rules). A rule without signs is listed too, because it takes precedence over
-        a rule for a suffix. Gateways and `leasehttp` ask every 2 seconds while they have requests, and keep the last answer while the server is away.
+        Returns the block-page matchers of each [rule](documents.md#rules). A rule without matchers is listed too, because it takes precedence over
+        a rule for a suffix. Gateways and `leasehttp` ask every 2 seconds while they have requests, and keep the last answer while the server is unreachable.
       responses:
         "200":
-          description: The signs.
+          description: The matchers.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/SignList"}

@@ -83,7 +83,7 @@ func (p *page) routes() (string, error) {
 		sections.WriteString(p.parameters(op, described) + p.body("Request:", op.Request, op.Brief))
 		for _, status := range slices.Sorted(maps.Keys(op.Responses)) {
 			if answer := op.Responses[status]; answer.Description != "" { // the others refer to errors
-				sections.WriteString(p.body("Answer "+status+": "+strings.TrimSpace(answer.Description), answer, op.Brief))
+				sections.WriteString(p.body("Response "+status+": "+strings.TrimSpace(answer.Description), answer, op.Brief))
 			}
 		}
 	}

@@ -31,14 +31,14 @@ type Config struct {
 	// "projects/p/regions/us-central1/subnetworks/s". "ipv6" and "dual" require one that is dual-stack. Defaults to the project's
 	// default network.
 	Subnetwork string `json:"subnetwork,omitempty"`
-	// NetworkTier is "PREMIUM" or "STANDARD", for an external IPv4 address. Defaults to that of the project.
+	// NetworkTier is "PREMIUM" or "STANDARD", for an external IPv4 address. Defaults to the project's tier.
 	NetworkTier string `json:"networkTier,omitempty"`
 	// Tags are the network tags of machines, for firewall rules. Defaults to none.
 	Tags []string `json:"tags,omitempty"`
 	// ServiceAccount is the e-mail address of the service account that machines run as. Defaults to none, which is what a proxy
 	// needs.
 	ServiceAccount string `json:"serviceAccount,omitempty"`
-	// DiskType is the type of the boot disk, such as "pd-balanced". Defaults to that of Compute Engine.
+	// DiskType is the type of the boot disk, such as "pd-balanced". Defaults to Compute Engine's choice.
 	DiskType string `json:"diskType,omitempty"`
 	// SecureBoot creates Shielded VMs with Secure Boot, as the organization policy compute.requireShieldedVm demands. The image must
 	// support it. Existing machines are not replaced. Defaults to false.
@@ -56,7 +56,7 @@ type Config struct {
 	Endpoint string `json:"endpoint,omitempty"`
 	// WithoutAuthentication sends no credentials, to a test server at Endpoint. Defaults to false.
 	WithoutAuthentication bool `json:"withoutAuthentication,omitempty"`
-	// Settle is by how much the answers of a test server may be out of date, from 1s to 1h. It requires WithoutAuthentication.
+	// Settle is how stale a test server's responses may be, from 1s to 1h. It requires WithoutAuthentication.
 	// Defaults to 5 minutes.
 	Settle string `json:"settle,omitempty"`
 }

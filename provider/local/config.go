@@ -12,7 +12,7 @@ import (
 // Config holds the settings of this provider.
 type Config struct {
 	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes
-	// such as "127.0.0.16/28", of which every address is used. There may be 65,536. Required.
+	// such as "127.0.0.16/28", of which every address is used. At most 65,536. Required.
 	Addresses []string `json:"addresses"`
 	// SourceAddresses are the source addresses of outgoing connections, one for each of Addresses and in the same form and order. A
 	// loopback address applies only to loopback destinations. A proxy then reaches only that IP version. Defaults to the host's

@@ -22,7 +22,7 @@ import (
 type Config struct {
 	// Namespace is where pods are created and listed. Required.
 	Namespace string `json:"namespace"`
-	// Kubeconfig is the path of a kubeconfig file. Defaults to that of the fleet, else to the cluster in which this process runs, else
+	// Kubeconfig is the path of a kubeconfig file. Defaults to the fleet's, else to the cluster in which this process runs, else
 	// to kubectl's default.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// Context names a context of the kubeconfig. Defaults to the current one, which kubectl can change.
@@ -45,8 +45,8 @@ type Config struct {
 	// TopologySpreadConstraints spread the pods. One without a label selector counts the pods of this fleet. Defaults to a
 	// preference for different nodes, which an empty list turns off.
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitzero"`
-	// DisruptionBudget is how many ready pods may be evicted at once: a number, or a share, which is rounded down but allows at least one.
-	// With "none" the provider keeps no budget. Defaults to "20%".
+	// DisruptionBudget is how many ready pods may be evicted concurrently: a number, or a share, which is rounded down but allows at least
+	// one. With "none" the provider keeps no budget. Defaults to "20%".
 	DisruptionBudget *intstr.IntOrString `json:"disruptionBudget,omitempty"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without credentials.

@@ -22,7 +22,7 @@ type Config struct {
 	TokenID string `json:"tokenID"`
 	// TokenFile is the path of a file with the token's secret. It may be replaced while the fleet runs. Required.
 	TokenFile string `json:"tokenFile"`
-	// CAFile is the path of the PEM certificates that sign those of the endpoints. Defaults to those of the system.
+	// CAFile is the path of the endpoints' CA certificates, in PEM. Defaults to the system's roots.
 	CAFile string `json:"caFile,omitempty"`
 	// Fingerprints are the SHA-256 fingerprints of the endpoints' certificates, in place of CAFile. A renewal changes them. Defaults
 	// to none.

@@ -17,7 +17,7 @@ type ProxyCooldown struct {
 	// Proxy is NAMESPACE/NAME of the proxy that was reported.
 	Proxy string `json:"proxy"`
 	Cooldown
-	// Since and Result describe the report that started it. They are left out if an earlier release has stored it.
+	// Since and Result describe the report that started it. They are omitted if an earlier release stored it.
 	Since  time.Time `json:"since,omitzero"`
 	Result string    `json:"result,omitempty"`
 	// InARow is the number of cooldowns without a success in between, including this one.

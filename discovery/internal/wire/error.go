@@ -4,7 +4,7 @@ import "encoding/json"
 
 // Error is the body of every answer that is an error.
 type Error struct {
-	// Code is a stable word for programs.
+	// Code is a stable, machine-readable code.
 	Code string `json:"error"`
 	// Message describes the error.
 	Message string `json:"message"`
@@ -26,9 +26,9 @@ type NoMatch struct {
 	Eligible int `json:"eligible"`
 	// RetryAfterSeconds is an estimate of when the next lease or cooldown ends, as in the header Retry-After.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
-	// Paced is the part of AtCapacity that only the rule of the target holds back.
+	// Paced is the part of AtCapacity that only the target's rule holds back.
 	Paced int `json:"paced,omitempty"`
-	// OverRate reports whether the rate in the rule of the target holds the request back. The counts then disregard the target.
+	// OverRate reports whether the rate in the target's rule holds the request back. The counts then disregard the target.
 	OverRate bool `json:"overRate,omitempty"`
 	// Excluded is the number of matching proxies that the request excludes. No other field counts them.
 	Excluded int `json:"excluded,omitempty"`

@@ -73,17 +73,20 @@ type Probe struct {
 
 // OpenLease is a lease without its ID, which would let the reader end it.
 type OpenLease struct {
+	// Target is the site that the lease is for.
 	Target string `json:"target,omitempty"`
-	// GrantedAt is left out if an earlier process has granted the lease.
+	// GrantedAt is omitted if an earlier process granted the lease.
 	GrantedAt time.Time `json:"grantedAt,omitzero"`
+	// ExpiresAt is when the lease expires.
 	ExpiresAt time.Time `json:"expiresAt"`
 }
 
 // Cooldown is a time during which a proxy is not offered for a target.
 type Cooldown struct {
 	// Target is omitted for a cooldown that covers all targets.
-	Target string    `json:"target,omitempty"`
-	Until  time.Time `json:"until"`
+	Target string `json:"target,omitempty"`
+	// Until is when the cooldown ends.
+	Until time.Time `json:"until"`
 	// State is cooling before Until. Afterwards it is half-open: one lease at a time may try.
 	State string `json:"state"`
 }

@@ -22,17 +22,17 @@ type Request struct {
 
 // FinishRequest says what an attempt has got. It has Status or Error.
 type FinishRequest struct {
-	// Status is that of the response. With the error tunnel, it may be that of the proxy.
+	// Status is the response's status code. With the error tunnel, it may be the proxy's.
 	Status int `json:"status,omitempty"`
-	// Headers are those of the response that the grant has named in `wantedHeaders`.
+	// Headers are the response headers listed in `wantedHeaders`.
 	Headers map[string]string `json:"headers,omitempty"`
-	// Location is that header of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the
+	// Location is the destination of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the
 	// same proxy.
 	Location string `json:"location,omitempty"`
-	// Error is the step that has failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client
-	// has given up. If in doubt, send response: connect and tunnel state that the request has not left.
+	// Error is the step that failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client gave up.
+	// If in doubt, send response: connect and tunnel state that the request was not sent.
 	Error string `json:"error,omitempty"`
-	// TookMillis is the time to the header of the response. Defaults to the time since the grant.
+	// TookMillis is the time to the response headers. Defaults to the time since the grant.
 	TookMillis int64 `json:"tookMillis,omitempty"`
 	// Blocked marks a block page, such as one with the `blockedText` of the grant. The server compares it with other refusals.
 	Blocked bool `json:"blocked,omitempty"`

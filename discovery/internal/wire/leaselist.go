@@ -9,7 +9,7 @@ type LeaseList struct {
 
 // ListedLease is an open lease without the credentials of its proxy.
 type ListedLease struct {
-	// LeaseID is left out unless the request asked for IDs.
+	// LeaseID is omitted unless the request asked for IDs.
 	LeaseID string `json:"leaseID,omitempty"`
 	// Namespace and Proxy name the proxy.
 	Namespace string `json:"namespace"`

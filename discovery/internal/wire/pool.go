@@ -14,7 +14,7 @@ type Pool struct {
 	Name      string `json:"name"`
 	Provider  string `json:"provider"`
 	Deleting  bool   `json:"deleting"`
-	// Replicas and MaxInstances are those of the spec.
+	// Replicas and MaxInstances come from the spec.
 	Replicas     int32 `json:"replicas"`
 	MaxInstances int32 `json:"maxInstances"`
 	// Desired is the number of members that the pool aims at.
@@ -28,7 +28,7 @@ type Pool struct {
 	InstanceHours float64 `json:"instanceHours"`
 	// Next says what the pool does next, for people.
 	Next string `json:"next"`
-	// Conditions are those of the types "Limited" and "Ready".
+	// Conditions have the types "Limited" and "Ready".
 	Conditions []Condition `json:"conditions"`
 	// Resting has the end of the rest of each zone without capacity.
 	Resting map[string]time.Time `json:"resting,omitempty"`

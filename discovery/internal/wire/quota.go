@@ -14,7 +14,7 @@ type Quota struct {
 	// Limit is the number of requests in one window, at least 1. Remaining is the number of those that are left.
 	Limit     int `json:"limit"`
 	Remaining int `json:"remaining"`
-	// ResetSeconds is the time until the quota is renewed, up to 366 days. It is left out if it is unknown.
+	// ResetSeconds is the time until the quota is renewed, up to 366 days. It is omitted if it is unknown.
 	ResetSeconds float64 `json:"resetSeconds,omitempty"`
 	// Shared reports whether the quota belongs to a key or a client, and not to an address. Such a quota holds no proxy back.
 	Shared bool `json:"shared,omitempty"`
@@ -35,16 +35,16 @@ func (q Quota) Check() error {
 
 // Pacing describes how the server paces the target of a lease. The zero value means the defaults.
 type Pacing struct {
-	// IntervalSeconds is the least time between two requests through the proxy.
+	// IntervalSeconds is the minimum time between two requests through the proxy.
 	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
-	// Scout reports whether the proxy runs ahead of the learned pace. Its refusals should be reported at once.
+	// Scout reports whether the proxy runs ahead of the learned pace. Its refusals should be reported immediately.
 	Scout bool `json:"scout,omitempty"`
-	// Fixed reports whether the rule of the target has a fixed pace.
+	// Fixed reports whether the target's rule has a fixed pace.
 	Fixed bool `json:"fixed,omitempty"`
-	// IgnoreRetryAfter and MaxCooldownSeconds are those of the target's rule.
+	// IgnoreRetryAfter and MaxCooldownSeconds come from the target's rule.
 	IgnoreRetryAfter   bool    `json:"ignoreRetryAfter,omitempty"`
 	MaxCooldownSeconds float64 `json:"maxCooldownSeconds,omitempty"`
-	// Repeat is that of the target's rule, if it has one: none, default, get or post.
+	// Repeat comes from the target's rule, if set: none, default, get or post.
 	Repeat string `json:"repeat,omitempty"`
 }
 

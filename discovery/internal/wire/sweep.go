@@ -21,7 +21,7 @@ type ProviderSweep struct {
 	// Allowed is how many deletions an operator has allowed despite the limit.
 	Allowed   int             `json:"allowed"`
 	Instances []InstanceSweep `json:"instances"`
-	// Omitted counts the instances beyond the 10,000 of Instances. Those that are kept are left out first.
+	// Omitted counts the instances beyond the 10,000 of Instances. Those that are kept are omitted first.
 	Omitted SweepCounts `json:"omitted,omitzero"`
 }
 

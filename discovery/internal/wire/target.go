@@ -11,7 +11,7 @@ const NoTarget = "(none)"
 
 // AdmitRequest asks for one more request within a lease.
 type AdmitRequest struct {
-	// Target defaults to that of the lease.
+	// Target defaults to the lease's target.
 	Target string `json:"target,omitempty"`
 	// WaitSeconds is how long to wait for the turn, at most 60. Defaults to 0.
 	WaitSeconds int64 `json:"waitSeconds,omitempty"`
@@ -19,7 +19,7 @@ type AdmitRequest struct {
 
 // Admitted allows that request.
 type Admitted struct {
-	// Paced is false if nothing limits the target. The answer then comes at once.
+	// Paced is false if nothing limits the target. The call then returns immediately.
 	Paced bool `json:"paced"`
 }
 
@@ -35,29 +35,31 @@ type TargetList struct {
 type TargetInfo struct {
 	// Name is "(none)" for the leases without a target.
 	Name string `json:"name"`
-	// Rule has the limits and signs of the rule with this name, if there is one.
+	// Rule has the limits and block-page matchers of the rule with this name, if there is one.
 	Rule *TargetRule `json:"rule,omitempty"`
 	// Learned is the learned pace, if there is one.
 	Learned *Pace `json:"learned,omitempty"`
-	// Traffic is left out if there was none under this name.
+	// Traffic is omitted if there was none under this name.
 	Traffic traffic.Counts `json:"traffic,omitzero"`
 	// UsableProxies is the number of healthy proxies that are not in cooldown for a target with traffic, and do not fail to
 	// reach it.
 	UsableProxies *int `json:"usableProxies,omitempty"`
-	// Diagnosis is set for a target with recent requests or with cooldowns. Servers up to 0.3.0 have none.
+	// Diagnosis is set for a target with recent requests or with cooldowns. Since 0.4.0.
 	Diagnosis *traffic.Diagnosis `json:"diagnosis,omitempty"`
 	// Quota is the latest one that the target has stated, with its reset counted from the time of the list.
 	Quota *Quota `json:"quota,omitempty"`
-	// AtOnce is the learned number of requests that one proxy may have under way, if there is such a limit.
+	// AtOnce is the learned concurrency limit per proxy, if any.
 	AtOnce int `json:"atOnce,omitempty"`
 }
 
-// TargetRule has the limits and signs of a rule. Zero is none.
+// TargetRule has the limits and block-page matchers of a rule. Zero is none.
 type TargetRule struct {
+	// IntervalSeconds, Rate and MaxPerProxy are its limits.
 	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
 	Rate            float64 `json:"rate,omitempty"`
 	MaxPerProxy     int     `json:"maxPerProxy,omitempty"`
 
+	// BlockedStatus, BlockedHeader, BlockedRedirect and BlockedText are its matchers.
 	BlockedStatus   int    `json:"blockedStatus,omitempty"`
 	BlockedHeader   string `json:"blockedHeader,omitempty"`
 	BlockedRedirect string `json:"blockedRedirect,omitempty"`
@@ -66,12 +68,13 @@ type TargetRule struct {
 
 // SignList is the answer to a request for signs.
 type SignList struct {
-	// Rules holds the signs by the name of their rule. It is empty if no rule has any.
+	// Rules holds the block-page matchers by rule name. It is empty if no rule has any.
 	Rules map[string]Signs `json:"rules"`
 }
 
 // Signs mark a response as a refusal.
 type Signs struct {
+	// Status, Header, Redirect and Text come from the rule.
 	Status   int    `json:"blockedStatus,omitempty"`
 	Header   string `json:"blockedHeader,omitempty"`
 	Redirect string `json:"blockedRedirect,omitempty"`
@@ -86,6 +89,6 @@ type Pace struct {
 	RefusedAtSeconds float64 `json:"refusedAtSeconds,omitempty"`
 	// SlowedAt is when the interval was last lengthened.
 	SlowedAt time.Time `json:"slowedAt"`
-	// Confirmed reports whether slowing down has lowered the refusals. Servers up to 0.4.0 do not say.
+	// Confirmed reports whether slowing down has lowered the refusals. Since 0.5.0.
 	Confirmed bool `json:"confirmed,omitempty"`
 }

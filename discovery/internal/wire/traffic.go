@@ -17,12 +17,13 @@ type Traffic struct {
 	Clients []ClientTraffic `json:"clients"`
 	// Minutes is the last hour, oldest first.
 	Minutes []traffic.Counts `json:"minutes"`
-	// ByteLimits have counts of their own, which outlast the server.
+	// ByteLimits are the bandwidth limits, whose counts survive restarts.
 	ByteLimits []traffic.ByteLimit `json:"byteLimits,omitempty"`
 }
 
 // ClientTraffic has the counts of one client.
 type ClientTraffic struct {
+	// Name is the token's name, or the client's IP address.
 	Name    string         `json:"name"`
 	Traffic traffic.Counts `json:"traffic"`
 }

@@ -15,6 +15,7 @@ import (
 // Proxy is a record as the API shows it. It has no field for a credential, for user data or for annotations, which may
 // quote either.
 type Proxy struct {
+	// Namespace, Name and UID identify the proxy.
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	UID       string `json:"uid"`
@@ -29,7 +30,7 @@ type Proxy struct {
 	Deleting bool `json:"deleting"`
 	// Conditions say why the proxy is in its phase. There is at most one of each type.
 	Conditions []Condition `json:"conditions"`
-	// Provider has the instance, or is to make it. An External proxy has none.
+	// Provider names the instance's provider. An External proxy has none.
 	Provider string `json:"provider,omitempty"`
 	// DeclaredProvider is the provider in the spec, if it differs from Provider.
 	DeclaredProvider string `json:"declaredProvider,omitempty"`
@@ -44,7 +45,7 @@ type Proxy struct {
 	LastHealthCheckTime time.Time `json:"lastHealthCheckTime,omitzero"`
 	// Attributes are what selectors match.
 	Attributes map[string]string `json:"attributes"`
-	// MaxLeases is how many leases may be open at once.
+	// MaxLeases is the maximum number of concurrent leases.
 	MaxLeases int32 `json:"maxLeases"`
 	// ActiveLeases is the number of open leases. A replica that does not lead leaves it out.
 	ActiveLeases *int `json:"activeLeases,omitempty"`
@@ -53,7 +54,7 @@ type Proxy struct {
 	// Draining reports whether the proxy is closed to new leases. The open ones can be renewed until DrainEnd, if that is set.
 	Draining bool      `json:"draining,omitempty"`
 	DrainEnd time.Time `json:"drainEnd,omitzero"`
-	// Traffic is left out if there was none, and by a replica that does not lead.
+	// Traffic is omitted if there was none, and by a replica that does not lead.
 	Traffic traffic.Counts `json:"traffic,omitzero"`
 }
 
@@ -64,8 +65,9 @@ type Condition struct {
 	// Status is True, False or Unknown.
 	Status string `json:"status"`
 	// Reason is a stable word, Message is for people.
-	Reason             string    `json:"reason,omitempty"`
-	Message            string    `json:"message,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
+	// LastTransitionTime is when the status last changed.
 	LastTransitionTime time.Time `json:"lastTransitionTime,omitzero"`
 }
 
@@ -94,11 +96,11 @@ type LeaseRequest struct {
 	// RequestID is a unique string, such as a UUID. While the lease is open, a repeated request returns it again, even if Exclude,
 	// Spread, StaySeconds or Follows differ.
 	RequestID string `json:"requestID,omitempty"`
-	// Session is a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise
+	// Session is the name of a sticky session. The session gets its last proxy again if that is free, and otherwise
 	// moves. It is forgotten when the maximum TTL has passed since its last grant or renewal.
 	// Beyond 65,536 unused sessions it may be forgotten sooner. The same name with another selector is another session.
 	Session string `json:"session,omitempty"`
-	// Count is how many leases to grant, each of another proxy: all or none. Defaults to 1.
+	// Count is how many leases to grant, each on a different proxy: all or none. Defaults to 1.
 	Count int `json:"count,omitempty"`
 	// WaitSeconds is how long to wait for a free proxy, at most 60. Defaults to 0.
 	WaitSeconds int64 `json:"waitSeconds,omitempty"`
@@ -106,7 +108,7 @@ type LeaseRequest struct {
 	// excludes only that exit of a rotating proxy. A session that excludes its own usable proxy or exit moves only when the new lease
 	// reports ok while it is open. Since 0.3.0.
 	Exclude []string `json:"exclude,omitempty"`
-	// Spread takes the proxies in turn, unless --lease-policy or the rule of the target names a policy. Since 0.3.0.
+	// Spread selects proxies round-robin, unless --lease-policy or the target's rule names a policy. Since 0.3.0.
 	Spread bool `json:"spread,omitempty"`
 	// StaySeconds makes a session wait for its proxy instead of moving. It waits while the proxy is at capacity, and for the cooldown
 	// of a detected rate limit that ends within this time. It may exceed WaitSeconds. Defaults to 0. Since 0.4.0.
@@ -116,10 +118,10 @@ type LeaseRequest struct {
 	Fallback bool `json:"fallback,omitempty"`
 	// Follows is the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The
 	// request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a
-	// proxy, or with an ID that the server has forgotten. Servers up to 0.4.0 do not know it.
+	// proxy, or with an ID that the server has forgotten. Since 0.5.0.
 	Follows string `json:"follows,omitempty"`
 	// Client is the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of
-	// the token. Servers up to 0.5.0 do not know it.
+	// the token. Since 0.6.0.
 	Client string `json:"client,omitempty"`
 	// Request describes the request that the lease is for. The server then waits for outages and quotas, and chooses the proxy. The
 	// client ends the lease with `finish`. It excludes Count, Exclude and Fallback, and implies Spread. Since 0.6.0.
@@ -161,7 +163,8 @@ type Lease struct {
 	// LeaseID is a secret, because it allows renewing, reporting and releasing. It cannot be guessed, and the server does not log it.
 	LeaseID string   `json:"leaseID"`
 	Proxy   Endpoint `json:"proxy"`
-	Target  string   `json:"target,omitempty"`
+	// Target is the site that the lease is for.
+	Target string `json:"target,omitempty"`
 	// ExpiresAt is the end of the lease, exact to the millisecond.
 	ExpiresAt time.Time `json:"expiresAt"`
 	// TTLSeconds is its length from the grant or the last renewal. After a repeated request, less is left.
@@ -177,7 +180,7 @@ type Lease struct {
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the fleet has any.
 	Fallback    bool `json:"fallback,omitempty"`
 	HasFallback bool `json:"hasFallback,omitempty"`
-	// Pacing is for clients that compare refusals, as of the grant. Servers up to 0.4.0 leave it out.
+	// Pacing is for clients that compare refusals, as of the grant. Since 0.5.0.
 	Pacing Pacing `json:"pacing,omitzero"`
 }
 
@@ -190,10 +193,13 @@ type Endpoint struct {
 	Username string `json:"username"`
 	Password string `json:"password"`
 	// Host has no brackets around an IPv6 address.
-	Host       string            `json:"host"`
-	Port       int               `json:"port"`
-	Name       string            `json:"name"`
-	Namespace  string            `json:"namespace"`
+	Host string `json:"host"`
+	// Port is the TCP port.
+	Port int `json:"port"`
+	// Name and Namespace identify the proxy.
+	Name      string `json:"name"`
+	Namespace string `json:"namespace"`
+	// Attributes are what selectors match.
 	Attributes map[string]string `json:"attributes"`
 	// Rotating marks a proxy that sends each request from another address, so that a retry may use it again.
 	Rotating bool `json:"rotating,omitempty"`
@@ -207,6 +213,7 @@ type Endpoint struct {
 
 // TLS says how to verify the certificate of an https proxy.
 type TLS struct {
+	// CA, ServerName and InsecureSkipVerify come from `endpoint.tls`.
 	CA                 string `json:"ca,omitempty"`
 	ServerName         string `json:"serverName,omitempty"`
 	InsecureSkipVerify bool   `json:"insecureSkipVerify,omitempty"`
@@ -222,10 +229,10 @@ type Grant struct {
 	// WantedHeaders are the names, in lower case, of the response headers that `finish` needs. They are set if the lease is for a
 	// `request`.
 	WantedHeaders []string `json:"wantedHeaders,omitempty"`
-	// BlockHeaders are those of them that can mark a block page. A response with status 200, none of these and no BlockedText is never
+	// BlockHeaders are the wanted headers that can mark a block page. A response with status 200, none of these and no BlockedText is never
 	// retried, so the client need not wait for `finish`.
 	BlockHeaders []string `json:"blockHeaders,omitempty"`
-	// BlockedText is the text by which the rule of the target matches block pages, if any. `finish` says whether the body has it.
+	// BlockedText is the text by which the target's rule matches block pages, if any. `finish` says whether the body has it.
 	BlockedText string `json:"blockedText,omitempty"`
 	// History is internal to the gateway and the Go client.
 	History json.RawMessage `json:"history,omitempty"`
@@ -247,23 +254,23 @@ type DrainRequest struct {
 type ReportRequest struct {
 	// Result is "ok", "rate_limited", "banned", "failed" or "unreachable". Required.
 	Result string `json:"result"`
-	// Target defaults to that of the lease. If neither has one, a cooldown applies to all targets.
+	// Target defaults to the lease's target. If neither has one, a cooldown applies to all targets.
 	Target string `json:"target,omitempty"`
-	// RetryAfterSeconds is how long the target has asked to wait, with rate_limited or banned. It sets the length of the cooldown.
+	// RetryAfterSeconds is how long the target asked to wait, with rate_limited or banned. It sets the length of the cooldown.
 	RetryAfterSeconds int64 `json:"retryAfterSeconds,omitempty"`
-	// Detected marks a refusal that the client has recognised by itself. Such a client must report each success too. The server then
+	// Detected marks a refusal that the client detected automatically. Such a client must report each success too. The server then
 	// learns the pace, and the cooldown is short. A banned proxy that the target has never served still gets the long one. The result
 	// unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
 	Detected bool `json:"detected,omitempty"`
-	// TookMillis is the time to the header of the response, up to a day. With ok, it puts much slower proxies last for leases with
+	// TookMillis is the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with
 	// `spread`, and spares probes. With unreachable and Detected, it says that the site has answered, as with 503, so that no fallback
 	// proxy takes over. Since 0.4.0.
 	TookMillis int64 `json:"tookMillis,omitempty"`
 	// Confirmed marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back
-	// its own requests during an outage. The server weighs other detected refusals itself. Servers up to 0.4.0 do not know it.
+	// its own requests during an outage. The server weighs other detected refusals itself. Since 0.5.0.
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Quota is what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With
-	// "rate_limited" it is the limit that has refused the request. Servers up to 0.4.0 do not know it.
+	// "rate_limited" it is the limit that has refused the request. Since 0.5.0.
 	Quota Quota `json:"quota,omitzero"`
 }
 

@@ -44,8 +44,8 @@ type Config struct {
 type HostConfig struct {
 	// Name is the value of placement.zone: letters, digits, '.', '-' and '_'. It is part of instance IDs and must not change. Required.
 	Name string `json:"name"`
-	// Address is that of its SSH server. The port defaults to 22. A different host needs a new name: otherwise the machines of the old
-	// one count as gone, and keep running. Required.
+	// Address is the SSH server's host and port. The port defaults to 22. A different host needs a new name: otherwise the machines of the
+	// old one count as gone, and keep running. Required.
 	Address string `json:"address"`
 	// User is the SSH user. Required.
 	User string `json:"user"`
@@ -70,7 +70,7 @@ type Image struct {
 	// URL is the http or https source of the image. It may hold a token: messages show only its host, and only the host of a redirect.
 	// The server must send the size. Required.
 	URL string `json:"url"`
-	// SHA256 is that of the file, in hexadecimal. Required.
+	// SHA256 is the file's checksum, in hexadecimal. Required.
 	SHA256 string `json:"sha256"`
 	// Firmware is "efi" (without secure boot) or "bios". Defaults to "efi".
 	Firmware string `json:"firmware,omitempty"`
@@ -80,7 +80,7 @@ type Image struct {
 type MachineType struct {
 	// Name is the value of placement.machineType. Required.
 	Name string `json:"name"`
-	// CPUs is how many a machine has, 1 to 256. Required.
+	// CPUs is the number of cores, 1 to 256. Required.
 	CPUs uint `json:"cpus"`
 	// MemoryMiB is how much memory a machine has, at least 64. Required.
 	MemoryMiB uint `json:"memoryMiB"`
