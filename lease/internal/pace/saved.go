@@ -62,7 +62,7 @@ func (s *site) restoreStrikes(a *address, saved Saved) {
 
 // isWary reports whether refusals need no comparison. A new process knows the pace, but would spend the addresses' last strikes on
 // confirming the limit again.
-func (s *site) isWary(now time.Time) bool { return now.Before(s.wary) && s.slowdowns == 0 }
+func (s *site) isWary(now time.Time) bool { return now.Before(s.wary) && !s.tolerant }
 
 func (s *site) saveIfDue(a *address, now time.Time) {
 	if !a.saved.IsZero() && now.Sub(a.saved) >= saveInterval {
