@@ -1,6 +1,8 @@
 package lease
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -28,6 +30,20 @@ func (m *Memory) keepQuota(p *member, r Report, sent, now time.Time) {
 	u.reset = limits.learned.SpentUntil
 	if !u.reset.IsZero() { // sessions may now leave it
 		m.touched.pair(p, r.Target)
+	}
+}
+
+// liftQuotas shortens the running intervals of a target if a page has shown that its quotas are not enforced.
+func (m *Memory) liftQuotas(r Report, now time.Time) {
+	if r.Quota.Limit == 0 || !m.paces.DroppedQuotas(r.Target, now) {
+		return
+	}
+	rule := m.rules.of(r.Target)
+	for _, key := range slices.Sorted(maps.Keys(m.members)) {
+		if u := m.members[key].usage[r.Target]; u != nil {
+			u.reset = time.Time{}
+			m.usage.adjust(u, rule, m.limitsFor(u.proxy, r.Target, rule, now).interval, now)
+		}
 	}
 }
 

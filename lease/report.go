@@ -79,6 +79,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 	switch stats := &m.rules.of(r.Target).stats; r.Outcome {
 	case OK:
 		m.learnFromPage(p, t, r, now)
+		m.liftQuotas(r, now)
 		m.notePage(t, r.Target, now)
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {

@@ -270,3 +270,11 @@ func TestQuotasOfAddressesAreSpentWithACookie(t *testing.T) {
 		})
 	}
 }
+
+func TestUnenforcedQuotaFreesAllAddresses(t *testing.T) {
+	none := func(r *request) *answer {
+		express(r, quota{limit: 60, reset: time.Hour - r.at})
+		return nil
+	}
+	withScript(t, "none left", crawl{answers: none, proxies: 2, workers: 1}, func(c *script) { c.gets(20, api, "/items/") })
+}

@@ -154,6 +154,12 @@ func (s *site) dropQuotas(now time.Time) {
 	}
 }
 
+// DroppedQuotas reports whether a page has just shown that a target serves more than its quotas.
+func (t *Table) DroppedQuotas(target string, now time.Time) bool {
+	s := t.sites[target]
+	return s != nil && s.quotasFrom.Equal(now.Add(TTL))
+}
+
 // quota returns the latest stated quota as of a time.
 func (s *site) quota(now time.Time) Stated {
 	q := s.stated
