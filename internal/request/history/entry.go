@@ -178,3 +178,9 @@ func (e *entry) complete(r lease.Report) lease.Report {
 	}
 	return r
 }
+
+func (e *entry) hasBegun() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.attempts) > 0
+}

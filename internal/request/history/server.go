@@ -162,7 +162,7 @@ func (s *Server) Acquire(ctx context.Context, owner string, rider []byte, r leas
 
 func (s *Server) acquire(ctx context.Context, owner string, ev *event, r lease.Request) (lease.Grant, reply, error) {
 	e := s.find(owner, ev)
-	said := e.apply(ctx, &event{Open: ev.Open, Hold: ev.Hold})
+	said := e.apply(ctx, &event{Open: ev.Open, Hold: ev.Hold && !e.hasBegun()}) // a repetition must get its lease again
 	if wait := said.Turn.Wait.For; wait > 0 {
 		return lease.Grant{}, said, &lease.NoMatch{RetryAfter: wait}
 	}

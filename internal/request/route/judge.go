@@ -40,6 +40,10 @@ func (r *Route) judge(ctx context.Context) {
 func (r *Route) weigh(ctx context.Context, a *attempt) {
 	r.countRefusal(a)
 	switch {
+	case r.visit != nil && a != r.last() && r.last().Evidence.Succeeded():
+		brief, cancel := besidePage(ctx)
+		defer cancel()
+		r.compare(brief, a, r.answer(a))
 	case r.visit != nil:
 		r.compare(ctx, a, r.answer(a))
 	case a.Evidence.Ambiguous():

@@ -30,13 +30,17 @@ func (s *stragglers) add(x *exchange) {
 	s.all = append(s.all, x)
 	first, announce := s.first, s.announce
 	go func() {
-		if <-x.arrived; x.arrival.err != nil {
+		<-x.arrived
+		if !x.decides() {
 			x.attempt.release() // retries that kept their leases could wait for each other
 		} else if first.CompareAndSwap(nil, x) {
 			announce()
 		}
 	}()
 }
+
+// decides reports whether an exchange that has arrived ends the wait for the others: it has a response, or none of them may send.
+func (x *exchange) decides() bool { return x.arrival.err == nil || x.isOnlySender() }
 
 // done returns a channel that is closed at the first response.
 func (s *stragglers) done() <-chan struct{} {
@@ -61,7 +65,7 @@ func (s *stragglers) wait() *exchange {
 	for _, x := range s.all {
 		select {
 		case <-x.arrived:
-			if x.arrival.err == nil {
+			if x.decides() {
 				return x
 			}
 		case <-s.done():
@@ -82,6 +86,11 @@ func (s *stragglers) drop(except *exchange) {
 		s.announce()
 	}
 	*s = stragglers{}
+}
+
+// besidePage bounds a call of the history that a page may be waiting behind.
+func besidePage(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, time.Second/4)
 }
 
 // patienceWith returns the time after which an exchange is late, or 0 for none. usual is what its target suggests, or 0.
@@ -152,6 +161,9 @@ func (r *Route) noteSilence(x *exchange, patience time.Duration) {
 		if a.took >= patience {
 			r.excuseStragglers()
 		}
+		r.late.drop(nil)
+	case x.isOnlySender():
+		r.excuseStragglers()
 		r.late.drop(nil)
 	}
 }

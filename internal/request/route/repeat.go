@@ -48,7 +48,7 @@ func (r *Route) permitsFor(a *attempt) permits {
 
 // takePermit waits until the exchange may send, and reports whether it is still wanted.
 func (x *exchange) takePermit() bool {
-	if x.permits == nil {
+	if x.permits == nil || x.permitted.Load() {
 		return true
 	}
 	select {
@@ -60,9 +60,12 @@ func (x *exchange) takePermit() bool {
 	}
 }
 
+// isOnlySender reports whether the exchange keeps all others from sending.
+func (x *exchange) isOnlySender() bool { return cap(x.permits) == 1 && x.permitted.Load() }
+
 // returnPermit lets another attempt send after this one has failed, if a retry may.
 func (x *exchange) returnPermit() {
-	if !x.attempt.mayResend(x.request) {
+	if x.sent.Load() && !x.attempt.mayResend(x.request) {
 		return
 	}
 	held := x.permitted.Swap(false)

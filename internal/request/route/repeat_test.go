@@ -48,12 +48,18 @@ func TestWhatIsHedged(t *testing.T) {
 }
 
 func TestOfTwoConnectionsOneSends(t *testing.T) {
+	reset := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 	for name, test := range map[string]struct {
 		first, second time.Duration // to connect
+		repeat        lease.Repeat
+		answer        http.HandlerFunc // after 15 s
 		want          string
 	}{
-		"the second is quick": {5 * time.Second, 0, "17s"},
-		"the first is sooner": {3 * time.Second, 2 * time.Second, "18s"},
+		"the second is quick":   {5 * time.Second, 0, "", status(200), "200 b in 17s"},
+		"the first is sooner":   {3 * time.Second, 2 * time.Second, "", status(200), "200 a in 18s"},
+		"the second gets a 404": {5 * time.Second, 0, "", status(404), "404 b in 17s"},
+		"the first is reset":    {3 * time.Second, 2 * time.Second, lease.RepeatNone, reset, "proxy a in 18s"},
+		"the second is reset":   {5 * time.Second, 0, lease.RepeatNone, reset, "proxy b in 17s"},
 	} {
 		var delays chan time.Duration
 		slowly := func(c *route.Config) {
@@ -69,11 +75,19 @@ func TestOfTwoConnectionsOneSends(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachFront(t, func(f *rig) {
 				var arrivals atomic.Int32
-				f.fleet(slowSite(&arrivals))
+				f.allowRepeat(test.repeat)
+				f.fleet(func(w http.ResponseWriter, r *http.Request) {
+					slowSite(&arrivals)(w, r)
+					if r.URL.Path == "/slow" {
+						test.answer(w, r)
+					}
+				})
 				f.accustom(shop(""))
 				delays <- test.first
 				delays <- test.second
-				f.equal("time", took(func() { f.equal("status", f.page(shop(""), "/slow?cursor=a")[:3], "200") }), test.want)
+				var answer string
+				waited := took(func() { answer = f.page(shop(""), "/slow?cursor=a") })
+				f.equal("result", fmt.Sprint(answer, " in ", waited), test.want)
 				advance(time.Minute)
 				f.equal("arrivals", arrivals.Load(), 1)
 			}, slowly)

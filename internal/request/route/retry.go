@@ -16,10 +16,7 @@ import (
 
 // plan decides what follows a failed attempt that has been judged, and prepares it. It reports whether there is another attempt.
 func (r *Route) plan(ctx context.Context, a *attempt) bool {
-	var prospect history.Prospect
-	if r.compares() {
-		prospect = r.visit.Prospect(ctx, a.kind())
-	}
+	prospect := r.prospect(ctx, a)
 	f := r.facts(a, prospect)
 	s := next(f)
 	if !f.keepsAddress() {
@@ -43,6 +40,18 @@ func (r *Route) plan(ctx context.Context, a *attempt) bool {
 	case excludeNothing:
 	}
 	return s.again
+}
+
+func (r *Route) prospect(ctx context.Context, a *attempt) history.Prospect {
+	if !r.compares() {
+		return history.Prospect{}
+	}
+	if a.pending {
+		brief, cancel := besidePage(ctx)
+		defer cancel()
+		return r.visit.Prospect(brief, a.kind())
+	}
+	return r.visit.Prospect(ctx, a.kind())
 }
 
 func (r *Route) facts(a *attempt, p history.Prospect) facts {

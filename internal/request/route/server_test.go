@@ -210,3 +210,20 @@ func TestServerGetsNoSecretOfARequest(t *testing.T) {
 		f.equal("a call has a secret", strings.Contains(s.bodies.String(), "hunter2"), false)
 	})
 }
+
+func TestLatePageDoesNotWaitForServer(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		s := newServer(f.T, f.store)
+		f = f.with(s.client(f.T))
+		f.fleet(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/slow" {
+				s.delay.Store(int64(time.Hour))
+				pause.For(r.Context(), 3*time.Second)
+			}
+		})
+		f.accustom(shop(""))
+		f.equal("wait", took(func() { f.equal("answer", f.page(shop(""), "/slow"), "200 a") }), "3s")
+		s.delay.Store(0)
+		advance(time.Minute)
+	})
+}

@@ -18,6 +18,7 @@ func (x *exchange) resend(req *http.Request, err error) *http.Request {
 	if !unsent && !harmless {
 		return nil
 	}
+	x.sent.Store(!unsent)
 	return x.withBodyAgain(req)
 }
 
