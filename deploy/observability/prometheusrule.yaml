@@ -27,7 +27,7 @@ spec:
             severity: warning
           annotations:
             summary: "Some series of the fleet {{ $labels.instance }} are missing"
-            description: "A scrape could not read all that it shows. The log says what; most often it is the store."
+            description: "A metrics source failed, usually the store. Check the log."
 
         - alert: NoProxyReady
           expr: >
@@ -58,7 +58,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $value | humanizePercentage }} of the proxies of {{ $labels.instance }} are Unhealthy"
-            description: "That is more than a fifth. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault."
+            description: "The threshold is 20%. Their instances run, and their probes fail. proxyfleet_healthcheck_failures_total names the party at fault."
 
         - alert: ProxiesFailed
           expr: proxyfleet_proxies{phase="Failed"} > 0
@@ -66,8 +66,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $value }} proxies of {{ $labels.instance }} cannot be made"
-            description: "The way they are declared, no instance can be made of them. proxyfleet explain NAME says why."
+            summary: "{{ $value }} proxies of {{ $labels.instance }} cannot be created"
+            description: "Provisioning failed with a permanent error. proxyfleet explain NAME says why."
 
         - alert: LeasesRefused
           expr: >
@@ -78,7 +78,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $value | humanizePercentage }} of the requests for a lease find no proxy in {{ $labels.instance }}"
-            description: "That is more than a tenth. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count."
+            description: "The threshold is 10%. The label outcome of proxyfleet_lease_requests_total has the cause. For at_capacity, add proxies or raise maxLeases. For in_cooldown, add proxies or crawl more slowly. For no_proxy, check selector and count."
 
         - alert: LeasesNearCapacity
           expr: proxyfleet_leases_active / (proxyfleet_lease_capacity > 0) > 0.9
@@ -86,8 +86,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $value | humanizePercentage }} of what the Ready proxies of {{ $labels.instance }} can bear is leased"
-            description: "That is more than nine tenths. Declare more proxies, raise maxLeases, or release leases earlier."
+            summary: "{{ $value | humanizePercentage }} of the lease capacity of {{ $labels.instance }} is in use"
+            description: "The threshold is 90%. Declare more proxies, raise maxLeases, or release leases earlier."
 
         - alert: ProviderTargetDown
           expr: proxyfleet_provider_target_up == 0
@@ -96,7 +96,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.target }} of provider {{ $labels.provider }} cannot be used"
-            description: "Its check fails. What runs there goes on; nothing can be made, repaired or deleted. proxyfleet get providers says why."
+            description: "Its check fails. Instances keep running, but none can be created, repaired or deleted. proxyfleet get providers says why."
 
         - alert: ProviderChecksStale
           expr: time() - proxyfleet_provider_check_timestamp_seconds > 900
@@ -104,7 +104,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.target }} of provider {{ $labels.provider }} has not been checked for {{ $value | humanizeDuration }}"
-            description: "proxyfleet_provider_target_up says nothing any more. With a --provider-check-interval above 10m, raise the limit."
+            description: "proxyfleet_provider_target_up is stale. With a --provider-check-interval above 10m, raise the limit."
 
         - alert: ProviderFailing
           expr: >
@@ -115,7 +115,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $value | humanizePercentage }} of the calls of provider {{ $labels.provider }} fail"
-            description: "That is more than half. What runs goes on; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission."
+            description: "The threshold is 50%. Instances keep running; edits, repairs and deletions wait. The log has the errors; a permanent one is most often a credential or a permission."
 
         - alert: ReconcileErrors
           expr: >
@@ -126,7 +126,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $value | humanizePercentage }} of the passes for provider {{ $labels.provider }} fail"
-            description: "That is more than half. The log has a line for each, with the proxy and the error."
+            description: "The threshold is 50%. The log has a line for each, with the proxy and the error."
 
         - alert: ReconcileBacklog
           expr: min_over_time(proxyfleet_reconcile_queue_depth[15m]) > 0
@@ -135,16 +135,16 @@ spec:
             severity: warning
           annotations:
             summary: "Proxies of provider {{ $labels.provider }} have been waiting for a pass for 15 minutes"
-            description: "The provider is slow, or hangs. Its other figures say which; other providers are not affected."
+            description: "The provider is slow, or hangs. Its request metrics show which; other providers are not affected."
 
         - alert: BrakeEngaged
           expr: proxyfleet_gc_held_instances > 0
           labels:
             severity: critical
           annotations:
-            summary: "The sweeper would delete {{ $value }} instances of provider {{ $labels.provider }}, and waits for a person"
+            summary: "Garbage collection would delete {{ $value }} instances of provider {{ $labels.provider }}, and needs approval"
             description: >-
-              That many orphans at once are most often records that were lost or restored, and seldom orphans. proxyfleet gc --dry-run
+              This usually means that records were lost or restored. proxyfleet gc --dry-run
               names them; proxyfleet gc --allow {{ $labels.provider }} --max {{ $value }} deletes them.
 
         - alert: SweepFailing
@@ -155,7 +155,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "Nothing of provider {{ $labels.provider }} has been swept for an hour"
+            summary: "Garbage collection of provider {{ $labels.provider }} has not succeeded for an hour"
             description: "Its list or the fleet's records cannot be read. Orphans stay, and may cost money. The log says what fails."
 
         - alert: GatewayFailing

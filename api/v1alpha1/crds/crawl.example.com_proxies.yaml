@@ -104,12 +104,12 @@ spec:
                       that is labelled crawl.example.com/cloud-init: "true".'
                     properties:
                       key:
-                        description: Key is that of the value.
+                        description: Key is the key within the Secret.
                         maxLength: 253
                         pattern: ^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)$
                         type: string
                       name:
-                        description: Name is that of the Secret.
+                        description: Name is the Secret's name.
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
@@ -122,15 +122,15 @@ spec:
                 - message: must have exactly one of inline and secretRef
                   rule: (has(self.inline) && self.inline != '') != has(self.secretRef)
               credentials:
-                description: Credentials name the user and password that the proxy
-                  asks for. Defaults to none.
+                description: Credentials are the proxy's user name and password. Defaults
+                  to none.
                 properties:
                   secretRef:
                     description: 'SecretRef names a Secret in the proxy''s namespace
                       that is labelled crawl.example.com/credentials: "true".'
                     properties:
                       name:
-                        description: Name is that of the Secret.
+                        description: Name is the Secret's name.
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
@@ -163,6 +163,7 @@ spec:
                     maxLength: 253
                     type: string
                   port:
+                    description: Port is the TCP port.
                     format: int32
                     maximum: 65535
                     minimum: 1
@@ -190,7 +191,7 @@ spec:
                         type: boolean
                       serverName:
                         description: ServerName is the name that the certificate must
-                          bear. Defaults to the host that is dialled.
+                          match. Defaults to the host that is dialled.
                         type: string
                     type: object
                     x-kubernetes-validations:
@@ -263,8 +264,8 @@ spec:
                       rule: duration(self) >= duration('0s')
                   tls:
                     description: |-
-                      TLS is how the target's certificate is verified, inside the tunnel. An empty one stands for the system's roots
-                      whatever the fleet has. Defaults to the system's roots.
+                      TLS is how the target's certificate is verified, inside the tunnel. An empty object overrides the fleet's setting. Defaults to the
+                      system's roots.
                     properties:
                       ca:
                         description: CA holds PEM certificates that are trusted instead
@@ -276,7 +277,7 @@ spec:
                         type: boolean
                       serverName:
                         description: ServerName is the name that the certificate must
-                          bear. Defaults to the host that is dialled.
+                          match. Defaults to the host that is dialled.
                         type: string
                     type: object
                     x-kubernetes-validations:
@@ -364,16 +365,16 @@ spec:
                     && int(p) <= 65535))'
               maxLeases:
                 default: 10
-                description: MaxLeases is how many leases may be open at once. Defaults
-                  to 10.
+                description: MaxLeases is the maximum number of concurrent leases.
+                  Defaults to 10.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               mode:
                 default: Managed
-                description: Mode is Managed if the fleet makes the proxy, or External
-                  if it exists already. It cannot be changed. Defaults to Managed.
+                description: Mode is Managed if the fleet creates the proxy, or External
+                  if it already exists. It cannot be changed. Defaults to Managed.
                 enum:
                 - Managed
                 - External
@@ -417,8 +418,8 @@ spec:
                 type: string
               rotating:
                 description: |-
-                  Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
-                  as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
+                  Rotating marks a vendor's endpoint that uses a different address for each request. Bans start no cooldown for it, and placeholders
+                  such as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
                 type: boolean
             type: object
             x-kubernetes-validations:

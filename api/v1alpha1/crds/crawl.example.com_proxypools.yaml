@@ -73,8 +73,8 @@ spec:
                 minimum: 0
                 type: integer
               demand:
-                description: Demand makes the number of members follow the leases.
-                  An empty object turns it on. Defaults to off.
+                description: Demand autoscales the pool with its leases. An empty
+                  object turns it on. Defaults to off.
                 properties:
                   free:
                     description: Free is the percentage of the capacity that is kept
@@ -85,12 +85,12 @@ spec:
                     type: integer
                   growOnPace:
                     description: |-
-                      GrowOnPace adds members while clients wait for what a site allows each address, and keeps those that bring more pages.
+                      GrowOnPace adds members while clients wait for a site's per-address rate limit, and keeps those that bring more pages.
                       Defaults to false: the pool then only reports that it is limited.
                     type: boolean
                   settle:
-                    description: Settle is how long the pool keeps the members for
-                      its highest need. Defaults to 10m.
+                    description: Settle is the delay before scaling down. Defaults
+                      to 10m.
                     type: string
                     x-kubernetes-validations:
                     - message: must be a positive duration, such as 10m
@@ -153,7 +153,7 @@ spec:
                 type: object
               replicas:
                 description: Replicas is the number of members, or their minimum with
-                  Demand. Defaults to the pool's present value, and at first to 1.
+                  Demand. Defaults to the current value, initially 1.
                 format: int32
                 maximum: 1000
                 minimum: 0
@@ -187,12 +187,12 @@ spec:
                           that is labelled crawl.example.com/cloud-init: "true".'
                         properties:
                           key:
-                            description: Key is that of the value.
+                            description: Key is the key within the Secret.
                             maxLength: 253
                             pattern: ^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)$
                             type: string
                           name:
-                            description: Name is that of the Secret.
+                            description: Name is the Secret's name.
                             maxLength: 253
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                             type: string
@@ -205,15 +205,15 @@ spec:
                     - message: must have exactly one of inline and secretRef
                       rule: (has(self.inline) && self.inline != '') != has(self.secretRef)
                   credentials:
-                    description: Credentials name the user and password that the proxy
-                      asks for. Defaults to none.
+                    description: Credentials are the proxy's user name and password.
+                      Defaults to none.
                     properties:
                       secretRef:
                         description: 'SecretRef names a Secret in the proxy''s namespace
                           that is labelled crawl.example.com/credentials: "true".'
                         properties:
                           name:
-                            description: Name is that of the Secret.
+                            description: Name is the Secret's name.
                             maxLength: 253
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                             type: string
@@ -246,6 +246,7 @@ spec:
                         maxLength: 253
                         type: string
                       port:
+                        description: Port is the TCP port.
                         format: int32
                         maximum: 65535
                         minimum: 1
@@ -273,7 +274,7 @@ spec:
                             type: boolean
                           serverName:
                             description: ServerName is the name that the certificate
-                              must bear. Defaults to the host that is dialled.
+                              must match. Defaults to the host that is dialled.
                             type: string
                         type: object
                         x-kubernetes-validations:
@@ -347,8 +348,8 @@ spec:
                           rule: duration(self) >= duration('0s')
                       tls:
                         description: |-
-                          TLS is how the target's certificate is verified, inside the tunnel. An empty one stands for the system's roots
-                          whatever the fleet has. Defaults to the system's roots.
+                          TLS is how the target's certificate is verified, inside the tunnel. An empty object overrides the fleet's setting. Defaults to the
+                          system's roots.
                         properties:
                           ca:
                             description: CA holds PEM certificates that are trusted
@@ -360,7 +361,7 @@ spec:
                             type: boolean
                           serverName:
                             description: ServerName is the name that the certificate
-                              must bear. Defaults to the host that is dialled.
+                              must match. Defaults to the host that is dialled.
                             type: string
                         type: object
                         x-kubernetes-validations:
@@ -455,7 +456,7 @@ spec:
                         p.matches(''^0*[1-9][0-9]{0,4}$'') && int(p) <= 65535))'
                   maxLeases:
                     default: 10
-                    description: MaxLeases is how many leases may be open at once.
+                    description: MaxLeases is the maximum number of concurrent leases.
                       Defaults to 10.
                     format: int32
                     maximum: 2147483647
@@ -463,8 +464,8 @@ spec:
                     type: integer
                   mode:
                     default: Managed
-                    description: Mode is Managed if the fleet makes the proxy, or
-                      External if it exists already. It cannot be changed. Defaults
+                    description: Mode is Managed if the fleet creates the proxy, or
+                      External if it already exists. It cannot be changed. Defaults
                       to Managed.
                     enum:
                     - Managed
@@ -509,8 +510,8 @@ spec:
                     type: string
                   rotating:
                     description: |-
-                      Rotating marks a gateway that sends each request from another address. Bans start no cooldown for it, and placeholders such
-                      as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
+                      Rotating marks a vendor's endpoint that uses a different address for each request. Bans start no cooldown for it, and placeholders
+                      such as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -545,8 +546,8 @@ spec:
                   message: 'is for mode External only: a Managed proxy has one address'
                   rule: self.mode == 'External' || !has(self.rotating) || !self.rotating
               zones:
-                description: Zones are those over which the members are spread. A
-                  new member goes to the emptiest. Defaults to the zone of the template.
+                description: Zones are the zones to spread members across. A new member
+                  goes to the emptiest. Defaults to the zone of the template.
                 items:
                   minLength: 1
                   type: string

@@ -68,7 +68,8 @@ spec:
                 minimum: 0
                 type: integer
               scheme:
-                description: Scheme is that of entries without one. Defaults to http.
+                description: Scheme applies to entries without a scheme. Defaults
+                  to http.
                 enum:
                 - http
                 - https
@@ -80,12 +81,12 @@ spec:
                   Secret is labelled crawl.example.com/credentials: "true".'
                 properties:
                   key:
-                    description: Key is that of the value.
+                    description: Key is the key within the Secret.
                     maxLength: 253
                     pattern: ^(\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*)$
                     type: string
                   name:
-                    description: Name is that of the Secret.
+                    description: Name is the Secret's name.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
@@ -112,7 +113,7 @@ spec:
                           that is labelled crawl.example.com/credentials: "true".'
                         properties:
                           name:
-                            description: Name is that of the Secret.
+                            description: Name is the Secret's name.
                             maxLength: 253
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                             type: string
@@ -184,8 +185,8 @@ spec:
                           rule: duration(self) >= duration('0s')
                       tls:
                         description: |-
-                          TLS is how the target's certificate is verified, inside the tunnel. An empty one stands for the system's roots
-                          whatever the fleet has. Defaults to the system's roots.
+                          TLS is how the target's certificate is verified, inside the tunnel. An empty object overrides the fleet's setting. Defaults to the
+                          system's roots.
                         properties:
                           ca:
                             description: CA holds PEM certificates that are trusted
@@ -197,7 +198,7 @@ spec:
                             type: boolean
                           serverName:
                             description: ServerName is the name that the certificate
-                              must bear. Defaults to the host that is dialled.
+                              must match. Defaults to the host that is dialled.
                             type: string
                         type: object
                         x-kubernetes-validations:
