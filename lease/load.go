@@ -1,6 +1,10 @@
 package lease
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/limit"
+)
 
 // Load describes the use of one proxy.
 type Load struct {
@@ -51,14 +55,14 @@ func (p *member) load(rules *ruleSet) Load {
 	}
 	l.Share = float64(l.Open-l.Idle) / float64(max(1, p.candidate.MaxLeases))
 	for _, u := range p.usage {
-		if limit := u.rule.MaxPerProxy; limit > 0 {
-			l.Share = max(l.Share, float64(working(u.open.Items()))/float64(limit))
+		if most := u.rule.MaxPerProxy; most > 0 {
+			l.Share = max(l.Share, float64(working(u.open.Items()))/float64(most))
 		}
 	}
 	for _, e := range p.exits {
 		for c := range e.all {
 			if c.countsAsBan(rules.of(c.target)) && !c.opened {
-				l.Bans = append(l.Bans, Ban{c.target, c.since, c.earlierBans + 1})
+				l.Bans = append(l.Bans, Ban{limit.Whole(c.target), c.since, c.earlierBans + 1})
 			}
 		}
 	}

@@ -75,3 +75,13 @@ func TestSpreadingFailsNoShortWait(t *testing.T) {
 		p.gets(lease.Request{Target: "shop", Wait: time.Second}, "b")
 	})
 }
+
+func TestBansOfAPartNameTheTarget(t *testing.T) {
+	withRule(t, "short", lease.Rule{MaxCooldown: time.Minute}, func(p pacer) {
+		p.uses(forPart("api"), "a", lease.Report{Outcome: lease.OK})
+		p.uses(forPart("api"), "a", lease.Report{Outcome: lease.Banned, Detected: true, Confirmed: true, RetryAfter: time.Minute})
+		if bans := p.m.Loads([]string{proxy("a", 0).Key})[0].Bans; len(bans) != 1 || bans[0].Target != "shop" {
+			p.Errorf("got %+v, want one ban by shop", bans)
+		}
+	})
+}
