@@ -700,7 +700,7 @@ components:
       type: object
       properties:
         target:
-          description: defaults to that of the lease.
+          description: defaults to the lease's target.
           type: string
         waitSeconds:
           description: how long to wait for the turn, at most 60. Defaults to 0.
@@ -712,7 +712,7 @@ components:
       required: [paced]
       properties:
         paced:
-          description: false if nothing limits the target. The answer then comes at once.
+          description: false if nothing limits the target. The call then returns immediately.
           type: boolean
     AllowRequest:
       description: lifts the deletion limit of a provider for one sweep.
@@ -755,6 +755,7 @@ components:
           description: 'whether its proxies are out of service: the limit is reached, or the count cannot be stored.'
           type: boolean
         name:
+          description: identifies the limit.
           type: string
         per:
           description: '"day" or "month".'
@@ -797,6 +798,7 @@ components:
       required: [name, traffic]
       properties:
         name:
+          description: the token's name, or the client's IP address.
           type: string
         traffic:
           $ref: '#/components/schemas/Counts'
@@ -817,6 +819,7 @@ components:
       required: [type, status]
       properties:
         lastTransitionTime:
+          description: when the status last changed.
           type: string
           format: date-time
         message:
@@ -843,6 +846,7 @@ components:
           description: omitted for a cooldown that covers all targets.
           type: string
         until:
+          description: when the cooldown ends.
           type: string
           format: date-time
     CooldownList:
@@ -888,7 +892,7 @@ components:
           type: integer
           format: int64
         retries:
-          description: the attempts that another one has followed, and the pages that were fetched again to tell an outage from bad URLs.
+          description: the attempts that were retried, and canary requests.
           type: integer
           format: int64
         sentBytes:
@@ -904,7 +908,7 @@ components:
           type: integer
           format: int64
         unserved:
-          description: the requests that have got no proxy.
+          description: the requests that got no proxy.
           type: integer
           format: int64
         waitMillis:
@@ -932,6 +936,7 @@ components:
           description: describes the requests of the last minute, with their mean response time if that is known.
           type: string
         target:
+          description: the diagnosed site.
           type: string
         usableProxies:
           description: the number of healthy proxies that are not in cooldown for the target, and do not fail to reach it.
@@ -950,6 +955,7 @@ components:
       required: [url, username, password, host, port, name, namespace, attributes]
       properties:
         attributes:
+          description: what selectors match.
           type: object
           additionalProperties:
             type: string
@@ -963,13 +969,16 @@ components:
           description: how many connections a client may keep open to the proxy, idle ones included, if that is limited.
           type: integer
         name:
+          description: '`name` and `namespace` identify the proxy.'
           type: string
         namespace:
+          description: '`name` and `namespace` identify the proxy.'
           type: string
         password:
           description: '`username` and `password` are the same credentials, decoded, for clients such as Playwright. They are empty if the proxy needs none.'
           type: string
         port:
+          description: the TCP port.
           type: integer
         rotating:
           description: marks a proxy that sends each request from another address, so that a retry may use it again.
@@ -1018,7 +1027,7 @@ components:
           type: integer
           format: int64
         retries:
-          description: the attempts that another one has followed, and the pages that were fetched again to tell an outage from bad URLs.
+          description: the attempts that were retried, and canary requests.
           type: integer
           format: int64
         sentBytes:
@@ -1036,7 +1045,7 @@ components:
           type: integer
           format: int64
         unserved:
-          description: the requests that have got no proxy.
+          description: the requests that got no proxy.
           type: integer
           format: int64
         waitMillis:
@@ -1049,7 +1058,7 @@ components:
       required: [error, message]
       properties:
         error:
-          description: a stable word for programs.
+          description: a stable, machine-readable code.
           type: string
         message:
           description: describes the error.
@@ -1141,24 +1150,24 @@ components:
           description: marks a block page, such as one with the `blockedText` of the grant. The server compares it with other refusals.
           type: boolean
         error:
-          description: 'the step that has failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client has given up. If in doubt, send response: connect and tunnel state that the request has not left.'
+          description: 'the step that failed: connect (to the proxy), tunnel (to the site), response or body. It is canceled if the client gave up. If in doubt, send response: connect and tunnel state that the request was not sent.'
           type: string
         headers:
-          description: those of the response that the grant has named in `wantedHeaders`.
+          description: the response headers listed in `wantedHeaders`.
           type: object
           additionalProperties:
             type: string
         location:
-          description: that header of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the same proxy.
+          description: the destination of a redirect, with its query replaced as in `request.url`. The next request for that URL gets the same proxy.
           type: string
         result:
           description: ok or banned, and replaces the judgement of the server as a report does. Defaults to none.
           type: string
         status:
-          description: that of the response. With the error tunnel, it may be that of the proxy.
+          description: the response's status code. With the error tunnel, it may be the proxy's.
           type: integer
         tookMillis:
-          description: the time to the header of the response. Defaults to the time since the grant.
+          description: the time to the response headers. Defaults to the time since the grant.
           type: integer
           format: int64
     Finished:
@@ -1178,12 +1187,12 @@ components:
       required: [leaseID, proxy, expiresAt, ttlSeconds, moved]
       properties:
         blockHeaders:
-          description: those of them that can mark a block page. A response with status 200, none of these and no `blockedText` is never retried, so the client need not wait for `finish`.
+          description: the wanted headers that can mark a block page. A response with status 200, none of these and no `blockedText` is never retried, so the client need not wait for `finish`.
           type: array
           items:
             type: string
         blockedText:
-          description: the text by which the rule of the target matches block pages, if any. `finish` says whether the body has it.
+          description: the text by which the target's rule matches block pages, if any. `finish` says whether the body has it.
           type: string
         draining:
           description: asks the holder to take another lease for new requests.
@@ -1224,10 +1233,11 @@ components:
         pacing:
           allOf:
             - $ref: '#/components/schemas/Pacing'
-          description: for clients that compare refusals, as of the grant. Servers up to 0.4.0 leave it out.
+          description: for clients that compare refusals, as of the grant. Since 0.5.0.
         proxy:
           $ref: '#/components/schemas/Endpoint'
         target:
+          description: the site that the lease is for.
           type: string
         ttlSeconds:
           description: its length from the grant or the last renewal. After a repeated request, less is left.
@@ -1335,10 +1345,11 @@ components:
         pacing:
           allOf:
             - $ref: '#/components/schemas/Pacing'
-          description: for clients that compare refusals, as of the grant. Servers up to 0.4.0 leave it out.
+          description: for clients that compare refusals, as of the grant. Since 0.5.0.
         proxy:
           $ref: '#/components/schemas/Endpoint'
         target:
+          description: the site that the lease is for.
           type: string
         ttlSeconds:
           description: its length from the grant or the last renewal. After a repeated request, less is left.
@@ -1361,10 +1372,10 @@ components:
       type: object
       properties:
         client:
-          description: the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of the token. Servers up to 0.5.0 do not know it.
+          description: the crawler on whose behalf a gateway asks. Clients that wait for the same target take turns. Defaults to the name of the token. Since 0.6.0.
           type: string
         count:
-          description: 'how many leases to grant, each of another proxy: all or none. Defaults to 1.'
+          description: 'how many leases to grant, each on a different proxy: all or none. Defaults to 1.'
           type: integer
         exclude:
           description: up to 100 proxies that must not be granted, each as NAMESPACE/NAME. The ID of an earlier lease of the session excludes only that exit of a rotating proxy. A session that excludes its own usable proxy or exit moves only when the new lease reports ok while it is open. Since 0.3.0.
@@ -1375,7 +1386,7 @@ components:
           description: asks for a fallback proxy, because the site has refused ordinary ones. Send it only after a lease with `hasFallback`, and report ok if the page arrives.
           type: boolean
         follows:
-          description: the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a proxy, or with an ID that the server has forgotten. Servers up to 0.4.0 do not know it.
+          description: the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a proxy, or with an ID that the server has forgotten. Since 0.5.0.
           type: string
         history:
           description: internal to the gateway and the Go client.
@@ -1396,10 +1407,10 @@ components:
           additionalProperties:
             type: string
         session:
-          description: a name for requests that should use one proxy. The session gets its last proxy again if that is free, and otherwise moves. It is forgotten when the maximum TTL has passed since its last grant or renewal. Beyond 65,536 unused sessions it may be forgotten sooner. The same name with another selector is another session.
+          description: the name of a sticky session. The session gets its last proxy again if that is free, and otherwise moves. It is forgotten when the maximum TTL has passed since its last grant or renewal. Beyond 65,536 unused sessions it may be forgotten sooner. The same name with another selector is another session.
           type: string
         spread:
-          description: takes the proxies in turn, unless --lease-policy or the rule of the target names a policy. Since 0.3.0.
+          description: selects proxies round-robin, unless --lease-policy or the target's rule names a policy. Since 0.3.0.
           type: boolean
         staySeconds:
           description: makes a session wait for its proxy instead of moving. It waits while the proxy is at capacity, and for the cooldown of a detected rate limit that ends within this time. It may exceed `waitSeconds`. Defaults to 0. Since 0.4.0.
@@ -1422,14 +1433,15 @@ components:
       required: [namespace, proxy, expiresAt]
       properties:
         expiresAt:
+          description: when the lease expires.
           type: string
           format: date-time
         grantedAt:
-          description: left out if an earlier process has granted the lease.
+          description: omitted if an earlier process granted the lease.
           type: string
           format: date-time
         leaseID:
-          description: left out unless the request asked for IDs.
+          description: omitted unless the request asked for IDs.
           type: string
         namespace:
           description: '`namespace` and `proxy` name the proxy.'
@@ -1438,6 +1450,7 @@ components:
           description: '`namespace` and `proxy` name the proxy.'
           type: string
         target:
+          description: the site that the lease is for.
           type: string
     NoMatch:
       description: the body of the answer to a request that found no proxy. `considered` is the sum of the next four numbers.
@@ -1460,7 +1473,7 @@ components:
           description: counts the free ones, which are fewer than the request asked for.
           type: integer
         error:
-          description: a stable word for programs.
+          description: a stable, machine-readable code.
           type: string
         excluded:
           description: the number of matching proxies that the request excludes. No other field counts them.
@@ -1478,10 +1491,10 @@ components:
           description: describes the error.
           type: string
         overRate:
-          description: whether the rate in the rule of the target holds the request back. The counts then disregard the target.
+          description: whether the rate in the target's rule holds the request back. The counts then disregard the target.
           type: boolean
         paced:
-          description: the part of `atCapacity` that only the rule of the target holds back.
+          description: the part of `atCapacity` that only the target's rule holds back.
           type: integer
         quotaResetSeconds:
           description: the time until the first reset, if all usable proxies have spent the quota of the target.
@@ -1560,13 +1573,15 @@ components:
       required: [expiresAt]
       properties:
         expiresAt:
+          description: when the lease expires.
           type: string
           format: date-time
         grantedAt:
-          description: left out if an earlier process has granted the lease.
+          description: omitted if an earlier process granted the lease.
           type: string
           format: date-time
         target:
+          description: the site that the lease is for.
           type: string
     Pace:
       description: what the server has learned from the rate limits of a target.
@@ -1574,7 +1589,7 @@ components:
       required: [intervalSeconds, slowedAt]
       properties:
         confirmed:
-          description: whether slowing down has lowered the refusals. Servers up to 0.4.0 do not say.
+          description: whether slowing down has lowered the refusals. Since 0.5.0.
           type: boolean
         intervalSeconds:
           description: the minimum time between two requests of one proxy now.
@@ -1593,24 +1608,24 @@ components:
       type: object
       properties:
         fixed:
-          description: whether the rule of the target has a fixed pace.
+          description: whether the target's rule has a fixed pace.
           type: boolean
         ignoreRetryAfter:
-          description: '`ignoreRetryAfter` and `maxCooldownSeconds` are those of the target''s rule.'
+          description: '`ignoreRetryAfter` and `maxCooldownSeconds` come from the target''s rule.'
           type: boolean
         intervalSeconds:
-          description: the least time between two requests through the proxy.
+          description: the minimum time between two requests through the proxy.
           type: number
           format: double
         maxCooldownSeconds:
-          description: '`ignoreRetryAfter` and `maxCooldownSeconds` are those of the target''s rule.'
+          description: '`ignoreRetryAfter` and `maxCooldownSeconds` come from the target''s rule.'
           type: number
           format: double
         repeat:
-          description: 'that of the target''s rule, if it has one: none, default, get or post.'
+          description: 'comes from the target''s rule, if set: none, default, get or post.'
           type: string
         scout:
-          description: whether the proxy runs ahead of the learned pace. Its refusals should be reported at once.
+          description: whether the proxy runs ahead of the learned pace. Its refusals should be reported immediately.
           type: boolean
     Pass:
       description: one pass of the reconciler.
@@ -1635,7 +1650,7 @@ components:
       required: [namespace, name, provider, deleting, replicas, maxInstances, desired, members, ready, due, leaving, instanceHours, next, conditions]
       properties:
         conditions:
-          description: those of the types "Limited" and "Ready".
+          description: '`conditions` have the types "Limited" and "Ready".'
           type: array
           items:
             $ref: '#/components/schemas/Condition'
@@ -1655,7 +1670,7 @@ components:
           description: '`members` counts those that are not `leaving`. Of these, `ready` can be leased, and `due` await their replacement.'
           type: integer
         maxInstances:
-          description: '`replicas` and `maxInstances` are those of the spec.'
+          description: '`replicas` and `maxInstances` come from the spec.'
           type: integer
           format: int32
         members:
@@ -1674,7 +1689,7 @@ components:
           description: '`members` counts those that are not `leaving`. Of these, `ready` can be leased, and `due` await their replacement.'
           type: integer
         replicas:
-          description: '`replicas` and `maxInstances` are those of the spec.'
+          description: '`replicas` and `maxInstances` come from the spec.'
           type: integer
           format: int32
         resting:
@@ -1817,7 +1832,7 @@ components:
         omitted:
           allOf:
             - $ref: '#/components/schemas/SweepCounts'
-          description: counts the instances beyond the 10,000 of `instances`. Those that are kept are left out first.
+          description: counts the instances beyond the 10,000 of `instances`. Those that are kept are omitted first.
         provider:
           type: string
     Proxy:
@@ -1873,15 +1888,17 @@ components:
           type: integer
           format: int64
         maxLeases:
-          description: how many leases may be open at once.
+          description: the maximum number of concurrent leases.
           type: integer
           format: int32
         mode:
           description: Managed or External.
           type: string
         name:
+          description: '`namespace`, `name` and `uid` identify the proxy.'
           type: string
         namespace:
+          description: '`namespace`, `name` and `uid` identify the proxy.'
           type: string
         observedGeneration:
           description: '`generation` is the version of the spec, and `observedGeneration` the last one that was reconciled.'
@@ -1895,13 +1912,14 @@ components:
           type: integer
           format: int32
         provider:
-          description: the instance, or is to make it. An External proxy has none.
+          description: names the instance's provider. An External proxy has none.
           type: string
         traffic:
           allOf:
             - $ref: '#/components/schemas/Counts'
-          description: left out if there was none, and by a replica that does not lead.
+          description: omitted if there was none, and by a replica that does not lead.
         uid:
+          description: '`namespace`, `name` and `uid` identify the proxy.'
           type: string
     ProxyCooldown:
       description: a cooldown with its proxy and its cause.
@@ -1918,10 +1936,10 @@ components:
           description: NAMESPACE/NAME of the proxy that was reported.
           type: string
         result:
-          description: '`since` and `result` describe the report that started it. They are left out if an earlier release has stored it.'
+          description: '`since` and `result` describe the report that started it. They are omitted if an earlier release stored it.'
           type: string
         since:
-          description: '`since` and `result` describe the report that started it. They are left out if an earlier release has stored it.'
+          description: '`since` and `result` describe the report that started it. They are omitted if an earlier release stored it.'
           type: string
           format: date-time
         state:
@@ -1931,6 +1949,7 @@ components:
           description: omitted for a cooldown that covers all targets.
           type: string
         until:
+          description: when the cooldown ends.
           type: string
           format: date-time
     ProxyList:
@@ -1968,7 +1987,7 @@ components:
           description: '`limit` is the number of requests in one window, at least 1. `remaining` is the number of those that are left.'
           type: integer
         resetSeconds:
-          description: the time until the quota is renewed, up to 366 days. It is left out if it is unknown.
+          description: the time until the quota is renewed, up to 366 days. It is omitted if it is unknown.
           type: number
           format: double
         shared:
@@ -2006,27 +2025,27 @@ components:
       required: [result]
       properties:
         confirmed:
-          description: marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back its own requests during an outage. The server weighs other detected refusals itself. Servers up to 0.4.0 do not know it.
+          description: marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back its own requests during an outage. The server weighs other detected refusals itself. Since 0.5.0.
           type: boolean
         detected:
-          description: marks a refusal that the client has recognised by itself. Such a client must report each success too. The server then learns the pace, and the cooldown is short. A banned proxy that the target has never served still gets the long one. The result unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
+          description: marks a refusal that the client detected automatically. Such a client must report each success too. The server then learns the pace, and the cooldown is short. A banned proxy that the target has never served still gets the long one. The result unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
           type: boolean
         quota:
           allOf:
             - $ref: '#/components/schemas/Quota'
-          description: what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With "rate_limited" it is the limit that has refused the request. Servers up to 0.4.0 do not know it.
+          description: what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With "rate_limited" it is the limit that has refused the request. Since 0.5.0.
         result:
           description: '"ok", "rate_limited", "banned", "failed" or "unreachable". Required.'
           type: string
         retryAfterSeconds:
-          description: how long the target has asked to wait, with rate_limited or banned. It sets the length of the cooldown.
+          description: how long the target asked to wait, with rate_limited or banned. It sets the length of the cooldown.
           type: integer
           format: int64
         target:
-          description: defaults to that of the lease. If neither has one, a cooldown applies to all targets.
+          description: defaults to the lease's target. If neither has one, a cooldown applies to all targets.
           type: string
         tookMillis:
-          description: the time to the header of the response, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it says that the site has answered, as with 503, so that no fallback proxy takes over. Since 0.4.0.
+          description: the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it says that the site has answered, as with 503, so that no fallback proxy takes over. Since 0.4.0.
           type: integer
           format: int64
     Request:
@@ -2061,7 +2080,7 @@ components:
       required: [rules]
       properties:
         rules:
-          description: the signs by the name of their rule. It is empty if no rule has any.
+          description: the block-page matchers by rule name. It is empty if no rule has any.
           type: object
           additionalProperties:
             $ref: '#/components/schemas/Signs'
@@ -2070,12 +2089,16 @@ components:
       type: object
       properties:
         blockedHeader:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` come from the rule.'
           type: string
         blockedRedirect:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` come from the rule.'
           type: string
         blockedStatus:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` come from the rule.'
           type: integer
         blockedText:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` come from the rule.'
           type: string
     SourceList:
       description: the answer of /v1/sources.
@@ -2165,10 +2188,13 @@ components:
       type: object
       properties:
         ca:
+          description: '`ca`, `serverName` and `insecureSkipVerify` come from `endpoint.tls`.'
           type: string
         insecureSkipVerify:
+          description: '`ca`, `serverName` and `insecureSkipVerify` come from `endpoint.tls`.'
           type: boolean
         serverName:
+          description: '`ca`, `serverName` and `insecureSkipVerify` come from `endpoint.tls`.'
           type: string
     Target:
       description: 'one place that a provider works with: a host, a project, an API server.'
@@ -2206,12 +2232,12 @@ components:
       required: [name]
       properties:
         atOnce:
-          description: the learned number of requests that one proxy may have under way, if there is such a limit.
+          description: the learned concurrency limit per proxy, if any.
           type: integer
         diagnosis:
           allOf:
             - $ref: '#/components/schemas/Diagnosis'
-          description: set for a target with recent requests or with cooldowns. Servers up to 0.3.0 have none.
+          description: set for a target with recent requests or with cooldowns. Since 0.4.0.
         learned:
           allOf:
             - $ref: '#/components/schemas/Pace'
@@ -2226,11 +2252,11 @@ components:
         rule:
           allOf:
             - $ref: '#/components/schemas/TargetRule'
-          description: the limits and signs of the rule with this name, if there is one.
+          description: the limits and block-page matchers of the rule with this name, if there is one.
         traffic:
           allOf:
             - $ref: '#/components/schemas/Counts'
-          description: left out if there was none under this name.
+          description: omitted if there was none under this name.
         usableProxies:
           description: the number of healthy proxies that are not in cooldown for a target with traffic, and do not fail to reach it.
           type: integer
@@ -2249,23 +2275,30 @@ components:
           items:
             $ref: '#/components/schemas/TargetInfo'
     TargetRule:
-      description: the limits and signs of a rule. Zero is none.
+      description: the limits and block-page matchers of a rule. Zero is none.
       type: object
       properties:
         blockedHeader:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` are its matchers.'
           type: string
         blockedRedirect:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` are its matchers.'
           type: string
         blockedStatus:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` are its matchers.'
           type: integer
         blockedText:
+          description: '`blockedStatus`, `blockedHeader`, `blockedRedirect` and `blockedText` are its matchers.'
           type: string
         intervalSeconds:
+          description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: number
           format: double
         maxPerProxy:
+          description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: integer
         rate:
+          description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: number
           format: double
     Traffic:
@@ -2274,7 +2307,7 @@ components:
       required: [since, total, probeBytes, clients, minutes]
       properties:
         byteLimits:
-          description: '`byteLimits` have counts of their own, which outlast the server.'
+          description: the bandwidth limits, whose counts survive restarts.
           type: array
           items:
             $ref: '#/components/schemas/ByteLimit'
