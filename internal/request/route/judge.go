@@ -114,11 +114,15 @@ func (r *Route) report(a *attempt, outcome lease.Outcome) {
 		report.Detected = a.Rotating // the fault is not that of one exit
 	case lease.Unreachable:
 	}
+	r.sendReport(a, report)
+}
+
+func (r *Route) sendReport(a *attempt, report lease.Report) {
 	if r.visit != nil {
 		report = r.visit.Complete(report)
 	}
 	_ = a.lease.ReportAs(r.visit.Background, report)    // the keeper logs an error
-	if r.request.Session != "" && outcome != lease.OK { // or the session could get the same proxy again
+	if r.request.Session != "" && report.Outcome != lease.OK { // or the session could get the same proxy again
 		r.visit.Settle()
 	}
 	r.rt.applyReport(a.lease, r.session, report)

@@ -26,7 +26,7 @@ func (r *Route) observeFailure(a *attempt, e *Error, took time.Duration) {
 
 // observe notes an exchange that has ended.
 func (x *exchange) observe(how ending) {
-	r, a, connecting := x.route, x.attempt, x.stage.Load() < waiting
+	r := x.route
 	var suspect traffic.Suspect
 	if x.resp != nil && how == complete && x.observedResult() == traffic.OK {
 		suspect = x.suspect()
@@ -36,6 +36,14 @@ func (x *exchange) observe(how ending) {
 	case r.canary && r.visit.Credentials: // it had none, so its success would hide a locked account
 	case x.resp != nil:
 		x.observeResponse(suspect)
+	default:
+		x.observeNoResponse()
+	}
+}
+
+func (x *exchange) observeNoResponse() {
+	r, a := x.route, x.attempt
+	switch connecting := x.stage.Load() < waiting; {
 	case x.failure != nil && (x.failure.By != Client || connecting):
 		r.observeFailure(a, x.failure, time.Since(x.began))
 	case a.late && connecting:
