@@ -1,5 +1,5 @@
 # Proxies and cloud APIs can be anywhere, so egress is open, apart from link-local addresses: a user who creates a Proxy chooses where
-# the replicas connect, and must not point them at the node's metadata service.
+# the replicas connect, and must not point them at the node's metadata service. Only the ports of the Kubernetes API are open everywhere.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
