@@ -129,7 +129,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: proxyfleet, instance: a, phase: Failed, severity: warning}
             exp_annotations:
-              summary: '2 proxies of a cannot be made'
+              summary: '2 proxies of a cannot be created'
               description: 'Provisioning failed with a permanent error. proxyfleet explain NAME says why.'
   - name: 'ProxiesFailed: none'
     interval: 1m
