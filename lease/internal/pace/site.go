@@ -340,7 +340,7 @@ func (s *site) refuse(a *address, v Visit, r Refusal) time.Duration {
 	}
 	s.judgeBan(a, v.Now)
 	rest := s.rest(a, r, v.Now)
-	if r.Confirmed {
+	if r.Confirmed && r.Answer != Silent { // silence is always reported late
 		s.outage.backdate(v, s.served)
 	}
 	a.block.due = v.Sent.Add(rest)
