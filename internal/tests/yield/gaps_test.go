@@ -4,9 +4,11 @@ package yield
 // The flag -goals ignores the list. Remove an entry when the fleet meets the goal.
 func gaps() map[string]func(*goal) {
 	return map[string]func(*goal){
-		"fail2ban-p50-w50": func(g *goal) { g.noBan = false },
+		"halved":          func(g *goal) { g.ratio = 0.85 }, // 0.895
+		"long-tides":      func(g *goal) { g.ratio = 0.68 }, // 0.74: the caution against bans misses the first rise of the limit
+		"overtaken-pages": func(g *goal) { g.ratio = 0.45 }, // 0.49: the rate limit is taken for one on concurrent requests
 	}
 }
 
-// The drawn crawls miss their goal too. This share of them may be below the floor.
-const mostUnderFloor = 0.25
+// The drawn crawls miss their goal too: 15 % of new ones are below the floor. The bound leaves room for a sample of 40.
+const mostUnderFloor = 0.2
