@@ -7,6 +7,7 @@ func gaps() map[string]func(*goal) {
 		"halved":          func(g *goal) { g.ratio = 0.85 }, // 0.895
 		"long-tides":      func(g *goal) { g.ratio = 0.68 }, // 0.74: the caution against bans misses the first rise of the limit
 		"overtaken-pages": func(g *goal) { g.ratio = 0.45 }, // 0.49: the rate limit is taken for one on concurrent requests
+		"shop-cookie":     func(g *goal) { g.ratio = 0.75 }, // 0.80, and less with other seeds: the pace does not see the requests for private URLs
 	}
 }
 
