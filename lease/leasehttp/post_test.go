@@ -87,7 +87,7 @@ func TestPostsAvoidTheKeepAliveTimeout(t *testing.T) {
 		{time.Minute, 1, 1, 1},
 		{time.Minute, 1, 10, 20},
 		{time.Minute, 3 * time.Second, 1, 10},
-		{time.Second, 1100 * time.Millisecond, 1, 90},
+		{time.Second, 1100 * time.Millisecond, 1, 110},
 		{200 * time.Millisecond, 220 * time.Millisecond, 1, 150},
 		{time.Second, 500 * time.Millisecond, 3, 180},
 		{time.Millisecond, 1, 1, 200}, // no keep-alive, and no header that says so

@@ -18,6 +18,8 @@ const (
 	moment = 25 * time.Millisecond
 	// hastyClose is the idle time below which a close shows that even a moment may be too long.
 	hastyClose = time.Second
+	// stall is how late a busy machine may notice a close, or write a request.
+	stall = time.Second / 2
 	// maxFresh is shorter than the time after which a NAT or a proxy may drop a connection silently.
 	maxFresh = 15 * time.Second
 )
@@ -59,7 +61,8 @@ func (k *keepAlives) isFresh(ctx context.Context, l *link, delay time.Duration) 
 	case backToBack && time.Since(known.hasty) > maxIdleTime:
 		return true
 	}
-	return age <= maxFresh && age+age/8+moment <= known.atLeast
+	margin := max(age/8, min(age/2, stall)) + moment
+	return age <= maxFresh && age+margin <= known.atLeast
 }
 
 // observe applies the idle times of a link and of the watched one.
