@@ -83,6 +83,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r Report, now time.Time) {
 		m.notePage(t, r.Target, now)
 		m.cooldowns.succeed(p, t, r.Target)
 		if p != nil {
+			m.usage.uncountIdle(t.open)
 			m.sessions.follow(t.open, now)
 			m.sessions.exitServed(t, r.Target, now)
 		}

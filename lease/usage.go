@@ -109,6 +109,16 @@ func (t *usageTable) uncount(h *held) {
 	}
 }
 
+// uncountIdle takes the lease of a session out of a learned limit on concurrent requests after a page. It may stay open for long
+// without a request. h may be nil.
+func (t *usageTable) uncountIdle(h *held) {
+	if h == nil || h.session == nil || h.usage == nil || h.usage.rule.limitsProxies() {
+		return
+	}
+	t.uncount(h)
+	h.usage = nil
+}
+
 func (t *usageTable) startInterval(p *member, target string, r *rule, end time.Time) *usage {
 	u := t.ensure(p, target, r)
 	u.next = end
