@@ -88,6 +88,9 @@ func TestDeadExitsCostFewPages(t *testing.T) {
 	for name, death := range deaths() {
 		t.Run(name, func(t *testing.T) {
 			eachKind(t, func(f *rig, fetch func(route.Request) string) {
+				if name == "silent" { // the site may have received a plain request, which by default is hedged only once
+					testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "*", Repeat: lease.RepeatGET}}))
+				}
 				random, dead := rand.New(rand.NewPCG(1, 2)), map[string]http.HandlerFunc{}
 				f.vendor(status(200)).set(func(exit string) http.HandlerFunc {
 					if _, known := dead[exit]; !known {

@@ -121,7 +121,7 @@ func (r *Route) sendReport(a *attempt, report lease.Report) {
 	if r.visit != nil {
 		report = r.visit.Complete(report)
 	}
-	_ = a.lease.ReportAs(r.visit.Background, report)    // the keeper logs an error
+	_ = a.lease.ReportAs(r.visit.Background, report)           // the keeper logs an error
 	if r.request.Session != "" && report.Outcome != lease.OK { // or the session could get the same proxy again
 		r.visit.Settle()
 	}
