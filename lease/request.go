@@ -24,6 +24,7 @@ func (t requestTable) add(a *answered) {
 	a.Selector = maps.Clone(a.Selector)                                           // the caller may change its map
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // they matter only until the grant
 	a.Client = ""
+	a.Part = "" // the target includes it
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a

@@ -46,7 +46,7 @@ func TestClientsTakeTurns(t *testing.T) {
 					}()
 					synctest.Wait()
 				}
-				for _, want := range strings.Fields("a1 b1 c1 a2 b2 a3 a4 a5") {
+				for want := range strings.FieldsSeq("a1 b1 c1 a2 b2 a3 a4 a5") {
 					if got := <-served; got != want {
 						t.Errorf("%s was served, want %s", got, want)
 					}
@@ -64,7 +64,7 @@ func TestOneWorkerGetsAsMuchAsMany(t *testing.T) {
 		crawler{t, m}.waits(t.Context(), stuck)
 		var mu sync.Mutex
 		grants := map[string]int{}
-		for _, client := range strings.Fields(strings.Repeat("greedy ", 64) + "small") {
+		for client := range strings.FieldsSeq(strings.Repeat("greedy ", 64) + "small") {
 			go func() {
 				for {
 					if _, err := m.Acquire(t.Context(), patientAs(client)); err != nil {

@@ -53,8 +53,8 @@ type Log struct {
 	wake chan struct{} // signals records to commit, or Close
 
 	group   groupcommit.Group
-	spare   []lease.Record // for the next batch; only the writer uses it
-	durable atomic.Uint64  // number of the last durable record
+	spare   *batch        // follows next, unless it is nil; only the writer uses it
+	durable atomic.Uint64 // number of the last durable record
 
 	mu       sync.Mutex
 	appended uint64
@@ -199,8 +199,10 @@ func (l *Log) take() *batch {
 	if len(l.next.records) == 0 {
 		return nil
 	}
-	l.current, l.next = l.next, newBatch()
-	l.next.records = l.spare
+	if l.spare == nil {
+		l.spare = newBatch()
+	}
+	l.current, l.next = l.next, l.spare
 	l.spare = nil
 	return l.current
 }
@@ -212,7 +214,8 @@ const maxSpare = 1024
 func (l *Log) recycle(b *batch) {
 	if cap(b.records) <= maxSpare {
 		clear(b.records)
-		l.spare = b.records[:0]
+		l.spare = newBatch()
+		l.spare.records = b.records[:0]
 	}
 	b.records = nil
 }

@@ -132,7 +132,7 @@ func (l *Log) Sync(ctx context.Context, n uint64) error {
 		}
 		if !joined {
 			l.group.Join()
-			defer l.group.Leave() //nolint:gocritic // only once
+			defer l.group.Leave() // only once
 		}
 		select {
 		case <-changed:

@@ -54,10 +54,7 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 	if a.Reset == 0 || a.Pacing.Fixed || (brief && !v.who.quota.isShared()) {
 		return Verdict{}, false
 	}
-	r := v.resource(now)
-	if r == nil && !v.site.hasPageIn(reach{host: v.host, path: v.path}) {
-		r = v.noteResource(a, lease.Quota{Limit: a.Spent, Reset: a.Reset}, now)
-	}
+	r := v.spentResource(a, now)
 	if r == nil || r.limit != a.Spent {
 		return Verdict{}, false
 	}
@@ -71,6 +68,15 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 		refusal.RetryAfter = 0 // a store that does not know Shared would take the proxy from other callers
 	}
 	return Verdict{Compared: true, Confirmed: []Refusal{refusal}}, true
+}
+
+// spentResource returns the quota of the section, or nil. Before its first page, that is the one which a refusal states.
+func (v *Visit) spentResource(a Answer, now time.Time) *resource {
+	r := v.resource(now)
+	if r == nil && !v.site.hasPageIn(reach{host: v.host, path: v.path}) {
+		r = v.noteResource(a, lease.Quota{Limit: a.Spent, Reset: a.Reset}, now)
+	}
+	return r
 }
 
 func (v *Visit) noteSpentKey(r Refusal, now time.Time) {

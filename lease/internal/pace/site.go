@@ -277,7 +277,18 @@ func (s *site) recover(a *address, v Visit) {
 	if length < minBlock {
 		length = 0
 	}
-	switch {
+	s.adoptAfterBlock(a, v, length)
+	s.bans.endBlock(b)
+	s.answers.endBlock(a, length, v.Now)
+	s.tolerant = s.tolerant || s.hasTolerated(a, length)
+	s.scout.cheap = s.tolerant && b.confirmed && !a.derived
+	a.restart(v.Sent, length)
+	s.save(a, v.Now)
+}
+
+// adoptAfterBlock sets the pace of an address whose block has ended. length is 0 for a short one.
+func (s *site) adoptAfterBlock(a *address, v Visit, length time.Duration) {
+	switch b := a.block; {
 	case b.explained:
 		a.adopt(b.next)
 	case b.excused && length == 0 && s.affordsRefusal(a, v.Now): // it keeps its learner
@@ -291,12 +302,6 @@ func (s *site) recover(a *address, v Visit) {
 	default:
 		s.learnFromBlock(a, length, v)
 	}
-	s.bans.endBlock(b)
-	s.answers.endBlock(a, length, v.Now)
-	s.tolerant = s.tolerant || s.hasTolerated(a, length)
-	s.scout.cheap = s.tolerant && b.confirmed && !a.derived
-	a.restart(v.Sent, length)
-	s.save(a, v.Now)
 }
 
 // hasTolerated reports whether the block of an address, which has ended after a length, shows that the site does not ban.
