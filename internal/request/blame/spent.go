@@ -51,7 +51,7 @@ func (v *Visit) spent(now time.Time) *spentKey {
 // do not state may be that of one URL, and needs the comparisons.
 func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 	brief := a.RetryAfter <= 2*firstHold // an address learns a pace from that
-	if a.Reset == 0 || a.Pacing.Fixed || (brief && !v.who.quota.isShared()) {
+	if !a.endsAtReset() || a.Pacing.Fixed || (brief && !v.who.quota.isShared()) {
 		return Verdict{}, false
 	}
 	r := v.spentResource(a, now)
@@ -69,6 +69,9 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 	}
 	return Verdict{Compared: true, Confirmed: []Refusal{refusal}}, true
 }
+
+// endsAtReset reports whether a spent quota explains the Retry-After of a refusal. A much longer one may be that of its URL.
+func (a Answer) endsAtReset() bool { return a.Reset > 0 && a.RetryAfter <= a.Reset+checkTime }
 
 // spentResource returns the quota of the section, or nil. Before its first page, that is the one which a refusal states.
 func (v *Visit) spentResource(a Answer, now time.Time) *resource {
