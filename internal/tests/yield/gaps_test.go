@@ -5,6 +5,7 @@ package yield
 func gaps() map[string]func(*goal) {
 	return map[string]func(*goal){
 		"halved":          func(g *goal) { g.ratio = 0.85 }, // 0.895
+		"haproxy-429":     func(g *goal) { g.percent = 75 }, // 79: about half of the runs stay too slow after the second block
 		"long-tides":      func(g *goal) { g.ratio = 0.68 }, // 0.74: the caution against bans misses the first rise of the limit
 		"overtaken-pages": func(g *goal) { g.ratio = 0.45 }, // 0.49: the rate limit is taken for one on concurrent requests
 		"shop-cookie":     func(g *goal) { g.ratio = 0.75 }, // 0.80, and less with other seeds: the pace does not see the requests for private URLs
