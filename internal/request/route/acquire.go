@@ -239,7 +239,7 @@ func (s *search) holdsOut(none *lease.NoMatch) bool {
 	if !s.probing || len(s.avoid) == 0 || len(r.attempts) == 0 {
 		return false
 	}
-	banned := r.last().fault == lease.Banned
+	banned := r.last().fault == lease.Banned && (len(r.attempts) > 1 || r.budget == blame.Ample) // or else the URL may be private
 	lastChance := r.last().Evidence.Refuses() && r.retriesLeft(nil) == 1
 	paced := none.Paced > 0 || (none.OverRate && none.Eligible > 0)
 	return paced && (banned || lastChance)

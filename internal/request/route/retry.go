@@ -17,6 +17,7 @@ import (
 // plan decides what follows a failed attempt that has been judged, and prepares it. It reports whether there is another attempt.
 func (r *Route) plan(ctx context.Context, a *attempt) bool {
 	prospect := r.prospect(ctx, a)
+	r.budget = prospect.Budget
 	f := r.facts(a, prospect)
 	s := next(f)
 	if !f.keepsAddress() {

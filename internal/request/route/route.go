@@ -49,6 +49,7 @@ type Route struct {
 	signs     lease.Signs
 	late      stragglers
 	resort    resort
+	budget    blame.Budget // for retries after its last failure
 	advice    blame.Advice
 	attempts  []*attempt
 	excluded  []string      // proxies that further attempts do not use, and leases whose exits they do not
