@@ -15,28 +15,35 @@ var shippedFlag = regexp.MustCompile(`(?m)^\s*(?:- |value: )(-f|--[a-z-]+)(=.*)?
 // The program has every flag that the Kubernetes manifests use.
 func TestShippedFlags(t *testing.T) {
 	t.Parallel()
-	args := []string{"run"}
+	flags := map[string][]string{}
 	err := filepath.WalkDir("../../deploy", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".yaml" {
 			return err
 		}
+		command := "run"
+		if filepath.Base(filepath.Dir(path)) == "gateway" {
+			command = "gateway"
+		}
 		text, err := os.ReadFile(path)
 		for _, match := range shippedFlag.FindAllStringSubmatch(string(text), -1) {
-			args = append(args, match[1]+match[2])
+			flags[command] = append(flags[command], match[1]+match[2])
 		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(args) < 20 {
-		t.Fatalf("found only %q", args)
-	}
-	if got := call(t, append(args, "--help")...); got.code != 0 {
-		t.Errorf("code %d: %s", got.code, got.stderr)
-	}
-	if got := call(t, append(args, "--no-such-flag", "--help")...); got.code == 0 {
-		t.Error("a flag that there is not passes for one")
+	for command, least := range map[string]int{"run": 20, "gateway": 3} {
+		args := append([]string{command}, flags[command]...)
+		if len(args) < least {
+			t.Fatalf("found only %q", args)
+		}
+		if got := call(t, append(args, "--help")...); got.code != 0 {
+			t.Errorf("code %d: %s", got.code, got.stderr)
+		}
+		if got := call(t, append(args, "--no-such-flag", "--help")...); got.code == 0 {
+			t.Error("a flag that there is not passes for one")
+		}
 	}
 }
 
