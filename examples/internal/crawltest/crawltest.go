@@ -233,7 +233,7 @@ func (r *Trial) pages(printed string) map[string]string {
 	for line := range strings.Lines(printed) {
 		var status, url, name string
 		if _, err := fmt.Sscan(line, &status, &url, &name); err != nil || status != "200" {
-			r.t.Errorf("a page failed: %s", line)
+			r.t.Errorf("a page failed: %sthe site answered %q", line, r.site.answers(url))
 			continue
 		}
 		path := strings.TrimPrefix(url, r.site.server.URL)

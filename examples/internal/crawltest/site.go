@@ -91,3 +91,13 @@ func (s *site) write(w http.ResponseWriter, path string) {
 	}
 	fmt.Fprint(w, strings.Repeat("<p>Lorem ipsum.</p>", 500), "</html>")
 }
+
+// answers describes the requests for a URL. The caller holds s.mu.
+func (s *site) answers(url string) (list []string) {
+	for _, h := range s.hits {
+		if s.server.URL+h.path == url {
+			list = append(list, fmt.Sprintf("%d to %s at %s", h.status, h.source, h.at.Format("15:04:05.000")))
+		}
+	}
+	return list
+}
