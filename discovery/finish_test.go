@@ -365,6 +365,34 @@ func TestFinishSendsACanaryWithoutSecrets(t *testing.T) {
 	}
 }
 
+// It runs in real time, because the server sends the canary request over a socket.
+func TestRetryAfterACanaryKeepsItsWait(t *testing.T) {
+	var checked atomic.Bool
+	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { checked.Store(true) }))
+	defer site.Close()
+	f := newFinisher(t, site.Listener.Addr().(*net.TCPAddr).Port)
+	page := 0
+	for ; page < 12; page++ {
+		f.fetch(pageAt(page), alwaysSeen(`"status": 200`))
+	}
+	var refused wire.Grant
+	for page < 40 && !checked.Load() {
+		page++
+		refused = f.acquire(pageAt(page))
+		f.finish(refused, `"status": 403`)
+	}
+	if !checked.Load() {
+		t.Fatal("a series of refusals has caused no canary request")
+	}
+	all, err := f.store.Acquire(t.Context(), lease.Request{Target: "shop.test", Count: 6})
+	testenv.Check(t, err)
+	for _, l := range all.Leases {
+		testenv.Check(t, f.store.Report(t.Context(), l.ID, lease.Report{Outcome: lease.RateLimited, RetryAfter: 3 * time.Second}))
+		testenv.Check(t, f.store.Release(t.Context(), l.ID))
+	}
+	f.finish(f.acquire(pageAt(page), retryOf(refused)), `"status": 200`)
+}
+
 // Only for an attempt that it remembers does the server know that a POST must not be retried.
 func TestFinishRemembersABoundedNumberOfAttempts(t *testing.T) {
 	testenv.LongSimulation(t)

@@ -49,7 +49,6 @@ type delegated struct {
 
 	finish  sync.Once
 	verdict Verdict
-	brief   bool // as in step
 }
 
 // Described is a request that a client is about to send.
@@ -151,7 +150,7 @@ func (d *Delegate) begin(ctx context.Context, asked lease.Request, described Des
 // resume continues a route. Without a lease the request counts as ended, but a client that asks again still continues it, so that
 // it gets no proxy twice and no more retries.
 func (d *Delegate) resume(ctx context.Context, asked lease.Request, last *delegated) (*Route, error) {
-	if last.brief {
+	if last.x.route.brief {
 		asked.Wait = min(asked.Wait, limitPause)
 	}
 	err := last.x.route.attemptAsAsked(ctx, asked)
@@ -251,10 +250,8 @@ func (d *Delegate) end(ctx context.Context, attempt *delegated, seen Seen) {
 	defer cancel()
 	x := attempt.x
 	id := x.attempt.lease.ID
-	wait := x.route.request.Wait
 	verdict := x.finishDelegated(ctx, seen)
 	attempt.verdict = verdict
-	attempt.brief = x.route.request.Wait < wait
 	if x.resp != nil {
 		x.resp.Header = nil // it may be large
 		x.seen.Header = nil

@@ -25,6 +25,7 @@ func (r *Route) plan(ctx context.Context, a *attempt) bool {
 	}
 	a.exitSuspect = a.exitSuspect && (!s.again || !f.keepsExit)
 	r.pause, r.resort.ask = s.pause, s.fallback
+	r.brief = s.brief
 	if s.brief {
 		r.request.Wait = min(r.request.Wait, limitPause)
 	}

@@ -55,6 +55,7 @@ type Route struct {
 	excluded  []string      // proxies that further attempts do not use, and leases whose exits they do not
 	bars      []blame.Bar   // proxies that they do not use for a while
 	pause     time.Duration // before the next attempt
+	brief     bool          // as in the last step
 	paused    time.Duration // for all retries so far
 	held      bool          // it has waited for its turn in a series of refusals
 	follows   string        // the lease whose proxy it keeps because of a redirect, if any
