@@ -77,7 +77,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 		return c.startUnreachable(w.by.id+unreachableMark, w.rule, now)
 	}
 	banned := now.Before(c.until) && c.outcome != Unreachable
-	c.unserved = c.unserved && w.Detected // an explicit ban holds whatever arrives later
+	c.unserved = c.unserved && w.Detected && w.RetryAfter == 0 // an explicit ban or a Retry-After holds whatever arrives later
 	if c.covers(w, banned, now) {
 		return false
 	}

@@ -77,6 +77,19 @@ func TestOvertakenPageEndsTheBanOfAnUnservedAddress(t *testing.T) {
 	}
 }
 
+func TestOvertakenPageKeepsARetryAfter(t *testing.T) {
+	withRule(t, "within a ban", lease.Rule{}, func(p pacer) {
+		slow := p.next()
+		limited := p.next()
+		p.meetsBlock()
+		p.detects(limited, time.Minute)
+		p.tells(slow, lease.Report{Outcome: lease.OK})
+		if all := p.m.ListCooldowns(lease.CooldownFilter{}); len(all) != 1 || time.Until(all[0].Until) < time.Minute {
+			p.Errorf("cooldowns %+v, want one of at least a minute", all)
+		}
+	})
+}
+
 func TestRests(t *testing.T) {
 	withRule(t, "they count as bans from the length of a cooldown on", lease.Rule{}, func(p pacer) {
 		p.getsPage()
