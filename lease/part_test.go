@@ -55,6 +55,11 @@ func TestSpentQuota(t *testing.T) {
 			p.Errorf("got %v, want an immediate refusal with a reset in 18h", err)
 		}
 	})
+	withRule(t, "beyond MaxCooldown", lease.Rule{MaxCooldown: time.Minute}, func(p pacer) {
+		l := p.gets(forShop, "a")
+		p.uses(forShop, "a", spentFor(time.Hour))
+		p.failsWith(nil, p.refusal(p.Context(), l, 2*time.Minute))
+	})
 	withRule(t, "of a key", lease.Rule{}, func(p pacer) {
 		report := spentFor(time.Hour)
 		report.Quota.Shared = true

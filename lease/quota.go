@@ -77,10 +77,10 @@ func (m *Memory) hurryQuota(w *waiter, now time.Time) {
 	}
 }
 
-// spentFor returns the time until the spent quota of the proxy is renewed, or 0.
+// spentFor returns for how long a spent quota holds the proxy back, or 0. A rule may end that before the reset.
 func (p *member) spentFor(target string, now time.Time) time.Duration {
 	if u := p.usage[target]; u != nil && u.next.After(now) && u.reset.After(now) {
-		return u.reset.Sub(now)
+		return timeline.Earlier(u.reset, u.next).Sub(now)
 	}
 	return 0
 }
@@ -95,10 +95,10 @@ func (m *Memory) quotaReset(r *Request, e *NoMatch, now time.Time) time.Duration
 	var first time.Time
 	for i := range min(l.Len(), failureSample) {
 		p, obstacle := l.At(i * sampleStride % l.Len())
-		switch left := p.spentFor(r.Target, now); {
+		switch {
 		case obstacle == index.Unhealthy, obstacle == index.Closed, p.candidate.Fallback, !p.node.Matches(r.Selector):
-		case left > 0:
-			first = timeline.Earlier(first, now.Add(left))
+		case p.spentFor(r.Target, now) > 0:
+			first = timeline.Earlier(first, p.usage[r.Target].reset)
 		case pair{p, r.Target}.coolsUntil().Sub(now) < distantReset:
 			return 0
 		}
