@@ -77,7 +77,8 @@ func New(c Config) (*Gateway, error) {
 	g.workers = workers.New()
 	routing := c.routing()
 	routing.Recorder = recorder
-	if g.tracer = spans.New(c.TracerProvider, "gateway"); g.tracer != nil {
+	g.tracer = spans.New(c.TracerProvider, "gateway")
+	if g.tracer != nil {
 		routing.Span = g.tracer.Step
 	}
 	g.router, g.accessLog = route.New(routing), newAccessLog(c)

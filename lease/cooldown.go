@@ -147,8 +147,11 @@ func (m *Memory) cool(p *member, by *slot, report Report, answer pace.Answer, no
 	if !w.rest {
 		w.RetryAfter = r.retryAfter(report.RetryAfter)
 		w.unserved = last == nil && w.RetryAfter == 0 && r.mayRestBan(report)
-	} else if w.RetryAfter = m.learnFromRefusal(p, by, report, answer, last, now); w.RetryAfter == 0 {
-		return
+	} else {
+		w.RetryAfter = m.learnFromRefusal(p, by, report, answer, last, now)
+		if w.RetryAfter == 0 {
+			return
+		}
 	}
 	if isShared(w.rest, w.Outcome, w.RetryAfter) && !by.granted.Endpoint.Rotating {
 		report.Target = limit.Whole(report.Target)

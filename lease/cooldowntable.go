@@ -67,7 +67,7 @@ func (t *cooldownTable) owners(p *member, by *slot, r Report) (exits []*exit) {
 	return append(exits, t.privateExit(p))
 }
 
-// latest returns the last ban or rate limit of the owners for exactly one target, or nil.
+// latest returns the last ban or rate limit of the owners for a target, or nil. It ignores cooldowns for all targets.
 func (t *cooldownTable) latest(p *member, by *slot, target string) (last *cooldown) {
 	exits := [3]*exit{t.named[by.exitName(p)]}
 	if p != nil {

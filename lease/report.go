@@ -44,7 +44,8 @@ func (m *Memory) report(id string, r Report, now time.Time) (failed string, err 
 		return "", ErrUnknown
 	}
 	t.reported = true
-	if r.Target = cmp.Or(m.keyOf(r.Target, r.Part), t.target); r.Target == "" && r.Outcome == Unreachable {
+	r.Target = cmp.Or(m.keyOf(r.Target, r.Part), t.target)
+	if r.Target == "" && r.Outcome == Unreachable {
 		r.Outcome = Failed
 	}
 	m.demand.paced.countReport(r)

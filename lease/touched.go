@@ -4,7 +4,7 @@ import "time"
 
 // Each kind of state has a table that owns its changes and its times, such as cooldownTable, failureTable and usageTable. A table
 // marks the proxy or the target that it has changed as touched. At the beginning and the end of each operation, settle updates the
-// ranks and the index for these marks, and serves the waiters. No other code does that.
+// ranks and the index for these marks, and serves the waiters. An operation that needs the index sooner calls refresh.
 //
 // To add a reason to hold a proxy back:
 //

@@ -35,7 +35,10 @@ func notef(reason, format string, args ...any) note {
 func (p *plan) summarize() {
 	s, active := &p.status, p.active()
 	s.ObservedGeneration, s.LastReplicas = p.pool.Generation, p.spec.Replicas
-	s.Replicas, s.Ready, s.Due, s.Leaving = len(active), count(active, (*member).ready), len(p.due)+len(p.parked), len(p.leaving)
+	s.Replicas = len(active)
+	s.Ready = count(active, (*member).ready)
+	s.Due = len(p.due) + len(p.parked)
+	s.Leaving = len(p.leaving)
 	if n := count(active, (*member).made) + count(p.leaving, (*member).made); n != s.Usage.Instances {
 		s.Usage = Usage{Seconds: s.Usage.seconds(p.now), Instances: n, Since: proxy.At(p.now)}
 	}

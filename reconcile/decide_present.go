@@ -53,7 +53,7 @@ func keep(f *facts, s *status, n note) step {
 		s.Instance.Attempt = 0
 	}
 	if healthPhase(s.Status) == proxy.Ready || f.health == nil {
-		s.Instance.Retiring = "" // the successor serves, so the rollout may continue
+		s.Instance.Retiring = "" // the successor is ready or is not probed, so the rollout may continue
 	}
 	return wait(f.intervals.DriftPoll)
 }

@@ -1192,7 +1192,7 @@ components:
           items:
             type: string
         blockedText:
-          description: the text by which the target's rule matches block pages, if any. `finish` says whether the body has it.
+          description: the text by which the target's rule matches block pages, if any. The client reports a match in `finish`.
           type: string
         draining:
           description: asks the holder to take another lease for new requests.

@@ -183,7 +183,10 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 		t.Denied, r.status = t.Denied+o.Count, o.Status
 	}
 	s := r.refuse(observed, p, o.Count, now)
-	s.Status, s.Passing, s.Inspected, s.Credentials = o.Status, isPassing(o), o.Inspected, o.Credentials
+	s.Status = o.Status
+	s.Passing = isPassing(o)
+	s.Inspected = o.Inspected
+	s.Credentials = o.Credentials
 }
 
 // isPassing reports whether a response is a rate limit or an error of the site.

@@ -33,7 +33,7 @@ func (c *changeFilter) changed(s reconcile.Snapshot) bool {
 	return !known || sum != last
 }
 
-// knows reports whether the last call of changed for a key had a record.
+// knows reports whether the last call of changed for a key had a record and no failed read.
 func (c *changeFilter) knows(k proxy.Key) bool {
 	_, ok := c.seen[k]
 	return ok

@@ -22,8 +22,8 @@ import (
 type library struct{ made, closed atomic.Int32 }
 
 type foreign struct {
-	library *library
-	inner   *http.Transport
+	owner *library
+	inner *http.Transport
 }
 
 func (l *library) transport(_ lease.Endpoint, dial mocknet.DialFunc) (http.RoundTripper, error) {
@@ -40,7 +40,7 @@ func (f foreign) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (f foreign) Close() error {
-	f.library.closed.Add(1)
+	f.owner.closed.Add(1)
 	return nil
 }
 

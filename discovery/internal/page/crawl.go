@@ -52,7 +52,9 @@ func (f *Fleet) crawl() (c crawl) {
 		c.Chart, c.Figures = new(chartOf(fitted(s))), figuresOf(hour)
 	}
 	targets := f.crawlTargets(s)
-	c.Window, c.Targets, c.MoreTargets = window(time.Since(s.RecentSince)), firstN(targets, crawlRows), max(0, len(targets)-crawlRows)
+	c.Window = window(time.Since(s.RecentSince))
+	c.Targets = firstN(targets, crawlRows)
+	c.MoreTargets = max(0, len(targets)-crawlRows)
 	worst := f.Traffic.Worst(crawlRows - 1)
 	for i, name := range f.Labels(showEach(worst, func(r traffic.Row) string { return r.Name })...) {
 		c.Worst = append(c.Worst, f.worstProxy(worst[i], name))

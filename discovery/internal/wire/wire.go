@@ -232,7 +232,7 @@ type Grant struct {
 	// BlockHeaders are the wanted headers that can mark a block page. A response with status 200, none of these and no BlockedText is never
 	// retried, so the client need not wait for `finish`.
 	BlockHeaders []string `json:"blockHeaders,omitempty"`
-	// BlockedText is the text by which the target's rule matches block pages, if any. `finish` says whether the body has it.
+	// BlockedText is the text by which the target's rule matches block pages, if any. The client reports a match in `finish`.
 	BlockedText string `json:"blockedText,omitempty"`
 	// History is internal to the gateway and the Go client.
 	History json.RawMessage `json:"history,omitempty"`

@@ -14,7 +14,9 @@ const (
 	checkTime = 10 * time.Second
 	// A pause lasts a fifth of the time without a page, within these bounds. The shortest outlasts the block of mod_evasive, which each
 	// request extends by 10 seconds.
-	minPause, maxPause, pauseShare = 12 * time.Second, time.Minute, 5
+	minPause   = 12 * time.Second
+	maxPause   = time.Minute
+	pauseShare = 5
 	// Between two pauses the crawl runs for so many times their length.
 	runsPerPause = 3
 	// misleadingAfter is for how long refusals must go on after a served canary request to be more than chance.

@@ -93,8 +93,12 @@ func NewHistory() *History {
 	h.targets.ttl, h.pairs.ttl, h.unreached.ttl = seriesMemory, seriesMemory, seriesMemory
 	h.sites.ttl, h.addresses.ttl, h.callers.ttl, h.clients.ttl, h.hosts.ttl = seriesMemory, seriesMemory, seriesMemory, seriesMemory, seriesMemory
 	h.bars.ttl, h.redirects.ttl, h.sites.size = seriesMemory, followTime, maxSites
-	h.resources.ttl, h.coverages.ttl, h.readings.ttl, h.spent.ttl = quotaMemory, quotaMemory, quotaMemory, quotaMemory
-	h.resources.size, h.spent.size = maxSites, maxSites
+	h.resources.ttl = quotaMemory
+	h.coverages.ttl = quotaMemory
+	h.readings.ttl = quotaMemory
+	h.spent.ttl = quotaMemory
+	h.resources.size = maxSites
+	h.spent.size = maxSites
 	return h
 }
 

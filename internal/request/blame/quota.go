@@ -53,7 +53,10 @@ func (c *callerQuota) note(a Answer, q lease.Quota, attempts int, now time.Time)
 	number := a.Number[ofCaller]
 	if number > c.arrived && a.Proxy != c.proxy {
 		c.compare(q, number)
-		c.remaining, c.proxy, c.number, c.arrived = q.Remaining, a.Proxy, number, attempts
+		c.remaining = q.Remaining
+		c.proxy = a.Proxy
+		c.number = number
+		c.arrived = attempts
 	}
 	c.answered = max(c.answered, number)
 	if !c.isShared() || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {

@@ -148,7 +148,7 @@ type Reported struct {
 	Report lease.Report
 }
 
-// Prospect says whether a retry is worth its cost. The fields are results of the methods of [blame.Visit].
+// Prospect is the data from which a route decides on a retry. The fields are results of the methods of [blame.Visit].
 type Prospect struct {
 	HasServed  bool
 	Budget     blame.Budget

@@ -35,7 +35,7 @@ type Delegate struct {
 	rt        *Router
 	requested recent.Map[string, *delegated] // open attempts, by the ID of the request for the lease
 
-	// By the ID of the lease. Whoever takes an attempt from retries owns its route.
+	// By the ID of the lease. The Acquire call that takes an attempt from retries owns its route.
 	open, retries recent.Map[string, *delegated]
 	redirects     recent.Map[string, *exchange]
 	verdicts      recent.Map[string, *Verdict] // of the attempts that got no page

@@ -66,7 +66,8 @@ func (r *Route) exchanges(ctx context.Context, req *http.Request) (x *exchange, 
 	}
 	err = r.run(ctx, try)
 	for first := r.awaitStragglers(ctx, x); first != nil; first = r.awaitStragglers(ctx, x) {
-		if x = first; x.mayRetry() && r.goesOn(ctx, x.attempt) {
+		x = first
+		if x.mayRetry() && r.goesOn(ctx, x.attempt) {
 			err = r.run(ctx, try)
 		}
 	}

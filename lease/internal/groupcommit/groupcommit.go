@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// interval is the time from the start of one commit after which the next one waits for nobody. Rare callers and slow disks
-	// thus see no delay.
+	// interval bounds how long a commit waits for more callers. It counts from the start of the previous commit, so it adds no
+	// delay when calls are rare or the disk is slow.
 	interval = 10 * time.Millisecond
 	// peakMemory is how long the greatest number of concurrent callers counts.
 	peakMemory = time.Second

@@ -94,7 +94,7 @@ type Limits struct {
 	// Steady is the part of Interval that must also lie between the moments at which requests are sent. A quota counts requests
 	// however close they come, so with Counted it is only the interval of a second, shorter limit.
 	Steady time.Duration
-	// Scout reports whether the proxy runs ahead of its pace.
+	// Scout reports whether the proxy runs ahead of its pace, or its refusals need no comparison after a restart.
 	Scout bool
 	// SpentUntil is the reset of the stated quota that the proxy has spent, or zero.
 	SpentUntil time.Time
