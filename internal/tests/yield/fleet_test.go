@@ -11,8 +11,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/list/listformat"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -41,9 +43,9 @@ func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet 
 		e := lease.Endpoint{Name: fmt.Sprint("p", i), Scheme: "socks5", Host: fmt.Sprintf("198.18.%d.%d", x.network, i+1), Port: firstPort + i}
 		store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: listformat.DefaultMaxLeases, Healthy: true})
 	}
-	c := leasehttp.Config{Store: store, Base: &http.Transport{DialContext: s.dialer(ctx)}}
+	c := leasehttp.Config{Store: skewedStore{store}, Base: &http.Transport{DialContext: s.dialer(ctx)}}
 	if s.trace != nil {
-		c.Store = &tracedStore{Memory: store, site: s}
+		c.Store = &tracedStore{skewedStore: skewedStore{store}, site: s}
 	}
 	if s.sessions {
 		c.Session = func(r *http.Request) string { return fmt.Sprint("w", r.Context().Value(sessionKey{})) }
@@ -120,15 +122,25 @@ func setFields(of any) (text string) {
 	return text
 }
 
+// skewedStore delays each grant by the skew of its worker. Requests that are granted together would otherwise reach the site in a
+// random order.
+type skewedStore struct{ *lease.Memory }
+
+func (s skewedStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	grant, err := s.Memory.Acquire(ctx, r)
+	pause.For(ctx, time.Nanosecond)
+	return grant, err
+}
+
 // tracedStore logs the reports of anything but a page.
 type tracedStore struct {
-	*lease.Memory
+	skewedStore
 	site    *site
 	proxyOf sync.Map // by ID of the lease
 }
 
 func (s *tracedStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	grant, err := s.Memory.Acquire(ctx, r)
+	grant, err := s.skewedStore.Acquire(ctx, r)
 	for _, l := range grant.Leases {
 		s.proxyOf.Store(l.ID, l.Proxy.Name)
 	}

@@ -1,8 +1,12 @@
 package yield
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -17,14 +21,27 @@ func TestSample(t *testing.T) {
 	}
 }
 
+// At these sites, several waiting requests get their leases at the same instant.
 func TestSeedRepeats(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)
-	n := crawlNamed(t, "limit")
-	first := compare(t, n.name, n.crawl)
-	if again := compare(t, n.name, n.crawl); again != first {
-		t.Errorf("got %v, and then %v", first, again)
+	for _, seed := range []int{4, 27, 49, 62} {
+		if diff := cmp.Diff(requestsOf(t, seed), requestsOf(t, seed)); diff != "" {
+			t.Errorf("the requests at site %d differ between two runs:\n%s", seed, diff)
+		}
 	}
+}
+
+// requestsOf crawls a drawn site, and returns the requests in the order of their arrival.
+func requestsOf(t *testing.T, seed int) (requests []string) {
+	note := func(r *request) *answer {
+		requests = append(requests, fmt.Sprint(r.at, " p", r.from, " ", r.path))
+		return nil
+	}
+	c := draw(seed).withDefaults()
+	c.answers = firstOf(note, c.answers)
+	synctest.Test(t, func(t *testing.T) { withFleet(t, newSite(c, nil)) })
+	return requests
 }
 
 func crawlNamed(t *testing.T, name string) named {
