@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // restMemory is how long a series of rests lasts at least without a request.
@@ -65,6 +66,16 @@ func (p *member) underWay(target string) (n int, session bool) {
 		session = session || h.session != nil
 	}
 	return n, session
+}
+
+// sentBefore returns since when the leases for a target have awaited an answer, if that is before a time.
+func (p *member) sentBefore(target string, t time.Time) (times []time.Time) {
+	for _, h := range p.open.Items()[:min(p.open.Len(), maxUnderWay)] {
+		if sent := timeline.Later(h.since, h.admitted); h.target == target && !h.answered && sent.Before(t) {
+			times = append(times, sent)
+		}
+	}
+	return times
 }
 
 // rateWith returns the rate that both the rule and the learned pace allow, or 0 for any.
@@ -196,6 +207,9 @@ func (m *Memory) learnFromRefusal(p *member, by *slot, r Report, answer pace.Ans
 		return refusal.RetryAfter
 	case !last.opened && (last.rest || last.outcome == RateLimited):
 		refusal.LastRest = last.retryAfter
+	}
+	if p != nil {
+		refusal.Overtaken = p.sentBefore(r.Target, v.Sent)
 	}
 	rest := m.paces.Refused(v, refusal)
 	if p != nil && refusal.RetryAfter == 0 { // the refused request counts, too

@@ -204,6 +204,41 @@ func TestLearnedPace(t *testing.T) {
 	})
 }
 
+func TestOvertakenLeasesChangeNoPace(t *testing.T) {
+	const gap = 400 * time.Millisecond
+	learn := func(forgotten, overtaken int) (refusedAt time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMemory(t, lease.Config{}, proxy("a", 10))
+			c := crawler{t, m}
+			ask := func() lease.Lease {
+				time.Sleep(gap)
+				return c.gets(lease.Request{Target: "shop", Wait: time.Hour, Spread: true}, "a")
+			}
+			answer := func(l lease.Lease, o lease.Outcome) {
+				c.failsWith(nil, m.Report(t.Context(), l.ID, lease.Report{Outcome: o, Detected: true}))
+				c.releases(l)
+			}
+			for range forgotten {
+				ask()
+			}
+			for range 20 {
+				answer(ask(), lease.OK)
+			}
+			for range overtaken {
+				ask()
+			}
+			answer(ask(), lease.RateLimited)
+			answer(ask(), lease.OK)
+			refusedAt = m.Paces()[0].RefusedAt
+		})
+		return refusedAt
+	}
+	want := learn(0, 0)
+	if forgotten, overtaken := learn(3, 0), learn(0, 3); max(forgotten, overtaken)-min(forgotten, overtaken, want) > want/20 {
+		t.Errorf("refused at %v; at %v beside leases without a report, and at %v after overtaking", want, forgotten, overtaken)
+	}
+}
+
 func TestWhichReportsTeach(t *testing.T) {
 	for _, test := range []struct {
 		window   time.Duration

@@ -123,6 +123,16 @@ func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
 	return gap
 }
 
+// next returns the time of the request that has followed the latest known one: an overtaken one, or else the refused one.
+func (a *address) next(overtaken []time.Time, refused time.Time) time.Time {
+	for _, sent := range overtaken {
+		if !a.sent.IsZero() && sent.After(a.sent) {
+			refused = minTime(refused, sent)
+		}
+	}
+	return refused
+}
+
 func (a *address) addGap(interval time.Duration) {
 	a.gap += (interval - a.gap) / time.Duration(min(max(a.cycle.pages, 1), pauseFactor))
 }

@@ -34,6 +34,28 @@ func (s *steady) refusedAt(gap time.Duration, r Refusal) time.Duration {
 	return s.Summaries(s.now)[0].RefusedAt
 }
 
+func TestARefusalThatOvertakesPagesTeachesTheSameInterval(t *testing.T) {
+	const interval = 400 * time.Millisecond
+	for name, test := range map[string]struct {
+		first     time.Duration   // the gap that a refusal would have had, if it had overtaken nothing
+		overtaken []time.Duration // times after the last page
+		refused   time.Duration   // likewise
+	}{
+		"pages":                   {interval, []time.Duration{2 * interval, interval, 3 * interval}, 4 * interval},
+		"leases without a report": {interval, []time.Duration{-time.Minute, -time.Second}, interval},
+		"pages after a pause":     {3 * time.Second, []time.Duration{3 * time.Second, 3*time.Second + interval}, 3*time.Second + 2*interval},
+	} {
+		want := newSteady(interval).refusedAt(test.first, Refusal{})
+		s, r := newSteady(interval), Refusal{}
+		for _, after := range test.overtaken {
+			r.Overtaken = append(r.Overtaken, s.now.Add(after))
+		}
+		if got := s.refusedAt(test.refused, r); got != want {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
+
 func TestRetryAfterCountsFromTheLastGap(t *testing.T) {
 	s := newSteady(12 * time.Second)
 	s.refusedAt(6*time.Second, Refusal{RetryAfter: 4 * time.Second})

@@ -391,7 +391,7 @@ func (s *site) noteRefused(a *address, v Visit, r Refusal) {
 	before := a.gap
 	s.note(v.Sent)
 	if !s.outage.lasts() { // or else the address has only waited for its turn
-		a.note(v.Sent, s.rotation(v))
+		a.note(a.next(r.Overtaken, v.Sent), s.rotation(v))
 	}
 	if r.Confirmed && before > 0 { // the client may have held the request back during its comparisons
 		a.gap = min(a.gap, before)

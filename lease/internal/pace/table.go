@@ -160,6 +160,8 @@ type Refusal struct {
 	MaxRest time.Duration
 	// Confirmed reports whether the client has shown that it is not chance.
 	Confirmed bool
+	// Overtaken has the times of the earlier requests through the proxy that have no answer yet. Refusals often come sooner than pages.
+	Overtaken []time.Time
 	// Limit is that of the quota which the refusal has stated, or 0.
 	Limit int
 }
