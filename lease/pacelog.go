@@ -18,6 +18,7 @@ func (b *logBuffer) pace(s pace.Saved) {
 	if !s.Gone {
 		r.Incarnation, r.Opened, r.Since, r.Until, r.Change = s.Exit, true, s.Slowed, s.At, s.At.Add(pace.TTL)
 		r.Place = s.Strikes
+		r.Expires = s.Struck
 		r.Window, r.RetryAfter, r.TTL, r.Steps = s.Interval, s.Edge, s.Horizon, int(s.Block.Milliseconds())
 	}
 	b.add(r)
@@ -30,7 +31,7 @@ func restorePaces(t *pace.Table, records []Record, now time.Time) {
 		t.Restore(pace.Saved{
 			Pair:     pace.Pair{Target: r.Target, Proxy: strings.TrimPrefix(r.Key, pacePrefix), Exit: r.Incarnation},
 			Interval: r.Window, Edge: r.RetryAfter, Horizon: r.TTL, Block: time.Duration(r.Steps) * time.Millisecond,
-			Strikes: r.Place, Slowed: r.Since, At: onThisClock(r.Until, now, 0),
+			Strikes: r.Place, Struck: onThisClock(r.Expires, now, 0), Slowed: r.Since, At: onThisClock(r.Until, now, 0),
 		})
 	}
 }

@@ -21,6 +21,8 @@ type Saved struct {
 	Block time.Duration
 	// Strikes is the number of recent refusals of the address that the target may count towards a ban.
 	Strikes int
+	// Struck is when the backoff after the last of those has ended.
+	Struck time.Time
 	// Slowed is the time of the latest slowdown, and At that of the save.
 	Slowed, At time.Time
 }
@@ -36,6 +38,9 @@ func (t *Table) Restore(saved Saved) {
 		l.eased = saved.Block >= minBlock
 	}
 	s.usualBlock, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
+	if l.start > 0 {
+		s.bans.kind = curedBlocks // or one ban would undo the pace of all others
+	}
 	if saved.Proxy == "" {
 		s.fresh, s.saved = l, saved.At
 		s.scout.postpone(saved.At)
@@ -53,11 +58,12 @@ func (t *Table) Restore(saved Saved) {
 // since, which hides a pace that is too quick for one burst.
 func (s *site) restoreStrikes(a *address, saved Saved) {
 	a.strikes = min(saved.Strikes, banStrikes)
-	a.rested = saved.At
+	a.rested = saved.Struck
 	a.credit = lessonsPerRefusal
 	a.learner = a.learner.outlasting(firstPages)
-	s.bans.kind = curedBlocks // or one ban would undo the pace of all others
-	s.wary = saved.At.Add(banMemory)
+	if end := saved.Struck.Add(banMemory); end.After(s.wary) {
+		s.wary = end
+	}
 }
 
 // isWary reports whether refusals need no comparison. A new process knows the pace, but would spend the addresses' last strikes on
@@ -82,11 +88,12 @@ func (s *site) save(a *address, now time.Time) {
 	if a.block != nil && s.lesson.final && !s.lesson.void { // a page has shown that there is no outage
 		l = a.block.next
 	}
-	strikes := 0
+	saved := Saved{Pair: Pair{s.target, a.proxy, a.exit}, At: now}
 	if s.zeal(a, now) < 1 {
-		strikes = a.strikes
+		saved.Strikes = a.strikes
+		saved.Struck = a.rested
 	}
-	s.write(Pair{s.target, a.proxy, a.exit}, l, strikes, now)
+	s.write(saved, l)
 }
 
 // saveBlocked saves the site, and the paces with which its blocked addresses will return.
@@ -101,14 +108,17 @@ func (s *site) saveBlocked(now time.Time) {
 
 func (s *site) saveFresh(now time.Time) {
 	s.saved = now
-	s.write(Pair{Target: s.target}, s.fresh, 0, now)
+	s.write(Saved{Pair: Pair{Target: s.target}, At: now}, s.fresh)
 }
 
-func (s *site) write(p Pair, l learner, strikes int, now time.Time) {
+// write completes a save with a pace, and passes it on.
+func (s *site) write(saved Saved, l learner) {
 	if s.table.Save == nil {
 		return
 	}
-	saved := Saved{Pair: p, Interval: l.interval(), Block: s.usualBlock, Strikes: strikes, Slowed: s.slowed, At: now}
+	saved.Interval = l.interval()
+	saved.Block = s.usualBlock
+	saved.Slowed = s.slowed
 	if saved.Interval > 0 {
 		saved.Edge, saved.Horizon = min(l.edge, scale(saved.Interval, 1/minSlowdown)), max(l.horizon-l.progress, l.horizon/2)
 	}
