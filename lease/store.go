@@ -171,7 +171,7 @@ type Pacing struct {
 	// must connect first keeps it between the moments at which it sends.
 	Interval time.Duration
 	// Scout reports whether the proxy runs ahead of the learned pace, to find out whether the limit has gone, or tries
-	// the pace of an earlier process. The holder reports a refusal without comparing it.
+	// the pace of an earlier process. The holder reports a refusal of the limit without comparing it.
 	Scout bool
 	// Fixed reports whether the target has [PaceFixed].
 	Fixed bool

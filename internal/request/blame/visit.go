@@ -331,13 +331,22 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 // believes reports whether a refusal needs no comparison, because it belongs to a limit that is confirmed already.
 func (s *site) believes(r *refusal, scout, excused bool) bool {
 	switch {
-	case scout && !s.isNoisy(r.Evidence), s.countsDown(r), !excused && s.nearsBan(r):
+	case scout && s.showsLimit(r.Evidence), s.countsDown(r), !excused && s.nearsBan(r):
 		return true
 	case r.number[ofSite] <= s.confirmed && !r.isForeign(): // it was under way when its cluster was confirmed
 		return true
 	}
 	badURL := excused || r.repeated && s.badURLs
 	return r.address.reported && !badURL // the address has failed its trial
+}
+
+// showsLimit reports whether an answer to a scout is that of the limit. A denial may be that of a private URL, unless comparisons
+// have shown that the limit denies.
+func (s *site) showsLimit(answer Evidence) bool {
+	if answer.blocks() && (s.confirmed == 0 || !s.limitsWith(answer)) {
+		return false
+	}
+	return !s.isNoisy(answer)
 }
 
 // resorts reports whether a hold would keep a request from a fallback proxy, which it gets once several addresses have failed it.

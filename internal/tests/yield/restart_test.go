@@ -13,3 +13,12 @@ func TestNewLeaderGetsNoAddressBanned(t *testing.T) {
 		{"fail2ban-restart", goal{ratio: floor, noBan: true}, crawl{answers: fail2ban(), workers: 12, processes: 4, restart: span{20, 53}, length: 80}},
 	})
 }
+
+// A new process takes the refusals of a restored limit at their word, but not those of private URLs.
+func TestPrivateURLsAfterRestart(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	private := somePages(0.04, 1)
+	answers := firstOf(perSecond(0.5).behaviour(), onPages(private, refuse(403)))
+	runNamed(t, []named{{"private-restart", atLeast(floor), crawl{answers: answers, hopeless: private, restart: span{40, 60}, length: 300}}})
+}
