@@ -74,17 +74,23 @@ func (w *world) crawl(s *shop, kind client, clients int) (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	leases := w.leases // of the present leader
 	var all sync.WaitGroup
-	for range clients {
+	for i := range clients {
+		random := rand.New(rand.NewPCG(uint64(i), uint64(time.Now().UnixNano())))
 		all.Go(func() {
+			pause.For(ctx, upTo(random, time.Millisecond)) // at the same instant, their order would be random
 			for ctx.Err() == nil {
-				kind.fetch(ctx, leases, s)
+				kind.fetch(ctx, leases, s, random)
 			}
 		})
 	}
 	return func() { cancel(); all.Wait() }
 }
 
-func (c client) fetch(ctx context.Context, leases *lease.Memory, s *shop) {
+func upTo(random *rand.Rand, d time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(d)))
+}
+
+func (c client) fetch(ctx context.Context, leases *lease.Memory, s *shop, random *rand.Rand) {
 	r := lease.Request{Target: site, Wait: time.Minute, Spread: true, Transient: true}
 	if c == impatient {
 		r.Wait = 0
@@ -92,13 +98,13 @@ func (c client) fetch(ctx context.Context, leases *lease.Memory, s *shop) {
 	g, err := leases.Acquire(ctx, r)
 	if err != nil {
 		if _, refused := errors.AsType[*lease.NoMatch](err); !refused || c == impatient {
-			pause.For(ctx, 100*time.Millisecond+rand.N(400*time.Millisecond))
+			pause.For(ctx, 100*time.Millisecond+upTo(random, 400*time.Millisecond))
 		}
 		return
 	}
 	l := g.Leases[0]
 	served := s.serves(l.Incarnation)
-	pause.For(ctx, s.latency/2+rand.N(s.latency))
+	pause.For(ctx, s.latency/2+upTo(random, s.latency))
 	ctx = context.WithoutCancel(ctx)
 	switch { // the store may have stopped
 	case !served && c != tunnels:
@@ -226,7 +232,8 @@ func TestPoolStopsAtTheCommonLimit(t *testing.T) {
 		s.run(t, growsOnPace(60), gateway, 8, func(w *world, _ func()) {
 			members, rate := w.means(s.shop)
 			w.atMost("mean members", members, 1.5*float64(enough)+1)
-			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.15)
+			// A pool takes a gain of under 15 % for chance, so it may stay that far below the limit, and the pace adds its margin.
+			w.atMost("share of the allowed pages that is missing", 1-rate/s.all, 0.2)
 		})
 	})
 }

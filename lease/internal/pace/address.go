@@ -88,13 +88,16 @@ func (a *address) adopt(l learner) {
 	a.learner = l
 }
 
-// interval returns the learned interval.
-func (a *address) interval() time.Duration {
+// learned returns the learner, or that with which the address will return from its block.
+func (a *address) learned() learner {
 	if a.block != nil {
-		return a.block.next.interval()
+		return a.block.next
 	}
-	return a.learner.interval()
+	return a.learner
 }
+
+// interval returns the learned interval.
+func (a *address) interval() time.Duration { return a.learned().interval() }
 
 // note records the time of a request, and returns that since the previous one. expected is the gap in an even rotation.
 func (a *address) note(sent time.Time, expected time.Duration) time.Duration {
@@ -159,7 +162,9 @@ func (s *site) zeal(a *address, now time.Time) float64 {
 }
 
 // affordsRefusal reports whether an address is far enough from a ban to risk one more refusal.
-func (s *site) affordsRefusal(a *address, now time.Time) bool { return s.zeal(a, now) > 0.5 }
+func (s *site) affordsRefusal(a *address, now time.Time) bool {
+	return s.bans.kind != harshLimit && s.zeal(a, now) > 0.5
+}
 
 func (a *address) strike(now time.Time) {
 	if a.strikes++; now.Sub(a.rested) > banMemory {

@@ -14,13 +14,14 @@ const (
 	answerCount
 )
 
-// answers has the time at which a limit of a target has last given each answer. Where a limit answers with 429, any other answer is
+// answers has the time at which a limit of a target has last given each answer. Where a limit answers with 429, any other status is
 // stray: it belongs to another event, such as a restart, and says nothing about the pace. It shows a second limit only if an address
-// gets it again within a few pages, or for a long block while others are served.
+// gets it again within a few pages, or for a long block while others are served. Silence has no status, and may be a slow 429.
 type answers [answerCount]time.Time
 
 func (n *answers) isStray(answer Answer, now time.Time) bool {
-	return answer != TooMany && !n[TooMany].IsZero() && now.Sub(n[answer]) > banMemory
+	otherStatus := answer == Unavailable || answer == Denied
+	return otherStatus && !n[TooMany].IsZero() && now.Sub(n[answer]) > banMemory
 }
 
 // beginBlock takes the first refusal of a block.

@@ -40,10 +40,24 @@ func (s *site) settle(now time.Time) {
 	if fresh := s.fresh.interval(); fresh == 0 || l.forAll || scale(fresh, alike) > l.at && fresh < l.learner.start {
 		s.fresh = l.learner
 	}
+	// The address that has set the pace for new ones may have been slowed since. Far too quick a pace would get them all refused.
+	if a := s.fastest(); a != nil && a.interval() > pauseFactor*s.fresh.interval() {
+		s.fresh = a.learned()
+	}
 	s.refusedAt, s.slowed = l.at, l.time
 	s.slowdowns++
 	s.scout.postpone(now)
 	s.saveBlocked(now)
+}
+
+// fastest returns the address with the shortest interval, or nil if there is none. Names break ties, so that a run repeats.
+func (s *site) fastest() (fastest *address) {
+	for _, a := range s.addresses {
+		if fastest == nil || cmp.Or(cmp.Compare(a.interval(), fastest.interval()), cmp.Compare(a.proxy, fastest.proxy)) < 0 {
+			fastest = a
+		}
+	}
+	return fastest
 }
 
 // follow gives an address the learner of a final lesson, if that concerns it.

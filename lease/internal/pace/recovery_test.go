@@ -32,7 +32,7 @@ func TestRaisedLimitIsFoundWithinMinutes(t *testing.T) {
 }
 
 func TestOtherAnswersDoNotSlowALimitOf429(t *testing.T) {
-	for _, other := range []Answer{Unavailable, Silent, Denied} {
+	for _, other := range []Answer{Unavailable, Denied} {
 		c := confirming(4, TooMany)
 		limit := buckets(2 * time.Second)
 		c.run(2*time.Minute, limit)
@@ -85,6 +85,48 @@ func TestBansAtOneCountKeepTheOthersSlow(t *testing.T) {
 	c.run(2*time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
 	if got := c.interval("0"); got < 1300*time.Millisecond {
 		t.Errorf("half of the addresses were banned at 1s, and the others are back at %v", got)
+	}
+}
+
+// The site bans for good at the first excess. Half of the addresses have met that, and the others must not try the limit.
+func TestNoAddressRunsAheadOfALimitThatBans(t *testing.T) {
+	c := confirming(12, Denied)
+	c.run(time.Minute, always)
+	for range 10 {
+		c.run(time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
+		if scout := c.sites["shop"].scout; scout.pages > 0 {
+			t.Fatalf("an address has run ahead at %v", scout.since)
+		}
+	}
+}
+
+// A request that a tarpit delays is given up before its 429 arrives.
+func TestSilenceSlowsALimitOf429(t *testing.T) {
+	c := confirming(4, TooMany)
+	c.run(2*time.Minute, buckets(2*time.Second))
+	before := c.interval("0")
+	c.answer = Silent
+	refused := false
+	c.run(30*time.Second, func(address int, _ time.Time) bool {
+		serves := address > 0 || refused
+		refused = refused || address == 0
+		return serves
+	})
+	if after := c.interval("0"); after <= before {
+		t.Errorf("the interval was %v, and is %v", before, after)
+	}
+}
+
+// One address speeds up while the crawl is too slow to show its limit, and is refused when the crawl is quick again.
+func TestNewAddressIsNoFasterThanTheFastest(t *testing.T) {
+	c := confirming(2, TooMany)
+	c.run(20*time.Second, buckets(2*time.Second))
+	for c.interval("new") > 100*time.Millisecond {
+		c.run(time.Second, always)
+	}
+	c.run(20*time.Second, buckets(4*time.Second))
+	if fresh, fastest := c.interval("new"), min(c.interval("0"), c.interval("1")); fresh < fastest/2 {
+		t.Errorf("a new address gets %v, and the fastest one %v", fresh, fastest)
 	}
 }
 
