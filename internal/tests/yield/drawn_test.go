@@ -81,8 +81,8 @@ func (s *survey) judge(t *testing.T) {
 	}
 	refusals := median(s.limited, func(c comparison) float64 { return share(c.ours.refusals, c.theirs.refusals) })
 	check("sites under 0.7 of round-robin's pages", under(floor), mayFallShort)
-	check("sites under 0.9", under(0.9), 0.5)
-	check("lost pages, of round-robin's", share(s.ours.lost, s.theirs.lost), 0.3)
-	check("refusals at the median site with a limit, of round-robin's", refusals, 0.35)
-	check("blocks and bans, of round-robin's", share(s.ours.bans, s.theirs.bans), 0.5)
+	check("sites under 0.9", under(0.9), 0.4)
+	check("lost pages, of round-robin's", share(s.ours.lost, s.theirs.lost), 0.2)
+	check("refusals at the median site with a limit, of round-robin's", refusals, 0.25)
+	check("blocks and bans, of round-robin's", share(s.ours.bans, s.theirs.bans), 0.3)
 }

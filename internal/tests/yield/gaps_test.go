@@ -1,16 +1,22 @@
 package yield
 
-// gaps lists the named crawls that miss their goals. Each lowers the one figure that it misses, and the comment has its median.
-// The flag -goals ignores the list. Remove an entry when the fleet meets the goal.
+// gaps lists the named crawls that miss their goals. Each lowers the one figure that it misses. The comment has its median, and
+// after a semicolon that of 21 seeds where runs differ much. The flag -goals ignores the list. Remove an entry when the fleet meets
+// the goal.
 func gaps() map[string]func(*goal) {
 	return map[string]func(*goal){
-		"halved":          func(g *goal) { g.ratio = 0.85 }, // 0.895
-		"haproxy-429":     func(g *goal) { g.percent = 75 }, // 79: about half of the runs stay too slow after the second block
-		"long-tides":      func(g *goal) { g.ratio = 0.68 }, // 0.74: the caution against bans misses the first rise of the limit
-		"overtaken-pages": func(g *goal) { g.ratio = 0.45 }, // 0.49: the rate limit is taken for one on concurrent requests
-		"shop-cookie":     func(g *goal) { g.ratio = 0.75 }, // 0.80, and less with other seeds: the pace does not see the requests for private URLs
+		// One run of seven loses an address: the opening burst has cost it four strikes, and the first approach the fifth.
+		"fail2ban-crowd": func(g *goal) { g.bans = 1 },
+		// 189; 81. Nearly half of the runs meet the limit several times, and each time costs a block of a minute.
+		"flexible-bare": func(g *goal) { g.refusals = 220 },
+		// 0.60; 0.77. Some runs stay too slow after errors that come on top of the limit.
+		"long-shop": func(g *goal) { g.ratio = 0.55 },
+		// 0.49. The rate limit is taken for one on concurrent requests.
+		"overtaken-pages": func(g *goal) { g.ratio = 0.45 },
+		// 0.78; 0.81. The pace does not see the requests for private URLs.
+		"shop-cookie": func(g *goal) { g.ratio = 0.75 },
 	}
 }
 
-// The drawn crawls miss their goal too: 15 % of new ones are below the floor. The bound leaves room for a sample of 40.
-const mostUnderFloor = 0.2
+// The drawn crawls miss their goal too: one in seven new ones is below the floor.
+const mostUnderFloor = 0.15

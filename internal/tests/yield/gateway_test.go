@@ -14,7 +14,8 @@ import (
 )
 
 // TestThroughGateway holds the gateway to the goals of leasehttp, at a limit and at blocked addresses. The two share the request path,
-// so the other crawls take the cheaper one. Package traffic tests TLS inspection and rotating proxies with the real program.
+// so the other crawls take the cheaper one. Package traffic tests TLS inspection and rotating proxies with the real program, and package
+// lease the reports of clients that compare no refusals.
 func TestThroughGateway(t *testing.T) {
 	testenv.LongSimulation(t)
 	economize(t)

@@ -18,7 +18,8 @@ type goal struct {
 	mayLose          bool    // any number
 	polite           bool    // at most a fifth of round-robin's refusals, or 100
 	refusals         int     // at most; 0 is any number
-	noBan            bool
+	noBan            bool    // in any run
+	bans             int     // that a known gap allows despite noBan
 }
 
 func (g goal) reached(c comparison) int { return (200*c.ours.pages/max(g.allowed, 1) + 1) / 2 }
@@ -36,7 +37,7 @@ func (g goal) faults(c comparison) (all []string) {
 	check(!g.mayLose && c.ours.lost > lost, "over %d lost", lost)
 	check(g.polite && c.ours.refusals > polite, "over %d refusals", polite)
 	check(g.refusals > 0 && c.ours.refusals > g.refusals, "over %d refusals", g.refusals)
-	check(g.noBan && c.ours.bans > 0, "banned")
+	check(g.noBan && c.ours.bans > g.bans, "banned")
 	return all
 }
 
