@@ -492,9 +492,13 @@ func TestScopeOfLimits(t *testing.T) {
 		results[s.Counts+": "+kind]++
 	}
 	t.Log(results)
-	right := results["address: limit_per_address"] + results["network: limit_per_network"] + results["all: limit_in_total"]
-	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["all: limit_per_address"]
-	if right < sites/4 || 8*wrong > right {
+	// A common limit takes longer to show, which the test above allows. At a limit by network, half of the addresses are alone in
+	// theirs, so that limit_per_address is not wrong.
+	addresses, networks := results["address: limit_per_address"], results["network: limit_per_network"]
+	right := addresses + networks + results["all: limit_in_total"]
+	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["network: limit_in_total"] +
+		results["all: limit_per_address"] + results["all: limit_per_network"]
+	if right < sites/4 || addresses == 0 || networks == 0 || 8*wrong > right {
 		t.Errorf("of %d sites, %d are right and %d wrong", sites, right, wrong)
 	}
 }

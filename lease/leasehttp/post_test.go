@@ -87,7 +87,7 @@ func TestPostsAvoidTheKeepAliveTimeout(t *testing.T) {
 		{time.Minute, 1, 1, 1},
 		{time.Minute, 1, 10, 20},
 		{time.Minute, 3 * time.Second, 1, 10},
-		{time.Second, 1100 * time.Millisecond, 1, 110},
+		{time.Second, 1100 * time.Millisecond, 1, 110}, // pauses of up to 0.6 s allow reuse; without any it takes 200
 		{200 * time.Millisecond, 220 * time.Millisecond, 1, 150},
 		{time.Second, 500 * time.Millisecond, 3, 180},
 		{time.Millisecond, 1, 1, 200}, // no keep-alive, and no header that says so
