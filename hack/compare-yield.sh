@@ -25,7 +25,9 @@ measure() {
 		mkdir "$tree"
 		git archive "$1" | tar -x -C "$tree" --exclude internal/tests/yield
 		cp -r internal/tests/yield "$tree/internal/tests"
-		cp -r internal/pause "$tree/internal" # 0.5.0 lacks WithSkew
+		# 0.5.0 lacks WithSkew and RandomStart. Its jitter is not seeded either, so its runs do not repeat.
+		cp -r internal/pause "$tree/internal"
+		grep -qr RandomStart "$tree/lease" || sed 's/, RandomStart: true//' internal/tests/yield/fleet_test.go >"$tree/internal/tests/yield/fleet_test.go"
 	fi
 	CGO_ENABLED=0 go test -C "$tree" -c -trimpath -o "$program" ./internal/tests/yield
 	kept=bin/yield/$(echo "${flags[@]}" | cat - "$program" | git hash-object --stdin | cut -c -12)
