@@ -49,7 +49,7 @@ func BenchmarkYield(b *testing.B) {
 		fmt.Printf("  %s: round-robin %v, proxyfleet %v\n", row.name, row.roundRobin, row.fleet)
 	}
 	fmt.Printf("\nMedians of %d crawls of %v:\n\n", *yieldRuns, *yieldLength)
-	fmt.Println("| limit for each address | round-robin: pages | refusals | lost pages | proxyfleet: pages | refusals | lost pages |")
+	fmt.Println("| per-IP limit | round-robin: pages | refusals | lost pages | proxyfleet: pages | refusals | lost pages |")
 	fmt.Println("|---|--:|--:|--:|--:|--:|--:|")
 	for _, row := range rows {
 		fmt.Printf("| %s | %s | %s |\n", row.name, medianCells(row.roundRobin), medianCells(row.fleet))
