@@ -79,7 +79,7 @@ func TestPageShowsTheDiagnosis(t *testing.T) {
 		"All 2 proxies are ready":                           {},
 		"The crawl is working In the last minute: 90 pages": {Requests: 100, Successes: 95, Pageless: 5},
 		"--gateway-inspect '*.shop.test'":                   {Requests: 100, Successes: 100, Tunneled: 90},
-		"Requests for shop.test fail 50 of 100":             {Requests: 100, Successes: 50},
+		"Requests to shop.test are failing 50 of 100":             {Requests: 100, Successes: 50},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCrawling(t, 2)
@@ -98,9 +98,9 @@ func TestFewFindingsLeaveTheHeadlineToABroadCrawl(t *testing.T) {
 			c.count(0, fmt.Sprint("busy", i, ".test"), traffic.Counts{Requests: 100, Successes: 100})
 		}
 		c.count(0, "shop.test", traffic.Counts{Requests: 10})
-		c.says("/", "Most of the crawl is working", "Requests for shop.test fail.", "Traffic shop.test failing")
+		c.says("/", "Most of the crawl is working", "Requests to shop.test are failing.", "Traffic shop.test failing")
 		c.count(0, "news.test", traffic.Counts{Requests: 90})
-		c.says("/", "Requests for news.test fail 90 of 90", "Requests for shop.test fail.")
+		c.says("/", "Requests to news.test are failing 90 of 90", "Requests to shop.test are failing.")
 	})
 }
 
@@ -129,7 +129,7 @@ func TestTargetsOfProgramsThatLeaseByThemselves(t *testing.T) {
 	testenv.Check(t, err)
 	testenv.Check(t, c.store.Report(t.Context(), g.Leases[0].ID, lease.Report{Outcome: lease.Banned}))
 	got := decoded[client.TargetList](t, serve(t, handler(t, c.Config), request(t, "GET /v1/targets", ""))).Targets
-	if len(got) != 1 || *got[0].UsableProxies != 0 || got[0].Diagnosis.Findings[0].Cause != "shop.test has no proxy left" {
+	if len(got) != 1 || *got[0].UsableProxies != 0 || got[0].Diagnosis.Findings[0].Cause != "No usable proxies remain for shop.test" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -141,7 +141,7 @@ func TestPageNamesCooldowns(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.says("/?phase=Cooldown", "Ready 1 Cooldown 1", "1 proxy, Cooldown", "shop.test 8 min left", "1 of 2")
 		c.ban(0, "shop.test")
-		c.says("/", "shop.test has no proxy left", "0 of 2")
+		c.says("/", "No usable proxies remain for shop.test", "0 of 2")
 		time.Sleep(11 * time.Minute)
 		c.says("/", "All 2 proxies are ready Ready 2")
 	})

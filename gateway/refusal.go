@@ -105,7 +105,7 @@ func describeSelector(selector map[string]string) string {
 // proxyFailure is the refusal after the last attempt has failed.
 func proxyFailure(e *route.Error) *refusal {
 	r := &refusal{status: http.StatusBadGateway, kind: "destination_unavailable", parameters: nextHop(e.Proxy),
-		text: fmt.Sprintf("attempt %d, through %s, was the last and failed: %v", e.Attempts, e.Proxy, e)}
+		text: fmt.Sprintf("giving up after attempt %d, through %s: %v", e.Attempts, e.Proxy, e)}
 	if members := strings.Join(e.ProxyStatus, ", "); members != "" && len(members) <= maxHead/16 {
 		r.upstream = printable(members) + ", "
 	}

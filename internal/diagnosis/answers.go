@@ -84,7 +84,7 @@ func (f *Facts) boundLogin() finding {
 	default:
 		return finding{}
 	}
-	remedy := "Use one sticky session per login: set the proxy user name to session=NAME (--gateway-user for a command), or set Session in leasehttp."
+	remedy := "Use one sticky session per login: set the proxy user name to session=NAME, pass that to --gateway-user when you run a command, or set Session in leasehttp."
 	if m.Session {
 		remedy = "Give each login its own sticky session, and log in again when the session moves to another proxy."
 	}
@@ -92,7 +92,7 @@ func (f *Facts) boundLogin() finding {
 		remedy += hintClear
 	}
 	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login to one address",
-		fmt.Sprintf("The site returned %s of %s whose cookie or token it had last seen from a different address.",
+		fmt.Sprintf("The site returned %s of %s that reused a cookie or token from a different address.",
 			reaction, count(m.Denied+m.Redirected+m.Accepted, "request", "requests")), remedy)
 }
 
@@ -111,14 +111,14 @@ func (f *Facts) refusedEverywhere() finding {
 		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-inspect off, or list only other hosts."
 	}
 	if s.Fresh >= several {
-		return found(traffic.Failing, "client_refused", f.site()+" refuses "+who,
-			fmt.Sprintf("%s. It never served %d of them, so it refuses new addresses too.", evidence, s.Fresh),
+		return found(traffic.Failing, "client_refused", f.site()+" is refusing "+who,
+			fmt.Sprintf("%s. %d of them never got a successful response, so new addresses are being refused too.", evidence, s.Fresh),
 			"More proxies of this kind would not help. "+check)
 	}
 	if s.Served && s.Status != http.StatusUnauthorized {
 		check = "The site may have banned every proxy: wait for the ban to end, then crawl more slowly. " + check
 	}
-	return found(traffic.Failing, "all_refused", f.site()+" refuses every request",
+	return found(traffic.Failing, "all_refused", f.site()+" is refusing every request",
 		evidence+". Too few new addresses were tried to tell whether it blocks the addresses or "+who+".",
 		check+" Try one request from a new address before you add proxies.")
 }
@@ -142,7 +142,7 @@ func (f *Facts) outage() finding {
 	}
 	const keepsTrying = " The fleet keeps retrying, and resumes when the site serves pages again."
 	if s.Passing && s.Status >= http.StatusInternalServerError {
-		return found(traffic.Failing, "outage", f.site()+" serves no page", "It failed "+f.seriesEvidence()+".",
+		return found(traffic.Failing, "outage", f.site()+" appears to be down", "It returned an error for "+f.seriesEvidence()+".",
 			"Check from another address whether the site is down. Some sites also use this status to block a crawl."+keepsTrying)
 	}
 	if len(f.Banned) > 0 && f.usable() == 0 {
@@ -176,15 +176,15 @@ func (f *Facts) lostPages() finding {
 	evidence := fmt.Sprintf("%d of %d requests failed in the last minute.", m.lost(), m.Requests)
 	switch {
 	case 2*m.Errors >= m.lost() && m.Errors >= m.Denied:
-		return found(traffic.Failing, "site_errors", f.site()+" returns server errors",
+		return found(traffic.Failing, "site_errors", f.site()+" is returning server errors",
 			fmt.Sprintf("%s The latest error had status %d.", evidence, f.Status),
 			"The site may be overloaded or broken. Crawl it more slowly, or later; the access log has the result of each request.")
 	case m.Denied >= m.lost():
-		return found(traffic.Failing, "pages_refused", f.site()+" refuses some requests",
-			fmt.Sprintf("%s The latest refusal had status %d, and nothing points to a particular address.", evidence, f.Status),
+		return found(traffic.Failing, "pages_refused", f.site()+" is refusing some requests",
+			fmt.Sprintf("%s The latest refusal had status %d, and the refusals are not specific to any address.", evidence, f.Status),
 			"Check whether these pages are private, and whether the site limits the client's account or API key.")
 	}
-	return found(traffic.Failing, "requests_fail", "Requests for "+f.site()+" fail",
+	return found(traffic.Failing, "requests_fail", "Requests to "+f.site()+" are failing",
 		evidence+" Most got no complete response, or the client gave up.",
 		"The access log (--access-log) has the result of each. Check the client's timeouts, and that the host names resolve.")
 }

@@ -97,7 +97,7 @@ func (f *Facts) summary() string {
 	}{
 		{m.pages(), "page", "pages"}, {m.Pageless, "redirect or client error", "redirects or client errors"},
 		{m.Tunneled, "request in a tunnel", "requests in tunnels"}, {m.refusals(), "refusal", "refusals"},
-		{m.lost(), "failed request", "failed requests"}, {m.unserved(), "request without a proxy", "requests without a proxy"},
+		{m.lost(), "failed request", "failed requests"}, {m.unserved(), "request that could not get a proxy", "requests that could not get a proxy"},
 	} {
 		if part.n > 0 {
 			parts = append(parts, count(part.n, part.one, part.many))
@@ -107,7 +107,7 @@ func (f *Facts) summary() string {
 	case len(parts) > 0:
 		return "In the last minute: " + enumerate(parts) + "."
 	case m.Grants > 0:
-		return fmt.Sprintf("In the last minute: %s, but no result.", count(m.Grants, "lease", "leases"))
+		return fmt.Sprintf("In the last minute: %s, but no results were reported.", count(m.Grants, "lease", "leases"))
 	case f.Waiting > 0:
 		return "All requests are still waiting for a proxy."
 	}

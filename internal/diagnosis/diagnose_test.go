@@ -121,14 +121,14 @@ func TestDiagnose(t *testing.T) {
 
 		"block page":                   {captcha, "failing block_page", `--rule 'shop.test,blockedText=It'\''s busy'`},
 		"block page, and a rule":       {both(captcha, func(f *Facts) { f.Rule.Name = "*" }), "failing block_page", "Add blockedText=It's busy to"},
-		"tunnels":                      {inTunnels, "unknown tunnels", "6 of 12 proxies carry it"},
+		"tunnels":                      {inTunnels, "unknown tunnels", "6 of 12 proxies"},
 		"one is unreached, in tunnels": {both(inTunnels, func(f *Facts) { f.Unreached = proxies(1, Proxy{}) }), "unknown tunnels unreachable", "11 ["},
 		"firewall": {both(inTunnels, func(f *Facts) { f.Unreached, f.LastAnswer = proxies(12, Proxy{Served: true}), noon.Add(-time.Minute) }),
-			"failing unreachable tunnels", "p0, p1, p2, p3 and 8 more fail or time out, the first since 11:59:30 UTC"},
+			"failing unreachable tunnels", "p0, p1, p2, p3 and 8 more have been failing or timing out, starting at 11:59:30 UTC"},
 		"all are banned": {func(f *Facts) {
 			f.Minute, f.Cooling, f.Banned = Tally{}, 12, proxies(12, Proxy{Served: true, Until: noon.Add(time.Hour)})
 		},
-			"failing banned", "has no proxy left"},
+			"failing banned", "No usable proxies"},
 		"tarpit": {func(f *Facts) { f.Minute.Late = 10 }, "slowed late_answers", "10 attempts"},
 
 		"capacity": {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},

@@ -10,7 +10,7 @@ import (
 const (
 	hintClear     = ` "proxyfleet cooldown clear" ends the cooldowns.`
 	hintCooldowns = ` "proxyfleet get cooldowns" lists them.`
-	hintPool      = ` "proxyfleet explain pool/NAME" shows what blocks the pool, and for how long.`
+	hintPool      = ` "proxyfleet explain pool/NAME" shows what is blocking the pool, and for how long.`
 	hintPools     = ` "proxyfleet get pools" shows the progress.`
 	hintProxies   = ` "proxyfleet get proxies -o wide" shows the state and attributes of each proxy.`
 	hintRules     = ` "proxyfleet get targets" shows the rule.`

@@ -78,17 +78,17 @@ func (f *Facts) rate() finding {
 	s, pace := f.Scope, "The learned pace is one request every "+span(f.Learned.Interval)+" per address. "
 	switch {
 	case s.isShared() && s.uneven:
-		return found(traffic.Slowed, "limit_per_network", f.site()+" limits some addresses together",
+		return found(traffic.Slowed, "limit_per_network", f.site()+" shares one rate limit across some addresses",
 			pace+"Some addresses are refused after far fewer pages than others, which suggests a limit per subnet.",
 			"More addresses would help only if they are in different subnets.")
 	case s.isShared():
-		return found(traffic.Slowed, "limit_in_total", f.site()+" limits "+choose(s.widespread, "all", "several")+" addresses together",
+		return found(traffic.Slowed, "limit_in_total", f.site()+" shares one rate limit across "+choose(s.widespread, "all", "several")+" addresses",
 			pace+"The site refuses some addresses while it still serves busier ones.", noAddresses)
 	case s.isOwn():
-		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address",
+		return found(traffic.Slowed, "limit_per_address", f.site()+" has a per-IP rate limit",
 			pace+f.yield()+"The site refuses the busiest addresses and keeps serving the others.", f.moreAddresses())
 	}
-	return found(traffic.Slowed, "limit", f.site()+" limits the rate", pace+unknownScope, tryAddresses)
+	return found(traffic.Slowed, "limit", f.site()+" is rate-limiting requests", pace+unknownScope, tryAddresses)
 }
 
 // yield says what the fleet can get. The learned pace keeps trying shorter intervals, so it counts only as far as pages bear it out.
@@ -115,7 +115,7 @@ func (f *Facts) moreAddresses() string {
 		return fmt.Sprintf("More addresses would help, but the crawl uses only %d of %d proxies. "+
 			"Use more sticky sessions first, unless the other proxies are fallbacks or do not match the selector.", f.Used, f.Healthy)
 	}
-	return "More addresses would help: add proxies, or enlarge the pool. The fleet throttles requests automatically."
+	return "More addresses would help: add proxies, or scale up the pool. The fleet throttles requests automatically."
 }
 
 // delays finds late answers, unless a limit explains them.
@@ -149,10 +149,10 @@ func (f *Facts) banned() finding {
 		fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now))),
 		"If too few proxies remain, replace those that stay banned."+hintCooldowns)
 	if f.usable() == 0 {
-		one.state, one.Cause = traffic.Failing, f.site()+" has no proxy left"
+		one.state, one.Cause = traffic.Failing, "No usable proxies remain for "+f.site()
 	}
 	if 2*served > n {
-		one.Evidence += " The site had served " + choose(n == 1, "it", "them") + " before."
+		one.Evidence += choose(n == 1, " It", " They") + " worked on this site before the ban."
 		one.Remedy = "Set an interval in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
 	}
 	return one

@@ -16,11 +16,11 @@ func (f *Facts) spentQuota() finding {
 	switch {
 	case m.unserved() == 0:
 	case f.QuotaReset.After(f.Now):
-		return found(traffic.Failing, "quota_spent", "The quota of "+f.site()+" is spent at every address", evidence(f.QuotaReset.Sub(f.Now)),
-			"Continue the crawl after the reset. If the site counts each address, more proxies would help; an API key may have a higher quota.")
+		return found(traffic.Failing, "quota_spent", "Every address has exhausted its quota for "+f.site(), evidence(f.QuotaReset.Sub(f.Now)),
+			"Continue the crawl after the reset. If the quota is per IP address, more proxies would help; an API key may have a higher quota.")
 	case q.Shared && q.Remaining == 0 && q.Reset > 0:
-		return found(traffic.Failing, "quota_spent", "The quota of a client at "+f.site()+" is spent", evidence(q.Reset),
-			"Continue the crawl after the reset, or ask the site for a higher quota. If it counts by key or login, more addresses would not help.")
+		return found(traffic.Failing, "quota_spent", "A client has exhausted its quota for "+f.site(), evidence(q.Reset),
+			"Continue the crawl after the reset, or ask the site for a higher quota. If it is per API key or account, more addresses would not help.")
 	}
 	return finding{}
 }
@@ -40,16 +40,16 @@ func (f *Facts) quotaHolds() bool {
 
 func (f *Facts) quota() finding {
 	q := f.Learned.Quota
-	evidence := fmt.Sprintf("The site states a quota of %s, with %d left in its latest response.", count(q.Limit, "request", "requests"), q.Remaining)
+	evidence := fmt.Sprintf("The site advertises a quota of %s, with %d left in its latest response.", count(q.Limit, "request", "requests"), q.Remaining)
 	if q.Reset > 0 {
 		evidence += " It resets in " + span(q.Reset) + "."
 	}
 	switch {
 	case q.Shared:
-		return found(traffic.Slowed, "limit_in_total", f.site()+" limits all addresses together",
+		return found(traffic.Slowed, "limit_in_total", f.site()+" shares one rate limit across all addresses",
 			evidence+" Requests from every address count against it.", noAddresses)
 	case f.Used > 1 && !f.Scope.isShared():
-		return found(traffic.Slowed, "limit_per_address", f.site()+" limits each address", evidence, f.moreAddresses())
+		return found(traffic.Slowed, "limit_per_address", f.site()+" has a per-IP rate limit", evidence, f.moreAddresses())
 	}
-	return found(traffic.Slowed, "limit", f.site()+" limits the rate", evidence+" "+unknownScope, tryAddresses)
+	return found(traffic.Slowed, "limit", f.site()+" is rate-limiting requests", evidence+" "+unknownScope, tryAddresses)
 }

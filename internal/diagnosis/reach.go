@@ -26,19 +26,19 @@ func (f *Facts) unreached() finding {
 	since := f.Unreached[0].Since
 	one := found(traffic.Slowed, "unreachable",
 		fmt.Sprintf("%d of %s cannot reach %s", n, count(max(n, f.Healthy), "proxy", "proxies"), f.site()),
-		fmt.Sprintf("Connections through %s fail or time out, %ssince %s (%s ago).",
-			names(f.Unreached), choose(n == 1, "", "the first "), since.UTC().Format("15:04:05 UTC"), span(f.Now.Sub(since))),
+		fmt.Sprintf("Connections through %s have been failing or timing out, starting at %s (%s ago).",
+			names(f.Unreached), since.UTC().Format("15:04:05 UTC"), span(f.Now.Sub(since))),
 		"Replace these proxies if this persists: the site or the proxy vendor may be blocking the connection.")
 	served := slices.ContainsFunc(f.Unreached, func(p Proxy) bool { return p.Served })
 	if served && !f.fewUnreached() {
 		one.Evidence += " They could reach it earlier."
 		one.Remedy = "A firewall may be dropping addresses that send too many requests. Wait for the block to end, and crawl more slowly: " +
-			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "with --gateway-inspect the fleet learns the pace, or set", "set") + " an interval in the target's rule."
+			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "enable --gateway-inspect so that the fleet can learn the pace, or set", "set") + " an interval in the target's rule."
 	}
 	if f.cutOff() {
 		one.state = traffic.Failing
 		one.Remedy = "Check that the site is up. " + choose(served, one.Remedy,
-			"If it is, it blocks these proxies, their vendor blocks the site, or its certificate does not verify: the request's error message says which. "+
+			"If it is, then it is blocking these proxies, their vendor is blocking it, or its certificate failed verification. The request's error says which. "+
 				"Pass a private CA with --gateway-site-ca-file.")
 	}
 	return one
@@ -51,8 +51,8 @@ func (f *Facts) tunnels() finding {
 		return finding{}
 	}
 	one := found(traffic.Unknown, kindTunnels, "The results for "+f.site()+" are unknown",
-		fmt.Sprintf("The traffic passes through encrypted tunnels, so the fleet cannot tell refusals from pages. %d of %s %s it.",
-			f.Tunneling, count(max(f.Tunneling, f.Healthy), "proxy", "proxies"), choose(f.Tunneling == 1, "carries", "carry")),
+		fmt.Sprintf("The traffic passes through encrypted tunnels, so the fleet cannot tell refusals from pages. The crawl is using %d of %s.",
+			f.Tunneling, count(max(f.Tunneling, f.Healthy), "proxy", "proxies")),
 		"Enable TLS inspection, so that the fleet sees refusals and rotates proxies per request. Clients must trust the certificate from \"proxyfleet ca\".")
 	if f.Tunneling < f.usable() {
 		one.Remedy += " Or close connections more often: each connection is tied to one proxy."
