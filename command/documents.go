@@ -39,15 +39,15 @@ type documents struct {
 }
 
 func (d *documents) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&d.files, "file", "f", nil, "`FILE` with YAML manifests: Proxy, ProxyPool, ProxySource, Secret and FleetConfiguration; may be repeated")
-	flags.StringVar(&d.secretsDir, "secrets-dir", "", "`DIR` with additional Secrets, laid out as NAMESPACE/NAME/KEY")
-	flags.StringArrayVar(&d.lists, "proxies", nil, "`FILE` or URL with one proxy per line, such as host:port:user:pass, or CSV or JSON; may be repeated")
-	flags.StringVar(&d.listScheme, "proxies-scheme", "", "`SCHEME` for list entries without one: http, https or socks5h (default: http)")
+	flags.StringArrayVarP(&d.files, "file", "f", nil, "apply the YAML manifests in `FILE`: Proxy, ProxyPool, ProxySource, Secret and FleetConfiguration; may be repeated")
+	flags.StringVar(&d.secretsDir, "secrets-dir", "", "read additional Secrets from `DIR`, laid out as NAMESPACE/NAME/KEY")
+	flags.StringArrayVar(&d.lists, "proxies", nil, "proxy list `FILE` or URL: one proxy per line, such as host:port:user:pass, or CSV or JSON; may be repeated")
+	flags.StringVar(&d.listScheme, "proxies-scheme", "", "default `SCHEME` for list entries without one: http, https or socks5h (default: http)")
 	flags.StringVar(&d.probeURL, "proxies-probe-url", "", "health check `URL` for listed proxies; must return 200 or 204 (default: the fleet's health check)")
-	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "health check interval for listed proxies; probes use paid bandwidth (default: the fleet's, or 30s; longer while a proxy is idle or serving pages)")
+	cli.DurationVar(flags, &d.probeInterval, "proxies-probe-interval", 0, "health check interval for listed proxies; probes use paid bandwidth (default: healthCheck.interval, or 30s with fewer probes while a proxy is idle or serving pages)")
 	flags.Func("proxies-max-leases", "allow `N` concurrent leases per listed proxy (default: 100)", positive(&d.maxLeases))
 	flags.Func("proxies-max-entries", "accept up to `N` list entries, counting each port of a range (default: 150000)", positive(&d.maxEntries))
-	flags.BoolVar(&d.rotating, "proxies-rotating", false, "treat listed proxies as rotating: the exit IP changes with each connection, so bans start no cooldown")
+	flags.BoolVar(&d.rotating, "proxies-rotating", false, "treat listed proxies as rotating: the exit IP changes with each connection, so bans do not trigger a cooldown")
 	cli.DurationVar(flags, &d.refresh, "proxies-refresh", 0, "how often to download a list (default: 10m)")
 	flags.BoolVar(&d.allowInternal, "proxies-allow-internal", false, "accept downloaded entries with loopback or private addresses")
 	d.fallback.addFlags(flags)

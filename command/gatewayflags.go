@@ -38,18 +38,18 @@ type gatewayFlags struct {
 
 func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault string) {
 	f.prefix = prefix
-	flags.StringVar(&f.listen, prefix+"listen", "", "`ADDRESS` of the gateway, an HTTP and SOCKS5 proxy that rotates over the fleet; also accepts off (default: "+listenDefault+")")
+	flags.StringVar(&f.listen, prefix+"listen", "", "listen `ADDRESS` of the gateway, a rotating HTTP and SOCKS5 proxy; off disables it (default: "+listenDefault+")")
 	flags.StringArrayVar(&f.ports, prefix+"port", nil,
-		"`[HOST:]PORT=USER` adds a gateway port for clients that cannot authenticate, such as 8801=region=eu; HOST defaults to loopback; may be repeated")
+		"add a gateway port for clients that cannot authenticate, written as `[HOST:]PORT=USER`, such as 8801=region=eu; HOST defaults to loopback; may be repeated")
 	flags.StringArrayVar(&f.allowed, prefix+"allow-destination", nil,
 		"internal `NETWORK` that gateway clients may connect to, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
 	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
 		"allow `N` concurrent client connections (default: 16384, or a sixteenth of the open-file limit if that is less)")
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
-		"`WHICH` proxies keep connections for reuse: all, addresses (those with an IP address, and not for POSTs) or off "+
-			"(default: those with a constant exit, and all in a sticky session)")
+		"choose `WHICH` proxies reuse connections: all, addresses (only proxies listed by IP address, and never for POSTs) or off "+
+			"(default: proxies with a static exit IP, and any proxy in a sticky session)")
 	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "timeout per attempt for opening a tunnel or receiving response headers")
-	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "without a token, request proxy authentication and accept any password, so that browsers send their session name")
+	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "ask for proxy credentials even if no token is configured, and accept any password, so that browsers send their session name")
 	flags.StringVar(&f.accessLog, "access-log", "", "write a JSON access log of the gateway to `FILE`, or - for stdout; SIGHUP reopens it")
 	f.inspect.addFlags(flags, prefix)
 }

@@ -24,16 +24,18 @@ type inspectFlags struct {
 
 func (f *inspectFlags) addFlags(flags *pflag.FlagSet, prefix string) {
 	f.dashes = "--" + prefix
-	inspectDefault, verifier := "", "the gateway verifies"
+	var inspectDefault, certDefault string
+	verifier := "the gateway verifies"
 	if prefix != "" {
 		verifier = "the gateway and the probes verify"
-		inspectDefault = " (default: * with a command, which also takes off; else none)"
+		inspectDefault = "; with COMMAND, off disables it (default: * with COMMAND, otherwise none)"
+		certDefault = " (default: generated next to the state file)"
 	}
 	flags.StringArrayVar(&f.hosts, prefix+"inspect", nil,
-		"`PATTERN` of hosts for TLS inspection (MITM), which lets the gateway detect blocks and pace each HTTPS request: a host, *.example.com or *; may be repeated"+inspectDefault)
-	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "`FILE` with the CA certificate for TLS inspection (default: generated next to the state file)")
-	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "`FILE` with the CA's private key")
-	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "`FILE` with additional root CAs against which "+verifier+" sites")
+		"use TLS inspection (MITM) to detect blocks and pace HTTPS requests to hosts matching `PATTERN`: a host, *.example.com or *; may be repeated"+inspectDefault)
+	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "CA certificate `FILE` for TLS inspection"+certDefault)
+	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "private key `FILE` of that CA")
+	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "trust the root CAs in `FILE`, in addition to the system's, when "+verifier+" sites")
 }
 
 // defaultCA returns what makes the CA if the flags name none, or nil for a process that must be given one. The CA of a command

@@ -58,9 +58,9 @@ type runOptions struct {
 
 func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
-	flags.StringVar(&o.leases, "leases", "", "`FILE` that stores leases and cooldowns, or a Valkey or Redis URL (default: the state file's name with the extension .leases.db)")
-	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "how often to check files for changes; a change is applied once two reads agree")
-	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor need not restart")
+	flags.StringVar(&o.leases, "leases", "", "store leases and cooldowns in `FILE`, or at a Valkey or Redis URL (default: the state file's name with the extension .leases.db)")
+	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "how often to check files for changes; a change is applied once the file is the same in two consecutive checks")
+	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor can tell not to restart")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
 	}
@@ -68,7 +68,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
 	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a sticky session, or region=eu to select proxies")
 	flags.StringSliceVar(&o.direct, "direct", nil,
-		"`HOSTS` that COMMAND reaches without a proxy, besides loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
+		"let COMMAND bypass the proxies for `HOSTS`, as it does for loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
 	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
@@ -86,10 +86,10 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 }
 
 func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "`ADDRESS` of the HTTP API; port 0 picks a free port, which is the default with COMMAND")
-	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the accepted API tokens, one per line; reloaded on change (default: the value of PROXYFLEET_TOKEN)")
-	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "allow remote access without a token")
-	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "allow read access without a token under this host `NAME`, as behind a reverse proxy, or *; may be repeated")
+	flags.StringVar(&o.listen, "listen", "127.0.0.1:8090", "listen `ADDRESS` of the HTTP API; port 0 picks a free port, which is the default with COMMAND")
+	flags.StringVar(&o.tokenFile, "token-file", "", "read the accepted API tokens from `FILE`, one per line; reloaded on change (default: the value of PROXYFLEET_TOKEN)")
+	flags.BoolVar(&o.insecureNoToken, "insecure-no-token", false, "allow remote access to the API without a token")
+	flags.StringArrayVar(&o.allowedHosts, "allow-host", nil, "allow read access without a token for the host `NAME` (* for any), for example behind a reverse proxy; may be repeated")
 	o.addServingFlags(flags)
 	flags.BoolVar(&o.service.Health.TraceProbes, "trace-health-probes", false, "create a span for each probe, if OTEL_* variables enable tracing")
 	flags.IntVar(&o.service.Health.Workers, "health-workers", health.DefaultWorkers, "run up to `N` probes concurrently")
@@ -98,12 +98,12 @@ func (o *runOptions) addProcessFlags(flags *pflag.FlagSet) {
 
 // addServingFlags adds the flags that the command gateway has, too.
 func (o *runOptions) addServingFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.clientsFile, "clients-file", "", "`FILE` with lines NAME ROLE TOKEN; the roles are gateway, lease, read and admin; reloaded on change")
-	flags.StringVar(&o.certFile, "tls-cert-file", "", "`FILE` with the server's TLS certificate; reloaded on change, unless the new pair is invalid (default: no TLS)")
-	flags.StringVar(&o.keyFile, "tls-key-file", "", "`FILE` with the server's TLS private key")
-	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "timeout for a graceful shutdown; the gateway gets a quarter of it, API requests half")
+	flags.StringVar(&o.clientsFile, "clients-file", "", "read named tokens from `FILE`, one NAME ROLE TOKEN per line; the roles are gateway, lease, read and admin; reloaded on change")
+	flags.StringVar(&o.certFile, "tls-cert-file", "", "TLS certificate `FILE` of the server; reloaded on change, unless the new pair is invalid (default: no TLS)")
+	flags.StringVar(&o.keyFile, "tls-key-file", "", "TLS private key `FILE` of the server")
+	cli.DurationVar(flags, &o.shutdownTimeout, "shutdown-timeout", 30*time.Second, "timeout for a graceful shutdown; a quarter is allotted to the gateway and half to API requests")
 
-	flags.StringVar(&o.metricsListen, "metrics-listen", "", "`ADDRESS` of /metrics, /healthz and /readyz, without a token (default: off)")
+	flags.StringVar(&o.metricsListen, "metrics-listen", "", "serve /metrics, /healthz and /readyz at `ADDRESS`, without a token (default: off)")
 	o.logFormat = logging.Auto
 	flags.TextVar(&o.logFormat, "log-format", o.logFormat, "log `FORMAT`: text, json, or auto for text in a terminal and json otherwise")
 	flags.TextVar(&o.logLevel, "log-level", o.logLevel, "minimum log `LEVEL`: debug, info, warn or error")
@@ -116,11 +116,11 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown after a target first bans a proxy; setting it disables adaptive pacing, so a 429 also starts this cooldown")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "multiply the cooldown by `N` after each consecutive ban; 1 keeps it constant")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "maximum cooldown after consecutive bans")
-	flags.Func("rule", "`NAME,FIELD=VALUE,...` sets limits (interval, rate, maxPerProxy) or block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText) for a target, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
+	flags.Func("rule", "set limits (interval, rate, maxPerProxy) or block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText) for a target, written as `NAME,FIELD=VALUE,...`, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
 	flags.Func("byte-limit", "bandwidth limit as `SIZE/PERIOD`, per day or month (UTC), for all proxies or those with given attributes, such as 5GB/month,fallback=true; may be repeated", o.addByteLimit)
 	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "keep COMMAND running when a monthly limit has disabled all proxies; by default it is stopped and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
-		"`POLICY` for choosing a proxy: fewest-active, spread, fastest or random (default: spread for the gateway, leasehttp and Scrapy, else fewest-active)")
+		"rotation `POLICY`: fewest-active, spread, fastest or random (default: round-robin for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.
@@ -137,7 +137,7 @@ func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &i.ProvisioningPoll, "provisioning-poll", d.ProvisioningPoll, "how often to poll an instance that is being created")
 	cli.DurationVar(flags, &i.DeletionPoll, "deletion-poll", d.DeletionPoll, "how often to poll an instance that is being deleted")
 	cli.DurationVar(flags, &i.DriftPoll, "drift-poll", d.DriftPoll, "how often to poll a running instance")
-	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay before the next automatic step")
+	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay between consecutive reconcile passes of a proxy")
 	cli.DurationVar(flags, &i.Call, "call-timeout", d.Call, "timeout per provider call")
 	cli.DurationVar(flags, &i.FirstRetry, "first-retry", d.FirstRetry, "initial backoff after a failed create; doubles with each attempt")
 	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "maximum backoff")

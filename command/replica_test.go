@@ -388,7 +388,7 @@ func TestTermThatDoesNotEnd(t *testing.T) {
 		<-s.begun
 		r.elector.lose <- struct{}{}
 		lost := time.Now()
-		if err := <-r.ended; err == nil || !strings.Contains(err.Error(), "could not end within 30s") || time.Since(lost) != 30*time.Second {
+		if err := <-r.ended; err == nil || !strings.Contains(err.Error(), "within 30s") || time.Since(lost) != 30*time.Second {
 			t.Errorf("after %v: %v", time.Since(lost), err)
 		}
 		close(s.end)

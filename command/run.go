@@ -80,8 +80,8 @@ const runExamples = `  # Run a crawler through a proxy list.
 const engineHelp = `
 
 With --leases valkey://[USER@]HOST[:PORT]/NAME, leases are kept in Valkey or Redis, and survive the crash of a leader.
-The scheme valkeys adds TLS. The password is PROXYFLEET_LEASES_PASSWORD, or in the file of ?password_file=FILE. Further
-options: replicas=N (WAIT), master_set=NAME (Sentinel), addr=HOST:PORT, db, term, ca_file, cert_file and key_file.`
+The scheme valkeys adds TLS. The password is read from PROXYFLEET_LEASES_PASSWORD, or from the file named by the option
+?password_file=FILE. Other options: replicas=N (WAIT), master_set=NAME (Sentinel), addr=HOST:PORT, db, term, ca_file, cert_file and key_file.`
 
 const clusterHelp = `
 
@@ -221,6 +221,6 @@ func runWithShutdownTimeout(ctx context.Context, timeout time.Duration, run func
 	case err := <-ended:
 		return err
 	case <-time.After(timeout):
-		return fmt.Errorf("could not end within %v (--shutdown-timeout), and gave up what was under way", timeout)
+		return fmt.Errorf("could not shut down gracefully within %v (--shutdown-timeout), so in-flight work was abandoned", timeout)
 	}
 }

@@ -24,8 +24,8 @@ const validateHelp = `validate reports the errors that run would report, without
 skipped list entries, and proxies that could not be created. It checks --token-file and --clients-file too, with or
 without manifests.
 
-If a state file exists, validate compares the files with it to detect mass deletions and changes of mode or fleetID.
-If a running server has locked the state file, validate fetches the state from --server. If that fails, it prints a
+If a state file exists, validate compares the files with it to detect mass deletions, a changed fleetID, and proxies
+that switch between Managed and External. If a running server has locked the state file, validate fetches the state from --server. If that fails, it prints a
 warning and checks only the files.`
 
 func newValidate(types map[string]ProviderType) *cobra.Command {
@@ -40,7 +40,7 @@ func newValidate(types map[string]ProviderType) *cobra.Command {
 	d.addFlags(cmd.Flags())
 	var server remote.Server
 	server.AddFlags(cmd)
-	clientsFile := cmd.Flags().String("clients-file", "", "`FILE` with lines NAME ROLE TOKEN")
+	clientsFile := cmd.Flags().String("clients-file", "", "check the named tokens in `FILE`, one NAME ROLE TOKEN per line")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var r validation
 		err := r.checkTokens(server.TokenFile(), *clientsFile)

@@ -31,7 +31,7 @@ type mode struct {
 func (m *mode) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&m.kubeconfig, "kubeconfig", "", "kubeconfig `FILE` (default: the in-cluster configuration, or else the same as kubectl)")
 	flags.StringVar(&m.namespace, "namespace", "", "manage only the proxies in this `NAMESPACE` (default: all)")
-	flags.StringVar(&m.fleetID, "fleet-id", "", "`ID` of the fleet in a cluster, instead of the configuration's fleetID (default, if all instances are pods: derived from the leader election namespace)")
+	flags.StringVar(&m.fleetID, "fleet-id", "", "`ID` of the fleet in a cluster, instead of the configuration's fleetID (default: derived from the leader election namespace if pod is the only provider)")
 	flags.BoolVar(&m.elect, "leader-elect", true, "enable leader election; disable it only with a single replica")
 	flags.StringVar(&m.electionID, "leader-election-id", "proxyfleet", "`NAME` of the Lease used for leader election")
 	flags.StringVar(&m.electionNamespace, "leader-election-namespace", "", "`NAMESPACE` of that Lease (default: the one that this process runs in)")

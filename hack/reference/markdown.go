@@ -69,7 +69,7 @@ func (r *repeats) add(heading, name string) {
 // text returns a paragraph for each of those sections.
 func (r *repeats) text(noun string) (text string) {
 	for _, heading := range r.headings {
-		text += noun + " as under " + link(heading, heading) + ": " + strings.Join(r.names[heading], ", ") + ".\n\n"
+		text += noun + " described under " + link(heading, heading) + ": " + strings.Join(r.names[heading], ", ") + ".\n\n"
 	}
 	return text
 }

@@ -44,15 +44,15 @@ LIST is a file, or - for standard input. The exit code is 1 if no entry works.`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	flags, usual := cmd.Flags(), proxy.HealthCheck{}.WithDefaults(proxy.HealthCheck{})
-	flags.StringVar(&o.list.Scheme, "proxies-scheme", "http", "`SCHEME` for list entries without one: http, https or socks5h")
-	flags.BoolVar(&o.list.Rotating, "proxies-rotating", false, "the entries are rotating proxies, whose login may hold placeholders such as {id}")
+	flags.StringVar(&o.list.Scheme, "proxies-scheme", "http", "default `SCHEME` for list entries without one: http, https or socks5h")
+	flags.BoolVar(&o.list.Rotating, "proxies-rotating", false, "the entries are rotating proxies, whose credentials may contain placeholders such as {id}")
 	flags.IntVar(&o.list.MaxEntries, "proxies-max-entries", 0, "accept up to `N` list entries, counting each port of a range (default: 150000)")
 	flags.StringVar(&o.probeURL, "proxies-probe-url", "", "health check `URL`; must return 200 or 204 (default: 204 from "+usual.URL+")")
 	flags.StringVar(&o.exitURL, "exit-url", "", "`URL` that returns the client's IP address, used to show exit IPs and duplicates")
-	flags.StringVar(&o.siteCAFile, "gateway-site-ca-file", "", "`FILE` with additional root CAs against which the probes verify sites")
+	flags.StringVar(&o.siteCAFile, "gateway-site-ca-file", "", "trust the root CAs in `FILE`, in addition to the system's, when the probes verify sites")
 	cli.DurationVar(flags, &o.timeout, "timeout", time.Duration(usual.Timeout), "timeout per probe")
 	flags.IntVar(&o.workers, "health-workers", health.DefaultWorkers, "run up to `N` probes concurrently")
-	flags.StringVarP(&o.output, "output", "o", "table", "`FORMAT`: table, json, or list for the working entries with their passwords")
+	flags.StringVarP(&o.output, "output", "o", "table", "output `FORMAT`: table, json, or list for the working entries with their passwords")
 	cli.CompleteFlag(cmd, "output", cli.Words("table", "json", "list"))
 	cmd.SetFlagErrorFunc(explainFlagError)
 	return cmd

@@ -32,8 +32,8 @@ type connection struct {
 func (c *connection) addFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
 	flags.StringVar(&c.server, "server", cmp.Or(os.Getenv(cli.ServerVariable), "http://127.0.0.1:8090"), "server `URL` (env "+cli.ServerVariable+")")
-	flags.StringVar(&c.tokenFile, "token-file", "", "`FILE` with the API token (default: the value of "+cli.TokenVariable+")")
-	flags.StringVar(&c.caFile, "ca-file", "", "`FILE` with root CAs to trust instead of the system's")
+	flags.StringVar(&c.tokenFile, "token-file", "", "read the API token from `FILE` (default: the value of "+cli.TokenVariable+")")
+	flags.StringVar(&c.caFile, "ca-file", "", "trust the root CAs in `FILE` instead of the system's")
 	flags.BoolVar(&c.serverProxy, "server-proxy", false, "reach an http:// server through the proxy in http_proxy, which can then read the token")
 }
 

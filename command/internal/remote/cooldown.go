@@ -48,7 +48,7 @@ func newGetCooldowns(c *connection) *cobra.Command {
 		Use:     "cooldowns",
 		Aliases: []string{"cooldown"},
 		Short:   "List the proxies in cooldown, by target",
-		Long: `cooldowns lists the proxies that a target has banned or rate limited. The state is cooling until the cooldown
+		Long: `get cooldowns lists the proxies that a target has banned or rate limited. The state is cooling until the cooldown
 expires, and then half-open: one trial lease is allowed.`,
 		Example: "  proxyfleet get cooldowns\n  proxyfleet get cooldowns --target example.com",
 		Args:    cli.Args,

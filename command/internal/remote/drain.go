@@ -51,7 +51,7 @@ NAME may also be the proxy's HOST:PORT.`,
 	}
 	c.addFlags(cmd)
 	namespace.addFlag(cmd.Flags())
-	cli.DurationVar(cmd.Flags(), &timeout, "timeout", 30*time.Minute, "`DURATION` after which open leases cannot be renewed")
+	cli.DurationVar(cmd.Flags(), &timeout, "timeout", 30*time.Minute, "stop renewing open leases after `DURATION`")
 	cmd.Flags().BoolVar(&undo, "undo", false, "return the proxy to service")
 	return cmd
 }

@@ -32,12 +32,13 @@ func newGC() *cobra.Command {
 		Use:   "gc",
 		Short: "Delete orphaned instances",
 		Long: `gc runs garbage collection now: it deletes this fleet's instances that have no proxy, unless they were created
-recently. The server also does so every few minutes. --dry-run prints what would be deleted, and why.
+recently. The server also does so every --gc-interval. --dry-run prints what would be deleted, and why.
 
 If a provider has too many such orphans, the deletion limit stops all deletions there, because the cause may be a
-lost state file. Check the list; --allow then lifts that provider's limit for this one sweep.
+lost state file. Check the list; --allow then lifts that provider's limit for this run.
 
-gc exits with 1, also with --dry-run, if a provider could not be listed, the limit applies, or a deletion failed.`,
+gc exits with 1, even with --dry-run, if a provider could not be listed, the deletion limit is reached, or a
+deletion failed.`,
 		Example: `  proxyfleet gc --dry-run
   proxyfleet gc
   proxyfleet gc --allow cloud --max 12`,
@@ -52,7 +53,7 @@ gc exits with 1, also with --dry-run, if a provider could not be listed, the lim
 	c.addFlags(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, without deleting it")
-	flags.StringVar(&o.allow, "allow", "", "lift the deletion limit of `PROVIDER` for one sweep")
+	flags.StringVar(&o.allow, "allow", "", "lift the deletion limit of `PROVIDER` for this run")
 	flags.IntVar(&o.most, "max", 0, "with --allow, delete nothing if there are more than `N` orphans")
 	flags.BoolVar(&o.all, "all", false, "list the kept instances instead of counting them")
 	o.output.addFlag(cmd)

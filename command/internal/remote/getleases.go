@@ -26,7 +26,7 @@ func newGetLeases(c *connection) *cobra.Command {
 		Use:     "leases",
 		Aliases: []string{"lease"},
 		Short:   "List the open leases",
-		Long:    `leases lists the open leases. IDs are hidden without --show-ids, because anyone with an ID can release the lease.`,
+		Long:    `get leases lists the open leases. IDs are hidden without --show-ids, because anyone with an ID can release the lease.`,
 		Example: `  proxyfleet get leases --watch
   proxyfleet get leases -l region=eu --show-ids -o name | xargs -n1 proxyfleet lease release`,
 		Args:              cli.Args,

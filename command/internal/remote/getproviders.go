@@ -18,7 +18,7 @@ func newGetProviders(c *connection) *cobra.Command {
 		Use:     "providers",
 		Aliases: []string{"provider"},
 		Short:   "List the providers, with the reason if one is not ready",
-		Long: `providers shows whether each provider's backend was reachable and usable at the last check. The status is Unknown
+		Long: `get providers shows whether each provider's backend was reachable and usable at the last check. The status is Unknown
 before the first check, and for providers that do not support checks.`,
 		Example: `  proxyfleet get providers
   proxyfleet get providers -o json | jq '.providers[].targets[] | select(.ready | not)'`,

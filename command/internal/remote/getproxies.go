@@ -37,7 +37,7 @@ func newGetProxies(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "proxies",
 		Short: "List the proxies, with the reason if one is not Ready",
-		Long: `proxies lists the proxies. In a terminal, columns that do not fit are hidden unless you use -o wide, and phases are
+		Long: `get proxies lists the proxies. In a terminal, columns that do not fit are hidden unless you use -o wide, and phases are
 colored unless NO_COLOR is set.`,
 		Example: `  proxyfleet get proxies --watch
   proxyfleet get proxies --all-namespaces -l region=eu -o wide
@@ -52,8 +52,8 @@ colored unless NO_COLOR is set.`,
 	}
 	q.listFlags.add(cmd)
 	q.scope.add(cmd)
-	cmd.Flags().Func("phase", "only proxies in one of these `PHASES`, such as Failed,Unhealthy", q.addPhases)
-	cmd.Flags().StringVar(&q.provider, "provider", "", "only proxies of the provider `NAME`")
+	cmd.Flags().Func("phase", "list only proxies in one of these `PHASES`, such as Failed,Unhealthy", q.addPhases)
+	cmd.Flags().StringVar(&q.provider, "provider", "", "list only proxies of the provider `NAME`")
 	cli.CompleteFlag(cmd, "phase", cli.Words(phases()...))
 	cli.CompleteFlag(cmd, "provider", c.completeProviders())
 	return cmd

@@ -23,7 +23,7 @@ func newGetTargets(c *connection) *cobra.Command {
 		Use:     "targets",
 		Aliases: []string{"target"},
 		Short:   "List the busiest targets with their traffic, rules, learned paces and findings",
-		Long: `targets lists the busiest targets, those with a rule, and those that have rate limited the fleet in the last hour.
+		Long: `get targets lists the busiest targets, those with a rule, and those that have rate limited the fleet in the last hour.
 Traffic is counted since the server started or the leader changed. In a terminal, use -o wide to see all columns.
 
   LEARNED          current request interval per proxy

@@ -40,10 +40,10 @@ func newLeaseAcquire(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acquire",
 		Short: "Lease a proxy",
-		Long: `acquire leases a healthy proxy and prints its URL, which holds its credentials. The ID of the lease, for
-renew, release and report, goes to stderr. With --count there is a line for each lease, or with -o json a list.
+		Long: `acquire leases a healthy proxy and prints its URL, including credentials. The lease ID, which renew,
+release and report need, is printed to stderr. --count prints one line per lease, or an array with -o json.
 
-If no proxy is free, stdout is empty, and curl -x "" uses no proxy: check the exit code, and release the lease when
+If no proxy is free, stdout is empty, and curl -x "" connects directly: check the exit code, and release the lease when
 you are done. "proxyfleet lease run" does both.`,
 		Example: `  P=$(proxyfleet lease acquire --target example.com) && curl -x "$P" https://example.com/
   proxyfleet lease acquire --target example.com --session alice --wait 30s
@@ -72,11 +72,11 @@ you are done. "proxyfleet lease run" does both.`,
 
 // addRequestFlags adds the flags that acquire and run share.
 func addRequestFlags(flags *pflag.FlagSet, r *lease.Request) {
-	flags.StringVar(&r.Target, "target", "", "`NAME` of the site to crawl, usually its domain; proxies that it has banned are skipped")
+	flags.StringVar(&r.Target, "target", "", "the `NAME` of the site to crawl, usually its domain; proxies that it has banned are skipped")
 	addSelector(flags, &r.Selector)
 	cli.DurationVar(flags, &r.TTL, "ttl", 0, "lease duration (default: the server's --lease-ttl)")
 	cli.DurationVar(flags, &r.Wait, "wait", 0, "how long to wait for a free proxy (default: no wait)")
-	flags.StringVar(&r.Session, "session", "", "`NAME` of a sticky session, which keeps the same proxy while possible")
+	flags.StringVar(&r.Session, "session", "", "use the sticky session `NAME`, which keeps the same proxy while possible")
 }
 
 // acquire asks for leases, and describes a refusal in terms of the flags.
@@ -235,7 +235,7 @@ proxy cannot reach the target although others can, and starts a short cooldown.`
 			})
 		},
 	}
-	cmd.Flags().StringVar(&target, "target", "", "`NAME` of the site that responded (default: the target of the lease)")
+	cmd.Flags().StringVar(&target, "target", "", "the `NAME` of the site that responded (default: the target of the lease)")
 	cli.DurationVar(cmd.Flags(), &retryAfter, "retry-after", 0, "the site's Retry-After (default: the server's cooldown)")
 	return cmd
 }

@@ -28,17 +28,17 @@ func newLeaseRun(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARG...]",
 		Short: "Run a command through a leased proxy",
-		Long: `run leases a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. Without a lease it
-does not start COMMAND and exits with 1. Otherwise it forwards signals and exits with COMMAND's exit code.
+		Long: `run leases a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. If it cannot get a
+lease, it exits with 1 without starting COMMAND. Otherwise it forwards signals and exits with COMMAND's exit code.
 
 COMMAND gets these variables, the first four also in upper case:
 
   http_proxy, https_proxy, all_proxy   the URL of the proxy; socks5h for SOCKS5, so that the proxy resolves names
-  no_proxy                             the host of --server: requests to any port of that host use no proxy
+  no_proxy                             the host of --server: requests to any port of that host bypass the proxy
   PROXYFLEET_LEASE, PROXYFLEET_SERVER  the ID of the lease and --server, for "proxyfleet lease report"
 
-A program that ignores these variables uses no proxy. If the lease is lost, run prints a warning, and COMMAND goes
-on with the same proxy.`,
+A program that ignores these variables connects directly. If the lease is lost, run prints a warning, and COMMAND
+keeps using the same proxy.`,
 		Example: `  proxyfleet lease run --target example.com -- curl https://example.com/
   proxyfleet lease run --selector region=eu --wait 1m -- python crawl.py`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -98,7 +98,7 @@ func warningKeeper(store lease.Store, stderr io.Writer) *keeper.Keeper {
 		defer printing.Unlock()
 		switch {
 		case keeper.Lost(err):
-			cli.PrintError(stderr, fmt.Errorf("the lease is lost, and the command goes on with the same proxy: %w", err))
+			cli.PrintError(stderr, fmt.Errorf("the lease is lost, and the command keeps using the same proxy: %w", err))
 		case call == "renew":
 			cli.PrintError(stderr, fmt.Errorf("cannot renew the lease, retrying: %w", err))
 		default:

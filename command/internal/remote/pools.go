@@ -20,7 +20,7 @@ func newGetPools(c *connection) *cobra.Command {
 		Use:               "pools",
 		Aliases:           []string{"pool"},
 		Short:             "List the pools and their next actions",
-		Long:              "pools lists each pool with its Ready and desired members, its instance hours, and what it does next.",
+		Long:              "get pools lists each pool with its Ready and desired members, its instance hours, and what it does next.",
 		Example:           "  proxyfleet get pools\n  proxyfleet get pools -A -o json",
 		Args:              cli.Args,
 		ValidArgsFunction: cobra.NoFileCompletions,

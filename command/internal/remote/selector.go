@@ -12,7 +12,7 @@ import (
 
 // addSelector adds the flag that says which attributes a proxy must have.
 func addSelector(flags *pflag.FlagSet, to *map[string]string) {
-	flags.StringToStringVarP(to, "selector", "l", nil, "`KEY=VALUE` that a proxy must have as an attribute; may be repeated")
+	flags.StringToStringVarP(to, "selector", "l", nil, "select proxies with the attribute `KEY=VALUE`; may be repeated")
 	flags.Lookup("selector").DefValue = "" // the help would print []
 }
 
