@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/record"
@@ -105,7 +106,7 @@ func (l *Log) Seal(limit int) (message []byte, omitted int) {
 	defer l.mu.Unlock()
 	l.sealed.Store(true)
 	records := slices.SortedFunc(maps.Values(l.records), func(a, b lease.Record) int {
-		return cmp.Or(cmp.Compare(priority(a), priority(b)), b.Expires.Compare(a.Expires), b.Until.Compare(a.Until))
+		return cmp.Or(cmp.Compare(priority(a), priority(b)), end(b).Compare(end(a)))
 	})
 	message = []byte{record.Format}
 	for i, r := range records {
@@ -117,6 +118,14 @@ func (l *Log) Seal(limit int) (message []byte, omitted int) {
 		message = longer
 	}
 	return message, 0
+}
+
+// end returns the time by which records of one priority are ordered.
+func end(r lease.Record) time.Time {
+	if r.Lease != "" {
+		return r.Expires
+	}
+	return r.Until
 }
 
 func priority(r lease.Record) int {

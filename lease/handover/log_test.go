@@ -51,12 +51,13 @@ func TestLimit(t *testing.T) {
 	soon, late := time.Unix(100, 0), time.Unix(200, 0)
 	log.Append(lease.Record{Key: "5", Session: "s", Until: late}, lease.Record{Key: "4", Until: soon}, lease.Record{Key: "3", Until: late},
 		lease.Record{Key: "2", Lease: "b", Expires: soon}, lease.Record{Key: "1", Lease: "a", Expires: late}, lease.Record{Lease: "c", Ended: soon})
+	log.Append(lease.Record{Key: "6", Opened: true, Until: soon, Expires: soon}) // a pace with strikes
 	limit := 1 << 10
-	for want := []string{"1", "2", "3", "4", "5"}; len(want) > 0; want = want[:len(want)-1] {
+	for want := []string{"1", "2", "3", "4", "5", "6"}; len(want) > 0; want = want[:len(want)-1] {
 		message, omitted := log.Seal(limit)
 		var got []string
 		_ = must(handover.Parse(message)).Load(func(r lease.Record) error { got = append(got, r.Key); return nil })
-		if slices.Sort(got); len(message) > limit || !slices.Equal(got, want) || omitted != 5-len(want) {
+		if slices.Sort(got); len(message) > limit || !slices.Equal(got, want) || omitted != 6-len(want) {
 			t.Errorf("limit %d: %d bytes with %v and %d omitted, want %v", limit, len(message), got, omitted, want)
 		}
 		limit = len(message) - 1
