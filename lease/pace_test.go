@@ -234,7 +234,7 @@ func TestOvertakenLeasesChangeNoPace(t *testing.T) {
 		return refusedAt
 	}
 	want := learn(0, 0)
-	if forgotten, overtaken := learn(3, 0), learn(0, 3); max(forgotten, overtaken)-min(forgotten, overtaken, want) > want/20 {
+	if forgotten, overtaken := learn(3, 0), learn(0, 3); max(forgotten, overtaken, want)-min(forgotten, overtaken, want) > want/20 {
 		t.Errorf("refused at %v; at %v beside leases without a report, and at %v after overtaking", want, forgotten, overtaken)
 	}
 }

@@ -343,7 +343,8 @@ func (s *site) believes(r *refusal, scout, excused bool) bool {
 // showsLimit reports whether an answer to a scout is that of the limit. A denial may be that of a private URL, unless comparisons
 // have shown that the limit denies.
 func (s *site) showsLimit(answer Evidence) bool {
-	if answer.blocks() && (s.confirmed == 0 || !s.limitsWith(answer)) {
+	shown := slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.reported && r.Evidence == answer })
+	if answer.blocks() && (!shown || !s.limitsWith(answer)) {
 		return false
 	}
 	return !s.isNoisy(answer)

@@ -30,6 +30,8 @@ type bans struct {
 	cured int   // the short blocks since the last single ban
 	most  int   // the pages of the longest cycle of any address
 	wave  *wave // the latest, or nil
+
+	restored bool // an earlier process has learned a pace, which a single ban must not undo
 }
 
 // wave is a series of blocks that have begun with at most one round of pages between one and the next.
@@ -61,8 +63,11 @@ func (s *site) joinWave(a *address) {
 
 // beginWave also forgets a limit whose pace has fallen away.
 func (s *site) beginWave() {
-	if s.bans.kind == curedBlocks && s.fresh.interval() == 0 && s.atOnce.most == 0 {
-		s.bans = bans{most: s.bans.most}
+	if s.fresh.interval() == 0 && s.atOnce.most == 0 {
+		s.bans.restored = false
+		if s.bans.kind == curedBlocks {
+			s.bans = bans{most: s.bans.most}
+		}
 	}
 	s.bans.wave = &wave{}
 }
@@ -81,7 +86,7 @@ func (s *site) judgeBan(a *address, now time.Time) {
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
 		b.kind = harshLimit
-	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest:
+	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored:
 		b.kind = singleBans
 		b.cured = 0
 		s.unlearn(now)

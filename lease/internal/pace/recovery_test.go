@@ -121,7 +121,10 @@ func TestSilenceSlowsALimitOf429(t *testing.T) {
 func TestNewAddressIsNoFasterThanTheFastest(t *testing.T) {
 	c := confirming(2, TooMany)
 	c.run(20*time.Second, buckets(2*time.Second))
-	for c.interval("new") > 100*time.Millisecond {
+	for end := c.now.Add(time.Hour); c.interval("new") > 100*time.Millisecond; {
+		if c.now.After(end) {
+			t.Fatal("the pace does not fall away")
+		}
 		c.run(time.Second, always)
 	}
 	c.run(20*time.Second, buckets(4*time.Second))

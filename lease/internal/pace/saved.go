@@ -38,9 +38,7 @@ func (t *Table) Restore(saved Saved) {
 		l.eased = saved.Block >= minBlock
 	}
 	s.usualBlock, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
-	if l.start > 0 {
-		s.bans.kind = curedBlocks // or one ban would undo the pace of all others
-	}
+	s.bans.restored = s.bans.restored || l.start > 0
 	if saved.Proxy == "" {
 		s.fresh, s.saved = l, saved.At
 		s.scout.postpone(saved.At)

@@ -44,3 +44,13 @@ func TestOneBanKeepsARestoredPace(t *testing.T) {
 		t.Errorf("the pace is %v, want about %v", got, interval)
 	}
 }
+
+func TestLimitThatBansIsRecognizedAtARestoredPace(t *testing.T) {
+	c := confirming(12, Denied)
+	c.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: time.Second, Edge: time.Second * 9 / 10, Horizon: time.Hour, At: c.now})
+	c.run(10*time.Second, always)
+	c.run(10*time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
+	if got := c.interval("0"); got < time.Second {
+		t.Errorf("half of the addresses were banned at 1s, and the others are back at %v", got)
+	}
+}
