@@ -15,7 +15,7 @@ type fallbackLists struct {
 }
 
 func (f *fallbackLists) addFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.lists, "fallback-proxies", nil, "fallback proxy list `FILE` or URL, used for sites that block all others; may be repeated")
+	flags.StringArrayVar(&f.lists, "fallback-proxies", nil, "fallback proxy list `FILE` or URL, used when a site blocks all regular proxies; may be repeated")
 	flags.BoolVar(&f.rotating, "fallback-proxies-rotating", false, "like --proxies-rotating, but only for the fallback proxies")
 }
 

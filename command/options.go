@@ -60,13 +60,13 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.documents.addFlags(flags)
 	flags.StringVar(&o.leases, "leases", "", "store leases and cooldowns in `FILE`, or at a Valkey or Redis URL (default: the state file's name with the extension .leases.db)")
 	cli.DurationVar(flags, &o.documentsPoll, "documents-poll", time.Second, "how often to check files for changes; a change is applied once the file is the same in two consecutive checks")
-	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor can tell not to restart")
+	flags.Uint8Var(&o.invalidExitCode, "invalid-exit-code", cli.ExitFailure, "exit with `CODE` if the configuration is invalid or rejected, so that a supervisor knows not to restart the server")
 	if o.program.Cluster != nil {
 		o.addClusterFlags(flags)
 	}
 	o.addProcessFlags(flags)
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
-	flags.StringVar(&o.user, "gateway-user", "", "user `NAME` in the proxy URL of COMMAND, such as session=me for a sticky session, or region=eu to select proxies")
+	flags.StringVar(&o.user, "gateway-user", "", "set the username in COMMAND's proxy URL to `NAME`, such as session=me for a sticky session, or region=eu to select proxies")
 	flags.StringSliceVar(&o.direct, "direct", nil,
 		"let COMMAND bypass the proxies for `HOSTS`, as it does for loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
 	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")
@@ -113,7 +113,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	l := &o.service.Lease
 	cli.DurationVar(flags, &l.DefaultTTL, "lease-ttl", 5*time.Minute, "default lease TTL")
 	cli.DurationVar(flags, &l.MaxTTL, "max-lease-ttl", time.Hour, "maximum lease TTL")
-	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown after a target first bans a proxy; setting it disables adaptive pacing, so a 429 also starts this cooldown")
+	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown after a target first bans a proxy that it has never served, or a client reports a ban; setting it disables adaptive pacing, so a 429 also starts this cooldown")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "multiply the cooldown by `N` after each consecutive ban; 1 keeps it constant")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "maximum cooldown after consecutive bans")
 	flags.Func("rule", "set limits (interval, rate, maxPerProxy) or block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText) for a target, written as `NAME,FIELD=VALUE,...`, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
@@ -137,7 +137,7 @@ func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &i.ProvisioningPoll, "provisioning-poll", d.ProvisioningPoll, "how often to poll an instance that is being created")
 	cli.DurationVar(flags, &i.DeletionPoll, "deletion-poll", d.DeletionPoll, "how often to poll an instance that is being deleted")
 	cli.DurationVar(flags, &i.DriftPoll, "drift-poll", d.DriftPoll, "how often to poll a running instance")
-	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay between consecutive reconcile passes of a proxy")
+	cli.DurationVar(flags, &i.Requeue, "requeue-interval", d.Requeue, "delay before the next reconcile pass when there is nothing to wait for")
 	cli.DurationVar(flags, &i.Call, "call-timeout", d.Call, "timeout per provider call")
 	cli.DurationVar(flags, &i.FirstRetry, "first-retry", d.FirstRetry, "initial backoff after a failed create; doubles with each attempt")
 	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "maximum backoff")

@@ -52,7 +52,7 @@ Clients that ignore these variables connect directly, without a proxy, unless yo
 without trust_env=True, and fetch in Node before 22.21 and 24.
 
 Without a command, run serves the HTTP API until it is interrupted. With a list or --gateway-listen, it also serves the
-gateway, a single proxy address that rotates over the fleet: see "proxyfleet gateway --help".
+gateway, a single proxy address that rotates requests across the fleet: see "proxyfleet gateway --help".
 
 A list (--proxies) is a file or URL with one proxy per line: host:port, host:port:user:pass, user:pass@host:port or
 scheme://user:pass@host:port. CSV and JSON also work.

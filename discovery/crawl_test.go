@@ -79,7 +79,7 @@ func TestPageShowsTheDiagnosis(t *testing.T) {
 		"All 2 proxies are ready":                           {},
 		"The crawl is working In the last minute: 90 pages": {Requests: 100, Successes: 95, Pageless: 5},
 		"--gateway-inspect '*.shop.test'":                   {Requests: 100, Successes: 100, Tunneled: 90},
-		"Requests to shop.test are failing 50 of 100":             {Requests: 100, Successes: 50},
+		"Requests to shop.test are failing 50 of 100":       {Requests: 100, Successes: 50},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCrawling(t, 2)

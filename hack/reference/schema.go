@@ -68,7 +68,7 @@ func (pl place) from(heading string) string {
 	case pl.field == "" && pl.heading == heading:
 		return "as above"
 	case pl.field == "":
-		return "see " + link(pl.heading, pl.heading)
+		return "as described under " + link(pl.heading, pl.heading)
 	case pl.heading == heading:
 		return "as in " + code(pl.field)
 	}

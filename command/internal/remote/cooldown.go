@@ -48,8 +48,8 @@ func newGetCooldowns(c *connection) *cobra.Command {
 		Use:     "cooldowns",
 		Aliases: []string{"cooldown"},
 		Short:   "List the proxies in cooldown, by target",
-		Long: `get cooldowns lists the proxies that a target has banned or rate limited. The state is cooling until the cooldown
-expires, and then half-open: one trial lease is allowed.`,
+		Long: `get cooldowns lists the proxies that a target has banned or rate limited. The state is "cooling" until the cooldown
+expires, and then "half-open": one trial lease is allowed.`,
 		Example: "  proxyfleet get cooldowns\n  proxyfleet get cooldowns --target example.com",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -20,7 +20,7 @@ func newGetClients(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clients",
 		Short: "List the traffic of each client",
-		Long: `get clients lists the traffic reported by gateways and Go crawlers since the server started or the leader changed.
+		Long: `get clients lists the traffic reported by gateways and crawlers since the server started or the leader changed.
 Clients are identified by token name, or else by IP address.`,
 		Example: "  proxyfleet get clients",
 		Args:    cli.Args,

@@ -34,7 +34,7 @@ Traffic is counted since the server started or the leader changed. In a terminal
   QUOTA, RENEWED   quota that the site last announced, and when it resets
   AT ONCE          learned limit on concurrent requests per proxy
 
-The row "(other)" sums up the remaining targets, and "(none)" covers leases without a target. -o name omits both.`,
+The row "(other)" aggregates the remaining targets, and "(none)" covers leases without a target. -o name omits both.`,
 		Example: "  proxyfleet get targets\n  proxyfleet get targets --watch",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {

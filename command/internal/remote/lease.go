@@ -43,7 +43,7 @@ func newLeaseAcquire(c *connection) *cobra.Command {
 		Long: `acquire leases a healthy proxy and prints its URL, including credentials. The lease ID, which renew,
 release and report need, is printed to stderr. --count prints one line per lease, or an array with -o json.
 
-If no proxy is free, stdout is empty, and curl -x "" connects directly: check the exit code, and release the lease when
+If no proxy is free, nothing is printed. curl connects directly when given an empty proxy, so check the exit code, and release the lease when
 you are done. "proxyfleet lease run" does both.`,
 		Example: `  P=$(proxyfleet lease acquire --target example.com) && curl -x "$P" https://example.com/
   proxyfleet lease acquire --target example.com --session alice --wait 30s
@@ -218,8 +218,8 @@ func newLeaseReport(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report ID RESULT",
 		Short: "Report a result: ok, rate_limited, banned, failed or unreachable",
-		Long: `report records the result of a request. rate_limited and banned start a cooldown for that proxy and target. failed
-triggers an immediate health check and deprioritizes the proxy; three in a row suspend it. unreachable means that this
+		Long: `report records the result of a request. "rate_limited" and "banned" start a cooldown for that proxy and target. "failed"
+triggers an immediate health check and deprioritizes the proxy; three in a row suspend it. "unreachable" means that this
 proxy cannot reach the target although others can, and starts a short cooldown.`,
 		Example: `  proxyfleet lease report ID banned --target example.com`,
 		Args:    cli.Args,

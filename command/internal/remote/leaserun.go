@@ -28,14 +28,14 @@ func newLeaseRun(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARG...]",
 		Short: "Run a command through a leased proxy",
-		Long: `run leases a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. If it cannot get a
+		Long: `lease run acquires a proxy, runs COMMAND, renews the lease while it runs, and then releases the lease. If it cannot get a
 lease, it exits with 1 without starting COMMAND. Otherwise it forwards signals and exits with COMMAND's exit code.
 
 COMMAND gets these variables, the first four also in upper case:
 
   http_proxy, https_proxy, all_proxy   the URL of the proxy; socks5h for SOCKS5, so that the proxy resolves names
   no_proxy                             the host of --server: requests to any port of that host bypass the proxy
-  PROXYFLEET_LEASE, PROXYFLEET_SERVER  the ID of the lease and --server, for "proxyfleet lease report"
+  PROXYFLEET_LEASE, PROXYFLEET_SERVER  the lease ID and the server URL, for "proxyfleet lease report"
 
 A program that ignores these variables connects directly. If the lease is lost, run prints a warning, and COMMAND
 keeps using the same proxy.`,

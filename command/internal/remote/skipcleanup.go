@@ -14,7 +14,7 @@ func newSkipCleanup() *cobra.Command {
 	var namespace namespace
 	cmd := &cobra.Command{
 		Use:   "skip-cleanup NAME",
-		Short: "Remove a deleted proxy but leave its instance",
+		Short: "Let a proxy be deleted without deleting its instance",
 		Long: `skip-cleanup lets a proxy be removed without deleting its instance, for example when the provider no longer exists.
 It takes effect when the proxy is deleted. You must delete any remaining resources yourself.`,
 		Example:           `  proxyfleet skip-cleanup one`,
