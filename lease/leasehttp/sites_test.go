@@ -3,6 +3,7 @@ package leasehttp_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -103,11 +105,34 @@ func (v *visitor) visit(l limits) int {
 	return http.StatusTooManyRequests
 }
 
+// skewedStore delays each grant by the skew of its worker. Requests that are granted together would otherwise reach the site in a
+// random order, and a seed would not repeat its run.
+type skewedStore struct{ *lease.Memory }
+
+func (s skewedStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
+	grant, err := s.Memory.Acquire(ctx, r)
+	pause.For(ctx, time.Nanosecond)
+	return grant, err
+}
+
+// typical returns the medians of simulate over five seeds.
+func typical(t *testing.T, l limits, rule lease.Rule) (reached, refused float64) {
+	const seeds = 5
+	var allReached, allRefused [seeds]float64
+	for seed := range seeds {
+		allReached[seed], allRefused[seed] = simulate(t, l, rule, seed+1)
+	}
+	slices.Sort(allReached[:])
+	slices.Sort(allRefused[:])
+	return allReached[seeds/2], allRefused[seeds/2]
+}
+
 // simulate crawls a site in virtual time. It returns the pages as a percentage of those allowed, and the refusals as a
-// percentage of the requests.
-func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64) {
+// percentage of the requests. Seed 0 has no skews, because the rules leave no margin for them.
+func simulate(t *testing.T, l limits, rule lease.Rule, seed int) (reached, refused float64) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Duration(seed) * time.Second) // the store seeds its random numbers from the clock
 		rule.Name = "shop.test"
 		store, err := lease.NewMemory(lease.Config{Targets: []lease.Rule{rule}})
 		if err != nil {
@@ -118,14 +143,22 @@ func simulate(t *testing.T, l limits, rule lease.Rule) (reached, refused float64
 			store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: 10, Healthy: true})
 		}
 		site := &simSite{limits: l, from: time.Now().Add(simWarmUp), visitors: map[string]*visitor{}}
-		rt := newTransport(t, leasehttp.Config{Store: store, Wait: time.Minute, Base: newPipes(t, site.ServeHTTP)})
+		rt := newTransport(t, leasehttp.Config{Store: skewedStore{store}, Wait: time.Minute, Base: newPipes(t, site.ServeHTTP)})
 		ctx, cancel := context.WithTimeout(t.Context(), simWarmUp+simMeasured)
 		defer cancel()
+		var pages atomic.Int32
 		var workers sync.WaitGroup
-		for range simWorkers {
+		for i := range simWorkers {
 			workers.Go(func() {
+				skew := time.Duration(seed * (i + 1) * (i + 997))
+				time.Sleep(skew)
+				ctx := pause.WithSkew(ctx, skew)
+				random := rand.New(rand.NewPCG(uint64(seed), uint64(i)))
 				for ctx.Err() == nil {
-					r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test/", nil)
+					if seed > 0 { // workers in lockstep would win and lose the same places for ever
+						time.Sleep(time.Duration(random.Int64N(int64(simLatency / 10))))
+					}
+					r, _ := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("http://www.shop.test/", pages.Add(1)), nil)
 					if _, _, err := send(t, rt, r); err != nil {
 						time.Sleep(10 * time.Millisecond) // a request may fail at once, and virtual time stands still until all wait
 					}
@@ -157,14 +190,14 @@ func TestSimulatedSites(t *testing.T) {
 		{"one limit for all addresses", limits{perSecond: 10, shared: true, header: true}, lease.Rule{Rate: 10}},
 	} {
 		t.Run(site.name, func(t *testing.T) {
-			reached, refused := simulate(t, site.limits, site.rule)
+			reached, refused := simulate(t, site.limits, site.rule, 0)
 			if t.Logf("with the rule: %.0f%%, %.1f%% refused", reached, refused); reached < 90 || refused >= 1 {
 				t.Error("want at least 90%, with less than 1% refused")
 			}
 			if site.offences > 0 {
 				return // the opening burst alone earns that ban, so only a rule avoids it
 			}
-			reached, refused = simulate(t, site.limits, lease.Rule{})
+			reached, refused = typical(t, site.limits, lease.Rule{})
 			t.Logf("without a rule: %.0f%%, %.1f%% refused", reached, refused)
 			if reached < 85 || refused >= 5 {
 				t.Error("want at least 85%, with less than 5% refused")
