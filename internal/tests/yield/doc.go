@@ -8,9 +8,9 @@
 //
 // "make test" runs TestSample, and "make test-backends" the others.
 //
-// A seed repeats its run. A named crawl is judged by the median of five seeds, and one that allows no ban must have none in any.
-// A line with SHORT misses its goal. gaps_test.go lists the crawls that are known to, with the results that they must keep. The flag
-// -goals fails on those too.
+// A seed repeats its run, except at about one drawn site in 300. A named crawl is judged by the median of five seeds, and one that
+// allows no ban must have none in any. A line with SHORT misses its goal. gaps_test.go lists the crawls that are known to, with the
+// results that they must keep. The flag -goals fails on those too.
 //
 // The drawn sites from 100,000 on are for published figures. Do not tune a rule on them.
 package yield

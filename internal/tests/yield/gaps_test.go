@@ -18,5 +18,5 @@ func gaps() map[string]func(*goal) {
 	}
 }
 
-// The drawn crawls miss their goal too: one in seven new ones is below the floor.
+// The drawn crawls miss their goal too: one in eight new ones is below the floor.
 const mostUnderFloor = 0.15
