@@ -303,16 +303,24 @@ func TestRefusalOfAllAddresses(t *testing.T) {
 				}
 				crawl(0, 5)
 				began := time.Now()
-				s.refuse(answer, during(20*time.Second))
+				const block = 20 * time.Second
+				s.refuse(answer, during(block))
 				crawl(5, 15)
 				within := 10 * time.Second
 				if kind == "403" { // requests pause, and only the pages after that tell a block from private URLs
 					within = 30 * time.Second
 				}
-				if kind == "tarpit" || kind == "403" && strings.HasPrefix(cookie(0, 0), "Cookie") { // a late page is a page, and a login may expire
+				reports, after := s.reported(), s.faulted.Sub(began)
+				hasCookie := strings.HasPrefix(cookie(0, 0), "Cookie")
+				switch {
+				case hasCookie && (kind == "tarpit" || kind == "403"): // a late page is a page, and a login may expire
 					s.wantReports()
-				} else if len(s.reported()) == 0 || s.faulted.Sub(began) > within {
-					s.Errorf("the reports %q began after %v", s.reported(), s.faulted.Sub(began))
+				case kind == "tarpit": // only a hedged request that is served quickly counts against a late one
+					if len(reports) > 0 && after < block {
+						s.Errorf("the reports %q began after %v, while all pages were late", reports, after)
+					}
+				case len(reports) == 0 || after > within:
+					s.Errorf("the reports %q began after %v", reports, after)
 				}
 			})
 		}
