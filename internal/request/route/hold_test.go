@@ -30,7 +30,7 @@ func (f *rig) fleet(site http.HandlerFunc, options ...func(*lease.Candidate)) {
 
 // crawl asks the shop for new pages, one after the other, for some time. It may run concurrently, so it cannot wait for the bubble.
 func (f *rig) crawl(d time.Duration, headers ...string) {
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(d); time.Now().Before(end); pause.For(f.Context(), time.Millisecond) {
 		f.send(shop(""), http.MethodGet, fmt.Sprint("/new?at=", time.Now().UnixNano()), headers...)
 	}
 }
