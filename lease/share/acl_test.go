@@ -17,7 +17,7 @@ func addUser(t *testing.T, server *valkeytest.Server, of string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/operating/storage.md")
 	want(t, nil, err)
-	row := regexp.MustCompile("(?m)^. of the " + of + " . `(.+)`").FindSubmatch(page)
+	row := regexp.MustCompile("(?m)^. for the " + of + " . `(.+)`").FindSubmatch(page)
 	if row == nil {
 		t.Fatalf("the manual has no ACL for the %s", of)
 	}
