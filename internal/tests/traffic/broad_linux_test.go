@@ -84,15 +84,16 @@ func (w web) transport(http2 bool) *http.Transport {
 }
 
 // peakMemory returns the most resident bytes that the process has had.
-func (w web) peakMemory() int { return w.memory("VmHWM") }
+func (w web) peakMemory() int { return memoryOf(w.t, w.PID(), "VmHWM") }
 
-// memory returns a field of /proc/PID/status in bytes.
-func (w web) memory(field string) (kib int) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", w.PID()))
-	testenv.Check(w.t, err)
+// memoryOf returns a field of /proc/PID/status in bytes.
+func memoryOf(t testing.TB, pid int, field string) int {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	testenv.Check(t, err)
 	_, rest, _ := strings.Cut(string(status), field+":")
+	var kib int
 	_, err = fmt.Sscan(rest, &kib)
-	testenv.Check(w.t, err)
+	testenv.Check(t, err)
 	return kib << 10
 }
 

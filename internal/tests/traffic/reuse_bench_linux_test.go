@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -25,14 +27,17 @@ func benchmarkReuse(b *testing.B, program world.Program) {
 			few, many := startGateway(b, program, upstreamCount), startGateway(b, program, size.proxies)
 			usual := l
 			usual.hosts = 1
-			few.warm(b, usual, 4*l.clients)
-			many.warm(b, l, 4*size.proxies*size.hosts)
-			for range runs * b.N {
-				few.measure(b, usual)
-				many.measure(b, l)
+			rotation := size.proxies * size.hosts
+			few.fetch(b, usual, 4*l.clients)
+			many.fetch(b, l, 4*rotation)
+			// A full pool has the connections of one part of the rotation, so only whole rotations show its rate.
+			pages := max(rotation, 2000)
+			for range 3 * b.N {
+				few.rate = append(few.rate, few.fetch(b, usual, 2000))
+				many.rate = append(many.rate, many.fetch(b, l, pages))
 			}
 			ratio := median(many.rate) / median(few.rate)
-			b.Logf("%.0f pages/s with a p50 of %.0f ms; a small fleet gets %.0f", median(many.rate), 1e3*median(many.p50), median(few.rate))
+			b.Logf("%.0f pages/s with at most %d MiB; a small fleet gets %.0f", median(many.rate), memoryOf(b, many.pid, "VmHWM")>>20, median(few.rate))
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(ratio, "pages/small-fleet")
 			if ratio < size.least {
@@ -58,14 +63,16 @@ func startGateway(b *testing.B, program world.Program, proxies int) *subject {
 	return &subject{name: "gateway", address: f.Gateway, pid: f.PID()}
 }
 
-// warm fetches some pages without measuring them.
-func (s *subject) warm(b *testing.B, l load, pages int) {
+// fetch gets a number of pages, and returns the pages a second.
+func (s *subject) fetch(b *testing.B, l load, pages int) (rate float64) {
 	var all sync.WaitGroup
+	var begun atomic.Int64
+	start := time.Now()
 	for i := range l.clients {
 		all.Go(func() {
 			c := client{load: l, proxy: s.address, number: i}
 			defer c.close()
-			for range pages/l.clients + 1 {
+			for n := begun.Add(1); n <= int64(pages); n = begun.Add(1) {
 				if err := c.fetch(); err != nil {
 					b.Errorf("%s: %v", s.name, err)
 					return
@@ -74,4 +81,5 @@ func (s *subject) warm(b *testing.B, l load, pages int) {
 		})
 	}
 	all.Wait()
+	return float64(pages) / time.Since(start).Seconds()
 }

@@ -46,7 +46,7 @@ func TestAllTablesFull(t *testing.T) {
 	}
 }
 
-// fillingProxies at 4,096 targets are the 131,072 pairs for which the store keeps paces.
+// fillingProxies at 4,096 targets are more pairs than the store keeps paces for.
 const fillingProxies = 32
 
 // filling is a server, and a client of its API.
@@ -81,7 +81,7 @@ func (s filling) each(calls int, call func(n int)) {
 			for n := int(next.Add(1)); n <= calls && !s.t.Failed(); n = int(next.Add(1)) {
 				call(n)
 				if n%100 == 0 {
-					s.peak.Store(max(s.peak.Load(), int64(s.memory("RssAnon"))))
+					s.peak.Store(max(s.peak.Load(), int64(memoryOf(s.t, s.PID(), "RssAnon"))))
 				}
 			}
 		})

@@ -47,8 +47,8 @@ const (
 
 	// Beyond these numbers the target with the oldest report is forgotten, one without refusals first.
 	maxLimiting  = min(1<<12, tables.MaxTargets)
-	maxServing   = min(1<<13, tables.MaxTargets)
-	maxAddresses = min(1<<17, tables.MaxEntries) // of all targets; one takes up to 650 bytes
+	maxServing   = min(1<<12, tables.MaxTargets)
+	maxAddresses = min(110_000, tables.MaxEntries) // of all targets, so that the largest fleet fits at one; each takes up to 650 bytes
 )
 
 // Pair is a proxy at a target.
