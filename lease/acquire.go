@@ -286,8 +286,13 @@ func (m *Memory) beginLevel(p *member, r *request, s *session, now time.Time) (g
 // open opens a lease on a proxy.
 func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h := m.leases.open(p)
-	h.target, h.ttl, h.since, h.expires = r.key, r.TTL, now, now.Add(r.TTL)
-	h.transient, h.spread, h.country = r.Transient, r.Spread, r.countryOn(p.candidate)
+	h.target = r.key
+	h.ttl = r.TTL
+	h.since = now
+	h.expires = now.Add(r.TTL)
+	h.transient = r.Transient
+	h.spread = r.Spread
+	h.country = r.countryOn(p.candidate)
 	h.client = r.Client
 	h.hasFallback = m.index.Fallbacks() > 0
 	if p.candidate.Fallback {
@@ -305,7 +310,9 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	rule.stats.Grants++
 	m.grants++
 	m.uses++
-	p.granted, p.used, p.drawn = m.grants, m.uses, false
+	p.granted = m.grants
+	p.used = m.uses
+	p.drawn = false
 	if !p.Demoted() {
 		m.lastGrantedRank = Rank(p.node.Rank)
 	}

@@ -31,7 +31,9 @@ type requestCount struct {
 func (c *requestCount) add(now time.Time) {
 	switch age := now.Sub(c.since); {
 	case age >= 2*busyWindow:
-		c.since, c.latest, c.previous = now, 0, 0
+		c.since = now
+		c.latest = 0
+		c.previous = 0
 	case age >= busyWindow:
 		c.since, c.latest, c.previous = c.since.Add(busyWindow), 0, c.latest
 	}

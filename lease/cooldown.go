@@ -133,7 +133,9 @@ func (c *cooldown) startUnreachable(by string, r *rule, now time.Time) bool {
 }
 
 func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, now time.Time) {
-	c.since, c.outcome, c.retryAfter = now, outcome, retryAfter
+	c.since = now
+	c.outcome = outcome
+	c.retryAfter = retryAfter
 	c.until = now.Add(cmp.Or(retryAfter, c.window))
 	c.change = c.until
 	c.setTrial(nil)

@@ -283,8 +283,14 @@ func (t *cooldownTable) selected(f CooldownFilter, p *member) iter.Seq[*cooldown
 // restore loads a cooldown, given the key of the proxy that was reported, and its trial or nil.
 func (t *cooldownTable) restore(e *exit, key string, r Record, trial *held, now time.Time) {
 	c := t.ensure(e, targetKey(r.Target))
-	c.window, c.steps, c.bans, c.opened = r.Window, r.Steps, r.Bans, r.Opened
-	c.key, c.since, c.outcome, c.retryAfter = key, r.Since, r.Outcome, r.RetryAfter
+	c.window = r.Window
+	c.steps = r.Steps
+	c.bans = r.Bans
+	c.opened = r.Opened
+	c.key = key
+	c.since = r.Since
+	c.outcome = r.Outcome
+	c.retryAfter = r.RetryAfter
 	c.backoff = slices.Contains(r.Bans, backoffMark)
 	if c.backoff {
 		c.bans, c.detected = r.Bans[:len(r.Bans)-1], true

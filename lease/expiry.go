@@ -59,7 +59,9 @@ func (e *expiry) drop(h *held) {
 		h.next.prev = h.prev
 	}
 	wasFirst := h.prev == nil
-	h.list, h.prev, h.next = nil, nil, nil
+	h.list = nil
+	h.prev = nil
+	h.next = nil
 	switch {
 	case l.first == nil:
 		delete(e.lists, l.ttl)

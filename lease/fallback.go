@@ -216,7 +216,10 @@ func (t *fallbackTable) set(g *gate, open bool, now time.Time) {
 	if open != g.open {
 		t.touched.target(g.target)
 	}
-	g.open, g.trial, g.misses, g.until = open, nil, 0, now.Add(gateTime)
+	g.open = open
+	g.trial = nil
+	g.misses = 0
+	g.until = now.Add(gateTime)
 	if open {
 		g.until = now.Add(openTime)
 	}

@@ -66,7 +66,9 @@ func (b *logBuffer) lease(h *held) {
 	r := recordOf(h.slot)
 	switch {
 	case h.request != nil:
-		r.Request, r.Moved, r.Place = h.request.record(), h.request.moved, slices.Index(h.request.leases, h)
+		r.Request = h.request.record()
+		r.Moved = h.request.moved
+		r.Place = slices.Index(h.request.leases, h)
 	case h.session != nil, h.country != "":
 		r.Request = h.loggedRequest()
 	}
@@ -115,14 +117,22 @@ func (b *logBuffer) cooldown(c *cooldown) {
 	b.add(r)
 }
 
-// pace records a learned pace.
+// pace records or deletes the learned pace of an address or, without a Proxy, of the target. It borrows fields of Record that are
+// meant for cooldowns, as the comment of pacePrefix says.
 func (b *logBuffer) pace(s pace.Saved) {
 	r := Record{Key: pacePrefix + s.Proxy, Target: s.Target, Gone: s.Gone}
 	if !s.Gone {
-		r.Incarnation, r.Opened, r.Since, r.Until, r.Change = cmp.Or(s.Exit, s.Reach), true, s.Slowed, s.At, s.At.Add(pace.TTL)
+		r.Incarnation = cmp.Or(s.Exit, s.Reach)
+		r.Opened = true
+		r.Since = s.Slowed
+		r.Until = s.At
+		r.Change = s.At.Add(pace.TTL)
 		r.Place = s.Strikes
 		r.Expires = s.Struck
-		r.Window, r.RetryAfter, r.TTL, r.Steps = s.Interval, s.Edge, s.Horizon, int(s.Block.Milliseconds())
+		r.Window = s.Interval
+		r.RetryAfter = s.Edge
+		r.TTL = s.Horizon
+		r.Steps = int(s.Block.Milliseconds())
 	}
 	b.add(r)
 }

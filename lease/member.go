@@ -406,7 +406,9 @@ func (t memberTable) ensure(key string) *member {
 	p := t[key]
 	if p == nil {
 		p = &member{candidate: &Candidate{Key: key}}
-		p.node.Proxy, p.node.Key, p.open = p, key, timeline.In(p.inline[:])
+		p.node.Proxy = p
+		p.node.Key = key
+		p.open = timeline.In(p.inline[:])
 		t[key] = p
 	}
 	return p

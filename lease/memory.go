@@ -168,17 +168,18 @@ func (m *Memory) awaitLog(ctx context.Context) error {
 	return m.sync(ctx, maxBacklog)
 }
 
-// commit waits until an operation on a lease is durable. For a transient lease it only asks whether the log still confirms.
+// commit waits until an operation on a lease is durable. For a transient lease it only asks whether the log still works. In a batch
+// it does not wait, because the caller syncs once at the end.
 func (m *Memory) commit(ctx context.Context, transient bool) error {
 	switch {
 	case m.config.Log == nil:
 		return nil
 	case transient:
-		return m.stopIfFinal(ctx, m.config.Log.Sync(ctx, 0))
+		return m.stopIfFinal(ctx, m.config.Log.Sync(ctx, 0)) // Record 0 needs no write.
 	case m.history.IsBatched(ctx):
 		return nil
 	}
-	return m.sync(ctx, 0)
+	return m.sync(ctx, 0) // No record may be pending.
 }
 
 // sync waits, without the lock, until at most pending records are not durable.
@@ -275,7 +276,10 @@ func (m *Memory) refresh(now time.Time) {
 	for _, name := range t.sessions {
 		m.waiting.wakeSession(name)
 	}
-	t.proxies, t.exits, t.pairs, t.sessions = emptied(t.proxies), emptied(t.exits), emptied(t.pairs), emptied(t.sessions)
+	t.proxies = emptied(t.proxies)
+	t.exits = emptied(t.exits)
+	t.pairs = emptied(t.pairs)
+	t.sessions = emptied(t.sessions)
 }
 
 // reindex gives the index the current state of a proxy, and reports whether its load has ceased to be an obstacle.

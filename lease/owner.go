@@ -33,7 +33,9 @@ func (m *Memory) Set(c Candidate) {
 	}
 	c.Endpoint.Attributes = c.Attributes
 	if c.Endpoint.Rotating {
-		c.Exit, c.PresumedExit, c.FormerExit = "", "", ""
+		c.Exit = ""
+		c.PresumedExit = ""
+		c.FormerExit = ""
 	}
 	if p.candidate.Incarnation != c.Incarnation || c.Endpoint.Rotating {
 		m.cooldowns.dropPrivate(p)

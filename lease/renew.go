@@ -105,7 +105,9 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	if sent := timeline.Later(h.since, h.admitted); !h.answered && h.session == nil && !sent.IsZero() {
 		h.lasted = uint32(min(at.Sub(sent), time.Minute).Milliseconds())
 	}
-	p.ended, p.used, p.drawn = at, m.uses, false
+	p.ended = at
+	p.used = m.uses
+	p.drawn = false
 	if !h.idle {
 		p.worked = at
 	}

@@ -77,7 +77,9 @@ func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 		if !ok {
 			return errors.New("lease: the log has a malformed lease ID, or two leases for one slot")
 		}
-		t.granted, t.restored, t.target = &Candidate{Key: r.Key, Incarnation: r.Incarnation, PresumedExit: r.Exit}, true, targetKey(r.Target)
+		t.granted = &Candidate{Key: r.Key, Incarnation: r.Incarnation, PresumedExit: r.Exit}
+		t.restored = true
+		t.target = targetKey(r.Target)
 		if !r.Ended.IsZero() {
 			m.leases.keep(t, r.Ended.Add(m.config.CooldownWindow))
 			continue

@@ -72,6 +72,8 @@ func (s *session) vendorIn(country string) *vendorSession {
 func (s *session) copyExits(from *session) {
 	for country, v := range from.vendors {
 		own := s.vendorIn(country)
-		own.name, own.served, own.refused = v.name, v.served, v.refused
+		own.name = v.name
+		own.served = v.served
+		own.refused = v.refused
 	}
 }

@@ -93,7 +93,9 @@ func (t *sessionTable) ensure(r *request) *session {
 	s := &session{id: name, name: name, selector: selectorDigest(r.Selector)}
 	if found != nil {
 		s.id += selectorMark + s.selector
-		s.key, s.incarnation, s.left = found.key, found.incarnation, found.left
+		s.key = found.key
+		s.incarnation = found.incarnation
+		s.left = found.left
 		s.copyExits(found)
 	}
 	t.byID[s.id] = s
@@ -118,7 +120,9 @@ func (t *sessionTable) move(s *session, h *held) {
 		s.logged = time.Time{}
 		t.touched.session(s.name)
 	}
-	s.key, s.incarnation, s.last = h.granted.Key, h.granted.Incarnation, h.id
+	s.key = h.granted.Key
+	s.incarnation = h.granted.Incarnation
+	s.last = h.id
 }
 
 // attach makes a lease one of a session, without moving the session.
@@ -151,7 +155,9 @@ func (t *sessionTable) undoJoin(previous *session, id string) {
 	case previous.forget.IsZero(): // The lease has created it.
 		t.remove(s)
 	default:
-		s.key, s.incarnation, s.last = previous.key, previous.incarnation, previous.last
+		s.key = previous.key
+		s.incarnation = previous.incarnation
+		s.last = previous.last
 		t.touched.session(s.name)
 		t.log.session(s)
 	}

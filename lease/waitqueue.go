@@ -179,7 +179,9 @@ func (wq *waitQueue) insert(q *queue, w *waiter) {
 		w.ticket = q.target.rounds.next(w.request.Client, wq.tickets)
 	}
 	q.target.rounds.join(w.request.Client, w.ticket)
-	w.queue, w.element, w.result = q, q.waiters.PushBack(w), make(chan acquireResult, 1)
+	w.queue = q
+	w.element = q.waiters.PushBack(w)
+	w.result = make(chan acquireResult, 1)
 	for e := w.element.Prev(); e != nil && e.Value.(*waiter).ticket.key().After(w.ticket.key()); e = w.element.Prev() {
 		q.waiters.MoveBefore(w.element, e) // A turn with a kept place, or of another client, may come earlier.
 	}

@@ -38,7 +38,7 @@ type Signs struct {
 //   - a failure of the proxy is [lease.Failed], a failure of the target is not reported, and both are worth another proxy;
 //     a failure of the client is neither;
 //   - status 429 is [lease.RateLimited]; 403, 451, the signs, and the challenge headers of Cloudflare, AWS WAF and Vercel are
-//     [lease.Banned]; 503 with Retry-After is [lease.RateLimited]; and all are worth another proxy;
+//     [lease.Banned]; 503 with Retry-After and 403 with a spent quota are [lease.RateLimited]; and all are worth another proxy;
 //   - 502, 504 and any other 503 are not reported, because they may come from the proxy, and are worth another one; nor are others from
 //     500 on, which are not;
 //   - everything else is [lease.OK].

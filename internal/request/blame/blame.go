@@ -17,6 +17,7 @@
 // # Terms
 //
 //   - A site is one part of a target, with a pace of its own. Most targets have one part.
+//   - A reach is the host or section to which the limit of a site is confined.
 //   - A caller is a client as a site can tell it from others: by key, cookies, User-Agent or sticky session.
 //   - A series is the refusals that no page has followed. A cluster is refusals that are too close together for chance.
 //   - A refusal is cleared once its URL has been served, and confirmed once it is blamed on its address and reported.

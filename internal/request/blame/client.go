@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// timeoutJitter says that the timeouts of one client differ by less than a tenth.
+// The timeouts of one client differ by less than 1/timeoutJitter of their length.
 const timeoutJitter = 10
 
 // client is what a client has got from all targets.

@@ -159,7 +159,9 @@ func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	if len(cluster) > 0 {
 		s.unprovenFrom = cluster[0].number[ofSite]
 	}
-	s.settled, s.confirmed, s.confirmedAt = s.attempts, s.attempts, time.Now()
+	s.settled = s.attempts
+	s.confirmed = s.attempts
+	s.confirmedAt = time.Now()
 	s.widestSpan = 0
 	return s.confirm(cluster)
 }
@@ -179,7 +181,9 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 		s.asked = max(s.asked, confirmed.RetryAfter)
 		all = append(all, confirmed)
 	}
-	s.settled, s.hadOutage, s.widestSpan = s.attempts, true, 0
+	s.settled = s.attempts
+	s.hadOutage = true
+	s.widestSpan = 0
 	return all
 }
 

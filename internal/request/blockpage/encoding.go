@@ -79,7 +79,9 @@ func unpackZstd(body []byte, limit int) []byte {
 	var frame zstd.Header
 	blocks, err := frame.DecodeAndStrip(body)
 	if err == nil && frame.HasFCS { // the decoder would not begin a frame that is too long
-		frame.FrameContentSize, frame.SingleSegment, frame.WindowSize = 0, false, maxZstdWindow
+		frame.FrameContentSize = 0
+		frame.SingleSegment = false
+		frame.WindowSize = maxZstdWindow
 		header, _ := frame.AppendTo(nil)
 		body = slices.Concat(header, blocks)
 	}

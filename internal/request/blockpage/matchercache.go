@@ -68,7 +68,9 @@ func (c *MatcherCache) fetch(done func()) {
 	c.call = nil
 	switch {
 	case err == nil:
-		c.table, c.due, c.failing = table, time.Now().Add(refreshInterval), false
+		c.table = table
+		c.due = time.Now().Add(refreshInterval)
+		c.failing = false
 	case errors.Is(err, lease.ErrNotSupported):
 		c.due = time.Now().Add(recheckInterval)
 	case errors.Is(err, lease.ErrNotReady) && c.due.IsZero(): // the first page after the start of the store needs the matchers

@@ -68,7 +68,9 @@ func (w *Watch) spend(count *int, limit int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.second) >= time.Second {
-		w.second, w.looks, w.large = time.Now(), 0, 0
+		w.second = time.Now()
+		w.looks = 0
+		w.large = 0
 	}
 	*count++
 	return *count <= limit

@@ -49,8 +49,8 @@ func NewWatch(store lease.Idler) *Watch {
 	return &Watch{store: store, wake: make(chan struct{}, 1), marks: map[Idler]*idleMark{}}
 }
 
-// Hold records the lease of a holder, which is nil once it has none.
-func (w *Watch) Hold(h Idler, l *keeper.Lease) {
+// Track watches the lease of a holder for idleness. A nil lease ends that.
+func (w *Watch) Track(h Idler, l *keeper.Lease) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.marks, h)

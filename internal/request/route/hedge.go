@@ -16,7 +16,8 @@ import (
 // hedge runs a request through a second proxy when the first is late. The late transfers go on beside the new one, because only the
 // first answer shows whether the address was slow or the page. The client gets that answer, and the others are canceled.
 //
-// It decides which requests are hedged, after what time, and how many copies the site may receive. The zero value has no late transfer.
+// It decides which requests are hedged, and how many copies the site may receive. The history suggests the time, from the usual answers
+// of the site, and roundTrip.hedgeAfter keeps a sticky session from a second address. The zero value has no late transfer.
 type hedge struct {
 	late     []*transfer
 	answered context.Context // ends when winner is set
@@ -24,17 +25,17 @@ type hedge struct {
 	winner   *atomic.Pointer[transfer]
 }
 
-// patience returns the time after which a transfer is late, or 0 if it is not hedged. usual is what the history suggests, or 0.
-func (h *hedge) patience(x *transfer, usual time.Duration) time.Duration {
+// patience returns the time after which a transfer is late, or 0 if it is not hedged. lateAfter is what the history suggests, or 0.
+func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 	switch a := x.attempt; {
 	case x.rules.Custom != nil, !mayOverlap(x.request), a.followsRedirect && !a.rotating:
 		return 0
 	case !a.rotating:
-		return usual << len(h.late)
-	case usual == 0 && x.rules.Relayed: // no tunnel shows whether the exit is alive
+		return lateAfter << len(h.late)
+	case lateAfter == 0 && x.rules.Relayed: // no tunnel shows whether the exit is alive
 		return a.exitPatience
 	}
-	return grown(usual, len(h.late))
+	return grown(lateAfter, len(h.late))
 }
 
 // permits returns what bounds the copies of a request. Of two answers one is dropped, which loses a page if each GET advances a cursor.
@@ -52,8 +53,8 @@ func (h *hedge) permits(req *http.Request, repeat lease.Repeat) permits {
 }
 
 // start sends a transfer. It returns the transfer whose result is next, which may be a late one, or nil if the new one is late too.
-func (h *hedge) start(x *transfer, body io.ReadCloser, usual time.Duration) *transfer {
-	patience := h.patience(x, usual)
+func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) *transfer {
+	patience := h.patience(x, lateAfter)
 	h.leaveBehind(x)
 	x.gate.permits = h.permits(x.request, x.attempt.repeat)
 	x.send(body, patience > 0 || len(h.late) > 0)
@@ -176,13 +177,13 @@ func (h *hedge) prefer(winner, latest *transfer) {
 	h.cancel(winner)
 }
 
-// settle applies the result of a transfer to the late ones. They count as unanswered only if it has got the page in the usual time.
-func (h *hedge) settle(x *transfer, result classify.Result, usual time.Duration) {
+// settle applies the result of a transfer to the late ones. They count as unanswered only if it has got the page before it was late itself.
+func (h *hedge) settle(x *transfer, result classify.Result, lateAfter time.Duration) {
 	served := result.Kind.Succeeded() && result.Status < http.StatusBadRequest
 	if !served && !x.gate.isOnlySender() {
 		return
 	}
-	if !served || result.Took >= usual {
+	if !served || result.Took >= lateAfter {
 		h.excuse()
 	}
 	h.cancel(nil)

@@ -21,7 +21,7 @@ type leaser interface {
 	adopt(l *keeper.Lease)
 	// confirm follows adopt. It reports whether the store needs a success to move the sticky session to that lease.
 	confirm(l *keeper.Lease) (moves bool)
-	// giveUp says that later requests should ask the store again. The store may grant the same proxy.
+	// giveUp makes later requests ask the store again. The store may grant the same proxy.
 	giveUp(l *keeper.Lease)
 	// faulted is called after a report of anything but a success.
 	faulted(l *keeper.Lease, r lease.Report)

@@ -90,8 +90,8 @@ func (t *liveTunnel) notePause() time.Duration {
 	return silent
 }
 
-// watchFallback ends a tunnel through a fallback proxy once the store drains its lease, because the regular proxies work again. The
-// result ends the watch.
+// watchFallback ends a tunnel through a fallback proxy when the regular proxies work again and the store drains its lease: at
+// its next pause, or after a grace period at its next request. Calling stop ends the watch.
 func (t *liveTunnel) watchFallback() (stop func()) {
 	if !t.lease.Fallback {
 		return func() {}

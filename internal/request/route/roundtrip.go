@@ -67,10 +67,10 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 	}
 	x := t.router.sender.open(ctx, &t.request, a)
 	t.latest = x
-	usual := t.visit.Begin(a.lease.Lease)
+	lateAfter := t.visit.Begin(a.lease.Lease)
 	body := t.unsent
 	t.unsent = nil
-	first := t.hedge.start(x, body, usual)
+	first := t.hedge.start(x, body, lateAfter)
 	if first == nil {
 		hedged := t.hedgeAfter(x)
 		if hedged {
@@ -83,7 +83,7 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 		t.prefer(first)
 	}
 	result := t.receive(first)
-	t.afterResult(first, result, usual)
+	t.afterResult(first, result, lateAfter)
 	return first.attempt, result
 }
 
@@ -140,15 +140,15 @@ func (t *roundTrip) receive(x *transfer) classify.Result {
 }
 
 // afterResult applies the result of a transfer to the late ones, and prepares the body for a retry.
-func (t *roundTrip) afterResult(x *transfer, result classify.Result, usual time.Duration) {
+func (t *roundTrip) afterResult(x *transfer, result classify.Result, lateAfter time.Duration) {
 	a, ctx := x.attempt, x.request.Context()
 	if result.Retry {
 		x.gate.Failed(result.Sent)
 	}
 	clientLeft := x.failure != nil && x.failure.By == Client && pause.Ended(ctx)
-	switch waitedInVain := clientLeft && x.exchange.Age() >= max(min(usual, givenUpAfter), promptEnd); {
+	switch waitedInVain := clientLeft && x.exchange.Age() >= max(min(lateAfter, givenUpAfter), promptEnd); {
 	case !waitedInVain:
-		t.hedge.settle(x, result, usual)
+		t.hedge.settle(x, result, lateAfter)
 	case t.visit.Compares() && !a.rotating && len(t.hedge.late) == 0: // a site may limit by silence
 		t.judge.compare(ctx, &t.attempts, a, classify.Silence())
 	}

@@ -146,7 +146,7 @@ func (s *Session) apply(change func()) (previous *keeper.Lease) {
 		s.target = cmp.Or(s.target, s.current.Target)
 		s.env.room.Add(s)
 	}
-	s.env.idle.Hold(s, s.current)
+	s.env.idle.Track(s, s.current)
 	return previous
 }
 

@@ -120,7 +120,8 @@ func (t *Tunnel) newRelay(client forward.End) *forward.Tunnel {
 	return relay
 }
 
-// register lets the tunnel be closed from outside: by its session, or without one by a request that needs its lease.
+// register lets the tunnel be closed from outside: by its session, or without one by a request that needs its lease. Without a
+// session it also has the tunnel watched for idleness, so that no pool grows for it.
 func (t *Tunnel) register() (undo func()) {
 	r, rt := t.route, t.route.router
 	if r.session != nil {
@@ -128,9 +129,9 @@ func (t *Tunnel) register() (undo func()) {
 		return func() { r.session.removeTunnel(&t.live, r.attempts.last().result.Kind == classify.Served) }
 	}
 	rt.leases.room.Add(&t.live)
-	rt.idle.Hold(&t.live, t.live.lease)
+	rt.idle.Track(&t.live, t.live.lease)
 	return func() {
-		rt.idle.Hold(&t.live, nil)
+		rt.idle.Track(&t.live, nil)
 		rt.leases.room.Remove(&t.live)
 	}
 }

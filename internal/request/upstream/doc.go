@@ -10,7 +10,8 @@
 //	slotTable   keeps to a proxy's limit of connections
 //	Redactor    keeps the login of a proxy out of the answers that clients get
 //
-// To change connection reuse, begin with [Pool]. It asks [Reuse] which requests may share a connection.
+// To change connection reuse, begin with [Pool]. It asks [Reuse] which requests may share a connection. The caller of
+// [Exchange.Close] says whether the answer leaves the connection fit for another request.
 //
 // A goroutine takes locks in this order: idleConns.mu or slotTable.mu, the lock of keepAlives, conn.mu.
 package upstream

@@ -163,7 +163,10 @@ func (a *address) restart(sent time.Time, blocked time.Duration) {
 		a.mean = mean{}
 	}
 	a.addPage(sent)
-	a.sent, a.unblocked, a.block, a.lessonsLeft = sent, sent, nil, lessonsPerRefusal
+	a.sent = sent
+	a.unblocked = sent
+	a.block = nil
+	a.lessonsLeft = lessonsPerRefusal
 }
 
 // banMargin returns the share of time that counts as progress. Sites ban for repeated refusals, so the addresses with the fewest

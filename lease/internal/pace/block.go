@@ -86,7 +86,9 @@ func (s *site) backOff(a *address, r Refusal, now time.Time) time.Duration {
 	if o.refusals == 0 {
 		o.began = now
 	}
-	o.last, o.refusals, o.held = now, o.refusals+1, r.Confirmed
+	o.last = now
+	o.refusals++
+	o.held = r.Confirmed
 	if b.step == 0 {
 		b.step = r.LastBackoff // Another proxy with that exit, or an earlier process, has begun the series.
 	}
@@ -155,7 +157,11 @@ func (s *site) reopen(v Attempt) (lasted bool) {
 	teaches = teaches && !o.isUnrelated(s.period.began)
 	s.period, s.periodPages = cycle{began: v.Sent}, s.period.pages
 	if l := &s.lesson; teaches {
-		l.learner, l.number, l.final, l.void, l.forAll = next.outlasting(l.burst), l.number+1, false, false, true
+		l.learner = next.outlasting(l.burst)
+		l.number++
+		l.final = false
+		l.void = false
+		l.forAll = true
 		if o.length() >= minBlock {
 			s.usualBlock = o.length()
 		}
@@ -206,7 +212,9 @@ func (s *site) release(a *address, o outage, end time.Time, taught bool) {
 		a.cycle, a.mean = cycle{}, mean{}
 	} else if !b.last.Before(o.began) && !b.asked {
 		b.unrelated = false
-		b.next, b.explained, a.backoffEnd = a.learner, true, minTime(a.backoffEnd, end)
+		b.next = a.learner
+		b.explained = true
+		a.backoffEnd = minTime(a.backoffEnd, end)
 		if taught {
 			b.next = s.lesson.learner
 		}

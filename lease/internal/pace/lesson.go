@@ -124,7 +124,9 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 		if a.block != nil {
 			a.block.next = l
 		}
-		a.learner, a.gap, a.mean.length = l, start, scale(start, a.mean.weight)
+		a.learner = l
+		a.gap = start
+		a.mean.length = scale(start, a.mean.weight)
 		s.count(a)
 	}
 }

@@ -13,7 +13,7 @@ const (
 // of its target and proxy.
 type Saved struct {
 	Pair
-	// Reach is that of [Table.SetReach]. It is set only without a Proxy.
+	// Reach names the host or section that the pace applies to, as in [Table.SetReach]. It is set only without a Proxy.
 	Reach string
 	// Gone deletes it. Only Target and Proxy are then set.
 	Gone bool
@@ -58,7 +58,9 @@ func (t *Table) Restore(saved Saved) {
 		l = learner{start: min(saved.Interval, maxInterval), edge: min(saved.Edge, maxInterval), horizon: min(saved.Horizon, maxHorizon)}
 		l.eased = saved.Block >= minBlock
 	}
-	s.usualBlock, s.slowed, s.refusedAt = min(max(saved.Block, 0), maxSavedBlock), saved.Slowed, l.edge
+	s.usualBlock = min(max(saved.Block, 0), maxSavedBlock)
+	s.slowed = saved.Slowed
+	s.refusedAt = l.edge
 	s.bans.restored = s.bans.restored || l.start > 0
 	if saved.Proxy == "" {
 		s.fresh, s.saved = l, saved.At
@@ -67,7 +69,11 @@ func (t *Table) Restore(saved Saved) {
 		return
 	}
 	a := s.address(Attempt{Pair: saved.Pair, Now: saved.At})
-	a.learner, a.served, a.blocks, a.sent, a.saved = l, true, 1, saved.At, saved.At
+	a.learner = l
+	a.served = true
+	a.blocks = 1
+	a.sent = saved.At
+	a.saved = saved.At
 	if saved.Strikes > 0 && l.start > 0 {
 		s.restoreStrikes(a, saved)
 	}

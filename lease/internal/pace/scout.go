@@ -61,7 +61,9 @@ func (s *site) advanceScout(a *address, v Attempt) {
 		}
 	case c.address != nil && v.Now.Sub(c.address.sent) < TTL/4, v.Now.Before(c.due):
 	case s.mayScout(a, v):
-		c.address, c.since, c.pages = a, v.Now, 0
+		c.address = a
+		c.since = v.Now
+		c.pages = 0
 	}
 }
 

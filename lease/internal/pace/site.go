@@ -111,7 +111,9 @@ func (s *site) drop(a *address) {
 // count updates paced and rate after a change of an address.
 func (s *site) count(a *address) {
 	if a.rate > 0 {
-		s.paced, s.rate, a.rate = s.paced-1, s.rate-a.rate, 0
+		s.paced = s.paced-1
+		s.rate = s.rate-a.rate
+		a.rate = 0
 	}
 	if s.paced == 0 {
 		s.rate = 0 // This drops the errors of rounding.
@@ -145,7 +147,9 @@ func (s *site) limitsOf(v Attempt) Limits {
 	}
 	if a := s.find(v.Pair); a != nil {
 		s.follow(a)
-		l.Interval, l.Counted, l.Scout = s.intervalOf(a, v), a.quota.Limit > 0, a == s.scout.address
+		l.Interval = s.intervalOf(a, v)
+		l.Counted = a.quota.Limit > 0
+		l.Scout = a == s.scout.address
 		if l.Scout {
 			l.MaxConcurrent = s.concurrency.next()
 		}

@@ -189,7 +189,9 @@ func (t *Table) Extend(v Attempt, retryAfter time.Duration) {
 	t.sites[v.Target].scout.charge(a, v.Now)
 	a.strike(v.Now)
 	if a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.backoffEnd) {
-		a.block.asked, a.block.due, a.backoffEnd = true, v.Sent.Add(retryAfter), v.Now.Add(retryAfter)
+		a.block.asked = true
+		a.block.due = v.Sent.Add(retryAfter)
+		a.backoffEnd = v.Now.Add(retryAfter)
 	}
 }
 
@@ -200,7 +202,10 @@ func (t *Table) Unblock(p Pair) bool {
 	if a == nil || a.block == nil {
 		return false
 	}
-	a.learner, a.block, a.backoffEnd, a.cycle = a.block.next, nil, time.Time{}, cycle{}
+	a.learner = a.block.next
+	a.block = nil
+	a.backoffEnd = time.Time{}
+	a.cycle = cycle{}
 	s.outage = outage{}
 	s.count(a)
 	return true

@@ -168,7 +168,7 @@ type Retries struct {
 	Cured  bool          `json:"Cured"`
 }
 
-// Look says whether a page is suspected of being a block page.
+// Look reports whether a page is suspected of being a block page.
 type Look struct {
 	Proxy     string `json:"Proxy"`
 	Suspected bool   `json:"Suspected,omitzero"`
