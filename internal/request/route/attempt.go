@@ -67,10 +67,12 @@ func (a *attempt) mayRetry() bool { return a.pending || (a.mayRetryAfter(a.resul
 func (a *attempt) mayRetryAfter(r classify.Result) bool { return r.Retry && (!r.Sent || a.mayResend) }
 
 // metLimit reports whether a rate limit or an outage explains a refusal, so that it says nothing about the URL. At a site with a pace,
-// the limit is the likely cause for as long as retries help there. TestLimitAcrossFoldersLosesFewPages fails without that.
+// the limit is the likely cause for as long as retries help there. TestLimitAcrossFoldersLosesFewPages fails without that. A refusal
+// that is reported without a comparison may be that of its URL.
 func (a *attempt) metLimit() bool {
-	likely := a.lease.Pacing.Interval > 0 && !a.lease.Pacing.Fixed && a.budget == blame.Ample
-	return a.result.Throttled() && (a.held || a.fault == lease.RateLimited || likely)
+	likely := a.lease.Pacing.Interval > 0 && a.budget == blame.Ample
+	learned := a.compared && !a.lease.Pacing.Fixed && (a.fault == lease.RateLimited || likely)
+	return a.result.Throttled() && (a.held || learned)
 }
 
 // budgetKind returns the kind of failure whose budget pays for a retry.

@@ -233,3 +233,38 @@ func TestRetryWaitsForPacedProxyRatherThanBannedOnes(t *testing.T) {
 		f.equal("lost pages", lost, 0)
 	})
 }
+
+// Refusals that are reported without a comparison may be those of the URL, and each attempt costs a proxy or money.
+func TestUncomparedRefusalsUseUpRetries(t *testing.T) {
+	for name, test := range map[string]struct {
+		status int
+		setUp  func(f *rig, site http.HandlerFunc)
+	}{
+		"fixed pace": {http.StatusTooManyRequests, func(f *rig, site http.HandlerFunc) {
+			f.fixPace()
+			for i := range 12 {
+				f.site(fmt.Sprint("p", i), site)
+			}
+		}},
+		"rotating proxy": {http.StatusTooManyRequests, func(f *rig, site http.HandlerFunc) { f.vendor(site) }},
+		"rotating proxy with an interval": {http.StatusServiceUnavailable, func(f *rig, site http.HandlerFunc) {
+			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Interval: time.Second}}))
+			f.vendor(site)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachFront(t, func(f *rig) {
+				var refused atomic.Int32
+				test.setUp(f, func(w http.ResponseWriter, r *http.Request) {
+					if r.URL.Path == "/bad" {
+						refused.Add(1)
+						w.WriteHeader(test.status)
+					}
+				})
+				f.page(shop(""), "/good")
+				f.page(shop(""), "/bad")
+				f.equal("attempts", refused.Load(), 4)
+			})
+		})
+	}
+}

@@ -91,9 +91,9 @@ func (r *Route) compare(ctx context.Context) {
 // plan decides what follows a failed or late attempt, and prepares that. It reports whether it is another attempt.
 func (r *Route) plan(ctx context.Context, a *attempt) (again bool) {
 	advice := r.judge.retryAdvice(ctx, a)
+	a.budget = advice.Budget
 	f := r.facts(a, advice)
 	s := next(f)
-	a.budget = advice.Budget
 	if s.again && f.keepsExit {
 		a.deadExit = false
 	}

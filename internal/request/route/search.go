@@ -51,9 +51,7 @@ type search struct {
 
 func (s *search) run(ctx context.Context) (*keeper.Lease, error) {
 	s.askForFallback()
-	start := time.Now()
 	defer func() {
-		s.wait.queued = time.Since(start)
 		s.wait.spendUntil(s.end)
 		s.source.room.Leave(s.waiter)
 	}()

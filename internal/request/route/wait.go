@@ -19,7 +19,7 @@ type waitBudget struct {
 	stay    time.Duration
 	patient bool // as in Request, until the wait has been extended
 	began   time.Time
-	// refundable is how much a patient request may still get back, and queued how long its last search for a lease has taken.
+	// refundable is how much a patient request may still get back, and queued how long it has last waited for a lease or for the pace.
 	refundable, queued time.Duration
 
 	planned time.Duration // the pause before the next attempt
