@@ -50,6 +50,7 @@ type crawl struct {
 	length  int  // in seconds; defaults to 150
 	warmUp  int  // seconds whose pages do not count
 	job     int  // the crawl ends after trying so many pages
+	list    int  // the crawl ends with 99 % of the obtainable ones among so many pages, and queues lost ones again
 	enough  int  // the crawl ends with so many good pages
 	restart span // an earlier run ends, and the one that counts begins
 }
@@ -91,6 +92,7 @@ type getter func(ctx context.Context, host, path string, header http.Header) (re
 type result struct {
 	pages, lost, refusals, bans int
 	took                        time.Duration
+	stall                       time.Duration // the longest time without a page
 }
 
 // crawler is one run of a crawl.
@@ -103,6 +105,9 @@ type crawler struct {
 
 	counting sync.Mutex
 	begun    int
+	again    []int // the lost pages of a list
+	wanted   int   // the good pages that end the run, or 0
+	lastPage time.Time
 	result   result
 }
 
@@ -111,7 +116,7 @@ func runCrawler(ctx context.Context, s *site, w way, run, length int, progress f
 	ctx, stop := context.WithTimeout(ctx, seconds(length))
 	defer stop()
 	s.takeCounts()
-	c := &crawler{site: s, way: w, run: run, start: time.Now(), stop: stop}
+	c := &crawler{site: s, way: w, run: run, start: time.Now(), stop: stop, wanted: s.wanted(run), lastPage: time.Now()}
 	if progress != nil {
 		go c.watch(ctx, progress)
 	}
@@ -122,9 +127,27 @@ func runCrawler(ctx context.Context, s *site, w way, run, length int, progress f
 	workers.Wait()
 	c.counting.Lock()
 	defer c.counting.Unlock()
-	c.result.took = time.Since(c.start)
+	c.result.took = min(time.Since(c.start), seconds(length))
+	if c.wanted > 0 && c.result.pages == c.wanted { // other workers may have slept on
+		c.result.took = c.lastPage.Sub(c.start)
+	}
+	c.result.stall = max(c.result.stall, c.start.Add(c.result.took).Sub(c.lastPage))
 	c.result.refusals, c.result.bans = s.takeCounts()
 	return c.result
+}
+
+// firstPage returns the number of the first page of a run.
+func firstPage(run int) int { return run * 1_000_000 }
+
+// wanted returns the number of good pages that end a run, or 0.
+func (c *crawl) wanted(run int) int {
+	obtainable := 0
+	for i := range c.list {
+		if !c.hopeless(c.seed, firstPage(run)+i) {
+			obtainable++
+		}
+	}
+	return cmp.Or(obtainable-obtainable/100, c.enough)
 }
 
 func (s *site) takeCounts() (refusals, bans int) {
@@ -152,8 +175,12 @@ func (c *crawler) work(ctx context.Context, worker int) {
 	var account string // the cookie of a login
 	for ctx.Err() == nil {
 		n, ok := c.nextPage()
-		if !ok {
+		if !ok && c.list == 0 {
 			return
+		}
+		if !ok { // another worker may yet lose its page
+			_ = sleep(ctx, time.Second)
+			continue
 		}
 		if good := c.fetch(ctx, worker, n, &account); ctx.Err() == nil {
 			c.count(n, good)
@@ -164,8 +191,15 @@ func (c *crawler) work(ctx context.Context, worker int) {
 func (c *crawler) nextPage() (n int, ok bool) {
 	c.counting.Lock()
 	defer c.counting.Unlock()
-	c.begun++
-	return c.run*1_000_000 + c.begun - 1, c.job == 0 || c.begun <= c.job
+	switch {
+	case c.list == 0 || c.begun < c.list:
+		c.begun++
+		return firstPage(c.run) + c.begun - 1, c.job == 0 || c.begun <= c.job
+	case len(c.again) == 0:
+		return 0, false
+	}
+	n, c.again = c.again[0], c.again[1:]
+	return n, true
 }
 
 func (c *crawler) count(n int, good bool) {
@@ -174,12 +208,16 @@ func (c *crawler) count(n int, good bool) {
 	switch {
 	case c.hopeless(c.seed, n), time.Since(c.start) < seconds(c.warmUp):
 	case good:
-		if c.result.pages++; c.result.pages == c.enough {
+		c.result.stall = max(c.result.stall, time.Since(c.lastPage))
+		c.lastPage = time.Now()
+		c.result.pages++
+		if c.result.pages == c.wanted {
 			c.stop()
 		}
 	default:
 		c.logf("page %d is lost", n)
 		c.result.lost++
+		c.again = append(c.again, n)
 	}
 }
 
@@ -237,58 +275,4 @@ func (c *crawler) send(ctx context.Context, get getter, host, path string, heade
 		return reply{}
 	}
 	return got
-}
-
-// roundRobin takes the next proxy for each try, and keeps connections open. A session stays with one proxy.
-type roundRobin struct {
-	*site
-	turns sync.Mutex
-	turn  int
-	idle  map[tunnel]int
-}
-
-type tunnel struct {
-	from int
-	host string
-}
-
-func (rr *roundRobin) way(worker int) getter {
-	rr.turns.Lock()
-	defer rr.turns.Unlock()
-	from := rr.turn % len(rr.exits)
-	if rr.turn++; rr.sessions {
-		from = worker % len(rr.exits)
-	}
-	return func(ctx context.Context, host, path string, header http.Header) (reply, error) {
-		return rr.send(ctx, tunnel{from, host}, path, header)
-	}
-}
-
-func (rr *roundRobin) send(ctx context.Context, t tunnel, path string, header http.Header) (reply, error) {
-	for {
-		reused := rr.addIdle(t, -1)
-		if !reused {
-			if err := rr.connect(ctx, t.from); err != nil {
-				return reply{}, err
-			}
-		}
-		got, err := rr.get(ctx, t.from, t.host, path, header)
-		if err == nil {
-			rr.addIdle(t, 1)
-		}
-		if err != errReset || !reused {
-			return got, err
-		}
-	}
-}
-
-// addIdle changes the number of idle connections, unless it would fall below zero.
-func (rr *roundRobin) addIdle(t tunnel, n int) bool {
-	rr.turns.Lock()
-	defer rr.turns.Unlock()
-	if rr.idle[t]+n < 0 {
-		return false
-	}
-	rr.idle[t] += n
-	return true
 }

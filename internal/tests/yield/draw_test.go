@@ -24,9 +24,11 @@ type drawing struct {
 	about string
 	parts []behaviour
 	speed float64 // pages a second without a limit
+	pages int     // that the site allows within the length of the crawl
 
 	limited    bool // the crawler is too fast for the site
 	unenforced bool // the site states a quota that it does not enforce
+	mayClose   bool // a spent quota or a ban may leave no way to a page for minutes
 }
 
 // draw returns the crawl of a seed. The first behaviour with an answer counts, so the order is that of a real site: its edge,
@@ -106,15 +108,20 @@ func (d *drawing) drawSize(excess float64) {
 	d.think = max(pageTime, scale(time.Second, float64(d.workers)/fastest)-roundTrip)
 	d.speed = float64(d.workers) / (d.think + roundTrip).Seconds()
 	d.length = min(int(drawnPages*excess/d.speed), 300)
-	if chance("hour", d.seed) < 0.05 {
-		d.stretchToHour(excess)
+	switch luck := chance("hour", d.seed); {
+	case luck < 0.05:
+		d.stretch(3600, excess)
+	case luck < 0.25:
+		d.stretch(1800, excess)
 	}
+	d.pages = int(d.speed / excess * float64(d.length))
 	if d.say("w%d", d.workers); d.think > pageTime {
 		d.say("page=%.1fs", (d.think + roundTrip).Seconds())
 	}
 	if d.sometimes(0.12) {
 		// Round-robin would otherwise finish first by giving pages up.
 		d.job, d.persists, d.length = 50, true, 300
+		d.pages = d.job
 		d.say("job")
 	} else {
 		d.say("%ds", d.length)
@@ -125,9 +132,9 @@ func (d *drawing) drawSize(excess float64) {
 	}
 }
 
-// stretchToHour makes the crawl long. It also makes it small, so that it has only twice the usual pages.
-func (d *drawing) stretchToHour(excess float64) {
-	d.length = 3600
+// stretch makes the crawl last for some seconds. It also makes it small, so that it has only twice the usual pages.
+func (d *drawing) stretch(length int, excess float64) {
+	d.length = length
 	d.workers = 3 + d.workers%4
 	d.proxies = 2 + d.proxies%7
 	d.speed = 2 * drawnPages * excess / float64(d.length)
@@ -432,9 +439,16 @@ func (d *drawing) drawRefusal(l *limit) {
 	case "sign-redirect":
 		l.refusal, blocks, d.signs = redirect("/captcha"), 0.7, lease.Signs{Redirect: "/captcha"}
 	}
-	if d.say("%s", name); l.kind != mocknet.AtOnce && d.sometimes(blocks) {
+	d.say("%s", name)
+	switch {
+	case l.kind == mocknet.AtOnce:
+	case d.sometimes(blocks):
 		*l = l.blocking(among(d, 1, 1, 5), int(d.between(5, min(float64(d.length)/4, 60))), refusing)
 		d.say("block=%.0fs/%d-strikes", l.block.Seconds(), l.strikes)
+	case l.key == nil && chance("fail2ban", d.seed) < 0.3:
+		*l = l.blocking(5*(1+d.seed%2), 600, resetting)
+		d.mayClose = true
+		d.say("fail2ban/%d-strikes", l.strikes)
 	}
 }
 
@@ -451,6 +465,7 @@ func (d *drawing) drawDialect(l *limit) {
 // drawLongQuota adds a quota of an hour or a day that is partly spent. The rest suffices for most crawls, and for each job.
 func (d *drawing) drawLongQuota() {
 	l := limit{kind: mocknet.Window, period: among(d, time.Hour, 24*time.Hour), refusal: refuse(among(d, 429, 403))}
+	d.mayClose = true
 	d.say("QUOTA")
 	pages := max(d.speed*d.expected()*d.between(0.5, 3), float64(2*d.job))
 	left := 1 + int(pages)/d.drawKey(&l)

@@ -57,6 +57,7 @@ func (s *survey) add(d *drawing, c comparison) {
 
 func (r *result) add(other result) {
 	r.lost += other.lost
+	r.refusals += other.refusals
 	r.bans += other.bans
 }
 

@@ -24,3 +24,6 @@ const mostUnderFloor = 0.15
 // They also have more blocks than their goal of 0.3 of round-robin's. Site 35 alone has six of seven: its images and folders hide a
 // limit that answers with a challenge. Without those, the 40 sites have 0.16.
 const mostBlocks = 0.65
+
+// By the fair measure, the goal is that one site in 25 at most is much slower.
+const mostMuchSlower = 0.1

@@ -20,6 +20,7 @@ type goal struct {
 	refusals         int     // at most; 0 is any number
 	noBan            bool    // in any run
 	bans             int     // that a known gap allows despite noBan
+	stall            int     // the most seconds without a page; 0 is any time
 	seeds            int     // at least, for a crawl so short that the median of a few is chance
 }
 
@@ -40,6 +41,7 @@ func (g goal) faults(c comparison) (all []string) {
 	check(!g.mayLose && c.ours.lost > lost, "over %d lost", lost)
 	check(g.polite && c.ours.refusals > polite, "over %d refusals", polite)
 	check(g.refusals > 0 && c.ours.refusals > g.refusals, "over %d refusals", g.refusals)
+	check(g.stall > 0 && c.ours.stall > seconds(g.stall), "%.0f s without a page", c.ours.stall.Seconds())
 	check(g.noBan && c.ours.bans > g.bans, "banned")
 	return all
 }

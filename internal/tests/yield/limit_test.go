@@ -3,6 +3,7 @@ package yield
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,6 +28,9 @@ type limit struct {
 	strikes int           // defaults to 1
 	penalty penalty
 }
+
+// strikeMemory is for how long a refusal counts towards a block, as by default in fail2ban.
+const strikeMemory = 10 * time.Minute
 
 type penalty int
 
@@ -60,9 +64,9 @@ func together(*request) string    { return "" }
 // meter is the state of a limit for one key.
 type meter struct {
 	count   mocknet.Count
-	spent   int // of limit.spent
-	strikes int
-	blocked time.Duration // until
+	spent   int             // of limit.spent
+	strikes []time.Duration // when
+	blocked time.Duration   // until
 }
 
 // quota is what a site can announce about a request.
@@ -120,10 +124,14 @@ func (l *limit) answer(r *request, m *meter) *answer {
 }
 
 func (l *limit) strike(r *request, m *meter) {
-	if m.strikes++; l.block == 0 || m.strikes < l.strikes {
+	if l.block == 0 {
 		return
 	}
-	m.strikes, m.blocked = 0, r.at+l.block
+	m.strikes = append(slices.DeleteFunc(m.strikes, func(at time.Duration) bool { return r.at-at > strikeMemory }), r.at)
+	if len(m.strikes) < l.strikes {
+		return
+	}
+	m.strikes, m.blocked = nil, r.at+l.block
 	r.bans++
 	if l.penalty == resetting || l.penalty == dropping {
 		r.firewall[r.from] = firewallRule{until: m.blocked, drops: l.penalty == dropping}

@@ -48,7 +48,7 @@ func compare(t *testing.T, name string, described crawl) comparison {
 	if *trace {
 		out = t.Output()
 	}
-	both := comparison{job: c.job > 0}
+	both := comparison{job: c.job > 0 || c.list > 0}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(seconds(c.seed)) // the fleet seeds its random numbers from the clock
 		both.ours = withFleet(t, newSite(c, out))
@@ -74,6 +74,14 @@ func withRoundRobin(t *testing.T, s *site) result {
 	return s.runs(func(number, length int) result {
 		rr := &roundRobin{site: s, idle: map[tunnel]int{}}
 		return runCrawler(t.Context(), s, rr.way, number, length, nil)
+	})
+}
+
+func withDomainBackoff(t *testing.T, s *site) result {
+	return s.runs(func(number, length int) result {
+		rr := &roundRobin{site: s, idle: map[tunnel]int{}}
+		backoff := &domainBackoff{next: rr.way, hosts: map[string]hostBackoff{}}
+		return runCrawler(t.Context(), s, backoff.way, number, length, nil)
 	})
 }
 
@@ -141,6 +149,7 @@ func medianResult(all []result) result {
 		refusals: median(all, func(r result) int { return r.refusals }),
 		bans:     median(all, func(r result) int { return r.bans }),
 		took:     median(all, func(r result) time.Duration { return r.took }),
+		stall:    median(all, func(r result) time.Duration { return r.stall }),
 	}
 }
 

@@ -70,6 +70,7 @@ type exit struct {
 	trip    time.Duration // defaults to roundTrip
 	resets  float64       // share of new connections
 	silent  bool
+	away    span // it reaches no site, as a modem that reconnects
 }
 
 // answer is what a site does with a request.
@@ -195,6 +196,11 @@ func (s *site) logf(format string, args ...any) {
 
 func (s *site) trip(from int) time.Duration { return cmp.Or(s.exits[from].trip, roundTrip) }
 
+// isCutOff reports whether an exit cannot reach the site now, whatever it has sent.
+func (s *site) isCutOff(from int) bool {
+	return s.closed.has(s.now()) || s.exits[from].away.has(s.now())
+}
+
 // passFirewall waits while the packets of an exit are dropped, and reports whether they are then accepted.
 func (s *site) passFirewall(ctx context.Context, from int) bool {
 	s.mu.Lock()
@@ -218,7 +224,7 @@ func (s *site) connect(ctx context.Context, from int) error {
 	case chance("reset", s.seed, from, at) < s.exits[from].resets:
 		s.logf("p%d resets", from)
 		return errReset
-	case s.closed.has(s.now()) || !s.passFirewall(ctx, from):
+	case s.isCutOff(from) || !s.passFirewall(ctx, from):
 		s.logf("p%d cannot connect", from)
 		return errRefused
 	}
@@ -235,7 +241,7 @@ type reply struct {
 
 // get sends a request through an open tunnel.
 func (s *site) get(ctx context.Context, from int, host, path string, header http.Header) (reply, error) {
-	if s.closed.has(s.now()) || !s.passFirewall(ctx, from) {
+	if s.isCutOff(from) || !s.passFirewall(ctx, from) {
 		s.logf("p%d %s%s reset", from, host, path)
 		return reply{}, cmp.Or(ctx.Err(), errReset)
 	}

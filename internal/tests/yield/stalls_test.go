@@ -1,0 +1,43 @@
+package yield
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// TestStalls has sites at which a cause is easily inferred that does not exist, and similar ones at which it does.
+func TestStalls(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	runNamed(t, stalls())
+}
+
+func stalls() []named {
+	onePage := func(int) (host, path string) { return shopPage(1) }
+	section := func(run int, a *answer, header func(http.Header, int, int)) crawl {
+		return badURLs(0.03, run, a).with(func(c *crawl) { c.header, c.queries, c.length = header, true, 600 })
+	}
+	moving := func(ratio float64) goal { return goal{ratio: ratio, lost: 1, stall: 60} }
+	asking := func(l limit) behaviour { return l.with(func(l *limit) { l.retryAfter = true }).behaviour() }
+	ofCookie := perWindow(150, 60).with(func(l *limit) { l.key = byKey })
+	halved := func(rate float64) behaviour {
+		return perSecond(rate).refusedBy(refuse(429)).blocking(5, 600, resetting).behaviour()
+	}
+	return []named{
+		{"polled-fail2ban", goal{ratio: 2, noBan: true}, crawl{answers: fail2ban(), url: onePage, workers: 4, proxies: 6, length: 300}},
+		{"maintenance", goal{ratio: 0.85}, crawl{answers: during(span{5, 6}, refuse(503, "Retry-After", "600")), proxies: 6, length: 60}},
+		{"throttled-section", moving(0.5), section(15, refuse(429), oneCookie)},
+		{"throttled-key", moving(0.5), section(15, refuse(429), oneKey)},
+		{"throttled-ra", moving(0.5), section(15, refuse(429, "Retry-After", "600"), oneCookie)},
+		{"throttled-solo", goal{ratio: 0.7, lost: 1, stall: 120}, section(15, refuse(429), oneCookie).with(func(c *crawl) { c.workers = 1 })},
+		{"cookie-window", goal{ratio: floor, lost: 0.05, polite: true}, crawl{answers: ofCookie.behaviour(), header: oneCookie, length: 600}},
+		{"key-window-long", goal{ratio: floor, lost: 0.05, polite: true}, crawl{answers: ofCookie.behaviour(), header: oneKey, length: 600}},
+		{"asked-ban", goal{ratio: 1, mayLose: true, polite: true}, crawl{answers: asking(perSecond(0.5).blocking(1, 600, untilQuiet)), proxies: 4, workers: 3, length: 1500}},
+		{"noisy-limit", atLeast(0.75), crawl{answers: firstOf(perSecond(0.6).behaviour(), atRandom(0.05, 429)), proxies: 8, length: 600}},
+		{"fail2ban-halved", goal{ratio: 2, noBan: true}, usualCrawl(changing(halved(0.8), 200, halved(0.4)))},
+		{"pausing-proxies", atLeast(0.8), crawl{exits: []exit{{away: span{3, 13}}, {away: span{15, 25}}, {away: span{27, 37}}}, workers: 4}},
+		{"banned-sessions", atLeast(0.85), crawl{answers: burning(600, refuse(429)), sessions: true, proxies: 20, length: 300}},
+	}
+}
